@@ -469,10 +469,15 @@ t.test('a cluster-local Service stays internal, also with --public', async t => 
     const { internal, hosts, authentication } = parse(stdout).spec
     t.strictSame([internal, hosts, authentication], [true, undefined, 'disabled'], key)
     t.notMatch(stderr, /no logins|is lost/)
-    t.match(await commandLine.runHere(['import', '-'], { stdin }), {
-      stdout: /internal: true/,
-      stderr: /--run-as-user/,
+    const named = await commandLine.runHere(['import', '-', '--domain', 'example.com', '--run-as-user', 'a'], { stdin })
+    t.has(parse(named.stdout), {
+      token: 'hello.default.example.com',
+      internal: true,
+      hosts: ['hello.default.internal'],
     })
+    const plain = await commandLine.runHere(['import', '-'], { stdin })
+    t.equal(parse(plain.stdout).internal, undefined)
+    t.match(plain.stderr, /To make it internal, add --run-as-user/)
   }
 })
 

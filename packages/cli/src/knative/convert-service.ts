@@ -49,17 +49,20 @@ export function convertService(document: JsonObject, options: ConvertOptions = {
   const givenNamespace = metadata.text('namespace')
   const namespace = givenNamespace ?? NAMESPACE_DEFAULT
   const from = { labels: metadata.map('labels'), annotations: metadata.map('annotations') }
-  const isInternal = readClusterLocal(from.labels)
-  if (isInternal && !objects && runAsUser === undefined)
-    metadata.remark(['labels'], '`internal` needs a fixed user if Waiter has several: add --run-as-user')
-  // Knative does not serve a cluster-local Service under its domain.
-  const host = domain === undefined || isInternal ? undefined : `${name}.${namespace}.${domain}`
+  const isClusterLocal = readClusterLocal(from.labels)
+  // A Waiter with several users would refuse `internal` in a token without a fixed user.
+  const isInternal = isClusterLocal && (objects || runAsUser !== undefined)
+  if (isClusterLocal && !isInternal)
+    metadata.note(['labels'], 'every user who logs in can call the service. To make it internal, add --run-as-user')
+  const host = domain === undefined ? undefined : `${name}.${namespace}.${domain}`
   const own = readOwnMetadata(from)
   if (!objects) noteUnplaced(own, from)
   const spec = service.map('spec')
   const body = {
     ...(runAsUser === undefined ? {} : { 'run-as-user': runAsUser }),
-    ...(objects && host !== undefined ? { hosts: [host] } : {}),
+    ...(objects && !isInternal && host !== undefined && { hosts: [host] }),
+    // An internal token does not answer under its own name in the domain.
+    ...(!objects && isInternal && host !== undefined && { hosts: [`${name}.${namespace}.internal`] }),
     ...(isInternal && { internal: true }),
     ...(options.public && WITHOUT_LOGIN),
     ...convertSpec(spec, toTokenMetadata(own.labels), objects),
