@@ -38,6 +38,7 @@ function createRouter(config = ON) {
   let version = 1_000
   return {
     store,
+    service,
     tokens,
     /** Stores a token without any check, as the reconciler of objects or an earlier configuration may have. */
     put: (token: string, record: object) => tokens.learn(token, JSON.stringify(record), version++),
@@ -102,7 +103,7 @@ t.test("no user takes another's DNS name", async t => {
 })
 
 t.test('a namespace owns its names before its objects exist', async t => {
-  const { store, write, writeObject } = createRouter({ ...ON, objectNamespaces: { pods: ['team'] } })
+  const { store, service, write, writeObject } = createRouter({ ...ON, objectNamespaces: { pods: ['team'] } })
   const old = JSON.stringify({ owner: 'eve', hosts: ['older.team.svc'] })
   await store.compareAndSet(`${STORE_PREFIXES.tokens}old.team`, 0, old)
   await store.compareAndSet(
@@ -120,6 +121,8 @@ t.test('a namespace owns its names before its objects exist', async t => {
   await t.resolves(write('eve', 'mine', ['pay.team.example.com', 'pay.unlisted', 'www.pay.team']))
   await t.resolves(writeObject('pay', 'team', ['billing.team.svc']), 'the namespace itself may use them')
   await t.resolves(write('eve', 'old.team', ['older.team.svc']), 'an existing token keeps its names')
+  const body = { cmd: 'serve', hosts: ['older.team.svc'], owner: 'bob' }
+  await t.resolves(service.post({ token: 'old.team', requester: 'root', nowMs: 2, body }), 'also under a new owner')
   await t.rejects(writeObject('older', 'team'), /its DNS name older.team.svc belongs to the token old.team/)
 })
 

@@ -131,7 +131,10 @@ function listHolders(
 
 /** Refuses a token name or an entry of `hosts` that an object of another namespace could have as its own. */
 function refuseForeignNamespace(host: string, input: HostOwnershipInput): TokenError | undefined {
-  const { token, owner, objectNamespaces = [], config } = input
+  const { token, live, owner, objectNamespaces = [], config } = input
+  // A token keeps the names that it has, also under a new owner, and in an administrator's copy.
+  const isHeld = live !== undefined && (host === token || hostEntriesOf(live).some(({ name }) => name === host))
+  if (isHeld || input.isAdminMode) return undefined
   const object = readNamespacedHost(host, config)
   if (object === undefined || !objectNamespaces.includes(object.namespace)) return undefined
   if (namespaceOfUser(owner) === object.namespace) return undefined
