@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { chmodSync, chownSync, statSync } from 'node:fs'
+import { totalmem } from 'node:os'
 import t from 'tap'
 import { parse } from 'yaml'
 import { loadSettings } from '../../server/src/config/load-settings.ts'
@@ -125,7 +126,7 @@ t.test('the limits of a new installation follow from the size of the machine', a
     [256, 131_072, 16_384],
   ] as const)
     t.strictSame(parse(renderLimits({ memBytes: memGib * 2 ** 30, diskBytes: 40e9 })), {
-      scaling: { quotas: { '*': { mem }, waiter: {} } },
+      scaling: { 'standby-mem': memGib * 256, quotas: { '*': { mem }, waiter: {} } },
       'scheduler-config': { process: { 'user-pids-max': pids, 'data-directory-bytes-max': 20e9 } },
     })
 })
@@ -138,7 +139,7 @@ t.test('a new installation gets limits, and keeps them when --containers follows
   for (let round = 0; round < 2; round++)
     for (const step of planContainers(machine, PODMAN).files) if (!step.text.includes('systemctl')) await step.run()
   t.match(loadSettings(file), {
-    scaling: { quotas: { '*': { mem: Number } } },
+    scaling: { 'standby-mem': Math.floor(totalmem() / 2 ** 22), quotas: { '*': { mem: Number } } },
     'scheduler-config': {
       process: { 'user-pids-max': Number },
       containers: { socket: PODMAN, 'separate-owners': true },

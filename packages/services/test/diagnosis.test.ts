@@ -66,7 +66,7 @@ t.test('each incident has its cause, remedy and command', async t => {
     [{ ...AT_LIMIT, ...LATE, overridden: ['max-instances'] }, 'max-instances', /\(2, from an override\)/, /DELETE \/apps\/ID\/override/, null],
     [{ ...AT_LIMIT, ...LATE, healthy: 1, lastRefusal: { healthy: 2 } }, 'max-instances', /reached/, /^Try a higher max-instances\. That helps only if/, update('max-instances 4')],
     [{ ...LATE, healthy: 1, settings: { 'max-instances': 1, 'single-instance': true } }, 'concurrency-level', /^single-instance/, /concurrency-level/, update('concurrency-level 2')],
-    [{ ...AT_LIMIT, ...LATE, lastRefusal: { healthy: 0 } }, 'queue-timeout-ms', /cold start/, /always-on/, update('queue-timeout-ms 30000')],
+    [{ ...AT_LIMIT, ...LATE, lastRefusal: { healthy: 0 } }, 'queue-timeout-ms', /cold start/, /always-on.*standby-mem/, update('queue-timeout-ms 30000')],
     [failing({ 'queue-full': 30 }, 'queue'), 'max-queue-length', /30 found the queue at max-queue-length \(5\)/, /raise max-queue-length/, update('max-queue-length 100')],
     [failing({ 'client-queue-timeout': 30 }, 'queue'), 'client-timeout', /own time-out header/, /x-waiter-queue-timeout/, null],
     [{ ...LATE, waiting: 4, obstacle: QUOTA }, 'quota', /quota of bob.* 4 requests wait/, /scaling.quotas/, 'waiter status --all'],

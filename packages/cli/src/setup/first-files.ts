@@ -29,7 +29,7 @@ export function planFirstFiles(machine: Machine): readonly Step[] {
     ...create(ADMIN_CONFIG, "the administrator's key, for root only", 0o600, renderAdminConfig),
     ...create(
       SERVER_CONFIG,
-      'ports 80 and 443 on all addresses; the API needs a key; limits for each user',
+      'ports 80 and 443 on all addresses; the API needs a key; limits for each user; a budget for standby',
       0o644,
       () => {
         const { key } = JSON.parse(machine.read(ADMIN_CONFIG) ?? '').clusters[0].auth.bearer

@@ -1,4 +1,4 @@
-/** The limits that keep one user of a new installation from taking the whole server. */
+/** The budget for standby of a new installation, and the limits that keep one user from taking the whole server. */
 import { statfsSync } from 'node:fs'
 import { totalmem } from 'node:os'
 
@@ -23,6 +23,7 @@ export function renderLimits({ memBytes, diskBytes }: ServerSize): string {
   const memMb = Math.floor(memBytes / MIB)
   return `# These limits follow from the size of this machine at its setup.
 scaling:
+  standby-mem: ${Math.floor(memMb / 4)} # MiB in which idle instances stay ready; 0 stops them
   quotas:
     "*": { mem: ${Math.max(QUOTA_MB_MIN, Math.floor(memMb / 2))} } # MiB for each user
     waiter: {} # no quota

@@ -188,14 +188,14 @@ export function explainColdStart(patient: Patient, queueing: Queueing): Trouble 
       cause: 'slow-start',
       reason: sentences('The start takes long.', start?.text, endless, text),
       remedy:
-        'Check that the command starts a server on the port in $PORT, and read what it waits for. If it is only slow, always-on avoids cold starts.',
+        'Check that the command starts a server on the port in $PORT, and read what it waits for. If it is only slow, always-on or standby (scaling.standby-mem) avoids cold starts.',
       command: logsCommand(patient),
       isUrgent,
       weight,
     }
   if (!hasLosses) return undefined
   const isStarting = healthy === 0 && wanted > 0
-  const remedy = 'To avoid cold starts, set always-on.'
+  const remedy = 'To avoid cold starts, set always-on, or ask an operator for standby (scaling.standby-mem).'
   return {
     reason: sentences(
       isStarting ? 'The first instance is starting.' : 'Requests had to wait for a cold start.',
