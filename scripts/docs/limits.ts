@@ -62,6 +62,7 @@ import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/service
 import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
 import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/request/no-wake.ts'
+import { HELD_TOKENS_MAX, WAKES_MAX } from '../../packages/services/src/rollout/wakes.ts'
 import { QUIET_LIMITS } from '../../packages/services/src/request/quiet-senders.ts'
 import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/schedule/schedule-entry.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/services/src/secrets/change-secrets.ts'
@@ -221,6 +222,7 @@ export const LIMITS: readonly LimitSection[] = [
         'the fixed answer',
         FIXED,
       ],
+      ['`wakes`', `${WAKES_MAX} names; ${HELD_TOKENS_MAX} tokens with their lists`, '400; the rest is skipped', FIXED],
       ['`schedule`', `${SCHEDULE_ENTRIES_MAX} entries, calls of ${count(CALL_TIMEOUT_SECS_MAX)} s`, '400', FIXED],
       [
         'running scheduled calls',

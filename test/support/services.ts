@@ -26,6 +26,18 @@ export function echoService(name: string, changes: Description = {}): Descriptio
   return describeService(backendCommand(script), { name, ...changes })
 }
 
+/** A backend that calls the token `next`: see `chain-backend.ts`. With this price, an idle one stops within seconds. */
+export function chainService(
+  { url }: StartedWaiter,
+  name: string,
+  next?: string,
+  changes: Description = {},
+): Description {
+  const script = fileURLToPath(new URL('chain-backend.ts', import.meta.url))
+  const env = { ROUTER: url, ...(next && { NEXT: next }) }
+  return describeService(backendCommand(script), { name, env, price: 1, wear: 0, 'concurrency-level': 10, ...changes })
+}
+
 /** A description as `x-waiter-` headers, for a request without a token. */
 export function onTheFly(description: Description): Record<string, string> {
   return Object.fromEntries(

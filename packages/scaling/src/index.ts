@@ -29,7 +29,7 @@ export {
 export { type Bound, boundOf, findBounds, findLastInstanceBounds } from './bounds/bound.ts'
 export { type BoundFacts, isAskedFor, type Superseded } from './bounds/bound-facts.ts'
 export { countBelow, findLongest, rangeForPolicy, resolveBounds } from './bounds/resolve-bounds.ts'
-export { LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from './bounds/rules.ts'
+export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from './bounds/rules.ts'
 export { keepLast } from './bounds/terms.ts'
 export type { Observation, Work } from './capacity/observation.ts'
 export { ServiceCapacity, slotsOfInstance } from './capacity/service-capacity.ts'

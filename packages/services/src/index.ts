@@ -299,6 +299,8 @@ export {
   planKeptService,
   type WantedService,
 } from './rollout/always-on.ts'
+export { warnOfWakes } from './rollout/wake-warnings.ts'
+export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
 export { decideStep, explainStep, type StepDecision, type StepObstacle } from './release-step/decide-step.ts'
 export {
   embedReleaseLine,

@@ -74,6 +74,7 @@ t.test('an image is enough, and the token is bound to the namespace', async t =>
   t.equal(bodyOf({ ...IMAGE, 'min-instances': 2 })['always-on'], true)
   t.equal(bodyOf({ ...IMAGE, 'min-instances': 2, 'always-on': false })['always-on'], false)
   t.equal(bodyOf({ ...IMAGE, authentication: 'disabled' })['authentication'], 'disabled')
+  t.strictSame(bodyOf({ ...IMAGE, wakes: ['cart', 'a'] })['wakes'], ['cart.team', 'a.team'])
   const defaults = { ...config.defaults, mem: 64 }
   t.equal(bodyOf(IMAGE, { config: { ...config, defaults } })['mem'], 64)
   t.strictSame(

@@ -526,6 +526,11 @@ spec:
                   description: "Any text. Another version is another service. Default: the image's tag and a hash of the parameters."
                   type: string
                   maxLength: 256
+                wakes:
+                  description: Other objects of this namespace that start with this one, and stay while it is in use.
+                  type: array
+                  items:
+                    type: string
                 wear:
                   description: "With adaptive: what a start costs besides its time, in instance-seconds. Default: 10."
                   type: number

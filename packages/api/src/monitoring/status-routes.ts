@@ -16,6 +16,7 @@ import {
 import { warnOfDisks } from '../status/disk-warnings.ts'
 import { noLeaderError } from '../status/no-leader.ts'
 import { urlOfToken } from '../tokens/token-url.ts'
+import { addWakesToRows } from '../tokens/wake-warnings.ts'
 
 /**
  * Registers the endpoints that report and explain the state of services and deployments. Their code is loaded on first
@@ -53,7 +54,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
           : owner === '*' || owner === row.owner
       const wanted = (await addPullsToRows(parts, named.filter(isWanted))).sort(compareRows)
       return call.json({
-        services: await withUrls(call, parts, wanted.slice(0, limit)),
+        services: await withUrls(call, parts, await addWakesToRows(parts, wanted.slice(0, limit))),
         total: wanted.length,
         warnings,
       })
@@ -73,7 +74,8 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, query }) => {
       const explanation = await (await parts.overview()).explain(requireName('name', query.name), call.env.requester)
-      const [status] = await withUrls(call, parts, await addPullsToRows(parts, [explanation.status]))
+      const rows = await addWakesToRows(parts, await addPullsToRows(parts, [explanation.status]))
+      const [status] = await withUrls(call, parts, rows)
       return call.json({ ...explanation, status })
     },
   )

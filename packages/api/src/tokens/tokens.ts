@@ -27,6 +27,7 @@ import { warnOfRefusal } from './platform-refusal.ts'
 import { readJsonObject } from './read-json.ts'
 import { clusterUrlHeader } from './token-url.ts'
 import { requireKnownKeys } from './version-gate.ts'
+import { listWakeWarnings } from './wake-warnings.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
 const tokenSchema = withKeys('Token', z.looseObject({ owner: z.string() }))
@@ -151,7 +152,8 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const decision = await tokenService.post(input, undefined, deployment)
       const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
       const refusals = await warnOfRefusal(parts, token.value, decision.record)
-      return call.json(withWarnings(decision.body, [...refusals, ...notices]), 200, {
+      const warnings = [...refusals, ...notices, ...listWakeWarnings(parts, token.value)]
+      return call.json(withWarnings(decision.body, warnings), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,
         ...clusterUrlHeader(parts, token.value, decision.record),

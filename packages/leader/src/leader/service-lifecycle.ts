@@ -147,10 +147,14 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#need(definition, sourceTokens, { cause })
   }
 
+  startHeld(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], root: string): void {
+    this.#need(definition, sourceTokens, { cause: `The token ${root} is in use and wakes it`, isHeld: true })
+  }
+
   #need(
     definition: ServiceDefinition,
     sourceTokens: readonly SourceToken[],
-    { session, cause }: { session?: RouterSession | undefined; cause?: string },
+    { session, cause, isHeld }: { session?: RouterSession | undefined; cause?: string; isHeld?: true },
   ): void {
     if (!this.#isListed) {
       this.#early.push({ definition, sourceTokens, session })
@@ -164,8 +168,9 @@ export class ServiceLifecycle implements ServiceCommands {
     const service = known ?? this.#adopt(definition, { sourceTokens })
     this.#subscriptions.followIfAttached(service, session)
     if (session !== undefined) service.ledger.expectDemand(session.routerId)
-    this.autoscaler.expectRequest(service)
+    if (!isHeld) this.autoscaler.expectRequest(service)
     if (known === undefined) {
+      service.isInUse = !isHeld
       service.scaler.startCause = cause
       service.journal.begin(`${cause ?? 'A request or a deployment asked for it'}.`, this.#state.clock)
       service.journal.coldStarts.begin(this.#state.clock.nowMs(), false)
@@ -351,6 +356,7 @@ export class ServiceLifecycle implements ServiceCommands {
       this.autoscaler.standby.review(service, nowMs),
       this.reviewer.review(service, nowMs),
     )
+    this.#versions.holds.review(service)
     this.status.reviewed(service, nowMs)
     return nextMs
   }

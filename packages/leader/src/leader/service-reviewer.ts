@@ -139,7 +139,7 @@ export class ServiceReviewer {
       const nextCreateMs = this.#createAgain(service, nowMs)
       const nextSuccessionMs = this.#successions.review(service, nowMs)
       const nextDecisionMs = this.#autoscaler.decide(service, expired, nowMs)
-      const nextGarbageMs = this.#considerGarbage(service, nowMs)
+      const nextGarbageMs = Math.min(this.#considerGarbage(service, nowMs), this.#timeOutHeld(service, nowMs))
       this.#stays.endIdleSessions(service, nowMs)
       const nextHoldersMs = this.#share(service, nowMs)
       this.#stopReleased(service, nowMs)
@@ -295,14 +295,13 @@ export class ServiceReviewer {
     if (service.needs.jobWait !== undefined) return Number.POSITIVE_INFINITY
     const { outstanding } = service.usage()
     const { effective } = service.definition
-    const broken = isAlwaysOn(service) ? undefined : service.startWatch.observeBroken(nowMs)
+    const isHeld = service.needs.heldBy !== undefined
+    const broken = isAlwaysOn(service) || isHeld ? undefined : service.startWatch.observeBroken(nowMs)
     if (outstanding > 0 && broken === undefined && service.staleness === undefined) return Number.POSITIVE_INFINITY
-    const { scaler, needs, standby } = service
-    const outlastsTimeout = scaler.hasPlan || needs.hasAlwaysOnToken || standby !== undefined
     const verdicts = [
       decideIdle({
         usage: { outstanding, lastUsedMs: service.lastModifiedMs },
-        idleTimeoutMins: outlastsTimeout ? 0 : effective['idle-timeout-mins'],
+        idleTimeoutMins: isHeld ? 0 : idleTimeoutMinsOf(service),
         ...(service.staleness === undefined
           ? {}
           : {
@@ -342,6 +341,16 @@ export class ServiceReviewer {
     return nextMs
   }
 
+  /** The idle timeout of a held service ends only its use. @returns when to check again */
+  #timeOutHeld(service: ManagedService, nowMs: number): number {
+    if (service.needs.heldBy === undefined || !service.isInUse) return Number.POSITIVE_INFINITY
+    const usage = { outstanding: service.usage().outstanding, lastUsedMs: service.lastModifiedMs }
+    const verdict = decideIdle({ usage, idleTimeoutMins: idleTimeoutMinsOf(service), nowMs })
+    if (verdict.kind === 'keep') return verdict.untilMs
+    service.isInUse = service.isAskedFor(nowMs) || this.#autoscaler.postponesDeletion(service, nowMs)
+    return Number.POSITIVE_INFINITY
+  }
+
   /** @returns true if the drain is over */
   #deleteWhenReleased(service: ManagedService, nowMs: number): boolean {
     const { scheduler, fence, log, clock } = this.#state
@@ -368,6 +377,12 @@ export class ServiceReviewer {
     )
     return true
   }
+}
+
+/** Returns 0 if the service outlasts its idle timeout. */
+function idleTimeoutMinsOf({ scaler, needs, standby, definition }: ManagedService): number {
+  const outlastsTimeout = scaler.hasPlan || needs.hasAlwaysOnToken || standby !== undefined
+  return outlastsTimeout ? 0 : definition.effective['idle-timeout-mins']
 }
 
 /**

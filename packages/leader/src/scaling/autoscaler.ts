@@ -11,11 +11,12 @@ import {
 import { describeObstacle } from '@waiter/services'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import { LoggedDecision } from '../services/decision-log.ts'
+import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import type { ReleaseSteps } from '../steps/release-steps.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
+import type { ReleaseSteps } from '../steps/release-steps.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { observeCapacity } from './observe-capacity.ts'
@@ -83,6 +84,7 @@ export class Autoscaler {
   adopt(service: ManagedService): void {
     this.#limit.refuseOversize(service)
     this.standby.adopt(service)
+    if (service.lastDecision === undefined) service.isInUse = service.requested > 0 && service.standby === undefined
     this.#report(service, this.shares.adopt(service, service.standby === undefined ? service.requested : 0))
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
@@ -91,7 +93,9 @@ export class Autoscaler {
    * Keeps one instance for a while after a router has asked to start the service, even if the router's load report,
    * which would show the waiting request, arrives late or never.
    */
-  expectRequest({ needs, definition }: ManagedService): void {
+  expectRequest(service: ManagedService): void {
+    const { needs, definition } = service
+    service.isInUse = true
     const startMs = definition.effective['grace-period-secs'] * 1_000
     needs.expectsRequestUntilMs = this.#state.clock.nowMs() + startMs + EXPECT_REQUEST_MS
   }
@@ -124,7 +128,8 @@ export class Autoscaler {
     const facts = new RuleFacts(this.#state, service, nowMs)
     const bounds = findBounds(facts)
     const { wish, wishUntilMs } = this.#policies.run(service, facts, bounds, snapshot, traffic)
-    if (facts.isOnStandby && wish.scaleTo > 0) {
+    if (facts.isOnStandby && (wish.scaleTo > 0 || facts.heldBy !== undefined)) {
+      service.isInUse = wish.scaleTo > 0
       // The policy has decided without the instance on standby, so it decides again when that instance is back.
       this.standby.resume(service, nowMs)
       return nowMs + decisionFloorMs
@@ -132,8 +137,12 @@ export class Autoscaler {
 
     // The remaining rules act when they are asked. Each is asked about the number that the weaker rules give.
     const draft = { wish, wishUntilMs, bounds, from: facts.requested }
-    const losesLast = snapshot.requested > 0 && countBelow('instance-limit', draft) === 0
+    const isUnwanted = countBelow('wakes', draft) === 0
+    // An instance that only a hold keeps is not about to stop, so it is not asked again whether it is busy.
+    const losesLast = isUnwanted && snapshot.requested > 0 && (service.isInUse || facts.heldBy === undefined)
     if (losesLast) bounds.push(...this.#stays.holdLast(service, facts))
+    const staysByItself = losesLast ? countBelow('wakes', draft) > 0 : !isUnwanted
+    service.isInUse = staysByItself && hasOwnCause(service, last.atMs, nowMs)
     scaler.instanceLimit = this.#limit.limitOf(service)
     this.#askForRoom(service, draft, expired.size > 0)
     const standby = this.standby.offer(service, draft.from, countBelow('standby', draft), wish, nowMs)
@@ -199,4 +208,16 @@ export class Autoscaler {
       )
     this.#state.touch(service)
   }
+}
+
+/**
+ * Returns true if the service's own requests, keys or policy have started its present use. A policy also keeps a new
+ * instance that a hold has started. If that counted, two tokens that list each other could wake each other for ever.
+ */
+function hasOwnCause(service: ManagedService, lastDecisionMs: Millis, nowMs: Millis): boolean {
+  if (service.isAskedFor(nowMs)) return true
+  // A withdrawn version keeps an instance for debugging without a time limit.
+  if (service.isWithdrawn) return false
+  const isStartedByPolicy = service.requested === 0 && service.needs.heldBy === undefined
+  return service.isInUse || service.lastUsedMs >= lastDecisionMs || isStartedByPolicy || isAlwaysOn(service)
 }

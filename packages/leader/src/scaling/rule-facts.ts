@@ -21,6 +21,7 @@ export class RuleFacts implements BoundFacts {
   readonly expectsRequestUntilMs: Millis
   readonly isAlwaysOn: boolean
   readonly scheduledInstances: number
+  readonly heldBy: string | undefined
   readonly takeoverSize: number
   readonly hold: BoundFacts['hold']
   readonly rolloutEndsAtMs: Millis
@@ -50,6 +51,7 @@ export class RuleFacts implements BoundFacts {
     this.expectsRequestUntilMs = needs.expectsRequestUntilMs
     this.isAlwaysOn = needs.hasAlwaysOnToken
     this.scheduledInstances = needs.scheduledInstances
+    this.heldBy = needs.heldBy
     this.takeoverSize = needs.takeoverSize
     this.hold = needs.hold
     this.rolloutEndsAtMs = scaler.choice.keepsOneUntilMs

@@ -34,7 +34,9 @@ export function priorityOf({ definition }: ManagedService): number {
 }
 
 export function isIdle(service: ManagedService, nowMs: Millis): boolean {
-  return !service.needs.isTakingOver && !service.isAskedFor(nowMs) && service.lastModifiedMs < nowMs - IDLE_AFTER_MS
+  const { needs, isInUse, lastModifiedMs } = service
+  const isUnused = lastModifiedMs < nowMs - IDLE_AFTER_MS || (needs.heldBy !== undefined && !isInUse)
+  return !needs.isTakingOver && !service.isAskedFor(nowMs) && isUnused
 }
 
 /** Counts the instances that use capacity: those that have not ended and whose host has not been declared dead. */

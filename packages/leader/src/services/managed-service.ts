@@ -97,6 +97,10 @@ export class ManagedService {
   mayRunReleaseLine = false
   /** True if all tokens of the service are deleted. It then gets no further instance. */
   hasOnlyDeletedTokens = false
+  /** True from a request, or a start by its own policy or keys, until nothing but a hold or standby would keep it. */
+  isInUse = true
+  /** True while its tokens hold those that they list in `wakes`. Only `TokenHolds` changes it. */
+  makesRoots = false
   readonly traffic: TrafficTotals = new TrafficTotals()
   /** The rollouts in which this service replaces an older version, by the older version's id. */
   successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES

@@ -14,6 +14,8 @@ export class ServiceNeeds {
   hasAlwaysOnToken = false
   /** The instances that the open windows of its tokens' schedules keep. Set by `AlwaysOnServices`. */
   scheduledInstances = 0
+  /** A token that is in use, and that reaches a token of this service through `wakes`. Set by `AlwaysOnServices`. */
+  heldBy: string | undefined
   /** The instances that the service needs to take over from another version, or 0. Set by `SuccessionController`. */
   takeoverSize = 0
   /** The size that the service keeps in case its successor is rolled back. Set by `SuccessionController`. */

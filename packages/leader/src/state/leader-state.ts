@@ -28,6 +28,8 @@ export interface ServiceCommands {
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
   /** Like `need`, for a service that no request has asked for. `cause` is a sentence without its full stop. */
   startUnasked(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], cause: string): void
+  /** Starts a service because `root` lists its token in `wakes`. No request is expected for it. */
+  startHeld(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], root: string): void
   /** Computes the service's definition again, because one of its inputs has changed. */
   redefine(serviceId: ServiceId): void
   /** Chooses the service's scaling policy again, because one of its tokens has changed. */

@@ -1,6 +1,6 @@
 import { BoundedMap, type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
 import { asSentence, COLD_STARTS_MAX, describeInstances, describeStatus, EVENTS_MAX, stateOf } from '@waiter/protocol'
-import type { Superseded } from '@waiter/scaling'
+import { describeHeld, type Superseded } from '@waiter/scaling'
 import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/services/status'
 import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -157,7 +157,7 @@ export class StatusReporter {
       waiting: service.loads.waiting,
       // The feed renews a status over time only while it has recent requests, so without them this would go stale.
       isScalingDown: service.pendingRemovals > 0 || (hasShrunk && recent.requests > 0),
-      hold: job ?? (isAtRest ? lastDecision.hold : undefined),
+      hold: job ?? (isAtRest ? (lastDecision.hold ?? describeOnlyHeld(service)) : undefined),
       known: gatherFacts(service, sinceMs, clock),
       sinceMs: journal.sinceMs,
       recent,
@@ -180,6 +180,11 @@ export class StatusReporter {
       coldStarts: [...earlier.coldStarts, ...journal.coldStarts.list(clock)].slice(-COLD_STARTS_MAX),
     }
   }
+}
+
+/** The policy `waiter` always wants an instance, so its decisions do not show that only a hold keeps the service. */
+function describeOnlyHeld({ needs: { heldBy }, isInUse }: ManagedService): string | undefined {
+  return heldBy === undefined || isInUse ? undefined : describeHeld(heldBy)
 }
 
 function describeJob({ needs: { jobWait } }: ManagedService): string | undefined {

@@ -34,7 +34,7 @@ export interface AlwaysOnParts {
 
 /**
  * The step of reconciliation that starts services without a request. It runs after a write, after a withdrawal, when a
- * service appears or disappears, and when this node becomes leader. A service that has a stored record, but that the
+ * service appears or disappears, when a hold begins or ends, and when this node becomes leader. A service that has a stored record, but that the
  * scheduler does not list, was running before a reboot.
  */
 export class AlwaysOnServices {
@@ -49,7 +49,13 @@ export class AlwaysOnServices {
   readonly #keptBy = new WeakMap<ManagedService, Set<string>>()
   /** For each token whose schedule has windows, the instances that they keep at present. */
   readonly #scheduled = new Map<string, number>()
+  /** The held tokens, each with a root that holds it. */
+  readonly #held = new Map<string, string>()
+  /** The held tokens that keep each service alive, each with its root. */
+  readonly #holds = new WeakMap<ManagedService, Map<string, string>>()
   readonly #queue: WorkQueue
+  /** A user waits for a held token, so it does not queue behind the others. */
+  readonly #heldQueue: WorkQueue
   #isStarted = false
 
   constructor(state: LeaderState, parts: AlwaysOnParts) {
@@ -57,6 +63,7 @@ export class AlwaysOnServices {
     this.#state = state
     this.#parts = parts
     this.#queue = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_PER_TURN })
+    this.#heldQueue = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_PER_TURN })
     this.#input = {
       findLive: name => knowledge.findLive(name),
       findRollout: name => knowledge.findRollout(name),
@@ -70,7 +77,8 @@ export class AlwaysOnServices {
     this.#isStarted = true
     for (const service of this.#state.services.values()) this.serviceChanged(service)
     const alwaysOn = this.#parts.knowledge.findMentioning('"always-on":true')
-    for (const name of [...this.#absent.keys(), ...this.#scheduled.keys(), ...alwaysOn]) this.tokenChanged(name)
+    for (const name of [...this.#held.keys(), ...this.#absent.keys(), ...this.#scheduled.keys(), ...alwaysOn])
+      this.tokenChanged(name)
   }
 
   /** Sets how many instances a token's schedule keeps: 0 between windows, and undefined if it has none. */
@@ -81,8 +89,17 @@ export class AlwaysOnServices {
     this.tokenChanged(name)
   }
 
+  /** Sets the root that holds a token through `wakes`, or undefined if none does. */
+  setHeld(name: string, root: string | undefined): void {
+    if (root === this.#held.get(name)) return
+    if (root === undefined) this.#held.delete(name)
+    else this.#held.set(name, root)
+    this.tokenChanged(name)
+  }
+
   tokenChanged(name: string): void {
-    if (this.#isStarted) this.#queue.mark(name)
+    const queue = this.#held.has(name) ? this.#heldQueue : this.#queue
+    if (this.#isStarted) queue.mark(name)
   }
 
   /** Handles a service that has started, or has been reached through another write. */
@@ -90,8 +107,8 @@ export class AlwaysOnServices {
     const isKept = keepsRunning(service.definition.effective)
     for (const name of service.references.tokenNames) {
       this.#absent.get(name)?.delete(service.id)
-      if (isKept || this.#scheduled.has(name) || this.#parts.knowledge.mentions(name, '"always-on":true'))
-        this.tokenChanged(name)
+      const hasReason = isKept || this.#scheduled.has(name) || this.#held.has(name)
+      if (hasReason || this.#parts.knowledge.mentions(name, '"always-on":true')) this.tokenChanged(name)
     }
   }
 
@@ -118,6 +135,9 @@ export class AlwaysOnServices {
   /** Handles a service that the scheduler no longer has. @returns its record, if that must stay in the store */
   forget(service: ManagedService): ArchivedService | undefined {
     const kill = this.#killed.get(service)
+    // A hold may have begun during the deletion.
+    for (const name of service.references.tokenNames)
+      if (kill === undefined && this.#held.has(name)) this.tokenChanged(name)
     if (!(kill?.isStored ?? isAlwaysOn(service))) return undefined
     const record = { ...archivedOf(service), 'killed-at': kill?.writes }
     this.addAbsent(service.id, record)
@@ -128,8 +148,12 @@ export class AlwaysOnServices {
     const { tracker } = this.#parts
     const { wanted, kept } = planAlwaysOnToken(name, this.#input, Boolean(this.#scheduled.get(name)))
     this.#need(wanted, name)
+    const root = this.#held.get(name)
+    const held = root === undefined ? undefined : planAlwaysOnToken(name, this.#input, true)
+    this.#need(held?.wanted ?? [], name, root)
     for (const service of [...tracker.servicesOf(name)]) {
       this.#keep(service, name, kept.includes(service.id))
+      this.#hold(service, name, held?.kept.includes(service.id) ? root : undefined)
       if (this.#killed.has(service) || !keepsRunning(service.definition.effective)) continue
       this.#need(planKeptService(service.definition, service.references.all(), this.#input).wanted, name)
     }
@@ -166,7 +190,8 @@ export class AlwaysOnServices {
     return !isPaused
   }
 
-  #need(wanted: readonly WantedService[], name: string): void {
+  /** @param root the token that holds this one, if that is the reason */
+  #need(wanted: readonly WantedService[], name: string, root?: string): void {
     for (const { definition, reference } of wanted) {
       const service = this.#state.services.get(definition.id)
       const killedAt = service
@@ -176,8 +201,9 @@ export class AlwaysOnServices {
       // A running service gets the newest write as a reference, because its older ones drop out of the token's history.
       if (service?.references.has(reference)) continue
       const cause = this.#scheduled.get(name) ? 'A window of its schedule is open' : 'The service is always on'
-      this.#parts.commands.startUnasked(definition, reference, cause)
-      if (service !== undefined) continue
+      if (root === undefined) this.#parts.commands.startUnasked(definition, reference, cause)
+      else this.#parts.commands.startHeld(definition, reference, root)
+      if (service !== undefined || root !== undefined) continue
       this.#state.log.info({ serviceId: definition.id, token: name }, 'starting an always-on service')
     }
   }
@@ -190,6 +216,16 @@ export class AlwaysOnServices {
     this.#keptBy.set(service, names)
     service.needs.hasAlwaysOnToken = names.size > 0
     service.needs.scheduledInstances = Math.max(0, ...[...names].map(one => this.#scheduled.get(one) ?? 0))
+    this.#state.touch(service)
+  }
+
+  #hold(service: ManagedService, name: string, root: string | undefined): void {
+    if (root === this.#holds.get(service)?.get(name)) return
+    const holds = this.#holds.get(service) ?? new Map<string, string>()
+    if (root === undefined) holds.delete(name)
+    else holds.set(name, root)
+    this.#holds.set(service, holds)
+    service.needs.heldBy = holds.values().next().value
     this.#state.touch(service)
   }
 }

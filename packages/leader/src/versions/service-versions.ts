@@ -25,6 +25,7 @@ import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
 import { SupersededVersions } from './superseded-versions.ts'
+import { TokenHolds } from './token-holds.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
 
 /** The retry delay after the stored service records could not be read. */
@@ -37,6 +38,7 @@ const RESTORE_RETRY_MS = 1_000
 export class ServiceVersions {
   readonly successions: SuccessionController
   readonly rollouts: RolloutReconciler
+  readonly holds: TokenHolds
   /** The token references of services that are not running. */
   readonly history: ReferenceHistory = new ReferenceHistory()
   /** Called after a token has changed. */
@@ -81,6 +83,11 @@ export class ServiceVersions {
     void Promise.all([this.#knowledge.ready, overrides.ready, this.#restored.promise]).then(() =>
       this.#alwaysOn.start(),
     )
+    this.holds = new TokenHolds({
+      findLive: name => this.#knowledge.findLive(name),
+      servicesOf: name => this.#tracker.servicesOf(name),
+      setHeld: (name, root) => this.#alwaysOn.setHeld(name, root),
+    })
     this.#schedules = new TokenSchedules(state, {
       findLive: name => this.#knowledge.findLive(name),
       keepInstances: (name, count) => this.#alwaysOn.setScheduled(name, count),
@@ -235,6 +242,7 @@ export class ServiceVersions {
 
   forget(service: ManagedService): void {
     this.#tracker.forget(service)
+    this.holds.serviceChanged(service)
     this.#deleted.cancel(service.id)
     const kept = this.#alwaysOn.forget(service)
     this.#lastWrites.set(service, kept === undefined ? this.#deleted.add(service) : this.#archive.put(service.id, kept))
@@ -269,6 +277,7 @@ export class ServiceVersions {
     }
     this.#statusPages.prune(token)
     this.onTokenChange(token)
+    this.holds.tokenChanged(token)
     this.#alwaysOn.tokenChanged(token)
     if (this.#knowledge.isLoaded) this.#schedules.tokenChanged(token, this.#knowledge.mentions(token, SCHEDULE_TEXT))
     this.rollouts.resume(token)
@@ -280,6 +289,7 @@ export class ServiceVersions {
     this.#tracker.add(service, this.#state.clock.nowMs())
     this.#statusPages.remember(service)
     this.#commands.redefine(service.id)
+    this.holds.serviceChanged(service)
     this.#alwaysOn.serviceChanged(service)
     this.#state.touch(service)
   }

@@ -42,6 +42,8 @@ export interface BoundFacts {
   readonly isAlwaysOn: boolean
   /** The instances that the open windows of its tokens' schedules keep. */
   readonly scheduledInstances: number
+  /** A token that is in use, and that reaches a token of this service through `wakes`. */
+  readonly heldBy?: string | undefined
 
   /** The instances that the service needs to take over from another version, or 0. */
   readonly takeoverSize: number

@@ -36,7 +36,10 @@ export function rangeForPolicy(bounds: readonly Bound[]): Pick<ScaleSpec, 'minIn
 }
 
 /** Returns the number that the policy and the rules weaker than `rule` agree on. A rule is asked about this number. */
-export function countBelow(rule: SuppliedRule, { wish, bounds }: Pick<ResolveBoundsInput, 'wish' | 'bounds'>): number {
+export function countBelow(
+  rule: SuppliedRule | 'wakes',
+  { wish, bounds }: Pick<ResolveBoundsInput, 'wish' | 'bounds'>,
+): number {
   return weakestFirst(bounds, rankOf(rule) + 1, POLICY_RANK).reduce(limit, wish.scaleTo)
 }
 

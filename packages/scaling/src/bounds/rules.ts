@@ -69,6 +69,16 @@ export const TOTAL_RULES: readonly Rule[] = [
     summary: 'At most `max-instances`. If that is not set, at most as many as the hosts have memory for.',
   },
   {
+    // The policy is not told of this rule, so the weaker rules show whether the service would stay by itself.
+    name: 'wakes',
+    summary: 'At least 1 for the serving version, while a token that lists its token in `wakes` is in use.',
+    find(facts) {
+      const { heldBy, superseded, hasOnlyDeletedTokens } = facts
+      if (heldBy === undefined || superseded !== undefined || hasOnlyDeletedTokens) return undefined
+      return { ...keepLast(facts, { reason: describeHeld(heldBy) }), lead: undefined }
+    },
+  },
+  {
     // This rule stands below `lock` and `share`, so that they are asked only about the present number.
     name: 'deleted-token',
     summary: 'Exactly the present number, if all tokens of the service are deleted. It asks for no further room.',
@@ -269,6 +279,10 @@ export const RULES: readonly Rule[] = [...TOTAL_RULES, ...LAST_INSTANCE_RULES, .
 
 /** The rules without `find`. */
 export type SuppliedRule = 'standby' | 'share' | 'release-step' | 'lock' | 'instance-limit' | 'busy-check'
+
+export function describeHeld(root: string): string {
+  return `One instance stays while ${root} is in use.`
+}
 
 function boundSuperseded(facts: BoundFacts): Terms | undefined {
   const { superseded, hold, outstanding, nowMs } = facts

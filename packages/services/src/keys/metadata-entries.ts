@@ -1,5 +1,6 @@
 import { checkDeployCommit } from '../deployments/deploy-commit.ts'
 import { checkNoWake } from '../request/no-wake.ts'
+import { checkWakes } from '../rollout/wakes.ts'
 import { checkSchedule, listLaterCronParts } from '../schedule/schedule-entry.ts'
 import { checkHosts } from '../tokens/host-entry.ts'
 import { checkCorsRules, checkDeployKeys, checkMaintenance } from '../tokens/metadata-checks.ts'
@@ -162,6 +163,16 @@ export const METADATA_ENTRIES = {
     check: checkTrafficSplit,
     about:
       'The [share of requests](versions.md#send-only-some-requests-to-a-new-version) that the newest version gets. The previous version gets the rest.',
+  },
+  wakes: {
+    since: '0.4.0',
+    mayBeIgnored: 'off',
+    isTokenOnly: true,
+    isOwnerOnly: true,
+    check: checkWakes,
+    about:
+      'Other tokens that [start with this one](keeping-instances.md#services-that-wake-together), and stay while it is in use.',
+    aboutInObjects: 'Other objects of this namespace that start with this one, and stay while it is in use.',
   },
   'withdraw-bad-versions': {
     since: '0.1.0',

@@ -159,6 +159,9 @@ function completeSpec(spec: JsonObject, object: ObjectName, { platform, config }
     // A declared minimum must hold without a first request.
     ...(Number(spec['min-instances']) >= 1 && { 'always-on': true }),
     ...spec,
+    ...(Array.isArray(spec.wakes) && {
+      wakes: spec.wakes.map(name => (typeof name === 'string' ? objectTokenName({ ...object, name }) : name)),
+    }),
     owner: user,
     'run-as-user': user,
     namespace: object.namespace,

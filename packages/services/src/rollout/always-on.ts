@@ -29,7 +29,7 @@ export function keepsRunning(description: EffectiveDescription): boolean {
  * Returns the services of a token that says `always-on` (rules Z1 and Z2). `wanted` must run. `kept` must not stop for
  * being idle; it includes the fallback, which runs until its successor is ready.
  *
- * @param isScheduled true while a window of the token's schedule is open, which has the same effect
+ * @param isScheduled true while a window of the token's schedule is open or the token is held, which has the same effect
  */
 export function planAlwaysOnToken(
   name: string,

@@ -56,6 +56,11 @@ export function chooseTokenNameForPost(body: JsonObject, sources: TokenNameSourc
   return checkTokenName(bodyToken.trim(), sources.config)
 }
 
+/** Returns true if the text has the form of a token's name. */
+export function isTokenName(text: string): boolean {
+  return text.length <= TOKEN_NAME_CHARS_MAX && TOKEN_NAME.test(text)
+}
+
 /** Checks that a name is valid for a token. */
 export function checkTokenName(name: string | undefined, config: ServicesConfig): Result<string, TokenError> {
   if (name === undefined || name === '') return err(tokenError(400, 'Must provide the token'))

@@ -99,7 +99,7 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
 }
 
 /** Checks a token whose `key` starts its service without a request. */
-function findUnattendedProblems(key: string, description: ServiceDescription, config: ServicesConfig): string[] {
+export function findUnattendedProblems(key: string, description: ServiceDescription, config: ServicesConfig): string[] {
   const lines: string[] = []
   if ((description['run-as-user'] ?? '*') === '*' && config.oneUser === undefined)
     lines.push(`Tokens with ${key} must specify a concrete run-as-user: there is no requester to run as.`)

@@ -124,6 +124,8 @@ function findUnrest(world: TokenWorld, { name, keys, features }: TokenMix): Viol
     const isDown = isOwed && hasRoom && !running.some(({ isListening }) => isListening)
     return isDown ? new Violation('always on', `${name} has no healthy instance`) : undefined
   }
+  if (life?.record !== undefined && mix.tokens.some(other => other.name !== name && staysRoot(world, other)))
+    return undefined
   const check = features.includes('no-wake') ? 'no-wake' : 'collected'
   if (life?.record === undefined || keys['idle-timeout-mins'] !== undefined) {
     const left = [...servicesOf(world, name), ...running]
@@ -134,6 +136,15 @@ function findUnrest(world: TokenWorld, { name, keys, features }: TokenMix): Viol
   if (awake.length === 0 || checks.tokens.isSplit(name)) return undefined
   const explained = awake.map(one => `${one} (${world.newest?.control.explain(one.definition.id)})`)
   return new Violation(check, `unused instances still run: ${explained.join(', ')}`)
+}
+
+/** Whether a token wakes the others, and has a reason to stay without requests. */
+function staysRoot(world: TokenWorld, token: TokenMix): boolean {
+  const { tokens } = world.checks
+  const record = tokens.find(token.name)?.record
+  if (record?.wakes === undefined) return false
+  const keepsFailing = servicesOf(world, token.name).some(cmd => cmd.endsWith(' broken'))
+  return record['always-on'] === true || tokens.isSplit(token.name) || awaitsStep(world, token) || keepsFailing
 }
 
 function findStandbySurplus({ machines, instances, mix, checks }: TokenWorld): Violation | undefined {

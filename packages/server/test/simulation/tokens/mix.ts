@@ -25,8 +25,11 @@ export const FEATURES = [
   'releases',
   'min-instances',
   'steps',
+  'wakes',
 ] as const
 export type Feature = (typeof FEATURES)[number]
+
+const DRAWN_APART: readonly Feature[] = ['standby', 'capacity', 'steps', 'wakes']
 
 export const USER = 'alice'
 /** The `mem` that every instance declares. On standby it uses between half of that and all. */
@@ -69,7 +72,7 @@ export const COMMON: Keys = {
 }
 
 /** The ways to scale. Only a token without `idle-timeout-mins` can go on standby, and those come first. */
-const SCALING: readonly Keys[] = [
+export const SCALING: readonly Keys[] = [
   {},
   { 'scaling-policy': 'kpa' },
   { 'auto-tune': true },
@@ -84,7 +87,7 @@ export function drawMix(draw: Prng, choice: MixChoice): Mix {
   const [hasStandby, hasCapacity] = [has('standby', 2), has('capacity', 2)]
   const names = choice.tokens ?? drawNames(draw)
   const tokens = names.map(name => {
-    const features = FEATURES.filter(one => one !== 'standby' && one !== 'capacity' && one !== 'steps' && has(one, 3))
+    const features = FEATURES.filter(one => !DRAWN_APART.includes(one) && has(one, 3))
     const scaling = SCALING[draw.below(choice.features?.includes('standby') ? SLEEPING_WAYS : SCALING.length)]
     const keys = { ...COMMON, ...scaling, ...drawKeys(draw, name, features), ...TOKENS[name] }
     return { name, features, keys, pauseMsMax: draw.below(2) === 0 ? 8_000 : 40_000 }
@@ -99,6 +102,16 @@ export function drawSteps(mix: Mix, draw: Prng, { features }: MixChoice): Mix {
   const withSteps = (token: TokenMix): TokenMix =>
     (features?.includes('steps') ?? draw.below(3) === 0) ? { ...token, features: [...token.features, 'steps'] } : token
   return { ...mix, tokens: mix.tokens.map(withSteps) }
+}
+
+/** Lets some tokens wake all others. It has a generator of its own, too. */
+export function drawWakes(mix: Mix, draw: Prng, { features }: MixChoice): Mix {
+  const withWakes = (token: TokenMix): TokenMix => {
+    if (!(features?.includes('wakes') ?? draw.below(3) === 0)) return token
+    const wakes = mix.tokens.flatMap(({ name }) => (name === token.name ? [] : name))
+    return { ...token, features: [...token.features, 'wakes'], keys: { ...token.keys, wakes } }
+  }
+  return { ...mix, tokens: mix.tokens.map(withWakes) }
 }
 
 /** Draws two kinds of tokens, and sometimes a third. */

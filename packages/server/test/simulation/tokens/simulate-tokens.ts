@@ -9,13 +9,14 @@ import '../../../../api/src/status/deployments.ts'
 import { Clients } from './clients.ts'
 import { requireGoodEnding } from './ending-checks.ts'
 import { requireAnswers, requireChangesEnded, requireRemoval, requireRest, requireSchedules } from './final-checks.ts'
-import { describeMix, drawMix, drawSteps, type MixChoice } from './mix.ts'
+import { describeMix, drawMix, drawSteps, drawWakes, type MixChoice } from './mix.ts'
 import { Operator } from './operator.ts'
 import { requireSickReplaced } from './sick-checks.ts'
 import { TOKEN_FAULT_KINDS, type TokenFaultKind, TokenFaults } from './token-faults.ts'
 import type { TokenMutant } from './token-mutants.ts'
 import { TokenWorld } from './token-world.ts'
 import { virtualizeGlobals } from './virtual-globals.ts'
+import { requireWakes } from './wake-checks.ts'
 
 export interface TokenSimulationOptions extends MixChoice {
   readonly seed: number
@@ -43,7 +44,8 @@ export async function simulateTokens(options: TokenSimulationOptions): Promise<T
   const { seed, mutant, trace, hasDigest = false } = options
   const draw = createPrng(seed * 7 + 2)
   const choice = mutant === undefined ? options : { features: [], ...mutant, tokens: [mutant.token] }
-  const mix = drawSteps(drawMix(draw, choice), createPrng(seed * 7 + 3), choice)
+  const withSteps = drawSteps(drawMix(draw, choice), createPrng(seed * 7 + 3), choice)
+  const mix = drawWakes(withSteps, createPrng(seed * 7 + 4), choice)
   const faults = mutant?.faults ?? TOKEN_FAULT_KINDS.filter(() => draw.below(3) === 0)
   const world = new TokenWorld({ seed, mix, routers: 2 + draw.below(2), isFleet: draw.below(4) > 0, mutant, trace })
   const injector = new TokenFaults(world, faults, 2_000 + draw.below(10_000))
@@ -103,6 +105,7 @@ async function windDown(world: TokenWorld, users: readonly { operator: Operator;
   await requireAnswers(world)
   await performAll(operator => operator.perform('remove'))
   await requireRemoval(world)
+  await requireWakes(world)
   await requireSickReplaced(world)
   await requireGoodEnding(world)
 }

@@ -62,6 +62,15 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     leaderStore: store => withWatchChanged(store, STORE_PREFIXES.tokens, token => ({ ...token, deleted: false })),
   },
   {
+    name: 'wakes-unseen',
+    shownBy: 'held',
+    token: 'plain',
+    faults: [],
+    actions: ['good'],
+    story: 'The leader reads wakes as an empty list.',
+    leaderStore: store => withWatchChanged(store, STORE_PREFIXES.tokens, token => ({ ...token, wakes: [] })),
+  },
+  {
     name: 'stopping-not-counted',
     shownBy: 'max-instances',
     token: 'limited',

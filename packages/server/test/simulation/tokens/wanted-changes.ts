@@ -50,8 +50,10 @@ export class WantedChanges {
       // No instance can start with the secrets of a deleted token. Such an instance stops as an old version does.
       const isReplaceable = ref === undefined || checks.tokens.revisionOf(ref) !== undefined
       if (!isDue || !isReplaceable || !instance.isListening) continue
-      const { affinity, 'busy-check': busyCheck } = instance.definition.effective
-      const limitMs = STEP_MS_MAX + (affinity ? SESSIONS_MS_MAX : 0) + (busyCheck ? BUSY_SECS_MAX * 1_000 : 0)
+      const { affinity, 'busy-check': busyCheck, 'single-instance': isSingle } = instance.definition.effective
+      // A single instance serves on for its job, and its limit begins anew when the routers have released it.
+      const jobMs = busyCheck ? (isSingle ? 2 : 1) * BUSY_SECS_MAX * 1_000 : 0
+      const limitMs = STEP_MS_MAX + (affinity ? SESSIONS_MS_MAX : 0) + jobMs
       const sinceMs = Math.max(calmSinceMs, this.#movedAtMs.get(instance.program.token) ?? 0)
       if (time.nowMs <= sinceMs + limitMs) continue
       return `the replacement of ${instance} has taken no step since ${sinceMs} (${newest?.control.explain(instance.definition.id)})`

@@ -1,0 +1,29 @@
+import { warnOfWakes } from '@waiter/services'
+import type { StatusRow } from '@waiter/services/status'
+import type { ApiParts } from '../api-context.ts'
+
+/** Says which of the tokens that this one lists in `wakes` will not start. */
+export function listWakeWarnings(
+  { tokens, options }: ApiParts,
+  token: string,
+  isFailing?: (name: string) => boolean,
+): readonly string[] {
+  const findLive = (name: string) => {
+    const record = tokens.find(name)?.record
+    return record?.deleted === true ? undefined : record
+  }
+  return warnOfWakes(token, { findLive, isFailing, config: options.services })
+}
+
+/** Adds those warnings to the reason of each row, and names the listed tokens that fail. */
+export async function addWakesToRows(parts: ApiParts, rows: readonly StatusRow[]): Promise<readonly StatusRow[]> {
+  const lists = ({ name, kind }: StatusRow): boolean =>
+    kind === 'token' && parts.tokens.find(name)?.record.wakes !== undefined
+  if (!rows.some(lists)) return rows
+  const overview = await parts.overview()
+  await overview.refresh()
+  const isFailing = (name: string): boolean => overview.rows.get(name)?.state === 'failing'
+  return rows.map(row =>
+    lists(row) ? { ...row, reason: [row.reason, ...listWakeWarnings(parts, row.name, isFailing)].join(' ') } : row,
+  )
+}

@@ -1,0 +1,46 @@
+// A token holds the tokens in its `wakes` while it is in use (rules Z9 to Z11).
+
+import type { TokenRecord } from '../tokens/token.ts'
+import { isTokenName } from '../tokens/token-name.ts'
+import { TEXT_LIST_SCHEMA, withSchema } from '../values/value-checks.ts'
+
+export const WAKES_MAX = 16
+export const HELD_TOKENS_MAX = 64
+
+export const checkWakes = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (value, name) => {
+  if (!Array.isArray(value) || value.length > WAKES_MAX)
+    return `${name} must be a list of at most ${WAKES_MAX} names of tokens, such as ["shop-api"].`
+  const index = value.findIndex(one => typeof one !== 'string' || !isTokenName(one))
+  return index < 0 ? undefined : `${name}[${index}] must be the name of one token, such as "shop-api".`
+})
+
+export type SkipReason = 'missing' | 'maintenance' | 'other-owner' | 'too-many'
+
+export interface HeldTokens {
+  /** The nearest ones come first. The root is not among them. */
+  readonly held: ReadonlySet<string>
+  /** The listed tokens that are not held. Their own lists are not read. */
+  readonly skipped: ReadonlyMap<string, SkipReason>
+}
+
+/** Finds the tokens that a root reaches through `wakes`. Only a write of the root or of a named token changes the result. */
+export function findHeldTokens(root: string, findLive: (name: string) => TokenRecord | undefined): HeldTokens {
+  const owner = findLive(root)?.owner
+  const reached = new Set([root])
+  const skipped = new Map<string, SkipReason>()
+  for (const lister of reached)
+    for (const name of findLive(lister)?.wakes ?? []) {
+      if (reached.has(name) || skipped.has(name)) continue
+      const reason = findSkipReason(findLive(name), owner) ?? (reached.size > HELD_TOKENS_MAX ? 'too-many' : undefined)
+      if (reason === undefined) reached.add(name)
+      else skipped.set(name, reason)
+    }
+  reached.delete(root)
+  return { held: reached, skipped }
+}
+
+function findSkipReason(token: TokenRecord | undefined, owner: string | undefined): SkipReason | undefined {
+  if (token === undefined) return 'missing'
+  if (token.owner !== owner) return 'other-owner'
+  return token.maintenance === undefined ? undefined : 'maintenance'
+}
