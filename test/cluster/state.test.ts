@@ -15,7 +15,6 @@ const TEAM = NAMESPACE === 'waiter' ? 'team' : `${NAMESPACE}-team`
 const SMALL = { image: IMAGES.shell, cpus: 0.01, mem: 128, 'single-instance': true }
 
 t.setTimeout(TEST.timeout)
-t.jobs = 2
 const waiter = await findWaiter(NAMESPACE)
 const inTeam = (...args: string[]): Promise<string> => kubectl([`--namespace=${TEAM}`, ...args])
 
@@ -46,6 +45,14 @@ t.test('an object without root keeps a path through the deletion of its pod and 
   await inTeam('delete', 'pod', '--selector=waiter/object=ledger')
   await askLedger(waiter, token)
   await writer.stop()
+
+  // Without the claim, a second pod of the token still gets no node.
+  const [{ spec }] = (await get('pods', `--namespace=${TEAM}`, '--selector=waiter/object=ledger')).items
+  const twin = { affinity: spec.affinity, containers: [{ name: 'app', image: IMAGES.pause }] }
+  await apply({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'ledger-twin', namespace: TEAM }, spec: twin })
+  const readReason = async () => (await get(`--namespace=${TEAM}`, 'pod/ledger-twin')).status.conditions?.[0].message
+  t.match(await eventually(readReason, 'the verdict of the kube-scheduler', WAIT), /anti-affinity/)
+  await inTeam('delete', 'pod/ledger-twin')
 
   await inTeam('delete', 'waitertoken/ledger')
   await write('second')
