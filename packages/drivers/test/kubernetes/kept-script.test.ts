@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t, { type Test } from 'tap'
@@ -46,7 +46,16 @@ t.test('a file that replaces its link is saved at an exit, at a stop, and at a r
 
   await t.rejects(run('e', `${replace('kill')}; kill -KILL $PPID`), { signal: 'SIGKILL' })
   t.equal(await run('e', 'cat var/shop.db'), 'kill')
-  t.equal(readFileSync(join(data, '.kept/var%shop.db/shop.db.previous'), 'utf8'), 'stop')
+  t.equal(readFileSync(join(data, '.kept.previous/var%shop.db/shop.db'), 'utf8'), 'stop')
+})
+
+t.test('a second save keeps what the link had, and the next pod finishes an interrupted one', async t => {
+  const { data, run } = begin(t)
+  await run('a', 'printf old >seed/first; rm seed; mkdir seed; printf new >seed/first')
+  t.equal(await run('a', 'cat seed/first'), 'new', 'the restart saves again')
+  t.equal(readFileSync(join(data, '.kept.previous/seed/seed/first'), 'utf8'), 'old')
+  renameSync(join(data, '.kept/seed'), join(data, '.kept.next/seed'))
+  t.equal(await run('b', 'cat seed/first'), 'new')
 })
 
 t.test('a command without such paths is not wrapped, and one without a release starts in HOME', async t => {

@@ -42,6 +42,7 @@ export interface PodTemplate {
     readonly initContainers?: readonly TemplateContainer[]
     readonly volumes?: readonly JsonObject[]
     readonly securityContext?: JsonObject
+    readonly affinity?: JsonObject
   }
 }
 

@@ -10,9 +10,10 @@ export interface KeptPlaces {
 
 /**
  * The steps of `process/kept/kept-files.ts`, with the same layout, for an image that has only a shell. `link` and `save`
- * take a path and its stored name. Each step can be repeated after a crash at any line.
+ * take a path and its stored name. Each step can be repeated after a crash at any line: a complete copy waits in
+ * `.kept.next` until `finish` has moved it. What a link had before it was replaced goes to `.kept.previous`, once.
  */
-const FUNCTIONS = `locate() { place=$release/$1; name=\${1##*/}; holder=$kept/$2; note=$release/../linked-$2; draft=$kept/%%draft; }
+const FUNCTIONS = `locate() { place=$release/$1; name=\${1##*/}; holder=$kept/$2; note=$release/../linked-$2; draft=$kept/%%draft; next=$kept.next/$2; }
 is_own() { [ -e "$place" ] && [ ! -L "$place" ]; }
 flush() { sync -f "$kept" 2>/dev/null || :; }
 begin() {
@@ -21,23 +22,26 @@ begin() {
   for end in '' -wal -journal; do [ ! -e "$place$end" ] || cp -RP "$place$end" "$draft/" || return; done
   flush
 }
+finish() {
+  [ -d "$next" ] || return 0
+  if [ -d "$holder" ]; then
+    if [ -e "$note.saved" ]; then aside=$draft; else aside=$kept.previous/$2; fi
+    mkdir -p "$kept.previous" && rm -rf "$aside" && mv "$holder" "$aside" || return
+  fi
+  : >"$note.saved" && mv "$next" "$holder" && flush
+}
 save() {
   locate "$@"
+  finish "$@" || return
   [ -e "$note" ] && is_own || return 0
-  begin || return
-  for end in '' -wal -journal; do
-    former=$holder/$name.previous$end
-    [ ! -e "$holder/$name$end" ] || { rm -rf "$former" && mv "$holder/$name$end" "$former"; } || return
-    [ ! -e "$draft/$name$end" ] || mv "$draft/$name$end" "$holder/" || return
-  done
-  flush
+  begin && mkdir -p "$kept.next" && mv "$draft" "$next" && finish "$@"
 }
 link() {
   save "$@" || return
   if [ ! -d "$holder" ]; then
     begin && { [ -e "$draft/$name" ] || [ "$3" = file ] || mkdir "$draft/$name"; } && mv "$draft" "$holder" && flush || return
   fi
-  rm -f "$note" && rm -rf "$place" && mkdir -p "\${place%/*}" && ln -s "$holder/$name" "$place" && : >"$note"
+  rm -f "$note" "$note.saved" && rm -rf "$place" && mkdir -p "\${place%/*}" && ln -s "$holder/$name" "$place" && : >"$note"
 }`
 
 /**
@@ -60,12 +64,12 @@ export function wrapForKeptPaths(command: string, keep: readonly string[], { dat
     FUNCTIONS,
     `save_all() { ${saveAll} }`,
     ...paths.map(path => `link ${wordsOf(path)} ${beginsAsDirectory(path) ? 'directory' : 'file'} || exit`),
+    // SIGKILL ends the wrapper too, so it also saves when the stop begins.
+    `child= stops=; trap 'stops=1; kill -TERM $child 2>/dev/null; save_all' TERM INT`,
     // A command in the background would otherwise read from /dev/null.
     'exec 3<&0',
     `${run} <&3 3<&- &`,
-    'child=$!',
-    // SIGKILL ends the wrapper too, so it also saves when the stop begins.
-    `trap 'kill -TERM $child 2>/dev/null; save_all' TERM INT`,
+    'child=$!; [ -z "$stops" ] || kill -TERM $child',
     'while wait $child; code=$?; kill -0 $child 2>/dev/null; do :; done',
     `trap '' TERM INT`,
     'save_all',

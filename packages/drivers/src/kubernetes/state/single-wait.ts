@@ -38,6 +38,9 @@ export function explainSingleWait(
   const { definition, namespace, trouble, claimProblem } = input
   if (!isSingleInstance(definition.core) || !isWaitForClaim(trouble)) return undefined
   if (OTHER_POD.test(trouble.message)) {
+    // The message does not say whose rule it is, and a rule of the template may never be met.
+    const hasOwnRule = definition.effective['pod-template']?.spec?.affinity?.['podAntiAffinity'] !== undefined
+    if (hasOwnRule && !trouble.message.includes('ReadWriteOncePod')) return undefined
     const message = `Another pod must end first. ${trouble.message}`
     const advice = `If its node is lost, and you are sure that it is switched off: kubectl -n ${namespace} delete pod --force POD`
     return { startTrouble: { cause: 'single-instance', message, advice }, startError: null }
