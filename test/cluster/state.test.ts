@@ -1,4 +1,6 @@
 // Data directories and single instances on the shared installation. `single-instance.test.ts` has the long run.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { OBJECT_API_VERSION, OBJECT_KIND } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
@@ -63,17 +65,20 @@ t.test('an object without root keeps a path through the deletion of its pod and 
 })
 
 t.test('a deployed folder keeps a file beside its code, until its owner removes the data', TEST, async t => {
-  const token = { ...SMALL, name: 'kept', cmd: 'exec node ledger.js', keep: ['var/ledger.db'] }
-  const folder = t.testdir({
-    '.waiter.json': JSON.stringify({ http: { auth: { type: 'bearer', bearer: { key: waiter.key } } } }),
-    'ledger.js': LEDGER,
-    'waiter-app.yaml': JSON.stringify({ ...token, env: { WORD: 'first', DB: 'var/ledger.db' } }),
-  })
+  const env = { WORD: 'first', DB: 'var/ledger.db' }
+  const token = { cpus: 0.01, mem: 128, cmd: 'exec node ledger.js', keep: [env.DB], env }
+  const folder = mkdtempSync(join(tmpdir(), 'waiter-state-'))
+  t.teardown(() => rmSync(folder, { recursive: true }))
+  const login = { http: { auth: { type: 'bearer', bearer: { key: waiter.key } } } }
+  writeFileSync(join(folder, '.waiter.json'), JSON.stringify(login), { mode: 0o600 })
+  mkdirSync(join(folder, 'kept'))
+  writeFileSync(join(folder, 'kept/ledger.js'), LEDGER)
+  writeFileSync(join(folder, 'kept/waiter-app.yaml'), JSON.stringify(token))
   const command = (...args: string[]): Promise<string> =>
     run(process.execPath, [join(ROOT, 'packages/cli/bin/waiter.mjs'), '--url', waiter.url, ...args], {
       cwd: folder,
     })
-  await command('deploy', 'kept')
+  await command('deploy', 'kept', '--name', 'kept')
   await askLedger(waiter, 'kept', '/entry', 'POST')
   await command('update', 'kept', '--env.WORD', 'second', '--wait')
   t.has(await askLedger(waiter, 'kept', '/all'), { word: 'second', entries: [{ path: '/entry' }] })
@@ -82,7 +87,7 @@ t.test('a deployed folder keeps a file beside its code, until its owner removes 
     (await get('pvc', `--namespace=${NAMESPACE}-services`)).items.filter(
       ({ metadata }: { metadata: { name: string } }) => metadata.name.startsWith('waiter-data-kept-'),
     )
-  await command('delete', 'kept')
+  await command('delete', 'kept', '--in-use')
   t.equal((await findClaims()).length, 1)
   await command('data', 'remove', 'kept')
   t.strictSame(await findClaims(), [])

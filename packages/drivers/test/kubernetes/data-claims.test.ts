@@ -189,6 +189,10 @@ t.test('a claim without a volume becomes an error after a minute', async t => {
   t.equal(explainSingleWait({ ...input, waitedMs: 59_999 })?.startError, null)
   t.match(explainSingleWait({ ...input, waitedMs: 60_000 })?.startError?.advice, `-n team describe pvc ${NAME}`)
   t.equal(explainSingleWait({ ...input, definition: web('plain'), waitedMs: 0 }), undefined)
+  const definition = shop('1', { 'pod-template': { spec: { affinity: { podAntiAffinity: {} } } } })
+  const excluded = { ...trouble, message: "2 node(s) didn't match pod anti-affinity rules" }
+  t.equal(explainSingleWait({ ...input, trouble: excluded, waitedMs: 0 })?.startError, null)
+  t.equal(explainSingleWait({ ...input, definition, trouble: excluded, waitedMs: 0 }), undefined, 'an own rule')
 })
 
 t.test('an update that lacks its volume, quota or GPU names the key that stops first', async t => {
