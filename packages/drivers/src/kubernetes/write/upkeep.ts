@@ -107,7 +107,12 @@ export class Upkeep {
     for (const { service, entry } of slow.slice(0, EVENT_QUERIES_MAX))
       tasks.push(() => this.#readEvents(service, entry))
     const unrestrict = (service: KubeService): Promise<void> => this.#restrict(service, false)
-    return [...tasks, ...listRetries({ ...this.#options, unrestrict }), ...this.#listPinDeletions(), ...claims.listTasks()]
+    return [
+      ...tasks,
+      ...listRetries({ ...this.#options, unrestrict }),
+      ...this.#listPinDeletions(),
+      ...claims.listTasks(),
+    ]
   }
 
   /** Stores the digests of a service's images first, and then writes them into its template. */
