@@ -82,7 +82,16 @@ t.test(
     const lists = parse(find(objects, 'ConfigMap', 'waiter-access').data['access.yaml'])
     t.strictSame(accessFileContent.parse(lists), { access, objectNamespaces: ['team'] })
 
-    const common = ['replicasets', 'pods', 'pods/log', 'events', 'pods/resize', 'limitranges', 'pods']
+    const common = [
+      'replicasets',
+      'pods',
+      'pods/log',
+      'events',
+      'pods/resize',
+      'limitranges',
+      'persistentvolumeclaims',
+      'pods',
+    ]
     for (const [namespace, more] of Object.entries({
       'edge-services': ['secrets', 'leases'],
       team: ['services', 'waitertokens', 'waitertokens/status'],
