@@ -7,3 +7,6 @@ control:
   resources: { requests: { cpu: 150m } }
 router:
   resources: { requests: { cpu: 150m } }
+config:
+  # The cluster reaches no public registry.
+  scheduler-config: { kubernetes: { release-image: "registry.test/waiter:dev" } }
