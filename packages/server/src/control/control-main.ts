@@ -228,7 +228,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const { httpBind } = message
   const measure = async () => ({ ...(await node.members()), ...node.measure() })
   const http =
-    httpBind && (await (await import('./serve-http.ts')).serveHttp(httpBind, { message, measure, peek, log }))
+    httpBind && (await (await import('./serve-http.ts')).serveHttp(httpBind, { message, member, measure, peek, log }))
   const self = selfOf(message, { grpc: server.address, raft: member.address })
   followRaft(member, leadership, log)
   const stopFormatWatch = watchRecordFormat(member.store, why => parent.tell({ kind: 'outdated', why }), log)
