@@ -8,6 +8,7 @@ import t from 'tap'
 import { createCommandLine } from '../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../packages/cli/test/support/folders.ts'
 import { controlPidOf, untilLed } from './support/control-nodes.ts'
+import { composeMigration } from './support/django-shop.ts'
 import { SKIPS_LONG_TESTS } from './support/long-tests.ts'
 import { createHosts, membersOf, untilVoters } from './support/several-hosts.ts'
 import { NOTICE_MS, startTraffic } from './support/traffic.ts'
@@ -27,16 +28,6 @@ const skip =
   (!isPostgresInstalled() && 'not installed: postgresql')
 
 t.setTimeout(900_000)
-
-/** A sequence ignores transactions, so it also counts the runs that fail. */
-function composeMigration(version: number, previous: number | undefined, sql: string): string {
-  const statements = [`select nextval('begun_${version}')`, sql, `create table table_${version} (id int)`]
-  return `from django.db import migrations
-class Migration(migrations.Migration):
-    dependencies = ${previous === undefined ? '[]' : `[("shop", "m${previous}")]`}
-    operations = [migrations.RunSQL(${JSON.stringify(statements)})]
-`
-}
 
 t.test('each migration begins once for each deployment, and no request fails', { skip }, async t => {
   const database = await startPostgresServer()

@@ -38,7 +38,7 @@ const platforms = {
   apps: { kind: 'marathon', marathon: { ...marathon.settings, user: 'services', ...source } },
   closed: { kind: 'marathon', marathon: unconfigured.marathon.settings },
 }
-const { runHere, directory, remove } = createCommandLine('')
+const { run: runProcess, runHere, directory, remove } = createCommandLine('')
 // The build runs as the service's user, who must be able to reach the data directory.
 chmodSync(directory, 0o711)
 const start = (password: string) =>
@@ -151,8 +151,7 @@ t.test('a signature opens one release only, and appears in no answer or log', as
 
 t.test('waiter deploy refuses before the upload what a platform cannot run', async t => {
   const cases = [
-    ['pods', { build: 'true' }, /on the platform pods cannot use a build.*an image.*build: false/],
-    ['tasks', { build: 'true' }, /on the platform tasks cannot use a build/],
+    ['tasks', { build: 'true' }, /on the platform tasks cannot use a build.*an image.*build: false/],
     ['apps', { 'data-directory': true }, /is not available on the platform apps/],
     ['closed', {}, /not available on the platform closed.*release-url.*Set scheduler to hosts/],
   ] as const
@@ -166,13 +165,48 @@ t.test('waiter deploy refuses before the upload what a platform cannot run', asy
 })
 
 t.test('a token cannot take the result of a build to another platform', async t => {
-  write('built', 'hosts', { 'index.html': 'Hello' }, { build: 'true' })
-  t.has(await deploy('built'), { code: 0, built: true })
-  const body = JSON.stringify({ ...(await waiter.api('/token?token=built')), scheduler: 'pods' })
-  t.match(await waiter.request({ method: 'POST', path: '/token?token=built', body }), {
-    status: 400,
-    text: /cannot use a build/,
+  for (const [from, scheduler] of [
+    ['hosts', 'pods'],
+    ['pods', 'hosts'],
+    ['pods', 'tasks'],
+  ] as const) {
+    write(`built-${from}`, from, { 'index.html': 'Hello' }, { build: 'true' })
+    t.has(await deploy(`built-${from}`), { code: 0 })
+    const path = `/token?token=built-${from}`
+    const body = JSON.stringify({ ...(await waiter.api(path)), scheduler })
+    const text = scheduler === 'tasks' ? /cannot use a build/ : /built on another kind of platform/
+    t.match(await waiter.request({ method: 'POST', path, body }), { status: 400, text })
+  }
+})
+
+t.test('pods build a folder, run its release step once, and run a command in its files', async t => {
+  const server = `require('http').createServer((_, s) => s.end(require('fs').readFileSync('made')))
+    .listen(process.env.PORT, process.env.POD_IP)`
+  const keys = {
+    cmd: '$WAITER_NODE server.js',
+    build: 'echo "$KEY,$OTHER,$WAITER_PASSWORD."; printf built > made',
+    'release-cmd': 'printf " released" >> made; echo migrated',
+  }
+  const waiterWith = (stdin: string, ...args: string[]) => runHere(args, { url: waiter.url, stdin })
+  write('full', 'pods', { 'server.js': server }, keys)
+  t.match(await deploy('full'), { code: 0, built: true, stderr: /\| ,,\.\n.*migrated/s })
+  t.equal((await get('full')).text, 'built released')
+  t.match(await deploy('full'), { code: 0, built: false }, 'the same inputs are built once')
+  for (const name of ['KEY', 'OTHER']) await waiterWith(`value-of-${name}`, 'secrets', 'set', 'full', name)
+  const command = await runProcess(['run', 'full', '--', 'cat made -; echo $KEY >&2; exit 3'], {
+    url: waiter.url,
+    stdin: '!',
   })
+  t.strictSame(command, { code: 3, stdout: 'built released!', stderr: 'value-of-KEY\n' })
+  t.match((await run(['logs', 'full', '--release'])).stdout, 'migrated', 'the output outlives its pod')
+
+  write('full', 'pods', {}, { ...keys, build: `${keys.build}; no-such-program`, 'build-secrets': ['KEY'] })
+  t.match(await deploy('full'), { code: 1, stderr: /\| \*\*\*,,\.\n.*code 127.*not in the image node/s })
+  write('full', 'pods', {}, { ...keys, version: '2', build: 'true', 'release-cmd': 'exit 4' })
+  t.match(await deploy('full'), { code: 1, stderr: /release step failed.*code 4/s })
+  t.equal((await get('full')).text, 'built released')
+  const isTask = (pod: { metadata: { labels?: object } }): boolean => 'waiter/task' in (pod.metadata.labels ?? {})
+  await cluster.until(() => !cluster.pods().some(isTask), 'the pods of the tasks to be gone')
 })
 
 t.test('a pod that starts after a rotation of the cluster secret still gets its release', async t => {

@@ -11,7 +11,7 @@ import {
   BUILD_CACHES_MAX,
   UNUSED_CACHE_KEPT_MS,
 } from '../../packages/drivers/src/process/releases/build-cache-rules.ts'
-import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/process/releases/build-errors.ts'
+import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/tasks/build-errors.ts'
 import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/process/releases/build-progress.ts'
 import {
   BUILDS_MAX,

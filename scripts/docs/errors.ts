@@ -71,7 +71,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_NO_SUCH_SERVICE: '404. There is no such service.',
     WTR_NO_SUCH_TASK: '404. The task belongs to another user, or its id is wrong.',
     WTR_NO_SUCH_HOST: '404. The host of the task has left the cluster.',
-    WTR_NO_TASKS: "400. The token's platform cannot run tasks. Only Waiter's own hosts can.",
+    WTR_NO_TASKS: "400. The token's platform cannot run tasks. Waiter's own hosts and Kubernetes can.",
     WTR_NO_SUCH_INSTANCE: '404. There is no such instance.',
     WTR_NO_SUCH_NODE: '404. No router of that node answers. `waiter cluster members` lists nodes.',
     WTR_NO_SUCH_MEMBER: '404. That node is no control node. `waiter cluster members` lists them.',

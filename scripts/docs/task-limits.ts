@@ -1,10 +1,13 @@
 import { TASK_COMMAND_CHARS_MAX, TASK_SECS_DEFAULT } from '../../packages/api/src/tasks/task-routes.ts'
 import { TASKS_RUNNING_MAX } from '../../packages/drivers/src/process/tasks/host-task-runner.ts'
-import { TASK_CLIENT_SILENT_MS_MAX } from '../../packages/drivers/src/process/tasks/task-keeper.ts'
-import { TASK_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/process/tasks/task-log.ts'
+import { TASK_CLIENT_SILENT_MS_MAX } from '../../packages/drivers/src/tasks/keeper.ts'
+import { TASK_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/tasks/task-log.ts'
 import { TASKS_MAX, TASKS_PER_USER_MAX } from '../../packages/leader/src/tasks/leader-tasks.ts'
 import { TASK_MS_MAX } from '../../packages/services/src/tasks/task.ts'
 import { bytes, count, duration, FIXED, type LimitSection } from './limit-cells.ts'
+import { POD_START_MS_MAX } from '../../packages/drivers/src/kubernetes/tasks/judge-task-pod.ts'
+import { POD_OUTCOMES_MAX } from '../../packages/drivers/src/kubernetes/tasks/task-follower.ts'
+import { POD_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/kubernetes/tasks/task-records.ts'
 
 export const TASK_SECTION: LimitSection = {
   title: 'Tasks',
@@ -20,5 +23,12 @@ export const TASK_SECTION: LimitSection = {
     ['output of `waiter run` that nobody has read', bytes(TASK_OUTPUT_BYTES_KEPT), 'the command waits', FIXED],
     ['tasks in the cluster', `${count(TASKS_MAX)}, shared; ${TASKS_PER_USER_MAX} per user`, 'the others wait', FIXED],
     ['tasks on a host', `${TASKS_RUNNING_MAX}, shared`, 'another host takes them, or 503', FIXED],
+    ["start of a task's pod", duration(POD_START_MS_MAX), 'the task fails', FIXED],
+    [
+      'kept output of release steps in pods',
+      `the last ${bytes(POD_OUTPUT_BYTES_KEPT)} of ${POD_OUTCOMES_MAX} steps`,
+      'the oldest is dropped',
+      FIXED,
+    ],
   ],
 }

@@ -35,7 +35,7 @@ const fileUrls: Plugin = {
 const embeddedTexts: Plugin = {
   name: 'embedded-texts',
   load: {
-    filter: { id: /\/(?:page|server)-texts\.ts$/ },
+    filter: { id: /\/(?:keeper|page|server)-texts\.ts$/ },
     handler: async id =>
       Object.entries(await import(id))
         .map(([name, value]) => `export const ${name} = ${JSON.stringify(value)}`)

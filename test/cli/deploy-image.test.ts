@@ -36,14 +36,17 @@ t.test('without an engine, a folder is read as if it had no Dockerfile', async t
   writeFiles(join(directory, 'site'), { Dockerfile: 'FROM nginx', 'index.html': '' })
   t.match(await run(['deploy', 'site', '--dry-run']), {
     code: 0,
-    stderr: /Found index.html.*Dockerfile is not used. A Dockerfile needs/s,
+    stderr: /Found index.html.*Dockerfile is not used. The platform \S+ builds no Dockerfile/s,
   })
   const unasked = await run(['deploy', 'site', '--dry-run'], { url: `${waiter.url}/absent` })
   t.match(unasked, { code: 0, stderr: /Found index.html.*did not say/s }, 'so it is without an answer')
   writeFiles(join(directory, 'site'), { 'waiter-app.yaml': { dockerfile: 'Dockerfile' } })
-  t.match(await run(['deploy', 'site']), { code: 1, stderr: /needs a container engine.*unchanged/s })
+  t.match(await run(['deploy', 'site']), { code: 1, stderr: /builds no Dockerfile.*push it.*--image.*unchanged/s })
   writeFiles(join(directory, 'only'), { Dockerfile: 'FROM nginx' })
-  t.match(await run(['deploy', 'only']), { code: 1, stderr: /needs a container engine.*deploy --image/s })
+  t.match(await run(['deploy', 'only']), {
+    code: 1,
+    stderr: /docker build --tag (\S+) only\n.*docker push \1\n.*deploy --image \1 --name only/s,
+  })
 })
 
 t.test('a wrong command line is refused', async t => {

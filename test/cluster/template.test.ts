@@ -120,7 +120,9 @@ t.test('an imported Service runs without a shell, and its references are expande
 
 t.test('a deployed folder runs as a pod, and gets each new value of a secret', async t => {
   const template = { spec: { containers: [{ name: 'app', resources: LIMITS }] } }
-  const app = { cmd: 'exec node server.js', cpus: 0.01, mem: 128, 'min-instances': 1, 'pod-template': template }
+  // The shell stays, and the grace period outlasts the test.
+  const stop = { cmd: 'node server.js; true', 'termination-grace-period-secs': 300 }
+  const app = { ...stop, cpus: 0.01, mem: 128, 'min-instances': 1, 'pod-template': template }
   writeFiles(join(directory, 'folder'), { 'server.js': SERVER, note: 'packed', 'waiter-app.yaml': JSON.stringify(app) })
   await run(['deploy', 'folder', '--watch-secs', '0'])
   t.equal((await ask('folder', 'note')).file, 'packed')
@@ -133,4 +135,6 @@ t.test('a deployed folder runs as a pod, and gets each new value of a secret', a
   await run(['delete', 'folder', '--in-use'])
   const isGone = async () => !(await kubectl(['get', inNamespace, 'secrets'])).includes('waiter-secrets-') || undefined
   await eventually(isGone, 'the Secret to be deleted with its ReplicaSet', { everyMs: 1_000, timeoutMs: 60_000 })
+  const hasEnded = async () => !JSON.stringify(await get(inNamespace, 'pods')).includes('server.js; true') || undefined
+  await eventually(hasEnded, 'SIGTERM to reach the server', { everyMs: 1_000, timeoutMs: 60_000 })
 })

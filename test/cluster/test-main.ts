@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { parseArgs } from 'node:util'
 import { ROOT } from '../../scripts/lib/install.mjs'
-import { findTests, listSuite } from '../../scripts/lib/test-plan.mjs'
+import { findTests, hasLongTests, listSuite } from '../../scripts/lib/test-plan.mjs'
 import { TestSummary } from '../../scripts/lib/test-summary.mjs'
 import { findCgroups, readMachineState } from '../support/namespaces/machine-state.ts'
 import { buildWaiterImage } from './images/waiter-image.ts'
@@ -24,12 +24,14 @@ const DISRUPTIONS = 'test/cluster/disruptions.test.ts'
 process.chdir(ROOT)
 const options = {
   stack: { type: 'string', default: 'ipv4' },
+  long: { type: 'boolean' },
   'no-build': { type: 'boolean' },
   'allow-skips': { type: 'boolean' },
 } as const
 const { values, positionals } = parseArgs({ options, allowPositionals: true })
 const stack = parseStack(values.stack)
-const files: string[] = positionals.length > 0 ? positionals.flatMap(findTests) : listSuite('cluster')
+const named: string[] = positionals.length > 0 ? positionals.flatMap(findTests) : listSuite('cluster')
+const files = values.long ? named.filter(hasLongTests) : named
 const builds = values['no-build'] !== true
 const summary = new TestSummary({ allowsSkips: values['allow-skips'] })
 
@@ -84,7 +86,11 @@ async function runContractFirst(chosen: readonly string[]): Promise<void> {
 async function runTests(chosen: readonly string[], jobs = JOBS): Promise<void> {
   if (chosen.length === 0) return
   const failedBefore = summary.failed
-  const options = [`--jobs=${jobs}`, '--timeout=600', ...summary.options]
+  const options = [
+    `--jobs=${jobs}`,
+    ...(values.long ? ['--long', '--timeout=1200'] : ['--timeout=600']),
+    ...summary.options,
+  ]
   try {
     const hasResult = await runInside([process.execPath, 'scripts/test.mjs', ...options, ...chosen])
     if (!hasResult) throw new Error('it printed no result')

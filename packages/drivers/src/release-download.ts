@@ -1,6 +1,13 @@
-import { DOWNLOAD_PATH, DOWNLOAD_USER, type ReleaseId, type ReleaseRecord, shortReleaseId } from '@waiter/releases'
+import {
+  DOWNLOAD_PATH,
+  DOWNLOAD_USER,
+  POD_ARCHITECTURE,
+  type ReleaseId,
+  type ReleaseRecord,
+  shortReleaseId,
+} from '@waiter/releases'
 import { schedulerError } from '@waiter/schedulers'
-import { type EffectiveDescription, explainNoBuild, explainNoDownload } from '@waiter/services'
+import { type EffectiveDescription, explainForeignBuild, explainNoBuild, explainNoDownload } from '@waiter/services'
 
 /** The place from which the pods or tasks of one platform get releases. */
 export interface ReleaseSource {
@@ -13,7 +20,11 @@ export interface ReleaseSource {
 }
 
 /** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` if the service has a release that this platform cannot run */
-export function assertDownloadable({ release }: EffectiveDescription, source: ReleaseSource | undefined): void {
+export function assertDownloadable(
+  { release }: EffectiveDescription,
+  source: ReleaseSource | undefined,
+  hasPods = false,
+): void {
   if (release === undefined) return
   const refuse = (message: string): Error => schedulerError('WTR_UNSUPPORTED_SERVICE', message)
   const where = `on the platform ${source?.platform ?? 'of this service'}`
@@ -21,7 +32,8 @@ export function assertDownloadable({ release }: EffectiveDescription, source: Re
   const record = source.findRecord(release)
   if (record?.signature === undefined)
     throw refuse(`This cluster does not have the release ${shortReleaseId(release)}. Deploy its folder again.`)
-  if (record.build !== undefined) throw refuse(explainNoBuild(where))
+  if (record.build === undefined || (hasPods && record.build.architecture === POD_ARCHITECTURE)) return
+  throw refuse(hasPods ? explainForeignBuild(source.platform) : explainNoBuild(where))
 }
 
 /**

@@ -4,7 +4,7 @@ import {
   BUILD_CACHES_MAX,
   selectKeptCaches,
 } from '../src/process/releases/build-cache-rules.ts'
-import { OutputMask } from '../src/process/tasks/output-mask.ts'
+import { OutputMask } from '../src/tasks/output-mask.ts'
 
 t.test('secrets are masked wherever the output is cut', async t => {
   const key = '-----BEGIN-----\nAAAAB3NzaC1yc2E\n}\n'

@@ -54,12 +54,29 @@ t.test('a release without an image runs in the default image, or else in that of
   t.equal(render().spec.template.spec.containers[0].image, 'node')
 })
 
+t.test('a release runs in the image that has built it, or in that of its language', async t => {
+  const imageOf = (cmd: string, podImage?: string): string => {
+    const build = podImage && { source: release, directoryName: 'd', architecture: 'kubernetes', podImage }
+    const own = { ...releases, languageImages: { python: 'python' }, findRecord: () => ({ ...record, build }) }
+    return render({ cmd }, { releases: own }).spec.template.spec.containers[0].image
+  }
+  t.strictSame(
+    [
+      imageOf('python3 app.py'),
+      imageOf('php -S :80'),
+      imageOf('gunicorn app', 'earlier'),
+      imageOf('node a.js', 'python'),
+    ],
+    ['python', 'node', 'earlier', 'node'],
+  )
+})
+
 t.test('a release that cannot or may not run is refused with the reason', async t => {
   const build = { source: release, directoryName: 'd', architecture: 'x64' }
   const cases = [
     [{ url: undefined }, /not available on the platform pods.*release-url/],
     [{ findRecord: () => undefined }, /does not have the release 0a0a/],
-    [{ findRecord: () => ({ ...record, build }) }, /cannot use a build/],
+    [{ findRecord: () => ({ ...record, build }) }, /cannot use a build|built on another kind of platform/],
   ] as const
   for (const [change, reason] of cases) {
     const options = { releases: { ...releases, ...change }, environmentFor: () => ({}) }

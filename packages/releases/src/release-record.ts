@@ -2,6 +2,9 @@ import type { ArchiveContent } from './entry-rules.ts'
 import { type ArchiveLimits, BUILD_LIMITS, UPLOAD_LIMITS } from './limits.ts'
 import type { ReleaseId } from './release-id.ts'
 
+/** The `architecture` of a release that a pod has made. No host has it, so none runs such a release. */
+export const POD_ARCHITECTURE = 'kubernetes'
+
 /** How a built release was made. */
 export interface BuildFacts {
   /** The uploaded release from which it was built. */
@@ -11,6 +14,8 @@ export interface BuildFacts {
   readonly architecture: string
   /** The absolute path of that directory, if the result works only there. */
   readonly path?: string
+  /** The image of the pod that has built it. */
+  readonly podImage?: string
   /** Set if the archive is a container image, as `docker save` writes it. `port` is the one that it exposes. */
   readonly image?: { readonly id: string; readonly port?: number; readonly volumes?: readonly string[] }
 }

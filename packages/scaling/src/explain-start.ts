@@ -111,7 +111,8 @@ const ADVICE = {
     exited: 'Read what it wrote. Check cmd, env and the files that the image expects.',
   },
   release: {
-    notFound: 'Check the names and paths in cmd. The program must be in the release, or installed on the host.',
+    notFound:
+      'Check the names and paths in cmd. The program must be in the release, or installed on the host. A pod has only those of its image, which the key image chooses.',
     exited:
       'Read what it wrote, or run cmd by hand. If that works, it may miss variables or files: a release has no .env ' +
       '(use env or waiter secrets), and nothing that .gitignore or .waiterignore lists.',

@@ -12,6 +12,7 @@ export { CHUNK_BYTES_MAX, findLineStart, splitLines } from './output/split-lines
 export { carryDottedNames } from './platform/dotted-names.ts'
 export { describeExit, type Ending, type InstanceFacts } from './platform/instance-records.ts'
 export { Inventory, type InventoryOptions } from './platform/inventory.ts'
+export { Conditions } from './platform/conditions.ts'
 export { KeyedLock } from './platform/keyed-lock.ts'
 export { PostponedStarts } from './platform/postponed-starts.ts'
 export { Reachability } from './platform/reachability.ts'

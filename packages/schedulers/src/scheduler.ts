@@ -2,7 +2,7 @@ import type { InstanceId, Millis, ServiceId, Term } from '@waiter/base'
 import type { EndCause, Obstacle, ServiceDefinition, StartFindings } from '@waiter/services'
 import type { OutputAnswer, OutputQuery } from './output/output.ts'
 import type { StandbyNote, StandbyRecord } from './standby.ts'
-import type { TaskRunner } from './tasks.ts'
+import type { PlatformBuilds, TaskRunner } from './tasks.ts'
 import type { ServiceUsage } from './usage.ts'
 
 /**
@@ -20,6 +20,8 @@ export interface Scheduler {
   readonly name: string
   /** Runs commands to their end. Absent if the platform cannot. */
   readonly tasks?: TaskRunner | undefined
+  /** Absent if the platform cannot build, and for Waiter's own hosts, which build without the leader. */
+  readonly builds?: PlatformBuilds | undefined
   /**
    * Yields a full listing, then every change in order, and a new listing after a gap. The first listing is delivered
    * even if nothing runs. Ends when `signal` aborts.

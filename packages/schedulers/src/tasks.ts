@@ -1,5 +1,7 @@
 import type {
+  BuildResult,
   KeptFiles,
+  PodBuildOrder,
   ServiceDefinition,
   TaskCode,
   TaskInput,
@@ -50,10 +52,22 @@ export interface HostTasks extends Omit<TaskRunner, 'place'> {
   check(place: string, definition: ServiceDefinition): Promise<void>
 }
 
+/** A build that clients follow. */
+export interface FollowedBuild {
+  readonly signal: AbortSignal
+  readonly progress: { start(place: string): void; print(text: string): void }
+}
+
+/** The builds of a platform other than Waiter's own hosts. */
+export interface PlatformBuilds {
+  /** @throws WaiterError if the build fails, or the reason of the signal */
+  run(order: PodBuildOrder, build: FollowedBuild): Promise<BuildResult>
+}
+
 /** Creates the refusal of a platform that has no tasks. */
 export function noTasks(platform: string): Error {
   return schedulerError(
     'WTR_NO_TASKS',
-    `The platform ${platform} cannot run tasks. Only processes and containers on Waiter's own hosts can.`,
+    `The platform ${platform} cannot run tasks. Only Waiter's own hosts and Kubernetes can.`,
   )
 }

@@ -85,9 +85,11 @@ export type {
   EngineOrder,
   HostOrder,
   PullOrder,
+  PodBuildOrder,
 } from './builds/build-order.ts'
+export { findLanguage, LANGUAGES, type Language } from './builds/language.ts'
 export { BUILT_IMAGE } from './builds/built-image.ts'
-export { findDeployProblem } from './builds/deploy-problem.ts'
+export { explainForeignBuild, findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
 export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile } from './builds/dockerfile/read.ts'
 export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
 export type { BaseImage } from './builds/dockerfile/scope.ts'
@@ -240,7 +242,7 @@ export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
 export { findExtraFieldProblem } from './pods/extra-fields.ts'
 export type { DataSource, PodFieldsConfig } from './pods/pod-checks.ts'
 export { inspectPodParameters } from './pods/pod-parameters.ts'
-export { APP_CONTAINER, cpuLimitOf, type TemplateContainer } from './pods/pod-template.ts'
+export { APP_CONTAINER, cpuLimitOf, type PodTemplate, type TemplateContainer } from './pods/pod-template.ts'
 export { parseQuantity } from './pods/quantity.ts'
 export type { GrantKind } from './pods/shapes.ts'
 export { isBypassService } from './request/bypass.ts'
@@ -492,6 +494,8 @@ export {
 export {
   isTaskOver,
   type KeptFiles,
+  placeOnPlatform,
+  platformOfPlace,
   reportTaskState,
   TASK_ENDS,
   TASK_ID,

@@ -130,6 +130,8 @@ const KINDS = {
   },
   /** Task id → `TaskRecord` of `@waiter/leader`. */
   tasks: { prefix: 'tasks/', content: 'the tasks that may be running', writers: ['leader'] },
+  /** Platform and task id → `PodTask` of `@waiter/drivers`. */
+  podTasks: { prefix: 'pod-tasks/', content: 'the pods of tasks, and their outcomes', writers: ['leader'] },
   /** Token name → `ScheduleRecord`. */
   schedules: { prefix: 'schedules/', content: 'the last and next calls of schedules', writers: ['routers', 'leader'] },
   /** Service id → `HistoryRecord` of `@waiter/leader`. Leaders of 0.1.0 ignore these keys. */

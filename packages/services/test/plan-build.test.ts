@@ -1,4 +1,10 @@
-import { createServicesConfig, createSimpleEntitlements, type JsonObject, planBuild } from '@waiter/services'
+import {
+  createServicesConfig,
+  createSimpleEntitlements,
+  findLanguage,
+  type JsonObject,
+  planBuild,
+} from '@waiter/services'
 import t from 'tap'
 import { complete, config, record, resolved } from './fixtures.ts'
 
@@ -22,10 +28,30 @@ t.test("a build gets the token's user, variables and memory", async t => {
 
 const quotas = new Map([['*', { cpus: 8, memMb: 1024 }]])
 const limited = { ...config, resourceLimits: { capacity: { cpus: 8, memMb: 8192 }, quotas } }
-const pods = createServicesConfig({
-  platforms: ['pods'],
-  platformKinds: { pods: 'kubernetes' } as const,
-  defaultPlatform: 'pods',
+const on = (kind: 'kubernetes' | 'mesos') =>
+  createServicesConfig({ platforms: ['other'], platformKinds: { other: kind }, defaultPlatform: 'other' })
+
+t.test('a build in a pod gets the keys that place the pod, and none that name data', async t => {
+  const keys = { 'node-selector': { disk: 'ssd' }, secrets: [{ name: 'db' }], 'run-as-user': '*' }
+  const planned = plan('alice', { ...complete, ...keys }, { config: on('kubernetes') })
+  const order = planned.ok && 'platform' in planned.value ? planned.value : undefined
+  const { 'node-selector': selector, secrets, 'run-as-user': user } = order!.definition.effective
+  t.strictSame([order?.platform, selector, secrets, user], ['other', { disk: 'ssd' }, undefined, 'alice'])
+})
+
+t.test('the programs that a script calls show its language', async t => {
+  const cases = {
+    'export PATH="$PWD/.venv/bin:$PATH"; exec gunicorn shop.wsgi': 'python',
+    'npm ci && $(python3.12 -V >/dev/null 2>&1 && echo python3.12 || echo python3) -m venv .venv': 'python',
+    'CGO_ENABLED=0 go build -o bin/server .': 'go',
+    'sh mvnw -B package': 'java',
+    [`exec "\${WAITER_NODE:-node}" .waiter/serve.mjs python`]: 'node',
+    'node go.js --to python': 'node',
+    './gradlew assemble': 'java',
+    './jre/bin/java -jar app.jar': undefined,
+    gopher: undefined,
+  }
+  for (const [script, language] of Object.entries(cases)) t.equal(findLanguage(script), language, script)
 })
 
 for (const [title, requester, description, more, status, message] of [
@@ -38,7 +64,7 @@ for (const [title, requester, description, more, status, message] of [
   ['with more memory than a service may have', 'alice', complete, { mem: 1e9 }, 400, /mem/],
   ["beyond the user's quota", 'alice', complete, { mem: 2048, config: limited }, 400, /quota of alice/],
   ['without a memory limit', 'alice', {}, {}, 400, /Set mem/],
-  ['for another platform', 'alice', complete, { config: pods }, 400, /cannot use a build/],
+  ['for another platform', 'alice', complete, { config: on('mesos') }, 400, /cannot use a build/],
   ['for an invalid name', 'alice', complete, { token: 'a b' }, 400, /oken/],
 ] as const) {
   t.test(`a build is refused ${title}`, async t => {

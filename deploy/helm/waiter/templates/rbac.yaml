@@ -25,7 +25,7 @@ rules:
   {{- end }}
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list, watch, patch, delete]
+    verbs: [get, list, watch, create, patch, delete] # get and create are for tasks and builds
   - apiGroups: [""]
     resources: [pods/log]
     verbs: [get]

@@ -21,6 +21,7 @@ import { badRequest } from '../contract/query.ts'
 import { sendPieces } from '../send-pieces.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { requireOwnRelease, requireReleases } from './release-access.ts'
+import { requireFeature } from '../tokens/version-gate.ts'
 
 export const BUILD_COMMAND_CHARS_MAX = 8192
 const IMAGE_CHARS_MAX = 1024
@@ -85,6 +86,8 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
           : planDockerfileBuild({ ...request, dockerfile }, context)
       if (!order.ok) throw tokenFailure(order.error)
       await requireReleases(parts)
+      // An earlier release would run the command on its own host.
+      if ('platform' in order.value) await requireFeature(parts, body.token, 'tasks')
       const source = await requireOwnRelease(call, parts, body.token, body.source)
       if (source.build !== undefined) throw badRequest('source must be an uploaded release, not the result of a build.')
       await streamBuild(call, parts, await addSecrets(call, parts, order.value, secrets))

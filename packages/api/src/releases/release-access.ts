@@ -1,8 +1,9 @@
 import { WaiterError } from '@waiter/base'
 import type { ClusterReleases } from '@waiter/protocol'
-import { isReleaseId, type ReleaseId, type ReleaseRecord, releaseNotFound } from '@waiter/releases'
+import { isReleaseId, POD_ARCHITECTURE, type ReleaseId, type ReleaseRecord, releaseNotFound } from '@waiter/releases'
 import {
   BUILT_IMAGE,
+  findBuiltProblem,
   findDeployProblem,
   isPermitted,
   type JsonObject,
@@ -120,10 +121,13 @@ export async function requireUsableRelease(
 
 /** @throws WaiterError WTR_TOKEN_REFUSED if a command has built the release, and the token cannot run such a result */
 async function refuseMisplacedBuild(parts: ReleaseParts, id: ReleaseId, body: JsonObject): Promise<void> {
-  const problem = findDeployProblem(body, true, parts.options.services)
-  if (problem === undefined) return
+  const { services } = parts.options
+  const hasPods = Object.values(services.platformKinds ?? {}).includes('kubernetes')
+  if (!hasPods && findDeployProblem(body, true, services) === undefined) return
   const build = (await releasesOf(parts).find([id])).get(id)?.build
-  if (build !== undefined && build.image === undefined) throw tokenFailure(problem)
+  if (build === undefined || build.image !== undefined) return
+  const problem = findBuiltProblem(body, build.architecture === POD_ARCHITECTURE, services)
+  if (problem !== undefined) throw tokenFailure(problem)
 }
 
 /** Explains a version whose archive no host has. */

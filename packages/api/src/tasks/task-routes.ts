@@ -4,7 +4,7 @@ import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, integer, text } from '../contract/query.ts'
 
-/** The id of the task and, after a dot, its host. The prefix keeps users away from the ids of release steps. */
+/** The id of the task and, after a dot, its place. The prefix keeps users away from the ids of release steps. */
 const TASK_NAME = /^(run-[0-9a-f]{32})\.(.{1,256})$/
 
 export const TASK_COMMAND_CHARS_MAX = 32_768
@@ -49,6 +49,7 @@ const inputRequest = z.strictObject({
 
 const reportSchema = z.strictObject({
   state: z.enum(['unknown', 'preparing', 'running', 'ended', 'lost']),
+  waiting: z.string().nullable().describe('Why a task that is `preparing` cannot begin yet, if that is known.'),
   output: z.array(z.strictObject({ stream: z.enum(['stdout', 'stderr']), base64: z.string() })),
   next: z.int().describe('The `from` of the next call.'),
   end: z

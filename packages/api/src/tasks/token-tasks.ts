@@ -51,7 +51,8 @@ export class TokenTasks {
     const { state, output, next } = await this.#hosts.read(task, { from, waitMs, user: this.#requester })
     const end =
       state.kind === 'ended' ? { cause: state.cause, 'exit-code': state.exitCode, message: state.message } : null
-    return { state: state.kind, output, next, end }
+    const waiting = (state.kind === 'preparing' && state.why) || null
+    return { state: state.kind, waiting, output, next, end }
   }
 
   async send(task: TaskRef, input: TaskInput): Promise<TaskReceipt> {

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { WaiterError } from '@waiter/base'
+import { quoteWord, WaiterError } from '@waiter/base'
 import { BUILT_IMAGE } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { cliError } from '../errors.ts'
@@ -67,9 +67,19 @@ export async function chooseProject(
     return { token, project, plan: { ...plan, notes: [note, ...plan.notes] }, planFor }
   } catch (error) {
     if (!(error instanceof WaiterError)) throw error
-    const advice = 'You can build the image yourself, and deploy it with waiter deploy --image.'
-    throw cliError('document', [note, advice, error.message].join('\n'), error)
+    const other = `Or run it without an image. ${error.message}`
+    throw cliError('document', [note, ...listImageCommands(token, folder), other].join('\n'), error)
   }
+}
+
+function listImageCommands(token: string, folder: string): readonly string[] {
+  const image = `REGISTRY/${token.toLowerCase()}:TAG`
+  return [
+    'With a registry that the cluster can reach, and a new tag for each version:',
+    `  docker build --tag ${image} ${quoteWord(folder)}`,
+    `  docker push ${image}`,
+    `  waiter deploy --image ${image} --name ${quoteWord(token)}`,
+  ]
 }
 
 /** Returns the reason why the cluster cannot build a Dockerfile for the token. */

@@ -71,8 +71,11 @@ async function startTask(io: Io, task: TaskClient, request: object): Promise<voi
 
 async function passOutput(io: Io, task: TaskClient, start: () => Promise<void>): Promise<TaskPage> {
   let hasBegun = false
+  let said: string | null = null
   for (let from = 0; ; ) {
     const page = await task.read(from)
+    if (page.waiting && page.waiting !== said) io.err(`waiter: Waiting. ${page.waiting}`)
+    said = page.waiting
     for (const { stream, base64 } of page.output) {
       const bytes = Buffer.from(base64, 'base64')
       if (stream === 'stdout') await io.outBytes(bytes)

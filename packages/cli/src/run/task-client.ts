@@ -13,6 +13,7 @@ const PASSING_STATUSES = [429, 502, 503, 504]
 
 export interface TaskPage {
   readonly state: TaskState['kind']
+  readonly waiting: string | null
   readonly output: readonly TaskOutput[]
   readonly next: number
   readonly end: (Pick<TaskEnd, 'cause' | 'message'> & { readonly 'exit-code': number }) | null

@@ -41,6 +41,8 @@ export interface KubernetesParts extends RemovalsOptions {
   readonly standby: PodStandby
   readonly logs: PodLogs
   readonly usage: PodUsage
+  readonly tasks?: Scheduler['tasks']
+  readonly builds?: Scheduler['builds']
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -48,11 +50,15 @@ export interface KubernetesParts extends RemovalsOptions {
 /** Runs instances as pods, with one ReplicaSet for each service. `openKubernetesScheduler` creates it. */
 export class KubernetesScheduler implements Scheduler {
   readonly name = 'kubernetes'
+  readonly tasks: Scheduler['tasks']
+  readonly builds: Scheduler['builds']
   readonly #parts: KubernetesParts
   readonly #removals: Removals
 
   constructor(parts: KubernetesParts) {
     this.#parts = parts
+    this.tasks = parts.tasks
+    this.builds = parts.builds
     this.#removals = new Removals(parts)
   }
 
@@ -71,11 +77,12 @@ export class KubernetesScheduler implements Scheduler {
   }
 
   scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
-    const { cache, limit, termFence } = this.#parts
+    const { cache, limit, sets, termFence } = this.#parts
     return this.#order(id, fence, async service => {
       if (service?.definition === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
       // The leader wants these instances, so none of them is a needless replacement.
       cache.forgetLostStandby(service)
+      await sets.followStepFiles(service, fence)
       await limit.raise(service, to, fence)
       if (service.set !== undefined) return
       // Another client has deleted the ReplicaSet. Recreate it, unless a newer leader has taken over.

@@ -24,10 +24,11 @@ import { type ClaimSettings, DataClaims } from './write/data-claims.ts'
 import { PinRecords } from './write/pin-records.ts'
 import { PodLimit } from './write/pod-limit.ts'
 import { Pods } from './write/pods.ts'
-import { type ReadSecrets, ReplicaSets } from './write/replica-sets.ts'
+import { type FindStepFiles, type ReadSecrets, ReplicaSets } from './write/replica-sets.ts'
 import { PodStandby } from './write/standby.ts'
 import { TermFence } from './write/term-fence.ts'
 import { Upkeep } from './write/upkeep.ts'
+import { loadPodTasks, type PodTaskSettings } from './tasks/open-pod-tasks.ts'
 
 export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSpecOptions, keyof AccessPolicy> {
   /** The default namespace. If undefined, the kubeconfig's namespace is used. */
@@ -66,6 +67,9 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly data?: ClaimSettings | undefined
   /** If absent, pods get no secrets. */
   readonly readSecrets?: ReadSecrets
+  /** If absent, the platform has no tasks and no builds. */
+  readonly tasks?: PodTaskSettings | undefined
+  readonly findStepFiles?: FindStepFiles | undefined
   /** If absent, tokens get no DNS names in this cluster. */
   readonly watchTokenOwners?: WatchTokenOwners | undefined
   readonly clock?: Clock
@@ -91,6 +95,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const pins = options.pinStore && new PinRecords({ store: options.pinStore, platform, clock, signal, log })
   await pins?.load()
   const selected = await readSelectedNamespaces({ ...options, platform })
+  const openTasks = options.tasks && (await loadPodTasks({ ...options.tasks, platform, clock, signal, log }))
   const namespace = options.namespace ?? connection.namespace
   // Every watch and every call in progress listens to the signal.
   setMaxListeners(0, signal)
@@ -134,16 +139,10 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   })
   const pods = new Pods(api, watch)
   const claims = new DataClaims({ ...common, cache, pods, platform, confirmTerm, data: options.data })
-  const sets = new ReplicaSets({
-    ...common,
-    cache,
-    watch,
-    specOptions: () => ({ ...options, ...policy.get() }),
-    readSecrets: options.readSecrets,
-    hasStandby: options.hasStandby ?? false,
-    pins,
-    claims,
-  })
+  const { readSecrets, findStepFiles, hasStandby = false } = options
+  const specOptions = () => ({ ...options, ...policy.get() })
+  const podParts = { ...common, specOptions, readSecrets, findStepFiles, pins, claims }
+  const sets = new ReplicaSets({ ...podParts, cache, watch, hasStandby })
   const parts = { ...common, inventory, cache, watch, sets, pods, claims, termFence, lock: new KeyedLock() }
   const standby = new PodStandby(parts)
   const upkeep = new Upkeep({ ...parts, standby, pins, term: options.term, confirmTerm })
@@ -158,5 +157,12 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const { watchTokenOwners } = options
   if (watchTokenOwners !== undefined) void keepDnsNames({ ...common, confirmTerm, watchTokenOwners })
   const logs = new PodLogs({ api, cache, lastOutput })
-  return new KubernetesScheduler({ ...parts, logs, usage: new PodUsage(parts), limit, standby })
+  return new KubernetesScheduler({
+    ...parts,
+    ...openTasks?.(podParts),
+    logs,
+    usage: new PodUsage(parts),
+    limit,
+    standby,
+  })
 }

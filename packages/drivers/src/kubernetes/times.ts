@@ -35,6 +35,8 @@ export interface Times {
   readonly claimRetryMs: number
   /** How long a pod may serve without its full requests after standby. Then the leader replaces it. */
   readonly restoreMs: number
+  /** How long the pod of a task may have an error, such as a failed pull. The kubelet tries again after ten seconds. */
+  readonly taskErrorMs: number
 }
 
 export const TIMES: Times = {
@@ -50,6 +52,7 @@ export const TIMES: Times = {
   nameRetryMs: 10_000,
   claimRetryMs: 10_000,
   restoreMs: 15_000,
+  taskErrorMs: 20_000,
 }
 
 /** Writes that no request waits for are delayed this long, so that they do not slow down a cold start. */

@@ -12,7 +12,7 @@ export interface OpenScheduler {
 
 /** The scheduler of a leader of this term. */
 export async function openScheduler(
-  cluster: FakeCluster,
+  cluster: Pick<FakeCluster, 'kubeconfigPath'>,
   term: Term,
   changes: Partial<KubernetesOptions> = {},
 ): Promise<OpenScheduler> {

@@ -40,6 +40,7 @@ async function readRun(followed: FollowedRun): Promise<Partial<StepRun>> {
   const state = first.kind !== 'unknown' && run.state === 'running' ? await read(READ_WAIT_MS) : first
   if (state.kind === 'unknown') return await startRun(followed)
   if (state.kind === 'lost') return { state: 'unknown', reason: `The host ${run.task.place} has not seen its end.` }
+  if (state.kind === 'preparing') return { state: 'running', reason: state.why }
   if (state.kind !== 'ended') return { state: 'running' }
   if (state.exitCode === 0) return await completeRun(followed)
   const isDropped = state.cause === 'not-started' && followed.findWanted() === undefined

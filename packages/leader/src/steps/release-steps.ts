@@ -9,6 +9,7 @@ import {
   isSingleInstance,
   listStepKeys,
   mayHaveRunUnrecorded,
+  platformOfPlace,
   type ReleaseStep,
   type RolloutRecord,
   releaseStepOf,
@@ -237,6 +238,9 @@ export class ReleaseSteps {
       if (tasks === undefined)
         throw new WaiterError('Its platform runs no tasks.', { code: 'WTR_NO_TASKS', status: 400 })
       const place = await tasks.place(service.definition)
+      // Each pod has files of its own, so it runs a line in `cmd` by itself.
+      if (this.#stepOf(service)?.isOnEachHost && platformOfPlace(place) !== undefined)
+        throw new WaiterError('Its instances run the line.', { code: 'WTR_NO_TASKS', status: 400 })
       this.#unplaced.delete(service)
       return place
     } catch (cause) {

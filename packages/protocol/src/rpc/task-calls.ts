@@ -1,4 +1,5 @@
 import { WaiterError } from '@waiter/base'
+import { platformOfPlace } from '@waiter/services'
 import type {
   KeptFiles,
   ServiceDefinition,
@@ -34,15 +35,26 @@ interface ControlPlace {
   readonly address: string
 }
 
-/** Serves the tasks of this host. */
-export function serveTasks(hostId: string, tasks: Pick<TaskClients, Method>): RpcService {
+/**
+ * Serves the tasks of this host.
+ *
+ * @param findPlatforms returns the tasks of the other platforms while this node leads
+ */
+export function serveTasks(
+  hostId: string,
+  own: Pick<TaskClients, Method>,
+  findPlatforms: () => Partial<Pick<TaskClients, Method>> | undefined = () => undefined,
+): RpcService {
   const handlers: TaskServiceServer = {
     callTask: ({ request }, respond) => {
       const carryOut = async (): Promise<unknown> => {
-        if (request.hostId !== hostId) throw unreachable(request.hostId)
+        const isOnPlatform = platformOfPlace(request.hostId) !== undefined
+        const tasks = isOnPlatform ? findPlatforms() : request.hostId === hostId ? own : undefined
+        if (tasks === undefined) throw unreachable(request.hostId)
         const method = METHODS.find(name => name === request.method)
-        if (method === undefined) throw outdated(hostId)
-        return await Reflect.apply(tasks[method], tasks, JSON.parse(request.argumentsJson))
+        const work = method && tasks[method]
+        if (work === undefined) throw outdated(hostId)
+        return await Reflect.apply(work, tasks, JSON.parse(request.argumentsJson))
       }
       carryOut().then(
         result => respond(null, { resultJson: JSON.stringify(result ?? null) }),
@@ -53,10 +65,12 @@ export function serveTasks(hostId: string, tasks: Pick<TaskClients, Method>): Rp
   return { definition: TaskServiceService, handlers }
 }
 
-/** Calls the tasks of any host, through the first of its control processes that answers. It needs no leader. */
+/** Calls the tasks of any host, through the first of its control processes that answers. It needs a leader only for the tasks of other platforms. */
 export class TaskClients {
   readonly #clients: ClientPool<TaskServiceClient>
   readonly #listControls: () => readonly ControlPlace[]
+  /** The control process that has last answered for a platform. It probably still leads. */
+  #leaderAddress = ''
 
   constructor(auth: NodeAuth, listControls: () => readonly ControlPlace[]) {
     this.#clients = new ClientPool(to => new TaskServiceClient(to, auth.channelCredentials, channelOptions(auth)))
@@ -100,6 +114,7 @@ export class TaskClients {
           (...rest) => this.#clients.get(address).callTask(request, ...rest),
           CALL_MS_MAX + waitMs,
         )
+        if (platformOfPlace(hostId) !== undefined) this.#leaderAddress = address
         return JSON.parse(resultJson) as Result
       } catch (error) {
         if (isUnimplemented(error)) throw outdated(hostId)
@@ -113,6 +128,10 @@ export class TaskClients {
 
   #findAddresses(hostId: string): readonly string[] {
     const controls = this.#listControls()
+    if (platformOfPlace(hostId) !== undefined) {
+      const addresses = controls.map(({ address }) => address).filter(address => address !== '')
+      return addresses.sort((a, b) => Number(b === this.#leaderAddress) - Number(a === this.#leaderAddress))
+    }
     const own = controls.filter(control => control.hostId === hostId)
     // A control node whose host is not known yet could be on this one.
     if (own.length === 0 && controls.length > 0 && controls.every(control => control.hostId !== ''))
@@ -123,7 +142,8 @@ export class TaskClients {
 
 function unreachable(hostId: string, cause?: unknown): WaiterError {
   const options = { code: 'WTR_HOST_UNREACHABLE', status: 503, retryable: true, cause } as const
-  return new WaiterError(`The host ${hostId} does not answer at present.`, options)
+  const subject = platformOfPlace(hostId) === undefined ? `The host ${hostId}` : "The leader, or the task's pod,"
+  return new WaiterError(`${subject} does not answer at present.`, options)
 }
 
 function outdated(hostId: string): WaiterError {

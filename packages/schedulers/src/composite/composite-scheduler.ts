@@ -18,12 +18,13 @@ import type {
   SilentHost,
 } from '../scheduler.ts'
 import type { StandbyNote } from '../standby.ts'
-import { noTasks, type TaskRunner } from '../tasks.ts'
+import type { PlatformBuilds, TaskRunner } from '../tasks.ts'
 import { joinUsage, type ServiceUsage } from '../usage.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
 import { CompositeView } from './composite-view.ts'
 import { type Platform, PlatformLink } from './platform-link.ts'
 import { readPlatformOutput } from './platform-output.ts'
+import { joinBuilds, joinTasks } from './composite-tasks.ts'
 
 export type { HealthySince } from './platform-link.ts'
 
@@ -45,7 +46,8 @@ export interface CompositeSchedulerOptions extends PlatformChoices {
  */
 export class CompositeScheduler implements Scheduler {
   readonly name = 'composite'
-  readonly tasks: TaskRunner | undefined
+  readonly tasks: TaskRunner
+  readonly builds: PlatformBuilds
   readonly #options: CompositeSchedulerOptions
   readonly #links: ReadonlyMap<string, PlatformLink>
   readonly #view: CompositeView
@@ -64,8 +66,9 @@ export class CompositeScheduler implements Scheduler {
     const links = platforms.map(platform => this.#createLink(platform))
     this.#links = new Map(links.map(link => [link.platform.name, link]))
     this.#view = new CompositeView({ links, log, choose: definition => this.#choose(definition) })
-    const tasks = options.hosts?.tasks
-    this.tasks = tasks && { ...tasks, place: (...order) => this.#placeTask(tasks, ...order) }
+    const platformOf = (definition: ServiceDefinition) => this.#view.ownerOf(definition.id) ?? this.#choose(definition)
+    this.tasks = joinTasks(options.hosts?.tasks, this.#links, platformOf)
+    this.builds = joinBuilds(this.#links)
     signal.addEventListener('abort', () => this.#view.close(), { once: true })
     for (const link of links) void link.run()
   }
@@ -221,13 +224,6 @@ export class CompositeScheduler implements Scheduler {
     if (term < this.#term) throw fencedError(term, this.#term)
     this.#term = term
     return this.#view.ownerOf(id)
-  }
-
-  /** No driver of a remote platform has tasks yet. */
-  async #placeTask(hostTasks: TaskRunner, definition: ServiceDefinition, avoided?: readonly string[]): Promise<string> {
-    const { name, isRemote } = (this.#view.ownerOf(definition.id) ?? this.#choose(definition)).platform
-    if (isRemote) throw noTasks(name)
-    return await hostTasks.place(definition, avoided)
   }
 
   #place(definition: ServiceDefinition): PlatformLink {

@@ -109,6 +109,11 @@ export class PlatformLink {
     return this.#isReady
   }
 
+  /** The driver, even during an outage. Undefined until it is open. */
+  get driver(): Scheduler | undefined {
+    return this.#driver
+  }
+
   get outage(): PlatformOutage | null {
     return this.#outage
   }

@@ -199,8 +199,9 @@ t.test('the requested count is published again after a failed kill', async t => 
   await view.until('the count', () => view.history.at(-1)?.kind === 'service')
 })
 
-t.test('a task of a remote platform is refused, although the hosts have tasks', async t => {
-  const { scheduler, stop } = openComposite({ east: () => new Driver() }, { hosts: new MemoryScheduler() })
+t.test('a task of a platform without tasks is refused, although the hosts have them', async t => {
+  const east = () => Object.assign(new Driver(), { tasks: undefined })
+  const { scheduler, stop } = openComposite({ east }, { hosts: new MemoryScheduler() })
   t.teardown(stop)
   await t.rejects(scheduler.tasks!.place(define('e')), {
     code: 'WTR_NO_TASKS',

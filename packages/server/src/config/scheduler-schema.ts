@@ -3,6 +3,8 @@ import { z } from 'zod'
 import { containers } from './containers-schema.ts'
 import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
 import { httpUrl, ms, positive, section } from './schema-parts.ts'
+import { LANGUAGES } from '@waiter/services'
+import { RELEASE_IMAGE } from './pod-images.ts'
 
 /** A pair `[from, to]` of ports, both included. */
 const portRange = z
@@ -39,8 +41,14 @@ const kubernetes = section('Instances as pods.', {
     .string()
     .min(1)
     .max(1_024)
-    .default('node:24.21.0-trixie-slim')
-    .describe('An image with Node and tar. It downloads releases, and runs those that have no other image.'),
+    .default(RELEASE_IMAGE)
+    .describe('An image with Node and tar. It downloads releases, keeps tasks, and runs code that has no other image.'),
+  'language-images': z
+    .partialRecord(z.enum(LANGUAGES), z.string().min(1).max(1_024))
+    .default({})
+    .describe(
+      'The images in which folders are [built and run](../operations/releases-on-platforms.md#images), by language.',
+    ),
   'router-service': z
     .string()
     .refine(

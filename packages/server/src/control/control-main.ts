@@ -51,6 +51,7 @@ import {
   type HostCapacity,
   type HostScheduler,
   type HostTasks,
+  type Scheduler,
   STOP_GRACE_MS_MIN,
 } from '@waiter/schedulers'
 import { DATA_FOLDER, STORE_PREFIXES } from '@waiter/services'
@@ -70,7 +71,7 @@ import type { AcmeSession } from './open-acme.ts'
 import { openHistory } from './open-history.ts'
 import { openHostDisk } from './open-host-disk.ts'
 import { openHostReleases } from './open-host-releases.ts'
-import { openHostRunner } from './open-host-runner.ts'
+import { openHostRunner, readStepFiles } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { openHostTasks } from './open-host-tasks.ts'
 import { checkLeaderScheduler, openLeaderScheduler } from './open-leader-scheduler.ts'
@@ -81,6 +82,7 @@ import { SecretsReader } from './secrets-reader.ts'
 /** The components that run while this node is the leader. */
 interface ControlSession extends LeaderSession {
   readonly leader: Leader
+  readonly scheduler: Scheduler
   readonly fleet: ClusterFleet
   readonly hostScheduler: HostScheduler
 }
@@ -213,11 +215,15 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       { definition: ReleaseServiceService, handlers: { ...createReleaseHandlers(releases.store, releases.held, log) } },
       serveHistory(history.local),
       serveDisk(hostId, disk.find),
-      serveTasks(hostId, ownTasks),
+      serveTasks(hostId, ownTasks, () => leadership.current?.scheduler.tasks),
       serveBuilds({
         hostId,
         drains,
-        follow: (order, signal) => runner.builds.follow(order, signal, containers?.buildOffer),
+        follow: (order, signal) =>
+          runner.builds.follow(order, signal, {
+            ...containers?.buildOffer,
+            platforms: leadership.current?.scheduler.builds,
+          }),
         builds: runner.builds,
       }),
       { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
@@ -377,6 +383,12 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     clusterSecret: message.clusterSecrets[0],
     readSecrets: definition => parts.secrets.readForPods(definition),
     findRelease: id => JSON.parse(parts.member.store.peek(STORE_PREFIXES.releases + id) ?? 'null') ?? undefined,
+    pods: {
+      sealer: openSecretSealer(message),
+      archives: parts.releases.store,
+      findStepFiles: definition =>
+        readStepFiles({ store: member.store, peek: key => member.store.peek(key) }, definition, ''),
+    },
     openObjectTokens: async () =>
       (await import('./open-object-tokens.ts')).openObjectTokens({
         leader: await leading.promise,
@@ -457,6 +469,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
   log.info({ term }, 'became leader')
   return {
     leader,
+    scheduler,
     fleet,
     hostScheduler,
     halt,

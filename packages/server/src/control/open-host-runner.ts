@@ -54,7 +54,7 @@ async function readSteps(records: StoreWithCopy, { core }: ServiceDefinition) {
   return { step, token, isConfirmed, record: text === undefined ? undefined : (JSON.parse(text) as StepRecord) }
 }
 
-async function readStepFiles(
+export async function readStepFiles(
   records: StoreWithCopy,
   definition: ServiceDefinition,
   hostId: string,

@@ -1,12 +1,18 @@
 import { type LeaderStore, type Logger, type Term, WaiterError } from '@waiter/base'
 import type { ObjectTokens } from '@waiter/drivers/kubernetes'
-import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
+import type { HostReleases, ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { Scheduler, VolumeRecords } from '@waiter/schedulers'
 import type { HealthySince } from '@waiter/schedulers/composite'
-import { computeInstanceEnvironment, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
+import {
+  computeInstanceEnvironment,
+  type OpenSecrets,
+  type SecretSealer,
+  type ServiceDefinition,
+} from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { AccessFiles } from '../config/access-files.ts'
 import { listPlatforms, releaseUrlOf } from '../config/platforms.ts'
+import { listLanguageImages } from '../config/pod-images.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { runsImages, toServicesConfig } from '../config/services-config.ts'
@@ -29,6 +35,12 @@ export interface LeaderSchedulerOptions {
   readonly readSecrets: (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
   /** Reads a release's record from this node's copy of the store. */
   readonly findRelease: (id: ReleaseId) => ReleaseRecord | undefined
+  /** What tasks and builds in pods need. Without it, there are none. */
+  readonly pods?: {
+    readonly sealer: SecretSealer
+    readonly archives: HostReleases
+    findStepFiles(definition: ServiceDefinition): Promise<string | undefined>
+  }
   /** Opens the tokens that Kubernetes objects manage. It resolves once the leader runs. */
   readonly openObjectTokens?: () => Promise<ObjectTokens>
   /** The store that has the tokens. */
@@ -142,7 +154,18 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     context: kubernetes.context,
     namespace: kubernetes.namespace,
     defaultImage: kubernetes['default-image'],
-    releases: { ...options.releases, image: kubernetes['release-image'] },
+    releases: {
+      ...options.releases,
+      image: kubernetes['release-image'],
+      languageImages: listLanguageImages(kubernetes),
+    },
+    findStepFiles: options.pods?.findStepFiles,
+    tasks: options.pods && {
+      ...options.pods,
+      store: options.store,
+      findRelease: options.findRelease,
+      buildMsMax: settings['scheduler-config'].process['build-timeout-secs'] * 1000,
+    },
     requiresNonRoot: kubernetes['require-non-root'],
     extraPodFields: kubernetes['extra-pod-fields'],
     servicesConfig: toServicesConfig(settings),

@@ -1,3 +1,4 @@
+import type { ServiceDefinition } from '../description/description.ts'
 import type { SecretsRecord } from '../secrets/secrets-record.ts'
 
 /** A build that a router has checked and authorized. A host runs it. */
@@ -16,6 +17,13 @@ export interface BuildOrder {
   readonly memMb: number
 }
 
+/** A build that runs as a pod. The leader starts it. */
+export interface PodBuildOrder extends BuildOrder {
+  readonly platform: string
+  /** The keys of the token that say in which image, where and how confined its pods run. */
+  readonly definition: ServiceDefinition
+}
+
 /** A build of a container image. The uploaded release is the context, and `env` has the values for `ARG`. */
 export interface DockerfileOrder extends Omit<BuildOrder, 'command'> {
   /** The text of the Dockerfile. */
@@ -29,7 +37,7 @@ export interface PullOrder extends Pick<BuildOrder, 'token' | 'owner' | 'user'> 
 
 /** The orders that need a host with a container engine. */
 export type EngineOrder = DockerfileOrder | PullOrder
-export type HostOrder = BuildOrder | EngineOrder
+export type HostOrder = BuildOrder | PodBuildOrder | EngineOrder
 
 export type BuildResult =
   /** `cached` is true if an earlier build had the same inputs, so that nothing ran. `port` is the one that an image exposes. */

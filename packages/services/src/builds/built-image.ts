@@ -25,9 +25,12 @@ export function findEnginePlatform(config: ServicesConfig): string | undefined {
 export function explainNoDockerfile(token: ServiceDescription, config: ServicesConfig): string | undefined {
   const enginePlatform = findEnginePlatform(config)
   const needs = "A Dockerfile needs a container engine on Waiter's own hosts"
+  const platform = findImagePlatform(token, config)
+  const isBuilt = worksOn('dockerfiles', kindOf(platform, config))
+  if (enginePlatform === undefined && !isBuilt)
+    return `The platform ${platform} builds no Dockerfile. Build the image yourself, push it to a registry, and deploy it with waiter deploy --image.`
   if (enginePlatform === undefined)
     return `${needs}, and this cluster has none. An administrator starts Waiter with --containers, or sets scheduler-config.containers.socket.`
-  const platform = findImagePlatform(token, config)
-  if (worksOn('dockerfiles', kindOf(platform, config))) return undefined
+  if (isBuilt) return undefined
   return `${needs}, but the token would run on the platform ${platform}. Set scheduler to ${enginePlatform}.`
 }

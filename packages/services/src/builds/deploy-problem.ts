@@ -28,10 +28,27 @@ export function findDeployProblem(token: JsonObject, isBuilt: boolean, config: S
   return problem === undefined ? undefined : tokenError(400, problem, {})
 }
 
-/** Explains why no command may build a token's release on a host. Returns undefined if one may. */
+/** Returns the reason why a token cannot run the result of a command, which a pod or a host has built. */
+export function findBuiltProblem(
+  token: JsonObject,
+  isFromPod: boolean,
+  config: ServicesConfig,
+): TokenError | undefined {
+  const problem = findDeployProblem(token, true, config)
+  if (problem !== undefined) return problem
+  const { name, kind } = findPlatform(token as ServiceDescription, config)
+  return isFromPod === (kind !== 'process') ? undefined : tokenError(400, explainForeignBuild(name), {})
+}
+
+export function explainForeignBuild(platform: string): string {
+  return `The release was built on another kind of platform, and may not work on ${platform}. Run waiter deploy again.`
+}
+
+/** Explains why no command may build a token's release. Returns undefined if one may. */
 export function explainNoCommandBuild(token: ServiceDescription, config: ServicesConfig): string | undefined {
   const { name, kind } = findPlatform(token, config)
   if (!worksOn('builds', kind)) return explainNoBuild(`on the platform ${name}`)
+  if (kind !== 'process') return undefined
   // The command runs outside of the image, so its result may not work there, even on the same host.
   if (mergeDefaults(token, config).image !== undefined) return explainNoBuild('with an image')
   if (config.containers?.allowsCommands !== false) return undefined

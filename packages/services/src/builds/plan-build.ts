@@ -2,23 +2,25 @@ import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
-import { mergeDefaults } from '../description/effective-description.ts'
+import { computeEffectiveDescription, mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
 import { HOW_TO_RUN_IMAGES } from '../platforms/check-platform.ts'
-import { kindOf } from '../platforms/find-platform.ts'
+import { findPlatform, kindOf } from '../platforms/find-platform.ts'
 import { refuseOtherWriter } from '../objects/object-token.ts'
 import type { TokenError, TokenRecord } from '../tokens/token.ts'
 import { authorizeTokenPost } from '../tokens/token-authorization.ts'
 import { checkTokenName, tokenError } from '../tokens/token-name.ts'
 import { validateTokenBody } from '../tokens/validate-token-body.ts'
 import type { JsonObject } from '../values/json.ts'
-import type { BuildEvent, BuildOrder, DockerfileOrder, PullOrder } from './build-order.ts'
+import type { BuildEvent, BuildOrder, DockerfileOrder, PodBuildOrder, PullOrder } from './build-order.ts'
 import { explainNoDockerfile, findEnginePlatform, findImagePlatform } from './built-image.ts'
 import { explainNoCommandBuild } from './deploy-problem.ts'
 import { checkDockerfile, describeDockerfileProblem } from './dockerfile/render.ts'
 
 /** The keys of a token that affect its build. */
 const BUILD_KEYS = ['cpus', 'env', 'mem', 'owner', 'profile', 'run-as-user', 'scheduler']
+/** Those that also affect a build in a pod. */
+const POD_KEYS = ['cmd', 'image', 'namespace', 'node-selector', 'pod-template', 'service-account', 'tolerations']
 
 interface TokenRequest {
   readonly token: string
@@ -46,7 +48,7 @@ export interface BuildContext {
 export function planBuild(
   request: BuildRequest & { readonly command: string },
   context: BuildContext,
-): Result<BuildOrder, TokenError> {
+): Result<BuildOrder | PodBuildOrder, TokenError> {
   const { token, source, command } = request
   const planned = planLimits(request, context)
   if (!planned.ok) return planned
@@ -54,7 +56,14 @@ export function planBuild(
   const { image } = request.description
   const placed = { ...description, ...(typeof image === 'string' && { image }) }
   const problem = explainNoCommandBuild(placed, context.config)
-  return problem === undefined ? ok({ ...order, source, command }) : refuse(token, problem)
+  if (problem !== undefined) return refuse(token, problem)
+  const { name: platform, kind } = findPlatform(placed, context.config)
+  if (kind === 'process') return ok({ ...order, source, command })
+  const pod = validateTokenBody(selectKeys(request.description, [...BUILD_KEYS, ...POD_KEYS]), context.config)
+  if (!pod.ok) return pod
+  const core = { ...(pod.value as ServiceDescription), 'run-as-user': order.user }
+  const definition = { id: 'build', core, effective: computeEffectiveDescription(core, context.config) }
+  return ok({ ...order, source, command, platform, definition })
 }
 
 /** Decides with whose logins and within which limits a Dockerfile is built. */
@@ -120,8 +129,7 @@ function authorize(request: TokenRequest, context: BuildContext): Result<Allowed
   const otherWriter = refuseOtherWriter(token, existing)
   if (otherWriter !== undefined) return err(otherWriter)
   const given = { ...request.description, ...(request.mem !== undefined && { mem: request.mem }) }
-  const body = Object.fromEntries(Object.entries(given).filter(([key]) => BUILD_KEYS.includes(key)))
-  const validated = validateTokenBody(body, config)
+  const validated = validateTokenBody(selectKeys(given, BUILD_KEYS), config)
   if (!validated.ok) return validated
   const description = validated.value as ServiceDescription & { readonly owner?: string }
   const live = existing?.deleted === true ? undefined : existing
@@ -132,6 +140,10 @@ function authorize(request: TokenRequest, context: BuildContext): Result<Allowed
   // Without a fixed user, each requester's service runs as that requester.
   const user = runAsUser === undefined || runAsUser === '*' ? entitlements.nameOf(requester) : runAsUser
   return ok({ description, owner: entitlements.nameOf(requester), user })
+}
+
+function selectKeys(description: JsonObject, keys: readonly string[]): JsonObject {
+  return Object.fromEntries(Object.entries(description).filter(([key]) => keys.includes(key)))
 }
 
 function refuse(token: string, message: string): Result<never, TokenError> {

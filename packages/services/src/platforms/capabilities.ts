@@ -89,7 +89,7 @@ const PROCESS: Capabilities = {
 }
 
 const KUBERNETES: Capabilities = {
-  builds: REFUSED,
+  builds: RELEASE_URL,
   'config-maps': YES,
   'data-directory': { state: 'yes', needs: 'a [storage class](data-directories.md#on-kubernetes)', since: '0.4.0' },
   dockerfiles: REFUSED,
@@ -101,12 +101,12 @@ const KUBERNETES: Capabilities = {
   'node-selector': YES,
   'pod-template': YES,
   release: RELEASE_URL,
-  'release-cmd': refused('Kubernetes runs no tasks for Waiter.'),
+  'release-cmd': YES,
   secrets: YES,
   'service-account': YES,
   'single-instance': { state: 'yes', since: '0.4.0' },
   standby: BUDGET,
-  tasks: REFUSED,
+  tasks: YES,
   'token-secrets': YES,
   tolerations: YES,
 }

@@ -15,7 +15,7 @@ export function explainNoDownload(where: string): string {
   return `release is not available ${where}. An administrator must set that platform's release-url in scheduler-config, so that its instances can download uploaded code.`
 }
 
-/** Explains that a build and its result are of no use on Kubernetes, Mesos or Marathon, and what to do instead. */
+/** Explains that a build and its result are of no use on Mesos, on Marathon or in a container, and what to do instead. */
 export function explainNoBuild(where: string): string {
   return (
     `A service ${where} cannot use a build: builds run on Waiter's own hosts, and their results may not work elsewhere. ` +

@@ -3,7 +3,7 @@ import type { ServiceDefinition } from '../description/description.ts'
 /** Names a task. An id is used once: a place that knows it does not run the task again. */
 export interface TaskRef {
   readonly id: string
-  /** Where the task runs. For processes and containers, this is the id of a host. */
+  /** Where the task runs. This is the id of a host, or a result of `placeOnPlatform`. */
   readonly place: string
 }
 
@@ -79,7 +79,7 @@ export type TaskState =
   /** The place has no record of the id. Unless it has lost its disk, or a week has passed, the command has not begun. */
   | { readonly kind: 'unknown' }
   /** The place is fetching the code or the image. If Waiter restarts there, the task is `unknown` again. */
-  | { readonly kind: 'preparing' }
+  | { readonly kind: 'preparing'; readonly why?: string | undefined }
   | { readonly kind: 'running' }
   | TaskEnd
   /** The command may have begun, and no longer runs. Nobody has seen its end, as after a power loss. */
@@ -143,6 +143,18 @@ export const TASK_WAIT_MS_MAX = 20_000
 export const TASK_MS_MAX: number = 24 * 3_600_000
 /** Ids are used as names of files and containers. */
 export const TASK_ID: RegExp = /^[a-z0-9][a-z0-9-]{7,63}$/
+
+const ON_PLATFORM = 'platform:'
+
+/** Returns the place of the tasks that another platform runs. The leader answers for them. */
+export function placeOnPlatform(platform: string): string {
+  return ON_PLATFORM + platform
+}
+
+/** Returns undefined for one of Waiter's own hosts. */
+export function platformOfPlace(place: string): string | undefined {
+  return place.startsWith(ON_PLATFORM) ? place.slice(ON_PLATFORM.length) : undefined
+}
 
 /** Whether a task has run or was refused, and will not run from now on. */
 export function isTaskOver({ kind }: TaskState): boolean {

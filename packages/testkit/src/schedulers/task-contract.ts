@@ -117,13 +117,13 @@ const CASES: Readonly<Record<string, (world: World) => Promise<void>>> = {
     assert.deepEqual(await tasks.send(task, inputOf('ab', 0, false)), { taken: 2 })
     assert.deepEqual(await tasks.send(task, inputOf('z', 9, false)), { taken: 2 })
     await tasks.send(task, inputOf('abc'))
-    assert.match((await followTask(tasks, task)).stdout, /^(ready\n)?abc$/)
+    assert.match((await followTask(tasks, task, { user })).stdout, /^(ready\n)?abc$/)
   },
   'a signal reaches the command': async ({ tasks, task, start }) => {
     await start('trap "exit 7" INT; echo ready; while :; do sleep 0.1; done', { client: { user } })
     await followTask(tasks, task, READY)
     await tasks.send(task, { user, signal: 'SIGINT' })
-    assert.deepEqual(endOf(await followTask(tasks, task)), ['exited', 7])
+    assert.deepEqual(endOf(await followTask(tasks, task, { user })), ['exited', 7])
   },
   'a terminal has the size of the client, also after a change': async ({ tasks, task, start }) => {
     const terminal = { rows: 31, columns: 91, type: 'vt100' }
@@ -131,7 +131,7 @@ const CASES: Readonly<Record<string, (world: World) => Promise<void>>> = {
     await start(`${awaitSize('31 91')}; echo ready; ${awaitSize('40 100')}; echo $TERM`, { client: { user, terminal } })
     await followTask(tasks, task, READY)
     await tasks.send(task, { user, size: { rows: 40, columns: 100 } })
-    const seen = await followTask(tasks, task)
+    const seen = await followTask(tasks, task, { user })
     assert.match(seen.stdout, /vt100\r\n$/)
     assert.deepEqual(endOf(seen), ['exited', 0])
   },

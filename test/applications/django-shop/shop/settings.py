@@ -9,7 +9,7 @@ INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes", "django.
 DATABASES = {
     "default": {
         "ENGINE": "django.db.backends.postgresql",
-        "HOST": "127.0.0.1",
+        "HOST": os.environ.get("DATABASE_HOST", "127.0.0.1"),
         "PORT": os.environ["DATABASE_PORT"],
         "NAME": "postgres",
         "USER": "postgres",

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import { type Bytes, CONTEXT_DOCKERFILE } from '@waiter/releases'
-import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood } from '../../process/releases/build-errors.ts'
+import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood } from '../../tasks/build-errors.ts'
 import type { EngineCall, EngineClient } from '../api/engine-client.ts'
 import { EngineError, hasStatus } from '../api/engine-error.ts'
 import type { HostEngine } from '../host-engine.ts'

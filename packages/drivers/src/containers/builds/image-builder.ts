@@ -14,7 +14,7 @@ import {
   readDockerfile,
   renderDockerfile,
 } from '@waiter/services'
-import { buildFailed, describeTimeout } from '../../process/releases/build-errors.ts'
+import { buildFailed, describeTimeout } from '../../tasks/build-errors.ts'
 import { type Build, type EngineBuilder, readLazily } from '../../process/releases/builds.ts'
 import type { ReleaseHost } from '../../process/releases/release-host.ts'
 import type { EngineClient } from '../api/engine-client.ts'

@@ -16,6 +16,8 @@ export const LABELS = {
   service: 'waiter/service',
   /** The service's `run-as-user`, for use by operators and network policies. */
   user: 'waiter/user',
+  /** The id of the task that a pod runs. Such a pod lacks the label of the cluster, because it is no instance. */
+  task: 'waiter/task',
   /** The name of the WaiterToken object, if the service has one. */
   object: 'waiter/object',
   /** The token, if it has `single-instance`. Pods with the same value exclude each other. */

@@ -1,4 +1,3 @@
-import { schedulerError } from '@waiter/schedulers'
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import {
   APP_CONTAINER,
@@ -8,14 +7,14 @@ import {
   type ServiceDefinition,
   type TemplateContainer,
 } from '@waiter/services'
+import { chooseImage, type ImageOptions } from './choose-image.ts'
 import { renderDataVolume, type VolumeFields } from './data-fields.ts'
 import { type DataFields, renderDataSources } from './data-sources.ts'
-import { NEEDS_IMAGE } from './refusal.ts'
 import {
   createDownloadContainer,
-  type PodReleaseSource,
   RELEASE_DIRECTORY,
   RELEASE_MOUNT,
+  RELEASE_SHELL,
   RELEASE_VOLUME,
 } from './release-fields.ts'
 
@@ -29,11 +28,11 @@ const GPU = 'nvidia.com/gpu'
 /** Marks a variable's value as the name of a key in the token's Secret. No real value contains this character. */
 const FROM_SECRET = '\0'
 
-export interface PodSpecOptions extends PodFieldsConfig {
-  /** The image for services that name none. If undefined, such services are rejected. */
-  readonly defaultImage: string | undefined
-  /** If absent, services with a release are rejected. */
-  readonly releases?: PodReleaseSource | undefined
+export interface PodSpecOptions extends PodFieldsConfig, ImageOptions {
+  /** The release in which the service's release step has left its files. Pods download it instead of the token's. */
+  readonly stepFiles?: string | undefined
+  /** If true, the pod gets no token of its service account. */
+  readonly hasNoAccountToken?: boolean
   /** If true, pods meet the `restricted` Pod Security Standard instead of `baseline`. */
   readonly requiresNonRoot: boolean
   /** Returns an instance's environment variables. Never log them, because they contain the service's password. */
@@ -60,7 +59,11 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   const download =
     release &&
     options.releases &&
-    createDownloadContainer({ ...effective, release }, options.releases, requestsOf(effective))
+    createDownloadContainer(
+      { ...effective, release: options.stepFiles ?? release },
+      options.releases,
+      requestsOf(effective),
+    )
   // The download comes first, so that the user's init containers can mount the release.
   const init = [...(download ? [download] : []), ...(initContainers ?? []).map(createOther)]
   const gpuTolerations = effective.gpus ? [{ key: GPU, operator: 'Exists', effect: 'NoSchedule' }] : []
@@ -75,7 +78,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
     nodeSelector: effective['node-selector'],
     tolerations: [...(effective.tolerations ?? []), ...gpuTolerations],
     serviceAccountName: effective['service-account'],
-    automountServiceAccountToken: effective['service-account'] !== undefined,
+    automountServiceAccountToken: effective['service-account'] !== undefined && !options.hasNoAccountToken,
     terminationGracePeriodSeconds: Math.ceil(computeStopGraceMs(effective) / 1000),
     // Service links would add environment variables for every Service in the namespace.
     enableServiceLinks: false,
@@ -104,7 +107,7 @@ function createAppContainer(
     command: effective.cmd,
     variables: {
       ...options.environmentFor(definition, ports),
-      ...(release && { WAITER_RELEASE: release }),
+      ...(release && { WAITER_RELEASE: release, WAITER_NODE: 'node' }),
       ...volume.variables,
       ...placeholders,
     },
@@ -117,11 +120,12 @@ function createAppContainer(
   // The keys are optional, so that a container can restart after one was removed. `envFrom` makes it wait for the
   // Secret itself, and gives it the keys that were added since the pod was created.
   const wholeSecret = secret === undefined ? [] : [{ secretRef: { name: secret.name } }]
+  const command = [...(release ? RELEASE_SHELL : []), '/bin/sh', '-c', volume.wrap(shell.command)]
   return {
     ...(release && { workingDir: RELEASE_DIRECTORY }),
     ...restrict(template, options),
     image: chooseImage(effective, options),
-    ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(volume.wrap(shell.command))] }),
+    ...(effective.cmd === '' ? {} : { command: command.map(escapeDollars) }),
     // Waiter's variables come last, because Kubernetes uses the later of two variables with the same name.
     env: [...(template.env ?? []), ...data.env, ...variables],
     envFrom: [...(template.envFrom ?? []), ...data.envFrom, ...wholeSecret],
@@ -178,13 +182,7 @@ function memoryOf({ mem }: EffectiveDescription): string {
   return `${Math.ceil(mem)}Mi`
 }
 
-function chooseImage(effective: EffectiveDescription, { defaultImage, releases }: PodSpecOptions): string {
-  const image = effective.image ?? defaultImage ?? (effective.release === undefined ? undefined : releases?.image)
-  if (image !== undefined) return image
-  throw schedulerError('WTR_UNSUPPORTED_SERVICE', NEEDS_IMAGE)
-}
-
 /** Doubles each `$`, because Kubernetes expands `$(NAME)` in commands and variables, and turns `$$` into `$`. */
-function escapeDollars(text: string): string {
+export function escapeDollars(text: string): string {
   return text.replaceAll('$', '$$$$')
 }

@@ -1,24 +1,42 @@
 import { schedulerError } from '@waiter/schedulers'
-import { cpuLimitOf, type EffectiveDescription } from '@waiter/services'
+import { cpuLimitOf, type EffectiveDescription, type Language } from '@waiter/services'
 import { assertDownloadable, downloadUrlOf, type ReleaseSource } from '../../release-download.ts'
 import { type AccessPolicy, namespaceOf } from './access.ts'
 import { DOWNLOAD_SCRIPT } from './download-script.ts'
 
 /** The name of the init container that downloads a release, and of the volume that holds it. */
 export const RELEASE_CONTAINER = 'waiter-release'
-const MOUNT_PATH = '/waiter'
+export const RELEASE_MOUNT_PATH = '/waiter'
 /** The directory in which the command of a service with a release starts. */
-export const RELEASE_DIRECTORY: string = `${MOUNT_PATH}/release`
-export const RELEASE_MOUNT: object = { name: RELEASE_CONTAINER, mountPath: MOUNT_PATH }
+export const RELEASE_DIRECTORY: string = `${RELEASE_MOUNT_PATH}/release`
+export const RELEASE_MOUNT: object = { name: RELEASE_CONTAINER, mountPath: RELEASE_MOUNT_PATH }
 export const RELEASE_VOLUME: object = { name: RELEASE_CONTAINER, emptyDir: {} }
+/**
+ * Goes before the command of a release. A shell that is the first process of a container passes no SIGTERM on, so
+ * deployed code would always be killed at the end of its grace period. As on a host, all its processes get the signal.
+ */
+export const RELEASE_SHELL: readonly string[] = [
+  '/bin/sh',
+  '-c',
+  `[ $$ = 1 ] || exec "$@"
+trap 'kill -TERM -1; while kill -0 -1 2>/dev/null; do sleep 0.1; done; exit 143' TERM
+"$@" & wait $!`,
+  'waiter',
+]
 /** The download runs as this user and group, whichever user its image has. */
 const DOWNLOAD_UID = 65_532
 /** Node and tar need this much memory, even if the service needs less. */
 const DOWNLOAD_MEM_MB_MIN = 128
 
+interface Requests {
+  readonly cpu: string
+  readonly memory: string
+}
+
 export interface PodReleaseSource extends ReleaseSource {
-  /** An image with Node and tar. It runs the download, and services that have no other image. */
+  /** An image with Node and tar. It runs the download, the keepers of tasks, and services that have no other image. */
   readonly image: string
+  readonly languageImages?: Readonly<Partial<Record<Language, string>>>
 }
 
 /** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` if the service has a release that its pods cannot or may not get */
@@ -26,7 +44,7 @@ export function assertPodRelease(
   effective: EffectiveDescription,
   options: AccessPolicy & { readonly releases?: PodReleaseSource | undefined },
 ): void {
-  assertDownloadable(effective, options.releases)
+  assertDownloadable(effective, options.releases, true)
   const { release, 'run-as-user': user } = effective
   const namespace = namespaceOf(effective, options)
   // Users may have kubectl access to other namespaces. There they could read the signature from a pod, or forge a
@@ -40,34 +58,41 @@ export function assertPodRelease(
 }
 
 /**
- * Creates the init container that downloads and unpacks a release. It meets the `restricted` Pod Security Standard.
+ * Creates the init container that downloads and unpacks a release.
  *
  * @param requests those of the service's container. Equal requests leave the pod's size unchanged, and satisfy a quota.
- *   For the same reason it gets that container's CPU limit.
  */
 export function createDownloadContainer(
-  {
-    release,
-    mem,
-    'pod-template': template,
-  }: Pick<EffectiveDescription, 'mem' | 'pod-template'> & { readonly release: string },
+  effective: Pick<EffectiveDescription, 'mem' | 'pod-template'> & { readonly release: string },
   source: PodReleaseSource,
-  requests: { readonly cpu: string; readonly memory: string },
+  requests: Requests,
 ): object {
+  const { release, mem } = effective
   return {
     name: RELEASE_CONTAINER,
     image: source.image,
     command: ['node', '-e', DOWNLOAD_SCRIPT],
-    workingDir: MOUNT_PATH,
+    workingDir: RELEASE_MOUNT_PATH,
     env: [
       { name: 'WAITER_RELEASE', value: release },
       { name: 'WAITER_RELEASE_URL', value: downloadUrlOf(release, source) },
     ],
     volumeMounts: [RELEASE_MOUNT],
-    resources: {
-      requests,
-      limits: { cpu: cpuLimitOf(template), memory: `${Math.max(DOWNLOAD_MEM_MB_MIN, Math.ceil(mem))}Mi` },
-    },
+    ...createOwnContainer(effective, requests, Math.max(DOWNLOAD_MEM_MB_MIN, Math.ceil(mem))),
+  }
+}
+
+/**
+ * Returns the fields that Waiter's own containers share. They meet the `restricted` Pod Security Standard, and have the
+ * CPU limit of the service's container, which a quota may require.
+ */
+export function createOwnContainer(
+  { 'pod-template': template }: Pick<EffectiveDescription, 'pod-template'>,
+  requests: Requests,
+  memMbMax: number,
+): object {
+  return {
+    resources: { requests, limits: { cpu: cpuLimitOf(template), memory: `${memMbMax}Mi` } },
     securityContext: {
       runAsNonRoot: true,
       runAsUser: DOWNLOAD_UID,

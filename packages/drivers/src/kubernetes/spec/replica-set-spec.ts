@@ -44,15 +44,7 @@ export function createReplicaSetSpec(
   secrets?: OpenSecrets,
 ): ReplicaSetSpec {
   const { id, effective } = definition
-  const denial = findDenial(effective, options)
-  if (denial !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', denial)
-  const foreign = listUnsupported(effective, 'kubernetes')
-  if (foreign.length > 0)
-    throw schedulerError(
-      'WTR_UNSUPPORTED_SERVICE',
-      `Kubernetes does not support ${foreign.join(', ')}. Remove that, or choose another platform with scheduler.`,
-    )
-  assertPodRelease(effective, options)
+  assertRunsAsPods(effective, options)
   const name = replicaSetName(id, options.servicePrefix)
   const matchLabels = { [LABELS.cluster]: labelValue(options.clusterName), [LABELS.service]: name }
   const object = objectOfService(effective)
@@ -90,6 +82,19 @@ export function createReplicaSetSpec(
       },
     },
   }
+}
+
+/** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` if the service may not or cannot run as pods */
+export function assertRunsAsPods(effective: ServiceDefinition['effective'], options: ReplicaSetSpecOptions): void {
+  const denial = findDenial(effective, options)
+  if (denial !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', denial)
+  const foreign = listUnsupported(effective, 'kubernetes')
+  if (foreign.length > 0)
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      `Kubernetes does not support ${foreign.join(', ')}. Remove that, or choose another platform with scheduler.`,
+    )
+  assertPodRelease(effective, options)
 }
 
 function renderDefinition(definition: ServiceDefinition): string {

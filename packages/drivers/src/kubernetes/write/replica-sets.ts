@@ -26,6 +26,9 @@ const EMPTY_HOOK = /preStop: Required value/
 /** Returns the secrets of a service's token, or undefined if it has none. */
 export type ReadSecrets = (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
 
+/** Returns the release in which a service's release step has left its files, if it has. */
+export type FindStepFiles = (definition: ServiceDefinition) => Promise<string | undefined>
+
 export interface ReplicaSetsOptions {
   readonly api: ApiClient
   readonly cache: ClusterCache
@@ -34,6 +37,7 @@ export interface ReplicaSetsOptions {
   readonly specOptions: () => ReplicaSetSpecOptions
   readonly readSecrets: ReadSecrets | undefined
   readonly pins: PinRecords | undefined
+  readonly findStepFiles: FindStepFiles | undefined
   readonly claims: DataClaims
   readonly hasStandby: boolean
   readonly group: string
@@ -52,6 +56,8 @@ export interface SetChange {
 export class ReplicaSets {
   readonly #options: ReplicaSetsOptions
   readonly #secrets: ServiceSecrets
+  /** The files of its release step that this leader has put into the template of a service. */
+  readonly #stepFiles = new WeakMap<KubeService, string>()
   #lacksSleepHooks = false
 
   constructor(options: ReplicaSetsOptions) {
@@ -134,6 +140,16 @@ export class ReplicaSets {
   redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
     const isRestricted = service.set !== undefined && service.set.restriction !== 'none'
     return this.#withKnownHooks(() => this.#redefine(service, definition, isRestricted, fence))
+  }
+
+  /** A ReplicaSet is older than the result of its release step. Call this before it gets its first pod. */
+  async followStepFiles(service: KubeService, fence: Fence): Promise<void> {
+    const { definition, set } = service
+    if (definition === undefined || set?.replicas !== 0) return
+    const files = await this.#options.findStepFiles?.(definition)
+    if (files === undefined || files === this.#stepFiles.get(service)) return
+    await this.redefine(service, definition, fence)
+    this.#stepFiles.set(service, files)
   }
 
   /** Makes new pods meet the Pod Security Standard `restricted`, or ends that. */
@@ -228,7 +244,8 @@ export class ReplicaSets {
     isRestricted: boolean,
   ): Promise<ReplicaSetSpec> {
     const pins = this.#options.pins?.get(definition.id) ?? {}
-    const options = { ...this.#options.specOptions(), pins, lacksSleepHooks: this.#lacksSleepHooks }
+    const stepFiles = await this.#options.findStepFiles?.(definition)
+    const options = { ...this.#options.specOptions(), pins, stepFiles, lacksSleepHooks: this.#lacksSleepHooks }
     const set = createReplicaSetSpec(
       definition,
       isRestricted ? { ...options, requiresNonRoot: true } : options,

@@ -4,10 +4,9 @@ import type { ApiClient } from '../api/api-client.ts'
 import { hasReason, hasStatus, unlessGone } from '../api/api-error.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { secretName } from '../spec/names.ts'
-import type { ReplicaSetSpec } from '../spec/replica-set-spec.ts'
 
 /**
- * Writes the Secret objects from which pods get the secrets of their tokens, one for each ReplicaSet. It never reads a
+ * Writes the Secret objects from which pods get the secrets of their tokens, one for each ReplicaSet or task. It never reads a
  * Secret, so Waiter needs no permission for that.
  */
 export class ServiceSecrets {
@@ -22,7 +21,11 @@ export class ServiceSecrets {
    *
    * @param uid the ReplicaSet's uid, once it exists. Kubernetes then deletes the Secret with the ReplicaSet.
    */
-  async write(set: ReplicaSetSpec['metadata'], { values }: OpenSecrets, uid?: string): Promise<void> {
+  async write(
+    set: ObjectName & { readonly labels: object },
+    { values }: Pick<OpenSecrets, 'values'>,
+    uid?: string,
+  ): Promise<void> {
     const place = placeOf(set)
     const ownerReferences =
       uid === undefined ? [] : [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name: set.name, uid }]
@@ -49,7 +52,7 @@ export class ServiceSecrets {
     }
   }
 
-  /** Deletes the Secret of a ReplicaSet that could not be created. */
+  /** Deletes the Secret of a task, or of a ReplicaSet that could not be created. */
   async delete(set: ObjectName): Promise<void> {
     await unlessGone(this.#api.delete(objectPath('secrets', placeOf(set))))
   }

@@ -1,29 +1,16 @@
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
-import {
-  type BuildOrder,
-  describeUnreadable,
-  isTaskOver,
-  openSecrets,
-  TASK_WAIT_MS_MAX,
-  type TaskState,
-} from '@waiter/services'
+import { type BuildOrder, isTaskOver, TASK_WAIT_MS_MAX, type TaskState } from '@waiter/services'
 import { findBarrier } from '../sandboxes.ts'
 import { type ProcessCommand, ProcessTasks } from '../tasks/process-tasks.ts'
 import { TaskKeepers } from '../tasks/task-keepers.ts'
-import {
-  BUILD_OUTPUT_BYTES_MAX,
-  buildFailed,
-  buildInterrupted,
-  describeFlood,
-  describeTimeout,
-} from './build-errors.ts'
+import { BUILD_OUTPUT_BYTES_MAX, buildInterrupted, describeFlood, describeBuildEnd } from '../../tasks/build-errors.ts'
 import type { HeldDirectory } from './release-directories.ts'
 import { offerNode } from './release-environment.ts'
 import type { ReleaseHost } from './release-host.ts'
+import { listBuildVariables, openBuildSecrets } from '../../tasks/build-inputs.ts'
 
-const EXIT_NOT_FOUND = 127
 /** Builds overload their hosts, and nobody else can ask again, so a slow keeper gets much time. */
 const KEEPER_PATIENCE_MS = 60_000
 
@@ -103,7 +90,7 @@ export class BuildTasks {
 async function describeCommand(host: ReleaseHost, build: BuildCommand): Promise<ProcessCommand> {
   const { order, held, home, signal } = build
   const { identity } = held
-  const secrets = openBuildSecrets(host, order)
+  const secrets = openBuildSecrets(order, host.secretSealer)
   const own = { ...order.env, ...secrets }
   const path = own['PATH'] ?? host.starterEnvironment['PATH']
   return {
@@ -118,40 +105,24 @@ async function describeCommand(host: ReleaseHost, build: BuildCommand): Promise<
     masked: Object.values(secrets),
     environment: {
       ...host.readDownloadSettings(),
-      CI: 'true',
-      PYTHONUNBUFFERED: '1',
       ...(home !== undefined && { HOME: home, WAITER_BUILD_CACHE: join(home, '.cache') }),
-      ...own,
+      ...listBuildVariables(order, own),
       ...(await offerNode(host.directories, { identity, path, signal })),
-      LOGNAME: order.user,
-      USER: order.user,
-      WAITER_MEM_MB: String(order.memMb),
-      WAITER_TOKEN: order.token,
     },
   }
 }
 
-function openBuildSecrets({ secretSealer }: ReleaseHost, { token, secrets }: BuildOrder): Record<string, string> {
-  if (secrets === undefined) return {}
-  if (secretSealer === undefined) throw new Error('it has no key for secrets')
-  const { values, unreadable } = openSecrets(token, secrets, secretSealer)
-  if (unreadable.length === 0) return values
-  const { message, advice } = describeUnreadable(token, unreadable)
-  throw buildFailed(`${message} ${advice}`)
-}
-
 function describeFailure(host: ReleaseHost, { order, held }: BuildCommand, state: TaskState): Error {
   if (state.kind !== 'ended') return buildInterrupted(`the host ${host.hostId} has lost its task`)
-  const { cause, exitCode, signal, message } = state
+  const { cause, message } = state
   if (cause === 'stopped') return buildInterrupted(`the host ${host.hostId} is stopping`)
   if (cause === 'not-started') return new Error(message.replace(/\.$/, ''))
-  if (cause === 'time-limit') return describeTimeout(host.buildMsMax)
-  if (cause === 'memory-limit')
-    return buildFailed(`The build needs more than its limit of ${order.memMb} MiB of memory. Raise build-mem or mem.`)
-  const sentences = [signal ? `The build was killed by ${signal}.` : `The build exited with code ${exitCode}.`]
-  if (exitCode === EXIT_NOT_FOUND)
-    sentences.push(`A program that it calls is not on the PATH of the host ${host.hostId}.`)
   const barrier = held.identity === null ? null : findBarrier(host.directories.root)
-  if (barrier !== null) sentences.push(`Its user may be unable to enter ${barrier}: run chmod o+x on that directory.`)
-  return buildFailed(sentences.join(' '))
+  return describeBuildEnd(state, {
+    buildMsMax: host.buildMsMax,
+    memMb: order.memMb,
+    programs: `on the PATH of the host ${host.hostId}`,
+    advice:
+      barrier === null ? undefined : `Its user may be unable to enter ${barrier}: run chmod o+x on that directory.`,
+  })
 }

@@ -6,13 +6,15 @@ import { BUILD_LIMITS, type ReleaseId } from '@waiter/releases'
 import type { BuildEvent, BuildOrder, BuildResult, EngineOrder, HostOrder, RunningTask } from '@waiter/services'
 import { runArchiveJob } from './archive-worker.ts'
 import type { BuildCaches } from './build-caches.ts'
-import { buildFailed, buildInterrupted } from './build-errors.ts'
+import { buildFailed, buildInterrupted } from '../../tasks/build-errors.ts'
 import { BuildProgress } from './build-progress.ts'
 import type { BuildTasks } from './build-tasks.ts'
 import { Lanes } from './lanes.ts'
 import type { HeldDirectory } from './release-directories.ts'
 import { describeHostTrouble, type ReleaseHost } from './release-host.ts'
 import { nameDirectory, nameTenant } from './release-place.ts'
+import type { PlatformBuilds } from '@waiter/schedulers'
+import { listBuildInputs } from '../../tasks/build-inputs.ts'
 
 /** The limit on builds that run at once on a host. */
 export const BUILDS_RUNNING_MAX: number = 2
@@ -46,6 +48,8 @@ export interface EngineBuilder {
 /** The kinds of orders that a host takes. */
 export interface BuildOffer {
   readonly builder?: EngineBuilder | undefined
+  /** Present while this node leads. */
+  readonly platforms?: PlatformBuilds | undefined
   /** False if no command may run on the host outside of a container. */
   readonly allowsCommands?: boolean | undefined
 }
@@ -98,8 +102,15 @@ export class Builds {
   }
 
   /** Checks that this host can take an order. Returns the hash of its inputs, and the function that carries it out. */
-  async #admit(order: HostOrder, { builder, allowsCommands }: BuildOffer): Promise<{ inputs: string; work: Work }> {
+  async #admit(
+    order: HostOrder,
+    { builder, platforms, allowsCommands }: BuildOffer,
+  ): Promise<{ inputs: string; work: Work }> {
     const { hostId, findIdentity } = this.#host
+    if ('platform' in order) {
+      if (platforms === undefined) throw buildInterrupted(`the host ${hostId} does not lead`)
+      return { inputs: hash('sha256', JSON.stringify(order)), work: build => platforms.run(order, build) }
+    }
     if ('command' in order) {
       if (allowsCommands === false)
         throw buildFailed(
@@ -226,15 +237,8 @@ export class Builds {
     return release
   }
 
-  /**
-   * The memory limit is no input, because it does not change the result of a build that succeeds. A secret counts by the
-   * time of its last change, because the hash is public, and would let anybody test guesses of the value.
-   */
-  #hashInputs({ token, user, source, command, env, secrets }: BuildOrder, root = ''): string {
-    const variables = Object.entries(env).sort(([a], [b]) => (a < b ? -1 : 1))
-    const changes = secrets?.secrets.map(secret => [secrets.id, secret.name, secret['last-update-time']]) ?? []
-    const inputs = [token, user, source, command, variables, this.#host.architecture, root, ...changes]
-    return hash('sha256', JSON.stringify(inputs))
+  #hashInputs(order: BuildOrder, root = ''): string {
+    return hash('sha256', JSON.stringify(listBuildInputs(order, [this.#host.architecture, root])))
   }
 }
 

@@ -3,27 +3,13 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import type { Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import type { TaskInput, TaskQuery } from '@waiter/services'
+import type { KeeperCall } from '../../tasks/keeper.ts'
 import { KEEPER_SOCKET } from './task-records.ts'
 
 /** How long a keeper may take to answer, besides the time that it is asked to wait. */
 const ANSWER_MS_MAX = 8_000
 /** The keeper's end of a pipe that a starter holds open for as long as it follows the task. It carries its calls. */
 export const LIFELINE_FD = 3
-
-/** A keeper reads this plan from its stdin. The plan includes secrets, so it is never stored. */
-export interface KeeperPlan<Launch> {
-  readonly launch: Launch
-  readonly timeMsMax: number
-  readonly graceMs: number
-  /** Who reads the output. The command waits for that reader, and is stopped when the reader has gone. */
-  readonly follower: 'user' | 'starter' | 'nobody'
-}
-
-export type KeeperCall =
-  | { readonly kind: 'read'; readonly query: TaskQuery }
-  | { readonly kind: 'send'; readonly input: TaskInput }
-  | { readonly kind: 'stop'; readonly why: string }
 
 /** Answers one call on each connection to the socket in the working directory. */
 export function listenAsKeeper(answer: (call: KeeperCall) => Promise<object>): Server {

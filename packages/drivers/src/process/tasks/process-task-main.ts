@@ -11,7 +11,7 @@ import { removeTree } from '../remove-tree.ts'
 import { OutputPipe } from './output-pipe.ts'
 import type { ProcessLaunch } from './process-tasks.ts'
 import { runToEnd } from './run-to-end.ts'
-import type { TaskKeeping } from './task-driver.ts'
+import type { TaskKeeping } from '../../tasks/keeper.ts'
 import { keepTask } from './task-keeper.ts'
 
 const SIGNAL_EXIT_BASE = 128

@@ -1,5 +1,4 @@
-import type { Readable, Writable } from 'node:stream'
-import type { TaskEnd, TaskInput, TaskOrder, TaskOutput, TerminalSize } from '@waiter/services'
+import type { TaskOrder } from '@waiter/services'
 import type { UserIdentity } from '../accounts.ts'
 import type { StartAdditions } from '../start-steps.ts'
 
@@ -23,25 +22,4 @@ export interface TaskDriver {
   describe(start: TaskStart): Promise<object>
   /** Ends and removes whatever is left of a task whose keeper has gone. */
   clear(id: string): Promise<void>
-}
-
-/** Runs a task's command in its keeper. It resolves when nothing of it runs, with undefined if `stop` has ended it. */
-export type RunTask<Launch> = (launch: Launch, keeper: TaskKeeping) => Promise<TaskEnd | undefined>
-
-/** A keeper offers these functions to the code that runs its command. */
-export interface TaskKeeping {
-  readonly stop: AbortSignal
-  /** The time from SIGTERM to SIGKILL. */
-  readonly graceMs: number
-  /** Takes the output of a stream. The keeper pauses `source` while its client is behind. */
-  print(stream: TaskOutput['stream'], bytes: Buffer, source: Readable): void
-  /** Says that the command has ended, so that its last output is taken without a pause. */
-  flush(): void
-  attach(controls: TaskControls): void
-}
-
-export interface TaskControls {
-  readonly stdin: Writable
-  signal(name: NonNullable<TaskInput['signal']>): void
-  resize(size: TerminalSize): void
 }

@@ -2,8 +2,7 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, mkdtempSync, openSync, rea
 import { readFileSync, renameSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceFile } from '@waiter/base/node'
-import type { TaskEnd } from '@waiter/services'
-import type { TaskLogCopy } from './task-log.ts'
+import type { TaskResult } from '../../tasks/keeper.ts'
 
 const DURABLE = { mode: 0o600, isDurable: true } as const
 const [CLAIM, RESULT] = ['task.json', 'result.json']
@@ -22,11 +21,6 @@ export interface TaskClaim {
   readonly user?: string | undefined
   /** Whether the process that has started the task follows it. */
   readonly hasLifeline?: boolean
-}
-
-export interface TaskResult {
-  readonly state: TaskEnd | { readonly kind: 'lost' }
-  readonly log?: TaskLogCopy
 }
 
 /**

@@ -9,7 +9,7 @@ import { expand, resolveEnvironment } from './environment.ts'
 import type { FakeImage } from './images.ts'
 import { probeOnce } from './probe.ts'
 import type { KubeletTools } from './tools.ts'
-import { mountVolumes } from './volumes.ts'
+import { locateMounts, mountVolumes } from './volumes.ts'
 
 const BACK_OFF_FIRST_MS = 10_000
 const BACK_OFF_MS_MAX = 300_000
@@ -209,6 +209,7 @@ export class ContainerWorker {
       KUBERNETES_SERVICE_HOST: 'kubernetes.invalid',
       ...image.env,
       ...environment,
+      ...locateMounts(environment, container, directory),
       POD_IP: ip,
       // The test's cleanup finds leftover container processes by searching their environments for this variable.
       WAITER_SANDBOX: directory,

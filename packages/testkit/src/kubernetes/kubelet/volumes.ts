@@ -33,6 +33,17 @@ export function mountVolumes(store: ObjectStore, pod: Pod, { volumeMounts = [] }
   return true
 }
 
+/** A local process has no mounts. So a variable whose value is the path of one gets the directory below `root`. */
+export function locateMounts(environment: Labels, { volumeMounts = [] }: Container, root: string): Labels {
+  const isDirectory = (path: string): boolean =>
+    volumeMounts.some(one => one.mountPath === path && one.subPath === undefined)
+  const located = Object.entries(environment).flatMap(([name, path]) =>
+    isDirectory(path) ? [[name, join(root, path)] as const] : [],
+  )
+  for (const [, directory] of located) mkdirSync(directory, { recursive: true })
+  return Object.fromEntries(located)
+}
+
 function readVolume(store: ObjectStore, { metadata: { namespace = '' } }: Pod, volume: Volume | undefined): Labels {
   const { secret, configMap } = volume ?? {}
   if (secret !== undefined) return readData(store, SECRETS, namespace, { ...secret, name: secret.secretName }) ?? {}

@@ -1,0 +1,30 @@
+// What the leader and the keeper in a task's pod know of each other.
+import { hash } from 'node:crypto'
+import type { KeeperCall, KeeperPlan } from '../../../tasks/keeper.ts'
+
+export const KEEPER_PORT = 19_091
+/** A keeper that has not been told to begin ends after this time. */
+export const UNBEGUN_MS_MAX: number = 15 * 60_000
+
+/** The keeper gets this as JSON in `WAITER_KEEPER_PLAN`. The command's container does not. */
+export interface PodKeeperPlan extends KeeperPlan<null> {
+  /** Every call must bring the key of this one pod. Others may read the pod's spec, so that has only a hash. */
+  readonly authorizationHash: string
+}
+
+export function authorizationOf(key: string): string {
+  return `Bearer ${key}`
+}
+
+export function hashAuthorization(header = ''): string {
+  return hash('sha256', header)
+}
+
+export type PodKeeperCall =
+  | KeeperCall
+  /** Starts the command, unless it has started or was stopped. */
+  | { readonly kind: 'begin' }
+  /** Asks for the `TaskResult`, which is null while the task runs. */
+  | { readonly kind: 'result' }
+  /** Asks for the release's directory as a tar.gz file. `mark` makes its hash differ from that of other results. */
+  | { readonly kind: 'files'; readonly mark: string; readonly ifChanged: boolean }

@@ -1,0 +1,30 @@
+import type { PlatformBuilds, TaskRunner } from '@waiter/schedulers'
+import { PodBuilds, type PodBuildsOptions } from './pod-builds.ts'
+import { PodTasks, type PodTasksOptions } from './pod-tasks.ts'
+import { TaskFiles, type TaskFilesOptions } from './task-files.ts'
+import { TaskFollower, type TaskFollowerOptions } from './task-follower.ts'
+import { PodTaskRecords, type PodTaskRecordsOptions } from './task-records.ts'
+
+type AllOptions = PodTaskRecordsOptions & TaskFollowerOptions & TaskFilesOptions & PodTasksOptions & PodBuildsOptions
+
+type RecordsOptions = PodTaskRecordsOptions & PodTaskSettings
+type DriverParts = Omit<AllOptions, keyof RecordsOptions | 'records' | 'follower' | 'files' | 'tasks'>
+
+/** What tasks and builds need of the rest of Waiter. */
+export type PodTaskSettings = Pick<AllOptions, 'store' | 'sealer' | 'archives' | 'findRelease' | 'buildMsMax'>
+
+/** Reads the records of a platform's tasks. Returns the function that opens the tasks and builds, and follows the stored ones. */
+export async function loadPodTasks(
+  settings: RecordsOptions,
+): Promise<(parts: DriverParts) => { readonly tasks: TaskRunner; readonly builds: PlatformBuilds }> {
+  const records = new PodTaskRecords(settings)
+  await records.load()
+  return parts => {
+    const options = { ...settings, ...parts, records }
+    const follower = new TaskFollower(options)
+    const files = new TaskFiles({ ...options, follower })
+    const tasks = new PodTasks({ ...options, follower, files })
+    for (const id of records.all.keys()) follower.mark(id)
+    return { tasks, builds: new PodBuilds({ ...options, tasks, files }) }
+  }
+}

@@ -1,0 +1,179 @@
+import { type Clock, type Logger, type Millis, sleep, WorkQueue } from '@waiter/base'
+import { APP_CONTAINER, TASK_ENDS, type TaskReport } from '@waiter/services'
+import type { TaskResult } from '../../tasks/keeper.ts'
+import type { ApiClient } from '../api/api-client.ts'
+import { unlessGone } from '../api/api-error.ts'
+import type { KubeEvent, ObjectList, Pod } from '../api/objects.ts'
+import { collectionPath, objectPath } from '../api/paths.ts'
+import { readEventTrouble, type Trouble } from '../state/trouble.ts'
+import type { Times } from '../times.ts'
+import { ServiceSecrets } from '../write/service-secrets.ts'
+import { findContainerEnd, hasKeeperEnded, judgeStart } from './judge-task-pod.ts'
+import { callPodKeeper } from './keeper-client.ts'
+import { hasFilesToTake, type PodTask, type PodTaskRecords } from './task-records.ts'
+
+/** How long the outcome of a task is kept, and for how many tasks without a client. */
+const KEPT_MS = { withClient: 10 * 60_000, alone: 7 * 24 * 3_600_000 }
+export const POD_OUTCOMES_MAX = 256
+/** How long a pod whose command has succeeded waits to hand over its files. */
+export const FILES_MS_MAX: number = 15 * 60_000
+/** A pod is read often at first, because a user waits. Its events are read only later. */
+const POLL = { soonMs: 200, laterMs: 1_000, laterAfterMs: 10_000 }
+const AWAIT_END = { kind: 'read', query: { from: Number.MAX_SAFE_INTEGER, waitMs: 10_000 } } as const
+const EXIT_KILLED = 137
+/** How often the pod's status is read for the reason of a kill. The kubelet reports it a second or two later. */
+const REASON_READS_MAX = 5
+const TASKS_AT_ONCE = 2_000
+
+export interface TaskFollowerOptions {
+  readonly api: ApiClient
+  readonly records: PodTaskRecords
+  readonly times: Times
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  readonly log: Logger
+}
+
+/** Takes each stored task from its pod's start to its outcome, and cleans up. It needs only the records, so any leader can go on. */
+export class TaskFollower {
+  readonly #options: TaskFollowerOptions
+  readonly #queue: WorkQueue
+  /** Why the pod of a task does not run yet. */
+  readonly #waits = new Map<string, string | undefined>()
+
+  constructor(options: TaskFollowerOptions) {
+    const { clock, signal, log } = options
+    this.#options = options
+    const onError = (err: unknown, task: string): void => {
+      if (!signal.aborted) log.warn({ err, task }, 'cannot follow the pod of a task; retrying')
+    }
+    const retry = { firstMs: 500, maxMs: 10_000, onError }
+    this.#queue = new WorkQueue({ work: id => this.#follow(id), atOnce: TASKS_AT_ONCE, retry, clock, signal })
+  }
+
+  /** Call it when a task's record has changed. */
+  mark(id: string): void {
+    this.#queue.mark(id)
+  }
+
+  explainWait(id: string): string | undefined {
+    return this.#waits.get(id)
+  }
+
+  async #follow(id: string): Promise<Millis | undefined> {
+    const task = this.#options.records.all.get(id)
+    if (task !== undefined && task.end === undefined && task.begun === undefined) return await this.#prepare(id)
+    this.#waits.delete(id)
+    if (task === undefined) return undefined
+    return task.end === undefined ? await this.#awaitEnd(id, task) : await this.#cleanUp(id)
+  }
+
+  /** Stores the pod as the task's only one as soon as its keeper answers. */
+  #prepare(id: string): Promise<Millis> {
+    const { records, clock, times, signal } = this.#options
+    return records.hold(id, async (task, save) => {
+      if (task === undefined || task.end !== undefined) return 0
+      const pod = await this.#readPod(task)
+      if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) {
+        // The command has not begun, so the task is unknown again, and may be started in another pod.
+        await this.remove(task)
+        return await save(undefined).then(() => 0)
+      }
+      const address = pod.status?.podIP
+      const keeper = address === undefined ? undefined : { address, key: task.pod!.key }
+      if (keeper && (await callPodKeeper(keeper, { kind: 'result' }, signal)) !== undefined)
+        return await save({ ...task, begun: { uid: pod.metadata.uid, address: keeper.address } }).then(() => 0)
+      const waitedMs = clock.wallMs() - task.atMs
+      const isLate = waitedMs > POLL.laterAfterMs
+      const verdict = judgeStart(pod, isLate ? await this.#readEvents(pod) : null, waitedMs, times.taskErrorMs)
+      if (verdict.kind === 'fail') await save({ ...task, atMs: clock.wallMs(), end: TASK_ENDS.notStarted(verdict.why) })
+      else this.#waits.set(id, verdict.why)
+      return isLate ? POLL.laterMs : POLL.soonMs
+    })
+  }
+
+  async #awaitEnd(id: string, task: PodTask): Promise<Millis> {
+    const { records, clock, signal } = this.#options
+    const pod = await this.#readPod(task)
+    // Another pod may have the address of one that has ended.
+    const isLost = pod === undefined || pod.metadata.uid !== task.begun!.uid || hasKeeperEnded(pod)
+    const result = isLost ? ({ state: { kind: 'lost' } } as const) : await this.#awaitResult(task)
+    if (result === undefined || signal.aborted) return POLL.laterMs
+    const end = await this.#explainKill(task, result.state)
+    const output = 'log' in result && result.log ? records.sealOutput(id, result.log) : undefined
+    await records.hold(id, (_, save) => save({ ...task, atMs: clock.wallMs(), end, output }))
+    this.#markOldest()
+    return 0
+  }
+
+  /** Begins the command unless it has begun, and returns its result. Returns undefined if the keeper does not answer. */
+  async #awaitResult({ pod, begun }: PodTask): Promise<TaskResult | undefined> {
+    const { signal } = this.#options
+    const keeper = { address: begun!.address, key: pod!.key }
+    let result = await callPodKeeper<TaskResult | null>(keeper, { kind: 'begin' }, signal)
+    while (result === null) {
+      const report = await callPodKeeper<TaskReport>(keeper, AWAIT_END, signal)
+      result = report && (await callPodKeeper<TaskResult | null>(keeper, { kind: 'result' }, signal))
+    }
+    return result
+  }
+
+  /** Only Kubernetes knows whether a command was killed for its memory. */
+  async #explainKill(task: PodTask, end: TaskResult['state']): Promise<TaskResult['state']> {
+    const { clock, signal } = this.#options
+    if (end.kind !== 'ended' || end.exitCode !== EXIT_KILLED) return end
+    for (let reads = 0; reads < REASON_READS_MAX; reads++) {
+      const pod = await this.#readPod(task).catch(() => undefined)
+      const reason = pod && findContainerEnd(pod, APP_CONTAINER)?.reason
+      if (reason === 'OOMKilled') return TASK_ENDS.memoryLimit(task.memMb ?? 0)
+      if (pod === undefined || reason !== undefined) break
+      await sleep(clock, POLL.laterMs, signal)
+    }
+    return end
+  }
+
+  #cleanUp(id: string): Promise<Millis | undefined> {
+    const { records, clock } = this.#options
+    return records.hold(id, async (task, save) => {
+      if (task?.end === undefined) return 0
+      const ageMs = clock.wallMs() - task.atMs
+      if (hasFilesToTake(task) && ageMs < FILES_MS_MAX) return FILES_MS_MAX - ageMs
+      if (task.pod !== undefined)
+        return await this.remove(task).then(() => save({ ...task, pod: undefined }).then(() => 0))
+      const isKeptLong = task.user === undefined && !this.#listSurplus().includes(id)
+      const leftMs = (isKeptLong ? KEPT_MS.alone : KEPT_MS.withClient) - ageMs
+      return leftMs > 0 ? leftMs : await save(undefined).then(() => undefined)
+    })
+  }
+
+  /** Deletes a task's pod and Secret. Nothing of the command runs any more, so the pod gets the shortest grace period. */
+  async remove({ pod }: PodTask): Promise<void> {
+    const { api } = this.#options
+    if (pod === undefined) return
+    // With 0, Kubernetes would give the pod's volume to another one before the node has let go of it.
+    await unlessGone(api.delete(objectPath('pods', pod), { gracePeriodSeconds: 1 }))
+    if (pod.hasSecret) await new ServiceSecrets(api).delete(pod)
+  }
+
+  #markOldest(): void {
+    for (const id of this.#listSurplus()) this.mark(id)
+  }
+
+  #listSurplus(): readonly string[] {
+    const kept = [...this.#options.records.all].filter(([, { user, end }]) => user === undefined && end !== undefined)
+    return kept
+      .sort(([, a], [, b]) => b.atMs - a.atMs)
+      .slice(POD_OUTCOMES_MAX)
+      .map(([id]) => id)
+  }
+
+  #readPod({ pod }: PodTask): Promise<Pod | undefined> {
+    return unlessGone(this.#options.api.get<Pod>(objectPath('pods', pod!)))
+  }
+
+  async #readEvents({ metadata: { namespace = '', uid } }: Pod): Promise<Trouble | null> {
+    const query = { fieldSelector: `involvedObject.uid=${uid}` }
+    const list = await this.#options.api.get<ObjectList<KubeEvent>>(collectionPath('events', namespace), query)
+    return readEventTrouble(list.items ?? [])
+  }
+}

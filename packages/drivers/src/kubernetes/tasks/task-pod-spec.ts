@@ -1,0 +1,130 @@
+import { computeStopGraceMs } from '@waiter/schedulers/driver'
+import { APP_CONTAINER, type ServiceDefinition, TASK_MS_MAX, type TaskOrder } from '@waiter/services'
+import type { ObjectName } from '../api/paths.ts'
+import { LABELS, labelValue } from '../spec/names.ts'
+import { pinImages } from '../spec/pinned-images.ts'
+import { createPodSpec, escapeDollars, type TokenSecret } from '../spec/pod-spec.ts'
+import { createOwnContainer, RELEASE_MOUNT, RELEASE_MOUNT_PATH } from '../spec/release-fields.ts'
+import { assertRunsAsPods, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
+import { COMMAND_SHELL, wrapInTerminal } from './in-pod/command-shell.ts'
+import { authorizationOf, hashAuthorization, type PodKeeperPlan, UNBEGUN_MS_MAX } from './in-pod/protocol.ts'
+
+/** The name of the keeper's container, and of the volume with its pipes. */
+export const KEEPER_CONTAINER = 'waiter-task'
+const PIPES_MOUNT = { name: KEEPER_CONTAINER, mountPath: '/waiter-task' }
+const KEEPER_REQUESTS = { cpu: '50m', memory: '64Mi' }
+const KEEPER_MEM_MB = 128
+/** Kubernetes ends a pod this long after its task must have ended, in case Waiter is gone. */
+const OVERDUE_MS = UNBEGUN_MS_MAX + 30 * 60_000
+/** The keeper needs this long after the command's grace period to report the end. */
+const FAREWELL_SECS = 5
+
+export interface TaskPodOrder extends TaskOrder {
+  readonly id: string
+  readonly pod: ObjectName & { readonly key: string }
+  /** Whether the keeper may be asked for the release's directory. */
+  readonly hasFiles: boolean
+  readonly secret: TokenSecret | undefined
+  /** The text of the keeper's program. */
+  readonly program: string
+}
+
+interface Container {
+  readonly name: string
+  readonly command: readonly string[]
+  readonly env: readonly object[]
+  readonly volumeMounts: readonly object[]
+}
+
+interface Spec {
+  readonly containers: readonly [Container, ...Container[]]
+  readonly volumes: readonly object[]
+  readonly terminationGracePeriodSeconds: number
+}
+
+/**
+ * Creates the pod of a task: that of an instance, with another command and with the keeper beside it. No controller
+ * owns the pod, and none of its containers is restarted.
+ *
+ * @throws WaiterError `WTR_UNSUPPORTED_SERVICE` if the service may not or cannot run as pods
+ */
+export function createTaskPod(order: TaskPodOrder, options: ReplicaSetSpecOptions): object {
+  const { id, definition, pod, command, client, timeMsMax } = order
+  const { effective } = definition
+  assertRunsAsPods(effective, options)
+  const cmd = client?.terminal === undefined ? command : wrapInTerminal(command, client.terminal)
+  const changed: ServiceDefinition = { ...definition, effective: { ...effective, cmd } }
+  const spec = pinImages(createPodSpec(changed, options, order.secret) as Spec, options.pins ?? {})
+  const [app, ...sidecars] = spec.containers
+  const added = effective['pod-template']?.metadata
+  const labels = {
+    ...added?.labels,
+    'app.kubernetes.io/managed-by': 'waiter',
+    [LABELS.task]: id,
+    [LABELS.user]: labelValue(effective['run-as-user']),
+  }
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { namespace: pod.namespace, name: pod.name, labels, annotations: added?.annotations },
+    spec: {
+      ...spec,
+      containers: [createKeeperContainer(order, options), createCommandContainer(app, order), ...sidecars],
+      volumes: [...spec.volumes, { name: KEEPER_CONTAINER, emptyDir: {} }],
+      restartPolicy: 'Never',
+      // Otherwise the end of the command would kill the keeper.
+      shareProcessNamespace: false,
+      activeDeadlineSeconds: Math.ceil((timeMsMax + OVERDUE_MS) / 1000),
+      terminationGracePeriodSeconds: spec.terminationGracePeriodSeconds + FAREWELL_SECS,
+    },
+  }
+}
+
+function createCommandContainer(app: Container, order: TaskPodOrder): object {
+  const terminal = order.client?.terminal
+  return {
+    ...app,
+    command: ['/bin/sh', '-c', escapeDollars(COMMAND_SHELL), APP_CONTAINER, ...app.command],
+    env: [
+      ...app.env,
+      ...(terminal ? [{ name: 'TERM', value: terminal.type }] : []),
+      { name: 'WAITER_TASK', value: order.id },
+      ...listSharedVariables(order),
+    ],
+    volumeMounts: [...app.volumeMounts, PIPES_MOUNT],
+    lifecycle: undefined,
+    ports: undefined,
+    // The pod never becomes ready, so a Service that selects the labels of its template sends it no requests.
+    readinessProbe: { tcpSocket: { port: 1 }, initialDelaySeconds: 2 * (TASK_MS_MAX / 1000) },
+  }
+}
+
+function createKeeperContainer(order: TaskPodOrder, options: ReplicaSetSpecOptions): object {
+  const { definition, pod, timeMsMax, client, hasFiles, program } = order
+  const plan: PodKeeperPlan = {
+    authorizationHash: hashAuthorization(authorizationOf(pod.key)),
+    launch: null,
+    timeMsMax,
+    graceMs: computeStopGraceMs(definition.effective),
+    follower: client === undefined ? 'nobody' : 'user',
+  }
+  return {
+    ...createOwnContainer(definition.effective, KEEPER_REQUESTS, KEEPER_MEM_MB),
+    name: KEEPER_CONTAINER,
+    image: options.releases?.image,
+    command: ['node', '--input-type=module', '-e', escapeDollars(program)],
+    env: [
+      { name: 'POD_IP', valueFrom: { fieldRef: { fieldPath: 'status.podIP' } } },
+      { name: 'WAITER_KEEPER_PLAN', value: JSON.stringify(plan) },
+      ...listSharedVariables(order),
+    ],
+    volumeMounts: [PIPES_MOUNT, ...(hasFiles ? [RELEASE_MOUNT] : [])],
+  }
+}
+
+function listSharedVariables({ hasFiles }: TaskPodOrder): readonly object[] {
+  return [
+    { name: 'WAITER_TASK_DIR', value: PIPES_MOUNT.mountPath },
+    ...(hasFiles ? [{ name: 'WAITER_TASK_FILES', value: RELEASE_MOUNT_PATH }] : []),
+  ]
+}

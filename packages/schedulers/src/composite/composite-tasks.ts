@@ -1,0 +1,46 @@
+import { platformOfPlace, type ServiceDefinition, type TaskRef, worksOn } from '@waiter/services'
+import { schedulerError } from '../errors.ts'
+import { noTasks, type PlatformBuilds, type TaskRunner } from '../tasks.ts'
+import type { PlatformLink } from './platform-link.ts'
+
+type Links = ReadonlyMap<string, PlatformLink>
+
+/** Presents the tasks of the hosts and of all platforms as one runner. A task's place says which of them has it. */
+export function joinTasks(
+  hosts: TaskRunner | undefined,
+  links: Links,
+  platformOf: (definition: ServiceDefinition) => PlatformLink,
+): TaskRunner {
+  const runnerAt = async ({ place }: TaskRef): Promise<TaskRunner> => {
+    const name = platformOfPlace(place)
+    const link = name === undefined ? undefined : links.get(name)
+    // A task that runs needs no API server, so an outage does not keep its client from it.
+    const runner = name === undefined ? hosts : link && (link.driver ?? (await link.reach())).tasks
+    if (runner === undefined) throw schedulerError('WTR_NO_SUCH_HOST', `The cluster has no place ${place}.`)
+    return runner
+  }
+  return {
+    place: async (definition, avoided) => {
+      const link = platformOf(definition)
+      const { name, kind, isRemote } = link.platform
+      const runner = isRemote ? worksOn('tasks', kind) && (await link.reach()).tasks : hosts
+      if (!runner) throw noTasks(name)
+      return await runner.place(definition, avoided)
+    },
+    start: async (task, order) => await (await runnerAt(task)).start(task, order),
+    read: async (task, query) => await (await runnerAt(task)).read(task, query),
+    send: async (task, input) => await (await runnerAt(task)).send(task, input),
+    stop: async (task, why) => await (await runnerAt(task)).stop(task, why),
+    keepFiles: async (task, code) => await (await runnerAt(task)).keepFiles(task, code),
+  }
+}
+
+export function joinBuilds(links: Links): PlatformBuilds {
+  return {
+    run: async (order, build) => {
+      const builds = (await links.get(order.platform)?.reach())?.builds
+      if (builds === undefined) throw noTasks(order.platform)
+      return await builds.run(order, build)
+    },
+  }
+}
