@@ -102,14 +102,18 @@ await t.test('an object that is created again starts afresh', async t => {
   await inTeam('wait', '--for=delete', 'replicasets,pods', '--selector=waiter/object=shop', '--timeout=120s')
 })
 
-await t.test('an object adopts no token, and takes no host name from another owner', async t => {
-  const body = { image: IMAGES.shell, hosts: ['alice.example'] }
-  t.equal((await call('alice', 'POST', `/token?token=taken.${team}`, {}, body)).status, 200)
-  await apply(objectOf('taken', SPEC), objectOf('host', { ...SPEC, hosts: ['alice.example'] }))
-  for (const name of ['taken', 'host']) await waitFor(name, 'jsonpath={.status.conditions[0].reason}=NameTaken')
-  await inTeam('delete', 'wt', 'taken', 'host')
-  t.match((await call('alice', 'GET', `/token?token=taken.${team}`)).text, '"owner":"alice"')
-})
+await t.test(
+  'nobody else gets a name of the namespace, and an object takes no host name from another owner',
+  async t => {
+    const body = { image: IMAGES.shell, hosts: ['alice.example'] }
+    t.equal((await call('alice', 'POST', `/token?token=taken.${team}`, {}, body)).status, 403)
+    t.equal((await call('alice', 'POST', '/token?token=hers', {}, body)).status, 200)
+    await apply(objectOf('host', { ...SPEC, hosts: ['alice.example'] }))
+    await waitFor('host', 'jsonpath={.status.conditions[0].reason}=NameTaken')
+    await inTeam('delete', 'wt', 'host')
+    t.match((await call('alice', 'GET', '/token?token=hers')).text, '"owner":"alice"')
+  },
+)
 
 await t.test(`${MANY} objects become ready, and cause no calls afterwards, also under a new leader`, async t => {
   const items = Array.from({ length: MANY }, (_, index) => objectOf(`many-${index}`, { image: IMAGES.shell }))
@@ -137,12 +141,13 @@ await t.test(`${MANY} objects become ready, and cause no calls afterwards, also 
   // Objects are reconciled in order, so the new leader has looked at all others before this one.
   await apply(objectOf('last', { image: IMAGES.shell }))
   await waitFor('last', 'condition=Ready')
-  const later = proxy.calls.slice(before).filter(one => !/\/leases|many-0\b|\blast\b/.test(one))
+  // The path of an Event does not name its object. Events only follow writes of a status, which this would show.
+  const later = proxy.calls.slice(before).filter(one => !/\/leases|\/events$|many-0\b|\blast\b/.test(one))
   t.strictSame(
     later.filter(one => !one.startsWith('GET ') || one.includes('many-')),
     [],
   )
-  t.equal(await hasToken(`taken.${team}`), true)
+  t.equal(await hasToken('hers'), true)
 })
 
 await t.test(
