@@ -21,7 +21,8 @@ export async function addWakesToRows(parts: ApiParts, rows: readonly StatusRow[]
     kind === 'token' && parts.tokens.find(name)?.record.wakes !== undefined
   if (!rows.some(lists)) return rows
   const overview = await parts.overview()
-  await overview.refresh()
+  // A token that fails has a service, so it gets a row without being named.
+  await overview.refresh([])
   const isFailing = (name: string): boolean => overview.rows.get(name)?.state === 'failing'
   return rows.map(row =>
     lists(row) ? { ...row, reason: [row.reason, ...listWakeWarnings(parts, row.name, isFailing)].join(' ') } : row,
