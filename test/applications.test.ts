@@ -55,6 +55,8 @@ t.test('applications', { skip }, async t => {
       version: '1',
       'concurrency-level': 20,
       'min-instances': 1,
+      // All applications start at once, beside other tests. Java may then need more than the default of 30 s.
+      'grace-period-secs': 180,
       ...changes,
     })
     waiter.request({ path: '/waiter-ping', headers: { 'x-waiter-token': name } }).catch(() => undefined)
