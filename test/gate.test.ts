@@ -103,10 +103,10 @@ t.test('npm run check passes --allow-skips to each test suite, and adds up the r
 })
 
 t.test('npm run test:deployment goes on after a suite without a result, and fails', async t => {
-  const npm = `case "$*" in 'run test:containers -- --long') ${PASSES} ;; esac`
+  const npm = `case "$*" in 'run test:containers -- --long' | 'run test:cluster -- --long') ${PASSES} ;; esac`
   t.strictSame(runScript(t, 'test:deployment', npm), [
     1,
     'FAILED test:e2e: it ended with 0 and printed no result',
-    '2 passed, 1 failed, 0 skipped',
+    '4 passed, 1 failed, 0 skipped',
   ])
 })
