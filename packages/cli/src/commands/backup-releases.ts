@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { FileReplacement } from '@waiter/base/node'
 import { hashOf, type ReleaseId, type ReleaseRecord, toReleaseId } from '@waiter/releases'
 import { type Backup, type FilePart, hashPart, readPart, renderArchiveLine } from '../documents/backup-file.ts'
@@ -14,6 +15,10 @@ export const BACKUP_MODE = 0o600
 const ARCHIVE_MS = 1_800_000
 const OK = 200
 const NOT_FOUND = 404
+const SERVER_ERROR = 500
+/** Right after the control nodes were replaced, a router may not have found the new ones yet. */
+const QUESTIONS_MAX = 6
+const QUESTION_PAUSE_MS = 1_000
 
 /** Writes a piece of a backup. */
 type Write = (piece: string | Uint8Array) => void
@@ -105,8 +110,12 @@ async function download(api: WaiterApi, id: ReleaseId, write: Write): Promise<vo
 
 async function isInCluster(api: WaiterApi, id: ReleaseId): Promise<boolean> {
   const request: ApiRequest = { method: 'HEAD', path: pathOf(id), readTimeoutMs: ARCHIVE_MS }
-  const { status } = await api.send(request)
-  if (status === OK || status === NOT_FOUND) return status === OK
+  for (let tries = 0; tries < QUESTIONS_MAX; tries++) {
+    if (tries > 0) await sleep(QUESTION_PAUSE_MS)
+    const { status } = await api.send(request)
+    if (status === OK || status === NOT_FOUND) return status === OK
+    if (status < SERVER_ERROR) break
+  }
   // The response to HEAD has no body, so ask again for the error's message.
   await api.call({ ...request, method: 'GET' })
   return true
