@@ -5,7 +5,7 @@ import type { Application, Scenario } from '@waiter/scaling/simulator'
 /** The cores that the instances have. The rest of two belongs to Waiter and to the clients. */
 export const CORES = 1.5
 const RATE_MAX = 800
-/** It is fixed, so that a further kind does not change the cases of the others. */
+/** The step is fixed, so that a further kind does not change the cases of the others. */
 const SEED_STEP = 7
 
 /** A scenario, with the fixed settings that somebody who knows it would try. */

@@ -1,4 +1,4 @@
-// What a build gets, on a host and in a pod.
+// The inputs of a build, on a host and in a pod.
 import { type BuildOrder, describeUnreadable, openSecrets, type SecretSealer } from '@waiter/services'
 import { buildFailed } from './build-errors.ts'
 

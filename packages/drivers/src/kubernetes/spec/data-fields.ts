@@ -8,7 +8,7 @@ const VOLUME = 'waiter-data'
 /** The user of an image is unknown, so the files belong to a group that Kubernetes gives to every process of the pod. */
 const DATA_GROUP = 65_532
 
-/** What `data-directory` and `keep` add to a pod and to its container. */
+/** The fields that `data-directory` and `keep` add to a pod and to its container. */
 export interface VolumeFields {
   readonly volumes: readonly object[]
   readonly volumeMounts: readonly object[]

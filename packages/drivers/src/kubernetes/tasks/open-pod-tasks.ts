@@ -10,7 +10,7 @@ type AllOptions = PodTaskRecordsOptions & TaskFollowerOptions & TaskFilesOptions
 type RecordsOptions = PodTaskRecordsOptions & PodTaskSettings
 type DriverParts = Omit<AllOptions, keyof RecordsOptions | 'records' | 'follower' | 'files' | 'tasks'>
 
-/** What tasks and builds need of the rest of Waiter. */
+/** The parts of Waiter that tasks and builds need. */
 export type PodTaskSettings = Pick<AllOptions, 'store' | 'sealer' | 'archives' | 'findRelease' | 'buildMsMax'>
 
 /** Reads the records of a platform's tasks. Returns the function that opens the tasks and builds, and follows the stored ones. */

@@ -54,7 +54,7 @@ export interface PodTasksOptions
   readonly signal: AbortSignal
 }
 
-/** What a task's pod gets besides its order. */
+/** The options and secrets that a task's pod gets besides its order. */
 export interface PodMaterial {
   readonly options: Partial<ReplicaSetSpecOptions>
   readonly secrets: Readonly<Record<string, string>> | undefined

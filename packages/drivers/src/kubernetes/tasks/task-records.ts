@@ -7,10 +7,10 @@ import type { ObjectName } from '../api/paths.ts'
 
 /** About this much of the end of a task's output outlives its pod. */
 export const POD_OUTPUT_BYTES_KEPT: number = 32 * 1024
-/** What a piece of output costs in the record, besides its bytes. */
+/** The room that a piece of output takes in the record, besides its bytes. */
 const PIECE_BYTES = 32
 
-/** What the cluster knows of a task that runs as a pod. It is stored before the pod is created. */
+/** The record of a task that runs as a pod. It is stored before the pod is created. */
 export interface PodTask {
   /** The user who follows the task. */
   readonly user?: string | undefined

@@ -1,4 +1,4 @@
-// What the leader and the keeper in a task's pod know of each other.
+// The protocol between the leader and the keeper in a task's pod.
 import { hash } from 'node:crypto'
 import type { KeeperCall, KeeperPlan } from '../../../tasks/keeper.ts'
 
