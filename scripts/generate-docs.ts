@@ -19,7 +19,7 @@ const PAGES: Readonly<Record<string, (before: string) => string>> = {
   'docs/reference/limits.md': renderLimits,
   'docs/reference/metrics.md': renderMetrics,
   'docs/reference/parameters.md': renderParameters,
-  'docs/operations/backups.md': withSnapshotContent,
+  'docs/reference/snapshots.md': withSnapshotContent,
   'docs/reference/permissions.md': withPermissions,
   'docs/reference/scaling-rules.md': withBounds,
   'deploy/helm/waiter/crds/waitertokens.yaml': renderObjectDefinition,
