@@ -121,6 +121,17 @@ t.test('a start that cannot be measured counts for two seconds', async t => {
   t.strictSame(await countAdmitted(withIdle(1, 0), () => null, [1_900, 200]), [1, 2])
 })
 
+t.test('an old start counts until it has been measured, although nobody has waited for it before', async t => {
+  const clock = new VirtualClock()
+  const admission = new StartAdmission<string>(clock, withIdle(1, 0)(clock), () => undefined)
+  const facts = ofOneOwner(() => true)
+  admission.admit('s', true).follow(async () => ({ cpuMs: 0, isRunnable: false }))
+  await clock.advance(3_000)
+  t.equal(admission.choose(['s'], facts), undefined)
+  await clock.advance(1)
+  t.equal(admission.choose(['s'], facts), 's')
+})
+
 t.test('only the idle time of the allowed cores counts', async t => {
   const files: Record<string, string> = {
     '/proc/self/status': 'Cpus_allowed:\tb\nCpus_allowed_list:\t0-1,3\n',

@@ -1,5 +1,6 @@
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { eventually } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { MODES } from '../support/cgroup-modes.ts'
@@ -9,11 +10,21 @@ import { FENCE, type Opened, openScheduler } from '../support/open.ts'
 
 const PATIENT = { 'grace-period-secs': 600 }
 
-/** Computes in a child process until the file exists, and then serves. */
-const spinUntil = (file: string): string => `(until [ -e '${file}' ]; do :; done); ${healthyCommand()}`
-
 const untilWaiting = ({ view }: Opened, id: string) =>
   view.until('the wait is reported', () => view.services.get(id)?.waitsForCpu)
+
+/**
+ * Creates a service whose starts compute in a child process until the file exists, and then serve. It asks for further
+ * instances only once the first computes, because a shell that still waits for the disk holds up nobody.
+ */
+async function spinUntil(file: string, opened: Opened, id: string, count: number): Promise<void> {
+  const command = `(: >'${file}.began'; until [ -e '${file}' ]; do :; done); ${healthyCommand()}`
+  await opened.scheduler.create(createExampleDefinition(id, command, PATIENT), 1, FENCE)
+  await opened.view.until('the first start has begun', () => opened.view.instances(id).length === 1)
+  await eventually(() => existsSync(`${file}.began`) || undefined, 'the first start to compute')
+  await opened.scheduler.scale(id, count, FENCE)
+  await untilWaiting(opened, id)
+}
 
 for (const [mode, options] of MODES) {
   const open = (t: Parameters<typeof openScheduler>[0]) => openScheduler(t, { ...options, hostCpu: freeCores(1) })
@@ -22,8 +33,7 @@ for (const [mode, options] of MODES) {
     const opened = await open(t)
     const { scheduler, view } = opened
     const file = join(t.testdir(), 'ready')
-    await scheduler.create(createExampleDefinition('s', spinUntil(file), PATIENT), 4, FENCE)
-    await untilWaiting(opened, 's')
+    await spinUntil(file, opened, 's', 4)
     t.equal(view.instances('s').length, 1)
     await scheduler.lower('s', 2, FENCE)
     const releasedAtMs = opened.clock.wallMs()
@@ -44,8 +54,7 @@ for (const [mode, options] of MODES) {
   t.test(`${mode}: a start that computes for ever holds up only its own service`, async t => {
     const opened = await open(t)
     const { scheduler, view, clock } = opened
-    await scheduler.create(createExampleDefinition('endless', spinUntil(join(t.testdir(), 'no')), PATIENT), 3, FENCE)
-    await untilWaiting(opened, 'endless')
+    await spinUntil(join(t.testdir(), 'no'), opened, 'endless', 3)
     clock.advance(10_000)
     await scheduler.create(createExampleDefinition('other', healthyCommand(), PATIENT), 2, FENCE)
     await view.untilHealthy('other', 2)
@@ -55,8 +64,7 @@ for (const [mode, options] of MODES) {
 
 t.test('the next scheduler counts the starts that it adopts, and a lower count ends the wait', async t => {
   const first = await openScheduler(t, { hostCpu: freeCores(1) })
-  await first.scheduler.create(createExampleDefinition('s', spinUntil(join(t.testdir(), 'no')), PATIENT), 3, FENCE)
-  await untilWaiting(first, 's')
+  await spinUntil(join(t.testdir(), 'no'), first, 's', 3)
   await first.scheduler.stop()
   const next = await first.reopen()
   await untilWaiting(next, 's')

@@ -28,7 +28,7 @@ interface Start<Service> extends Omit<UnfinishedStart<Service>, 'ageMs' | 'load'
   readonly admittedAtMs: Millis
   read: ReadActivity | undefined
   isBeingRead: boolean
-  /** Undefined until the start has been measured. */
+  /** Undefined while the start cannot be measured. One that can counts as busy until it has been. */
   load: number | undefined
   cpuMs: number
   readAtMs: Millis
@@ -88,6 +88,7 @@ export class StartAdmission<Service> {
     return {
       follow: read => {
         start.read = read
+        start.load = 1
         start.readAtMs = this.#clock.nowMs()
       },
       end: () => this.#end(start),
@@ -134,6 +135,7 @@ export class StartAdmission<Service> {
     start.isBeingRead = true
     const activity = await read().catch(() => null)
     start.isBeingRead = false
+    if (activity === null) start.load = undefined
     if (activity === null || !this.#starts.delete(start)) return
     this.#starts.add(start)
     const nowMs = this.#clock.nowMs()
