@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { FileReplacement } from '@waiter/base/node'
 import { hashOf, type ReleaseId, type ReleaseRecord, toReleaseId } from '@waiter/releases'
 import { type Backup, type FilePart, hashPart, readPart, renderArchiveLine } from '../documents/backup-file.ts'
 import { cliError } from '../errors.ts'
 import type { ApiRequest } from '../http/client.ts'
+import { refusal } from '../http/problems.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 
 /** Only the owner may read a backup, because tokens and code can contain secrets. */
@@ -15,10 +15,6 @@ export const BACKUP_MODE = 0o600
 const ARCHIVE_MS = 1_800_000
 const OK = 200
 const NOT_FOUND = 404
-const SERVER_ERROR = 500
-/** Right after the control nodes were replaced, a router may not have found the new ones yet. */
-const QUESTIONS_MAX = 6
-const QUESTION_PAUSE_MS = 1_000
 
 /** Writes a piece of a backup. */
 type Write = (piece: string | Uint8Array) => void
@@ -50,10 +46,9 @@ export async function saveArchives(
 /**
  * Uploads the archives that the cluster lacks, from the backup file or else from `directory`.
  *
- * @returns how many were uploaded
+ * @returns each release that it has uploaded
  */
-export async function restoreArchives(api: WaiterApi, backup: Backup, directory: string): Promise<number> {
-  let count = 0
+export async function* restoreArchives(api: WaiterApi, backup: Backup, directory: string): AsyncGenerator<ReleaseId> {
   for (const [id, record] of backup.records) {
     const part = backup.archives.get(id) ?? (await findFile(directory, id, record))
     if (part === undefined || (await isInCluster(api, id))) continue
@@ -66,9 +61,8 @@ export async function restoreArchives(api: WaiterApi, backup: Backup, directory:
       upload: { bytes: part.bytes, open: () => readPart(part) },
       readTimeoutMs: ARCHIVE_MS,
     })
-    count += 1
+    yield id
   }
-  return count
 }
 
 /**
@@ -110,15 +104,13 @@ async function download(api: WaiterApi, id: ReleaseId, write: Write): Promise<vo
 
 async function isInCluster(api: WaiterApi, id: ReleaseId): Promise<boolean> {
   const request: ApiRequest = { method: 'HEAD', path: pathOf(id), readTimeoutMs: ARCHIVE_MS }
-  for (let tries = 0; tries < QUESTIONS_MAX; tries++) {
-    if (tries > 0) await sleep(QUESTION_PAUSE_MS)
-    const { status } = await api.send(request)
-    if (status === OK || status === NOT_FOUND) return status === OK
-    if (status < SERVER_ERROR) break
-  }
+  const { status } = await api.send(request)
+  if (status === OK || status === NOT_FOUND) return status === OK
   // The response to HEAD has no body, so ask again for the error's message.
-  await api.call({ ...request, method: 'GET' })
-  return true
+  const repeated: ApiRequest = { ...request, method: 'GET', download: async () => undefined }
+  const answer = await api.send(repeated)
+  if (answer.status !== OK && answer.status !== NOT_FOUND) throw refusal(api.cluster, repeated, answer)
+  return answer.status === OK
 }
 
 function pathOf(id: ReleaseId): string {

@@ -5,6 +5,7 @@ import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import { describeObstacle, describeUnreadable } from '@waiter/services'
 import { SnapshotReader } from '@waiter/store/port'
 import type { CommandContext } from '../context.ts'
+import { withRetries } from '../deploy/retry.ts'
 import { type Backup, checkBackup, noteReleases, readPart } from '../documents/backup-file.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
@@ -12,6 +13,13 @@ import { numberOf } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { BACKUP_MODE, restoreArchives, saveArchives, writing } from './backup-releases.ts'
 import { onlyCluster } from './cluster.ts'
+
+/**
+ * A restore often follows the replacement of all control nodes. Each router then needs time to find the new ones, as DNS
+ * servers may keep their old addresses for 30 s. These attempts take longer than that.
+ */
+const RESTORE_ATTEMPTS_MAX = 20
+const SERVICE_UNAVAILABLE = 503
 
 /**
  * `waiter cluster snapshot FILE`: saves a snapshot. The file is replaced only once the snapshot is complete and
@@ -53,9 +61,14 @@ export async function restoreSnapshot(
   const api = onlyCluster(context)
   const backup = await readBackup(file)
   const { header, snapshot } = backup
-  // Upload the archives first, so that each token can start as soon as it exists.
-  const uploaded = await restoreArchives(api, backup, directory)
-  const restored = await api.restoreSnapshot({ bytes: snapshot.bytes, open: () => readPart(snapshot) }, force)
+  const uploaded = new Set<ReleaseId>()
+  const restore = async () => {
+    // Upload the archives first, so that each token can start as soon as it exists.
+    for await (const id of restoreArchives(api, backup, directory)) uploaded.add(id)
+    return await api.restoreSnapshot({ bytes: snapshot.bytes, open: () => readPart(snapshot) }, force)
+  }
+  const isUnavailable = (error: unknown) => error instanceof WaiterError && error.status === SERVICE_UNAVAILABLE
+  const restored = await withRetries(text => context.io.err(text), restore, isUnavailable, RESTORE_ATTEMPTS_MAX)
   const removed = numberOf(restored, 'removed')
   const pieces = numberOf(restored, 'pieces')
   const how = pieces > 1 ? ` (in ${pieces} pieces: it was too large to take effect all at once)` : ''
@@ -65,7 +78,7 @@ export async function restoreSnapshot(
         `${labelOf(api.cluster)}${removed === 0 ? '' : `; ${removed} others were removed`}${how}.`,
     ),
   )
-  if (uploaded > 0) context.io.out(printable(`Restored the code of ${countOf(uploaded, 'release')}.`))
+  if (uploaded.size > 0) context.io.out(printable(`Restored the code of ${countOf(uploaded.size, 'release')}.`))
   const tokens = restored['tokens-without-release']
   if (Array.isArray(tokens))
     context.io.err(printable(`The backup lacks the code of these tokens. Deploy them again: ${tokens.join(', ')}`))

@@ -10,12 +10,13 @@ export async function withRetries<Result>(
   tell: (text: string) => void,
   step: () => Promise<Result>,
   isTransient: (error: unknown) => boolean = mayPass,
+  attemptsMax: number = ATTEMPTS_MAX,
 ): Promise<Result> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await step()
     } catch (error) {
-      if (attempt === ATTEMPTS_MAX || !isTransient(error)) throw error
+      if (attempt === attemptsMax || !isTransient(error)) throw error
       tell(`Trying again: ${(error as Error).message}`)
       await wait(computeRetryMs(PAUSES, attempt - 1, Math.random))
     }

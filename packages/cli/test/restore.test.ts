@@ -1,0 +1,41 @@
+import { createHash } from 'node:crypto'
+import { join } from 'node:path'
+import { toReleaseId } from '@waiter/releases'
+import { STORE_PREFIXES } from '@waiter/services'
+import { frameSnapshot, renderSnapshotEntry } from '@waiter/store/port'
+import t from 'tap'
+import { renderArchiveLine } from '../src/documents/backup-file.ts'
+import { mockApi } from './support/mock-api.ts'
+
+const ARCHIVE = 'the bytes of an archive'
+
+async function makeBackup(): Promise<Buffer> {
+  const id = toReleaseId(createHash('sha256').update(ARCHIVE))
+  const value = JSON.stringify({ bytes: ARCHIVE.length, owners: ['alice'] })
+  const entry = Buffer.from(renderSnapshotEntry({ key: STORE_PREFIXES.releases + id, value }))
+  const header = { cluster: 'waiter', release: '0.4.0', created: '2026-01-01T00:00:00.000Z', entries: 1 }
+  const pieces = await Array.fromAsync(frameSnapshot(header, [entry]))
+  return Buffer.concat([...pieces, Buffer.from(renderArchiveLine(id, ARCHIVE.length) + ARCHIVE)])
+}
+
+// Each call may reach another router, and only some of them have found the new control nodes.
+for (const [story, script, code] of [
+  ['a failed question is asked again', 'HEAD 503, GET 404, PUT 200, POST 200', 0],
+  ['a failed upload is repeated', 'HEAD 404, PUT 503, HEAD 404, PUT 200, POST 200', 0],
+  ['a finished upload is not repeated', 'HEAD 404, PUT 200, POST 503, HEAD 503, GET 200, POST 200', 0],
+  ['a refusal ends the command', 'HEAD 403, GET 403', 1],
+] as const)
+  t.test(`waiter cluster restore: ${story}`, async t => {
+    const steps = script.split(', ')
+    const calls: string[] = []
+    const command = await mockApi(t, (request, response) => {
+      const status = Number(steps[calls.length]?.split(' ')[1] ?? 400)
+      calls.push(`${request.method} ${status}`)
+      const body = status === 200 ? { written: 1, removed: 0, pieces: 1 } : { 'waiter-error': { message: 'Not now.' } }
+      request.resume().on('end', () => response.writeHead(status).end(JSON.stringify(body)))
+    })
+    const file = join(command.directory, command.file('backup', await makeBackup()))
+    const output = code === 0 ? { stdout: /Restored the code of 1 release\./ } : { stderr: /Not now/ }
+    t.match(await command.runHere(['cluster', 'restore', file]), { code, ...output })
+    t.strictSame(calls, steps)
+  })
