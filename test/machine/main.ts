@@ -7,7 +7,9 @@ import { borrowModules } from '../support/checkout-copy.ts'
 import { COMMITS, LATEST_RELEASE } from '../support/released.ts'
 
 const BOOTS = 3
-const BOOT_SECS_MAX = '170'
+/** Ends only a guest that hangs. A boot takes up to two minutes, and several times as long on a busy machine. */
+const BOOT_SECS_MAX = '900'
+const CONSOLE_LINES_SHOWN = 30
 const PACKAGES = '--include=systemd,systemd-sysv,dbus,curl,openssl,procps,mount,libstdc++6,libatomic1'
 const UNIT = `[Unit]
 Wants=multi-user.target
@@ -43,7 +45,7 @@ function createDisk(): void {
   run('mke2fs', '-q', '-t', 'ext4', '-d', root, join(work, 'disk'), '8G')
 }
 
-/** Returns the lines that the scenario has written during one boot. */
+/** Returns the lines that the scenario has written during one boot. A boot that ends early counts as a failure. */
 function boot(): readonly string[] {
   const log = join(work, 'console')
   const kernel = ['mem=3G', `ubd0=${work}/disk`, 'root=/dev/ubda', 'rw', `uml_dir=${work}`]
@@ -51,7 +53,11 @@ function boot(): readonly string[] {
   // When it halts, the kernel signals its whole process group.
   const script = `exec setsid -w timeout -k 3 ${BOOT_SECS_MAX} linux.uml "$@" </dev/null >"$0" 2>&1`
   spawnSync('sh', ['-c', script, log, ...kernel, ...terminal], { env: { ...process.env, TMPDIR: '/dev/shm' } })
-  return readFileSync(log, 'utf8').match(/(?<=scenario: ).*/g) ?? []
+  const text = readFileSync(log, 'utf8')
+  const lines: readonly string[] = text.match(/(?<=scenario: ).*/g) ?? []
+  if (lines.some(line => /^(finished|FAILED)/.test(line))) return lines
+  const failure = `FAILED to finish: the guest has crashed, or has taken ${BOOT_SECS_MAX} s. Its console ends with:`
+  return [...lines, failure, ...text.split('\n').slice(-CONSOLE_LINES_SHOWN)]
 }
 
 try {
@@ -63,7 +69,7 @@ try {
     console.log(written.join('\n'))
     lines.push(...written)
   }
-  const failed = count('FAILED') || Number(count('finished') === 0)
+  const failed = count('FAILED')
   console.log(`${count('passed')} passed, ${failed} failed`)
   process.exitCode = failed === 0 ? 0 : 1
 } finally {

@@ -58,7 +58,8 @@ is_kept_out() {
 }
 
 echo >>/srv/boots
-case $(wc -l </srv/boots) in
+boot=$(wc -l </srv/boots)
+case $boot in
   1)
     echo "Linux $(uname -r), $(systemctl --version | head -n 1)" | say
     check 'setup of the last release' setup old
@@ -73,8 +74,6 @@ case $(wc -l </srv/boots) in
     instance=$(visit)
     check 'kill -9 keeps the instance, and adoption limits it again' crash_without_limits
     check 'a reload keeps the instance' reload
-    sync
-    exec systemctl poweroff --force --force
     ;;
   3)
     check 'the site is back after a power loss' within visit
@@ -84,7 +83,9 @@ case $(wc -l </srv/boots) in
     check 'with --accounts, a service runs as its user' set_up_accounts
     check 'it has its limit' is_limited
     check 'other accounts get no secret, and own no cgroup' is_kept_out
-    echo finished | say
     ;;
 esac
+echo "finished boot $boot" | say
+sync
+[ "$boot" != 2 ] || exec systemctl poweroff --force --force
 systemctl poweroff
