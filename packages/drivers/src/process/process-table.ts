@@ -30,7 +30,7 @@ export interface ProcessEntry {
   /** True if the process has exited but its parent has not reaped it yet. */
   readonly isZombie: boolean
   readonly name: string
-  /** The value of `WAITER_SANDBOX` in its environment. Null if that is unset or unreadable. */
+  /** The value of `WAITER_SANDBOX` for its session's leader, or else its own. Null if that is unset or unreadable. */
   readonly sandbox: string | null
 }
 
@@ -39,12 +39,18 @@ export type ProcessSnapshot = ReadonlyMap<number, ProcessEntry>
 
 /**
  * Reads `/proc`. All callers that are waiting when a scan starts share it, so killing a thousand instances at once
- * takes only a few scans. Each process's environment is read once and cached until it exits.
+ * takes only a few scans. Each process's environment is read at most once, and cached until it exits.
  */
 export class ProcessTable {
   readonly #environmentCache = new Map<number, { key: string; sandbox: string | null }>()
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<ProcessSnapshot> | undefined
+  readonly #ownSandbox: string | undefined
+
+  /** @param ownSandbox is set if this Waiter runs as an instance or a task of another */
+  constructor(ownSandbox: string | undefined = process.env['WAITER_SANDBOX']) {
+    this.#ownSandbox = ownSandbox
+  }
 
   /** Returns a snapshot that was taken after this call. */
   scan(): Promise<ProcessSnapshot> {
@@ -65,7 +71,10 @@ export class ProcessTable {
       const first = name.charCodeAt(0)
       if (first < 48 || first > 57) continue
       const stat = readStat(Number(name))
-      if (stat !== null) snapshot.set(stat.pid, Object.assign(stat, { sandbox: this.#sandboxOf(stat) }))
+      if (stat !== null) {
+        const sandbox = inheritSandbox(snapshot.get(stat.session), this.#ownSandbox) ?? this.#sandboxOf(stat)
+        snapshot.set(stat.pid, Object.assign(stat, { sandbox }))
+      }
       if (++count % PROCESSES_PER_TURN_MAX === 0) await nextTurn()
     }
     for (const pid of this.#environmentCache.keys()) if (!snapshot.has(pid)) this.#environmentCache.delete(pid)
@@ -84,6 +93,15 @@ export class ProcessTable {
     this.#environmentCache.set(stat.pid, { key, sandbox })
     return sandbox
   }
+}
+
+/**
+ * Returns the sandbox that a session's leader passes on to its other processes. Reading their environments would block
+ * while one of them is in the middle of a fork or an exec, and on a full host it may wait long for a core there. The
+ * sandbox in which Waiter itself runs is not passed on, because its helpers have their own.
+ */
+function inheritSandbox(leader: ProcessEntry | undefined, ownSandbox: string | undefined): string | null {
+  return leader === undefined || leader.sandbox === ownSandbox ? null : leader.sandbox
 }
 
 /** The fields of a process that come from `/proc/PID/stat`, which excludes those read from its environment. */

@@ -9,7 +9,7 @@ import { createExampleDefinition, SchedulerView } from '@waiter/testkit/schedule
 import t from 'tap'
 import { schedulerClock } from '../../../schedulers/src/clock.ts'
 import { Members } from '../../src/process/members.ts'
-import { readStat } from '../../src/process/process-table.ts'
+import { ProcessTable, readStat } from '../../src/process/process-table.ts'
 import { stopTree } from '../../src/process/stop-tree.ts'
 import { healthyCommand, nodeCommand } from '../support/commands.ts'
 import { FENCE, isRunning, type Opened, openScheduler, processesBelow } from '../support/open.ts'
@@ -64,6 +64,20 @@ t.test('a daemon that clears its environment stays a member once it has been see
   t.equal(await stopTree(tree, 100, deps), true)
   await exited
   t.notOk(isRunning(daemonPid))
+})
+
+t.test("a scan reads only the environment of a session's leader, except in Waiter's own sandbox", async t => {
+  // Both shells end when their input does.
+  const leader = spawn('/bin/sh', ['-c', "WAITER_SANDBOX=/d/child /bin/sh -c 'echo $$; read line'; exit"], {
+    detached: true,
+    env: { WAITER_SANDBOX: '/d/leader' },
+  })
+  t.teardown(() => void leader.stdin.end())
+  const pid = Number(String((await once(leader.stdout, 'data'))[0]))
+  const scan = async (own: string) => (await new ProcessTable(own).scan()).get(pid)?.sandbox
+  // If pids have just wrapped around, the scan meets the child first.
+  t.equal(await scan('/d/other'), pid > leader.pid! ? '/d/leader' : '/d/child')
+  t.equal(await scan('/d/leader'), '/d/child')
 })
 
 t.test('SIGTERM comes first, and a process that ends within the grace gets no SIGKILL', async t => {
