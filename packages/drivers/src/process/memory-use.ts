@@ -44,13 +44,19 @@ export class MemoryUse {
   /**
    * Returns the bytes that the processes use if they exceed the limit, else null. Under a cgroup limit Linux does the
    * killing, and may kill only one of several processes.
+   *
+   * @param list finds the processes. It is called only if they must be measured, because it may scan the whole host.
    */
-  async findOveruse(entries: readonly ProcessEntry[], limitBytes: number, nowMs: Millis): Promise<number | null> {
+  async findOveruse(
+    list: () => Promise<readonly ProcessEntry[]>,
+    limitBytes: number,
+    nowMs: Millis,
+  ): Promise<number | null> {
     // If the cgroup has processes, the kernel enforces the memory limit. If the instance failed to join its cgroup at
     // startup, only the measurement below enforces it.
     this.#isHeld ||= (this.#cgroup?.listPids().length ?? 0) > 0
     if (this.#isHeld) return this.findKill(limitBytes)
-    const usedBytes = await this.measure(entries, limitBytes, nowMs)
+    const usedBytes = await this.measure(await list(), limitBytes, nowMs)
     return usedBytes > limitBytes ? usedBytes : null
   }
 

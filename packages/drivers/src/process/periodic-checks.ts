@@ -180,7 +180,7 @@ async function checkProcesses(checks: PeriodicCheckOptions, outputs: OutputWatch
     const entries = entriesByTree.get(processes.tree) ?? []
     outputs.note(instance, entries)
     const limitBytes = instance.setup.definition.effective.mem * BYTES_PER_MIB
-    const usedBytes = await processes.memory.findOveruse(entries, limitBytes, clock.nowMs())
+    const usedBytes = await processes.memory.findOveruse(async () => entries, limitBytes, clock.nowMs())
     if (usedBytes !== null) instance.endForMemory(usedBytes)
     else await watchGrowth(instance, entries)
   }

@@ -1,5 +1,6 @@
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { Cgroup } from '../../src/process/cgroup.ts'
 import { Members } from '../../src/process/members.ts'
 import { MemoryUse, parseOwnBytes } from '../../src/process/memory-use.ts'
 import { readStat } from '../../src/process/process-table.ts'
@@ -16,6 +17,17 @@ Pss_Shmem:         10000 kB
 Swap:               5000 kB
 SwapPss:            4000 kB
 `
+
+for (const [story, pids, want] of [
+  ['are not looked for if their cgroup limits them', '5000\n', 0],
+  ['are looked for if they have not joined their cgroup', '', 1],
+] as const)
+  t.test(`for a check of their memory, processes ${story}`, async t => {
+    const folder = t.testdir({ 'waiter-a': { 'memory.max': '100', 'cgroup.procs': pids } })
+    const list = t.captureFn(async () => [])
+    t.equal(await new MemoryUse(Cgroup.find(`${folder}/waiter-a`)).findOveruse(list, 100, 0), null)
+    t.equal(list.calls.length, want)
+  })
 
 t.test('process memory includes swap and a share of shared pages, but not the page cache', async t => {
   t.equal(parseOwnBytes(ROLLUP), 114_000 * 1024)

@@ -106,7 +106,7 @@ async function supervise(run: Command, started: Started): Promise<Outcome> {
     gate.write('\n')
     while (outcome === undefined) {
       await waitAtMost(clock, MEMORY_CHECK_MS, ended.promise)
-      const usedBytes = await memory.findOveruse(await members.of(tree), limitBytes, clock.nowMs())
+      const usedBytes = await memory.findOveruse(() => members.of(tree), limitBytes, clock.nowMs())
       if (usedBytes !== null) return { kind: 'memory-limit' }
     }
     return memory.findKill(limitBytes) === null ? outcome : { kind: 'memory-limit' }
