@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
-import { getPriority } from 'node:os'
+import { availableParallelism, getPriority } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { eventually } from '@waiter/testkit'
 import { createExampleDefinition, followTask } from '@waiter/testkit/scheduler-contract'
@@ -88,7 +88,10 @@ t.test(
       [dirname(bob), dirname(all), basename(all).startsWith('waiter-services-')],
       [all, cpuPlace?.folder, true],
     )
-    t.equal(readFileSync(join(all, isV1 ? 'cpu.shares' : 'cpu.weight'), 'utf8'), isV1 ? '512\n' : '50\n')
+    t.equal(
+      readFileSync(join(all, isV1 ? 'cpu.shares' : 'cpu.weight'), 'utf8'),
+      isV1 ? `${512 * availableParallelism()}\n` : '50\n',
+    )
     await scheduler.delete('a', FENCE)
     await scheduler.delete('c', FENCE)
     t.strictSame([...folders, bob].map(existsSync), [false, false, true, false, false])

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
 import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import type { UserIdentity } from '../accounts.ts'
 import { type CgroupFacts, type CgroupPlace, locateCgroup } from '../cgroup-place.ts'
@@ -154,7 +155,9 @@ export class ServiceCgroups {
     if (pidsMax !== undefined) writeFileSync(join(ofUser, 'pids.max'), String(pidsMax))
     if (root !== this.#roots[0]) return folder
     const [file, standard] = WEIGHTS[this.#version]
-    writeFileSync(join(root, file), String(standard * ALL_WEIGHT))
+    // Linux divides a cgroup's weight among the cores. With version 1, Waiter has a whole weight for each of its threads.
+    const cores = this.#version === 1 ? availableParallelism() : 1
+    writeFileSync(join(root, file), String(standard * ALL_WEIGHT * cores))
     if (weight !== 1) writeFileSync(join(folder, file), String(Math.round(standard * weight)))
     return folder
   }
