@@ -12,6 +12,7 @@ import { misbehave } from './bob.ts'
 import { User } from './user.ts'
 
 const MINUTE_MS = 60_000
+const MS_PER_TICK = 10
 const QUIET_MS = 12_000
 /** The time that a scheduled call has to arrive. */
 const CALL_MS = 5_000
@@ -25,6 +26,9 @@ const { values } = parseArgs({
     only: { type: 'string' },
   },
 })
+
+/** Returns the CPU time that a hypervisor has withheld from this machine so far, on all cores together. */
+const readStolenMs = (): number => Number(readFileSync('/proc/stat', 'latin1').split(/\s+/)[8]) * MS_PER_TICK
 
 assertIsolated()
 // Ports, certificates and keys are those of a test. All else is what `waiter setup` writes.
@@ -57,7 +61,9 @@ const mischief = {
   only: values.only?.split(','),
   secondsMax: Math.ceil(noisyMs / 1_000),
 }
+const stolenBeforeMs = readStolenMs()
 const [noisy] = await Promise.all([alice.work(signal), misbehave(new User('bob', waiter), mischief, signal)])
+const stolenMs = readStolenMs() - stolenBeforeMs
 const lost = await alice.countLost(Array.from({ length: calls }, (_, n) => firstCallMs + n * MINUTE_MS))
 
 const { services } = await new User('bob', waiter).waiter.api('/overview')
@@ -67,5 +73,7 @@ console.log(
 console.table({ quiet, noisy })
 const slowdown = Number((noisy.p95Ms / quiet.p95Ms).toFixed(2))
 const isMet = quiet.failed + noisy.failed + lost.lostLines + lost.lostCalls === 0 && slowdown <= SLOWDOWN_MAX
-console.log(JSON.stringify({ seconds: mischief.secondsMax, calls, ...lost, slowdown, target: SLOWDOWN_MAX, isMet }))
+console.log(
+  JSON.stringify({ seconds: mischief.secondsMax, stolenMs, calls, ...lost, slowdown, target: SLOWDOWN_MAX, isMet }),
+)
 process.exitCode = isMet ? 0 : 1
