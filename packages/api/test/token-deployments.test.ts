@@ -113,7 +113,7 @@ t.test('with tokens in Redis, a deployment goes on after a write of the token ha
 
 t.test('a deployment without the rights or with wrong input stores nothing', async t => {
   const { begin, send, store } = await world(t)
-  t.match(await begin('sam', 'a'), { status: 403, text: /shop is owned by bob/ })
+  t.match(await begin('sam', 'a'), { status: 403, text: /shop is owned by bob.*--name.*token in waiter-app\.yaml/ })
   const description = { ...BASE, hosts: ['shop.example.com'] }
   t.match(await begin('eve', 'a', { description }), { status: 403, text: /Not allowed to edit parameter hosts/ })
   t.equal((await begin('bob', 'a', { commit: 'main' })).status, 400)

@@ -97,3 +97,11 @@ t.test('U7 a user who cannot see all of a token cannot copy it', async t => {
   const refusal = postRefused({ body: { ...complete, env: { PASSWORD: '<hidden>' } } })
   t.match(refusal, { status: 400, message: /<hidden> in place of a value: PASSWORD/ })
 })
+
+t.test('a stranger who writes a token back with hidden values learns who owns it', async t => {
+  const write = { existing: hers, body: { ...complete, env: { PASSWORD: '<hidden>' } } }
+  const message = /^Cannot update token \(my-token is owned by alice;/
+  const details = { 'friendly-error-message': message }
+  t.match(postRefused({ ...write, requester: 'bob' }), { status: 400, message, details })
+  t.match(postRefused({ ...write, requester: 'alice' }), { status: 400, message: /in place of a value/ })
+})

@@ -51,7 +51,8 @@ export async function ownerForUpload(call: ApiCall, parts: ApiParts, token: stri
   const live = await readLive(parts, token)
   if (live === undefined || mayChange(parts, call.env.requester, live)) return userOf(call)
   throw new WaiterError(
-    `${token} is owned by ${live.owner}; its owner, its editor and administrators may deploy it. Choose another name.`,
+    `${token} is owned by ${live.owner}; its owner, its editor and administrators may deploy it. ` +
+      'Choose another name with --name, or with token in waiter-app.yaml.',
     { code: 'WTR_FORBIDDEN', status: 403, details: { token, owner: live.owner } },
   )
 }

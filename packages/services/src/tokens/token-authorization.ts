@@ -74,17 +74,25 @@ function authorizeNew(input: TokenAuthorizationInput): TokenError | undefined {
 /** `hosts` is among these keys because a path prefix can take requests away from the owner's other tokens. */
 const NOT_FOR_EDITORS = TOKEN_KEYS.filter(key => key.isOwnerOnly).map(key => key.name)
 
+/** Returns an error that names the owner if the requester may change nothing in the token. */
+export function refuseStranger(
+  { token, requester, entitlements }: Pick<TokenAuthorizationInput, 'token' | 'requester' | 'entitlements'>,
+  live: TokenRecord,
+): TokenError | undefined {
+  if (isPermitted('change-token', roleTowardsToken(requester, live, entitlements))) return undefined
+  return tokenError(
+    403,
+    `Cannot update token (${token} is owned by ${live.owner}; its owner, its editor and administrators may change it)`,
+    { 'authenticated-user': entitlements.nameOf(requester), owner: live.owner, token },
+  )
+}
+
 function authorizeChange(input: TokenAuthorizationInput, live: TokenRecord): TokenError | undefined {
   const { token, requester, entitlements } = input
   const role = roleTowardsToken(requester, live, entitlements)
   if (isPermitted('hand-over', role)) return undefined
-  if (!isPermitted('change-token', role)) {
-    return tokenError(
-      403,
-      `Cannot update token (${token} is owned by ${live.owner}; its owner, its editor and administrators may change it)`,
-      { 'authenticated-user': entitlements.nameOf(requester), owner: live.owner, token },
-    )
-  }
+  const refusal = refuseStranger(input, live)
+  if (refusal !== undefined) return refusal
   const changed = NOT_FOR_EDITORS.find(
     key => !isEqual(ownValue(live as unknown as JsonObject, key), ownValue(input.edited, key)),
   )

@@ -1,5 +1,6 @@
 import { err, type Millis, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
+import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
@@ -17,7 +18,7 @@ import { checkHostOwnership } from './host-ownership.ts'
 import { findNameConflict, type OwnedName } from './name-conflict.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
 import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenRecord } from './token.ts'
-import { authorizeTokenPost } from './token-authorization.ts'
+import { authorizeTokenPost, refuseStranger } from './token-authorization.ts'
 import { tokenEtag } from './token-etag.ts'
 import { SYSTEM_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
@@ -96,8 +97,8 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
   if (!system.ok) return system
   const isDeletion = system.value.deleted === true
   const validated = isDeletion ? ok(withoutInvalid(input.body, config)) : validateTokenBody(input.body, config)
-  if (!validated.ok) return validated
   const live = input.existing?.deleted === true ? undefined : input.existing
+  if (!validated.ok) return err(explainHiddenValues(validated.error, input, live))
   const user = input.entitlements.nameOf(input.requester)
   const owner = chooseOwner(validated.value, live, user)
   const edited: JsonObject = { ...validated.value, owner }
@@ -140,6 +141,17 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
   return ok(describe(live === undefined ? 'created' : 'updated', record, input, hostWarnings.value))
+}
+
+/**
+ * A stranger who reads a token and writes it back sends hidden values, but the real obstacle is the token's owner. The
+ * status stays 400, as in earlier releases.
+ */
+function explainHiddenValues(invalid: TokenError, input: TokenPostInput, live: TokenRecord | undefined): TokenError {
+  if (live === undefined || !invalid.message.includes(HIDDEN)) return invalid
+  const message = refuseStranger(input, live)?.message
+  if (message === undefined) return invalid
+  return { ...invalid, message, details: { ...invalid.details, 'friendly-error-message': message } }
 }
 
 /** A retry changes nothing that an object manages, so it is written in the object's name and for the object's cluster. */
