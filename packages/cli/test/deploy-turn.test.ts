@@ -32,3 +32,7 @@ for (const release of ['0.3.0', '0.4.0'])
       stderr: /out of date\. Meanwhile, the token has got version 3, and was last written by bob/,
     })
   })
+
+t.test('a deployment whose write is forbidden does not claim that it may go on', async t => {
+  t.match(await deployDuring(t, '0.4.0', {}), { code: 1, stderr: /\nThis deployment has not written shop\.\n$/ })
+})

@@ -59,6 +59,16 @@ t.test('only a terminal shows the delay, as the first figure', async t => {
   t.match(figures, / 16(\.0)?s +450\/500 .* 120ms /)
 })
 
+t.test('only a terminal suggests waiter deploy, for a token that has no version yet', async t => {
+  const invalid = { ...ROW, cause: 'invalid-token', remedy: 'Set them.' }
+  const empty = { ...invalid, 'wanted-version': null }
+  const screen = { columns: 100, style: (_: string, text: string) => text, nowMs: 0, linesMax: Infinity }
+  const fixOf = (row: ShownRow) => renderStatus({ services: [row], total: 1, warnings: [] }, screen).at(-1)
+  t.match(fixOf(empty), /Fix: Set them\. Or run waiter deploy/)
+  t.equal(fixOf(invalid), '    Fix: Set them.')
+  t.equal(render([empty], Infinity).at(-1), '    Fix: Set them.')
+})
+
 t.test('a long command can be pasted', async t => {
   const name = 'n'.repeat(90)
   const lines = render([{ ...ROW, command: `waiter update ${name} --mem 256` }], Infinity)

@@ -41,8 +41,8 @@ export interface NewVersion {
 
 /** The exit code of a shell command that SIGINT has ended. */
 const INTERRUPTED = 130
-/** The statuses for a token that is invalid, or that a node of the cluster would not understand. */
-const REFUSALS: readonly unknown[] = [400, 409]
+/** The statuses for a token that is invalid or forbidden, or that a node of the cluster would not understand. */
+const REFUSALS: readonly unknown[] = [400, 403, 409]
 
 /** A deployment of a folder or an image. */
 export interface Deployment {

@@ -110,8 +110,17 @@ function renderCell(ms: number | null): string {
   return ms === null ? '-' : renderMs(ms).replace(' ', '')
 }
 
+/** A token without a version may only hold secrets for its first deployment. Piped output keeps the released text. */
+function remedyOf(row: ShownRow, { columns }: Screen): ShownRow['remedy'] {
+  const isUndeployed = row.cause === 'invalid-token' && row['wanted-version'] === null
+  return isUndeployed && columns !== undefined
+    ? `${row.remedy} Or run waiter deploy in the application's folder, which sets them.`
+    : row.remedy
+}
+
 function detailsOf(row: ShownRow, width: number, screen: Screen): readonly string[] {
-  const { url, remedy, command } = row
+  const { url, command } = row
+  const remedy = remedyOf(row, screen)
   const reason = leadOf(row, screen) + row.reason
   const address = url === null ? [] : [clip(GAP + url, width)]
   if (!row['needs-attention'] && !row.cause) {
