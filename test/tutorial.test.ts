@@ -24,7 +24,7 @@ const GUIDES = [
   'services',
   'simulator',
 ]
-/** These guides need a container engine or Kubernetes. */
+/** These guides need a container engine or Kubernetes, so `containers/` and `cluster/` run their openings. */
 const GUIDES_FOR_PLATFORMS = ['images', 'knative', 'kubernetes-objects']
 
 t.setTimeout(TEST_MS_MAX)

@@ -1,6 +1,9 @@
-/** Follows docs/operations/kubernetes-install.md. `installation.ts` has already run its `helm install`. */
+/**
+ * Follows docs/operations/kubernetes-install.md, and the openings of the guides that need Kubernetes.
+ * `installation.ts` has already run the `helm install`.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { missingLines, readExamples } from '../support/console-examples.ts'
@@ -22,6 +25,12 @@ const indexOf = (start: string): number => examples.findIndex(({ command }) => c
 /** Runs the commands in one shell, which ends at the first failure and then stops its background jobs. */
 function follow(commands: readonly string[]): Promise<string> {
   return run('bash', ['-ec', ["trap 'jobs -p | xargs -r kill' EXIT", ...commands].join('\n')])
+}
+
+/** Returns a guide's first block in a language. Other files share the installation, so `shop` gets the guide's name. */
+function readOpening(guide: string, language: string): string {
+  const [, rest = ''] = readFileSync(`docs/guides/${guide}.md`, 'utf8').split(`\`\`\`${language}\n`)
+  return rest.slice(0, rest.indexOf('```')).replaceAll('shop', guide)
 }
 
 t.test('the commands after the installation lead to a first response', { timeout: TEST_MS_MAX }, async t => {
@@ -79,3 +88,33 @@ t.test(
     t.strictSame(await listStarts(), before, 'no container was restarted')
   },
 )
+
+t.test('the guide to objects opens with one that becomes ready', { timeout: TEST_MS_MAX }, async t => {
+  const guide = 'kubernetes-objects'
+  const folder = t.testdir({ [`${guide}.yaml`]: readOpening(guide, 'yaml').replace(/(?<=image: ).*/, IMAGES.shell) })
+  t.teardown(() => kubectl(['delete', '--ignore-not-found', '--namespace=default', `waitertoken/${guide}`]))
+  t.match(await follow([`cd '${folder}'`, readOpening(guide, 'sh')]), /^kubernetes-objects .* True +Idle /m)
+})
+
+t.test('the guide to Knative opens with commands that make a token', { timeout: TEST_MS_MAX }, async t => {
+  const { url, key } = await findWaiter()
+  const service = {
+    apiVersion: 'serving.knative.dev/v1',
+    kind: 'Service',
+    metadata: { name: 'from-knative', namespace: 'knative' },
+    spec: { template: { spec: { containers: [{ image: IMAGES.shell }] } } },
+  }
+  const home = t.testdir({ 'services.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [service] }) })
+  const config = { clusters: [{ name: 'local', url }], http: { auth: { type: 'bearer', bearer: { key } } } }
+  writeFileSync(join(home, '.waiter.json'), JSON.stringify(config), { mode: 0o600 })
+  const callToken = (method: string) =>
+    fetch(`${url}/token?token=from-knative`, { method, headers: { authorization: `Bearer ${key}` } })
+  t.teardown(() => callToken('DELETE'))
+  await follow([
+    `export HOME='${home}' PATH="${resolve('node_modules/.bin')}:$PATH"; unset WAITER_URL; cd`,
+    // The cluster has no Knative, so a file stands in for its Services.
+    'kubectl() { cat services.json; }',
+    readOpening('knative', 'sh'),
+  ])
+  t.match(await (await callToken('GET')).json(), { image: IMAGES.shell, authentication: 'disabled' })
+})

@@ -1,6 +1,9 @@
+import { readFileSync } from 'node:fs'
 import t from 'tap'
+import { createCommandLine } from '../../../packages/cli/test/support/command-line.ts'
+import { missingLines, readExamples } from '../../support/console-examples.ts'
 import { postToken } from '../../support/services.ts'
-import { IMAGES, OPEN_REGISTRY, PRIVATE_REGISTRY } from '../fixture.ts'
+import { IMAGES, OPEN_REGISTRY, PRIVATE_REGISTRY, pushImage } from '../fixture.ts'
 import { imageService, startWaiterWithEngine } from '../waiter.ts'
 
 const waiter = await startWaiterWithEngine()
@@ -34,4 +37,16 @@ t.test('each reason for a failed start has its own message', async t => {
     t.match(answer.text, message, token)
   }
   await Promise.all(Object.entries(CASES).map(check))
+})
+
+t.test('the first command of the guide to images prints what the page shows', async t => {
+  // The engine reaches no public registry, so another image stands in for nginx.
+  const nginx = `${OPEN_REGISTRY.name}/nginx:stable`
+  await pushImage(nginx, { from: IMAGES.web, config: { Env: ['FIXED_PORT=80'] } })
+  const cli = createCommandLine(waiter.url)
+  t.teardown(() => cli.remove())
+  const { command, output } = readExamples(readFileSync('docs/guides/images.md', 'utf8'))[0]!
+  const { code, stdout, stderr } = await cli.runHere(command.replace('nginx:stable', nginx).split(' ').slice(1))
+  t.strictSame([code, missingLines(output, stdout)], [0, []], stderr)
+  t.equal((await waiter.request({ headers: { host: 'site.localhost' } })).status, 200)
 })
