@@ -17,6 +17,7 @@ const MIB = 2 ** 20
 const APP = `const { HOME, WAITER_DATA, PORT } = process.env
 require('http').createServer((_, response) => response.end(JSON.stringify({ home: HOME, data: WAITER_DATA }))).listen(PORT)`
 const WITH_DATA = { 'data-directory': true, 'single-instance': true }
+const STAYING = { 'min-instances': 1 }
 const NOTE = { metadata: { text: 'x'.repeat(900) } }
 const PATIENT = { timeoutMs: 60_000 }
 const skip = !MAY_ISOLATE && 'only root can mount a small disk'
@@ -96,7 +97,7 @@ async function recoverOneHost(t: Test, kind: DiskKind): Promise<void> {
   const hosts = createHosts(t)
   writeFileSync(hosts.secretFile, '') // No other host joins.
   const { disk, waiter: first, restart } = await startSmall(t, hosts, 'a', kind)
-  await writeApp(first, 'notes')
+  await writeApp(first, 'notes', STAYING)
   await writeApp(first, 'other', { release: await upload(first, 'other') })
   await untilServed(first, 'other')
   await writeApp(first, 'hog', WITH_DATA)
@@ -145,7 +146,7 @@ async function recoverOneOfThree(t: Test, kind: DiskKind): Promise<void> {
   const tokens = ['one', 'two', 'three']
   const paths: string[] = []
   for (const token of tokens) {
-    await writeApp(a, token, WITH_DATA)
+    await writeApp(a, token, { ...WITH_DATA, ...STAYING })
     paths.push((await untilServed(a, token)).data)
   }
   const place = paths.findIndex(path => path.startsWith(disk.path))

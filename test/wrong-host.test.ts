@@ -27,13 +27,17 @@ t.test('a leader with a wrong clock hands over, and a host without the secret do
 
   setClock(name, 120_000)
   const named = new RegExp(`The clock of ${leaderId} (\\(this host\\) )?is 120 s ahead of the clocks of most hosts`)
-  for (const waiter of all) await eventually(async () => named.test(await warningsOf(waiter)) || undefined, 'a warning')
+  // Routers keep comparing clocks, and a reading includes the delay of its call. So a slow one says 119 s or 121 s.
+  const untilNamed = (what: string, read: () => Promise<string>) =>
+    t.resolves(eventually(async () => named.test(await read()) || undefined, `${what} to name the clock`))
+  for (const waiter of all) await untilNamed('the status', () => warningsOf(waiter))
   for (const waiter of all.filter(one => one !== wrong)) {
     await untilLed(waiter, term)
     await postToken(waiter, `at-${waiter.port}`, helloService('written'))
-    t.match(String((await waiter.api('/overview')).warnings), named)
+    await untilNamed('the overview', async () => String((await waiter.api('/overview')).warnings))
   }
-  t.match((await wrong.request({ path: '/overview', headers: { accept: 'application/json' } })).text, named)
+  const overview = { path: '/overview', headers: { accept: 'application/json' } }
+  await untilNamed("the wrong host's overview", async () => (await wrong.request(overview)).text)
 
   await wrong.kill9()
   const secretFile = join(hosts.directoryOf(name), 'cluster-secret')

@@ -154,7 +154,7 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['open shop --print', 'x0000'],
   ['logs shop', 'xx000'],
   // Waiter only names the directory. The host decides who may enter it, and here all roles have the same account.
-  ['ssh shop true', 'x0000'],
+  ['ssh shop true', 'x0000', 'ping shop'],
   ['run shop -- true', 'xx000'],
   ['tasks list', 'x0000'],
   ['tasks stop build-000000000000', 'x1111'],

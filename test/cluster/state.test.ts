@@ -46,7 +46,6 @@ t.test('an object without root keeps a path through the deletion of its pod and 
   await eventually(() => writer.acknowledged.length > 0 || undefined, 'a write', WAIT)
   await inTeam('delete', 'pod', '--selector=waiter/object=ledger')
   await askLedger(waiter, token)
-  await writer.stop()
 
   // Without the claim, a second pod of the token still gets no node.
   const [{ spec }] = (await get('pods', `--namespace=${TEAM}`, '--selector=waiter/object=ledger')).items
@@ -55,6 +54,8 @@ t.test('an object without root keeps a path through the deletion of its pod and 
   const readReason = async () => (await get(`--namespace=${TEAM}`, 'pod/ledger-twin')).status.conditions?.[0].message
   t.match(await eventually(readReason, 'the verdict of the kube-scheduler', WAIT), /anti-affinity/)
   await inTeam('delete', 'pod/ledger-twin')
+  // Until here, the writes have kept the first pod from stopping as idle.
+  await writer.stop()
 
   await inTeam('delete', 'waitertoken/ledger')
   await write('second')

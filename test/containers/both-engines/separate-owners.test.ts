@@ -32,18 +32,23 @@ async function probe(t: Test, containers: object): Promise<Readonly<Record<strin
   })
   const call = async (user: string, token: string, path = '/'): Promise<string> =>
     (await actAs(user, waiter).request({ path, headers: { 'x-waiter-token': token } })).text
-  await postToken(actAs('alice', waiter), 'wiki', imageService(IMAGES.shell, { 'run-as-user': 'alice' }))
+  await postToken(
+    actAs('alice', waiter),
+    'wiki',
+    imageService(IMAGES.shell, { 'run-as-user': 'alice', 'min-instances': 1 }),
+  )
   t.equal(await call('alice', 'wiki'), '1', 'routers reach the instance')
   const host = await findAddress()
   t.equal((await request({ host, port: 8080 })).text, '1', 'so does each process of the host')
 
   // The registry shows that the container has a network at all.
-  const fetch = (url: string): string => `timeout 1 wget -qO /dev/null ${url} && echo reached || echo blocked`
-  const script = `echo "registry: $(${fetch(`http://${engine.address}:5000/v2/`)}), Alice: $(${fetch(`http://${host}:8080/`)})"`
+  const fetch = (url: string, secs: number): string =>
+    `timeout ${secs} wget -qO /dev/null ${url} && echo reached || echo blocked`
+  const script = `echo "registry: $(${fetch(`http://${engine.address}:5000/v2/`, 20)}), Alice: $(${fetch(`http://${host}:8080/`, 1)})"`
   writeFiles(join(cli.directory, 'shop'), {
     Dockerfile: `FROM ${IMAGES.shell}\nCOPY probe.sh /\nRUN sh /probe.sh >/built\nCMD sh /probe.sh >/started; exec perl /server.pl`,
     'probe.sh': script,
-    'waiter-app.yaml': { mem: 64, cpus: 0.01 },
+    'waiter-app.yaml': { mem: 64, cpus: 0.01, 'min-instances': 1 },
   })
   await cli.runHere(['login'], { stdin: keyOf('bob') })
   t.match(await cli.runHere(['deploy', 'shop', '--watch-secs', '0']), { code: 0 })

@@ -51,7 +51,10 @@ t.test('nothing starts while another program has the port', async t => {
   const foreign = await occupy(t, '127.0.0.9')
   const opened = await openScheduler(t, OPTIONS)
   await opened.scheduler.create(define('s', SERVER), 1, FENCE)
-  await eventually(() => opened.logs.some(line => line.includes(`port ${PORT} is in use by another program`)))
+  await eventually(
+    () => opened.logs.find(line => line.includes(`port ${PORT} is in use by another program`)),
+    'the refusal',
+  )
   t.strictSame(opened.view.inState('s', 'starting'), [])
   await foreign.close()
   opened.clock.advance(1_000)
@@ -63,7 +66,7 @@ t.test('a program that takes the port during the start gets no request', async t
   const opened = await openScheduler(t, OPTIONS)
   await opened.scheduler.create(define('s', `touch began; ${SILENT}`), 1, FENCE)
   const { logDirectory } = await firstIn(opened, 'starting')
-  await eventually(() => existsSync(join(logDirectory ?? '', 'began')))
+  await eventually(() => existsSync(join(logDirectory ?? '', 'began')) || undefined, 'the command to begin')
   const foreign = await occupy(t)
   t.match(await firstIn(opened, 'failed'), { healthyAtMs: null, message: /held by another program/ })
   t.strictSame(foreign.requests, [])
