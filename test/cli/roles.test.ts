@@ -207,7 +207,7 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['login URL', 'x0000'],
 ]
 const REFUSAL =
-  /Authentication failed|does not accept this key|\(403\)|(?:not|n't) allowed|as its owner or as an administrator/
+  /Authentication failed|does not accept this key|\(403\)|(?:not|n't) allowed|as its owner or as an administrator|administrators may change it/
 
 function listCommands(parent: ReturnType<typeof createProgram>): readonly string[] {
   return parent.commands.flatMap(command =>
