@@ -112,7 +112,7 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       if (!token) throw badRequest('The query parameter token must name a token')
       if (from !== undefined && !COPIES.test(from)) throw badRequest('from must name copies, or be newest or none.')
       const { lookForFiles } = await import('./temporary-files.ts')
-      return call.json({ notice: (await lookForFiles(call, parts, token, from?.split(','))) ?? null })
+      return call.json(await lookForFiles(call, parts, token, from?.split(',')))
     },
   )
 }

@@ -43,20 +43,24 @@ export async function readNotices(
   )
 }
 
-/** Has the hosts look at a token's running instances, and returns the notice. @param chosen the copies to keep */
+/**
+ * Has the hosts look at a token's running instances. `unchecked` counts those whose hosts have not answered in time.
+ *
+ * @param chosen the copies to keep
+ */
 export async function lookForFiles(
   call: ApiCall,
   parts: ApiParts,
   token: string,
   chosen: readonly string[] | undefined,
-): Promise<TemporaryFilesNotice | undefined> {
+): Promise<{ readonly notice: TemporaryFilesNotice | null; readonly unchecked: number }> {
   const { record } = await parts.tokenService.read(token)
   if (record === undefined || record.deleted === true)
     throw new WaiterError(`There is no token ${token}.`, { code: 'WTR_NO_SUCH_TOKEN', status: 404, details: { token } })
   if (!mayManage(call, parts, record.owner))
     throw new WaiterError(`Only its owner may ask for the files of ${token}`, { code: 'WTR_FORBIDDEN', status: 403 })
   const tenant = findTenant(call, parts, token, record)
-  if (tenant === undefined) return undefined
+  if (tenant === undefined) return { notice: null, unchecked: 0 }
   if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen }))
   const instances = await countInstancesToAsk(parts, token)
   const id = randomUUID()
@@ -65,7 +69,9 @@ export async function lookForFiles(
     const entry = await parts.options.store.get(temporaryFilesKeyOf(tenant))
     const { places = [], look } = JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord
     const seen = Object.values(look?.instances ?? {}).reduce((sum, count) => sum + count, 0)
-    if (seen >= instances || times >= LOOK.timesMax) return describeTemporaryFiles(token, places, record.keep)
+    const unchecked = Math.max(0, instances - seen)
+    if (unchecked === 0 || times >= LOOK.timesMax)
+      return { notice: describeTemporaryFiles(token, places, record.keep) ?? null, unchecked }
     await pause(LOOK.everyMs)
   }
 }

@@ -63,7 +63,12 @@ const temporaryFiles = () =>
     command: maybeText(),
   })
 
-export const temporaryFilesSchema: z.ZodType = z.lazy(() => z.strictObject({ notice: temporaryFiles().nullable() }))
+export const temporaryFilesSchema: z.ZodType = z.lazy(() =>
+  z.strictObject({
+    notice: temporaryFiles().nullable(),
+    unchecked: z.int().meta({ description: 'The number of instances whose hosts have not answered in time.' }),
+  }),
+)
 
 const row = () =>
   z.strictObject({

@@ -17,8 +17,15 @@ export async function nameTemporaryFiles(
   const answer = await ask(api, 'POST /temporary-files', { token }).catch(error =>
     error instanceof WaiterError ? undefined : Promise.reject(error),
   )
-  const notice = describeTemporaryFiles(token, answer?.notice?.places ?? [], keepOf(description))
-  if (notice === undefined) return undefined
+  const keep = keepOf(description)
+  const notice = describeTemporaryFiles(token, answer?.notice?.places ?? [], keep)
+  if (notice === undefined) {
+    if ((answer?.unchecked ?? 0) > 0 && keep?.length !== 0)
+      tell(
+        `Waiter could not check in time for files that this deployment would lose. See later: waiter status ${token}`,
+      )
+    return undefined
+  }
   tell(notice.message)
   if (notice.command !== null) tell(`To keep them, press Ctrl-C and run: ${notice.command}`)
   return notice

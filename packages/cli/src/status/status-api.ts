@@ -92,7 +92,7 @@ interface Answers {
   'GET /data-directories': readonly DataDirectory[]
   'POST /data-directories': DataDirectory
   'DELETE /data-directories': DataDirectory
-  'POST /temporary-files': { readonly notice: TemporaryFilesNotice | null }
+  'POST /temporary-files': { readonly notice: TemporaryFilesNotice | null; readonly unchecked: number }
   'GET /tasks': { readonly tasks: readonly ListedTask[]; readonly 'silent-hosts': readonly string[] }
   'DELETE /tasks': ListedTask
   'GET /overview': Overview
