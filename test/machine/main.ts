@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { borrowModules } from '../support/checkout-copy.ts'
 import { COMMITS, LATEST_RELEASE } from '../support/released.ts'
 
@@ -10,7 +11,7 @@ const BOOTS = 3
 /** Ends only a guest that hangs. A boot takes up to two minutes, and several times as long on a busy machine. */
 const BOOT_SECS_MAX = '900'
 const CONSOLE_LINES_SHOWN = 30
-const PACKAGES = '--include=systemd,systemd-sysv,dbus,curl,openssl,procps,mount,libstdc++6,libatomic1'
+const PACKAGES = '--include=systemd,systemd-sysv,dbus,curl,openssl,procps,passwd,mount,libstdc++6,libatomic1'
 const UNIT = `[Unit]
 Wants=multi-user.target
 After=multi-user.target
@@ -20,6 +21,7 @@ StandardOutput=tty
 ExecStart=/bin/bash /srv/scenario.sh
 `
 
+const { suite } = parseArgs({ options: { suite: { type: 'string', default: 'bookworm' } } }).values
 const work = mkdtempSync(join(tmpdir(), 'waiter-machine-'))
 const root = join(work, 'root')
 const run = (program: string, ...args: string[]) => execFileSync(program, args, { stdio: ['ignore', 2, 2] })
@@ -32,7 +34,7 @@ function install(checkout: string, name: string): void {
 }
 
 function createDisk(): void {
-  run('mmdebstrap', '--quiet', '--variant=essential', PACKAGES, 'bookworm', root, 'http://deb.debian.org/debian')
+  run('mmdebstrap', '--quiet', '--variant=essential', PACKAGES, suite, root, 'http://deb.debian.org/debian')
   const released = join(work, 'released')
   mkdirSync(released)
   run('sh', '-ec', 'git archive "$0" | tar -x -C "$1"', COMMITS[LATEST_RELEASE], released)
