@@ -271,6 +271,8 @@ export interface ServiceRecord {
   readonly noRoom?: NoRoom | undefined
   /** Set if missing instances have been waiting for a free core for a while. That passes by itself. */
   readonly waitsForCpu?: true
+  /** The cores that instances could get. Set only while none is idle, and the healthy instances are a main cause. */
+  readonly filledCores?: number
   /** The name of the service's platform, while its API is unreachable. */
   readonly lostPlatform?: string
   /**

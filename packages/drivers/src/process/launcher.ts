@@ -2,6 +2,7 @@ import { type Millis, WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import { assertRunnable } from './assert-runnable.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
+import { CpuFillWatch } from './cpu/cpu-fill-watch.ts'
 import { type AdmittedStart, StartAdmission } from './cpu/start-admission.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import { launchContainer } from './launch-container.ts'
@@ -44,6 +45,7 @@ export class Launcher {
   readonly #hooks: LauncherHooks
   readonly #launches = new Set<Promise<void>>()
   readonly #admission: StartAdmission<ServiceState>
+  readonly #cpuFill: CpuFillWatch<ServiceState>
   readonly #unfinished = new Map<Instance, AdmittedStart>()
   /** In the order of their turns. */
   readonly #waiting = new Map<ServiceState, Wait>()
@@ -55,6 +57,11 @@ export class Launcher {
     this.#options = options
     this.#hooks = hooks
     this.#admission = new StartAdmission(options.clock, options.hostCpu, () => this.#launchWaiting())
+    this.#cpuFill = new CpuFillWatch(options.clock, options.hostCpu, {
+      listHealthy: ({ running }) =>
+        [...running.values()].filter(({ record }) => record.state === 'healthy').map(({ workload }) => workload),
+      report: (service, fillsCpu) => this.#report(service, 'filledCores', fillsCpu ? options.hostCpu.cores : 0),
+    })
   }
 
   /** Resolves when the launches that are in progress at the time of the call have ended. */
@@ -65,6 +72,7 @@ export class Launcher {
   stop(): void {
     this.#waiting.clear()
     this.#admission.stop()
+    this.#cpuFill.stop()
   }
 
   /** Counts an instance of an earlier scheduler among the unfinished starts, if it is one. */
@@ -98,7 +106,7 @@ export class Launcher {
       if (waitMs > 0) service.cancelRetry = clock.schedule(waitMs, () => this.reconcile(service))
     }
     this.#waiting.delete(service)
-    this.#reportWait(service, false)
+    this.#report(service, 'waitsForCpu', false)
     return false
   }
 
@@ -139,7 +147,8 @@ export class Launcher {
     }
     const nowMs = this.#options.clock.nowMs()
     for (const [service, { sinceMs }] of this.#waiting)
-      if (nowMs - sinceMs >= WAIT_REPORTED_MS && !this.#preparing.has(service)) this.#reportWait(service, true)
+      if (nowMs - sinceMs >= WAIT_REPORTED_MS && !this.#preparing.has(service))
+        this.#report(service, 'waitsForCpu', true)
     // The result of start steps, such as the values of secrets, serves one batch only.
     for (const service of served)
       if (this.#options.startSteps.some(step => step.appliesTo(service.definition))) this.reconcile(service)
@@ -155,14 +164,19 @@ export class Launcher {
     for (const service of this.#waiting.keys()) if (!this.#preparing.has(service)) yield service
   }
 
-  #reportWait(service: ServiceState, waitsForCpu: boolean): void {
-    if (service.waitsForCpu === waitsForCpu) return
-    service.waitsForCpu = waitsForCpu
+  #report<Fact extends 'waitsForCpu' | 'filledCores'>(
+    service: ServiceState,
+    fact: Fact,
+    value: ServiceState[Fact],
+  ): void {
+    if (service[fact] === value) return
+    service[fact] = value
     if (!this.#hooks.isClosed() && service.deletion === undefined) this.#hooks.onProblemChange(service)
   }
 
   #launch(service: ServiceState, additions: StartAdditions): void {
     const start = this.#admission.admit(service, !hasInstance(service))
+    if (hasInstance(service)) this.#cpuFill.noteGrowth(service)
     service.pending += 1
     const launch = this.#tryLaunch(service, additions, start).then(isLaunched => {
       this.#launches.delete(launch)

@@ -29,6 +29,8 @@ export interface ServiceState {
   problem: WaiterError | null
   /** Whether missing instances have been waiting for a core for a while. */
   waitsForCpu: boolean
+  /** The host's cores if the healthy instances fill them, and otherwise 0. */
+  filledCores: number
   /** When the service was last used. Initially, when this scheduler learned of it. */
   usedAtMs: Millis
   /** Set while the service is being deleted. */
@@ -48,6 +50,7 @@ export function createServiceState(definition: ServiceDefinition, requested: num
     cancelRetry: undefined,
     problem: null,
     waitsForCpu: false,
+    filledCores: 0,
     usedAtMs: nowMs,
     deletion: undefined,
   }
@@ -144,6 +147,7 @@ export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'ins
     ...(startError && { startError }),
     ...(lacksPorts && { noRoom: NO_PORTS }),
     ...(service.waitsForCpu && { waitsForCpu: true }),
+    ...(service.filledCores > 0 && { filledCores: service.filledCores }),
     ...(stopping > 0 && { stopping }),
   }
 }

@@ -8,7 +8,7 @@ import type { ManagedService } from '../services/managed-service.ts'
  */
 export function observeCapacity(
   service: ManagedService,
-  { healthy, requested }: ScaleSnapshot,
+  { healthy, requested, scheduled }: ScaleSnapshot,
   traffic: Traffic | undefined,
   nowMs: Millis,
 ): void {
@@ -21,6 +21,7 @@ export function observeCapacity(
     return
   }
   const { pending } = loads.work
+  const { filledCores } = service.obstacles
   const seen: Observation = {
     seconds: service.capacity === undefined ? 0 : scaler.secondsSinceDecision(nowMs),
     work,
@@ -29,6 +30,7 @@ export function observeCapacity(
     waiting: loads.waiting,
     healthy,
     requested,
+    fullCpu: filledCores > 0 ? { cores: filledCores, begun: scheduled } : undefined,
     concurrencyLevel: definition.effective['concurrency-level'],
     control,
   }

@@ -56,8 +56,10 @@ export function carryOut(
 
 /** Whether requested instances wait for room or for a core, and would begin as soon as they get it. */
 function hasHeldStarts(service: ManagedService): boolean {
-  const { shortage, waitsForCpu } = service.obstacles
-  return waitsForCpu ? countPlaced(service) < service.requested : shortage !== null && noRoomOf(service) !== undefined
+  const { shortage, waitsForCpu, filledCores } = service.obstacles
+  return waitsForCpu || filledCores > 0
+    ? countPlaced(service) < service.requested
+    : shortage !== null && noRoomOf(service) !== undefined
 }
 
 /** Cancels pending removals first, then starts new instances. */

@@ -57,6 +57,7 @@ export class ServiceObstacles {
   #startError: StartError | null = null
   #noRoom: NoRoom | undefined
   #waitsForCpu = false
+  #filledCores = 0
   #lostPlatform: string | undefined
 
   /** A number that rises with every change. */
@@ -160,12 +161,14 @@ export class ServiceObstacles {
     startError,
     noRoom,
     waitsForCpu,
+    filledCores,
     lostPlatform,
   }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
     this.#startTrouble = startTrouble ?? null
     this.#startError = startError ?? null
     this.#noRoom = noRoom
     this.#waitsForCpu = waitsForCpu === true
+    this.#filledCores = filledCores ?? 0
     this.#lostPlatform = lostPlatform
     this.#revision += 1
   }
@@ -188,6 +191,11 @@ export class ServiceObstacles {
   /** True if a host holds instances back until it has a core for their start. This wait is no trouble. */
   get waitsForCpu(): boolean {
     return this.#waitsForCpu
+  }
+
+  /** The cores of all hosts if the healthy instances fill them, and otherwise 0. */
+  get filledCores(): number {
+    return this.#filledCores
   }
 
   /** The name of the service's platform, while it is unreachable. */

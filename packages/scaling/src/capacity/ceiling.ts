@@ -1,4 +1,4 @@
-/** The most requests that the instances of a service have at once (rules H3 to H6). */
+/** The most requests that the instances of a service have at once (rules H3 to H6, and H14). */
 import { clamp } from '../policies/decision.ts'
 import type { Estimate } from './estimate.ts'
 import type { Observation } from './observation.ts'
@@ -26,6 +26,8 @@ const SHARED_INSTANCES_MAX = 3
 export const HEADROOM = 1.08
 /** Unless the service is likely to be full, a queue raises the ceiling by at least this factor with each sample. */
 const RISE_FACTOR = 1.3
+/** While the instances fill all cores, the ceiling rises by at most this factor in a second. */
+const FULL_CPU_RISE = 1.2
 /** In a queue all requests take long. Times with a larger variance include requests that are long by nature. */
 const QUEUE_VARIANCE_MAX = 2
 /** A dip keeps at least this share of the pending requests, and follows after this many samples without one. */
@@ -155,7 +157,10 @@ export class Ceiling {
     const cheapSlots = Math.min(CHEAP_SLOTS_MAX, CHEAP_SECONDS / (estimate?.baseSeconds ?? NONE))
     const least = cheapSlots * (isShared ? Math.min(SHARED_INSTANCES_MAX, healthy) : healthy)
     const forInstances = this.#isRetreating || !hasAnswers ? 0 : Math.min(FIRST_SLOTS * healthy, 2 * this.#reach)
-    this.limit = Math.min(Math.max(this.#reach, forInstances), Math.max(least, this.#limitBy(estimate, pending)))
+    const isCpuFull = this.#isTuned && seen.fullCpu !== undefined && seen.waiting > 0
+    const byCpu = isCpuFull ? Math.min(this.limit, pending + 1) * FULL_CPU_RISE ** seen.seconds : NONE
+    const useful = Math.min(byCpu, this.#limitBy(estimate, pending))
+    this.limit = Math.min(Math.max(this.#reach, forInstances), Math.max(least, useful))
   }
 
   #limitBy(estimate: Estimate | undefined, pending: number): number {

@@ -1,4 +1,4 @@
-/** Decides how many instances a service may have now, by what it has shown (rules H7 to H11, and H13). */
+/** Decides how many instances a service may have now, by what it has shown (rules H7 to H11, H13 and H14). */
 import type { ArrivalRate } from './arrival-rate.ts'
 import type { Estimate } from './estimate.ts'
 import { type Growth, STEP_FACTOR } from './growth.ts'
@@ -11,6 +11,7 @@ export const GROWTH_REASONS = {
   step: 'The service grows in steps, and each must add answers before the next begins.',
   'more-slots': 'The instances that run may be able to take more requests at once, so that is tried first.',
   'no-gain': 'More instances were seen to add no answers. That is tried again from time to time.',
+  'full-cpu': 'The instances that run already fill the cores of all hosts. More are tried from time to time.',
   enough: 'No queue lasts, and so many instances can answer the highest recent arrivals.',
   stall: 'The instances answer nothing before their clients leave, so more of them would not help.',
 } as const
@@ -39,6 +40,8 @@ export interface GrowthFacts {
   readonly sinceBacklogSeconds: number
   /** The instances that the recent mean of the pending requests fills. Single requests must not move a limit. */
   readonly filled: number
+  /** The most instances that the hosts have cores for, if the service fills those. */
+  readonly byCpu: number
   readonly now: number
 }
 
@@ -62,6 +65,13 @@ const FULL_SHARE = 0.8
 
 /** Returns undefined if nothing limits the instances. */
 export function limitGrowth(facts: GrowthFacts): GrowthLimit | undefined {
+  const limit = limitByAnswers(facts)
+  // Instances that compute without answering may be stuck.
+  const isHeld = limit !== undefined && facts.byCpu < limit.atMost && facts.pulse.steps === 0 && limit.cause !== 'stall'
+  return isHeld ? { atMost: facts.byCpu, cause: 'full-cpu' } : limit
+}
+
+function limitByAnswers(facts: GrowthFacts): GrowthLimit | undefined {
   const { seen, growth, pulse, level, now } = facts
   const { healthy, requested, waiting, pending, streams, concurrencyLevel } = seen
   // Answers say nothing about instances that streams fill.

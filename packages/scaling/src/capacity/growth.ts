@@ -18,7 +18,7 @@ const COMPLETE_SHARE = 0.7
 const STEP_FACTOR_MIN = 1.4
 /** A step multiplies the instances by the first factor at most, or by the second where it is unlikely to help. */
 export const STEP_FACTOR = 3
-const TRIAL_FACTOR = 1.5
+export const TRIAL_FACTOR = 1.5
 /** The first step may have this many instances. */
 const FIRST_STEP_INSTANCES = 4
 /** Instances stop only after they have been of no use for this long, and a trial has at least the other time. */
@@ -47,6 +47,8 @@ export class Growth {
   /** The size and the answers per second before the present step. */
   #before: { readonly size: number; readonly rate: number } | undefined
   #isFlat = false
+  /** The cores that the service has filled. An instance may have only one thread, so the cap leaves one for each. */
+  #filledCores = 0
   /** The answers that were given while requests waited. */
   #answers = 0
   #coldAnswers = 0
@@ -91,6 +93,7 @@ export class Growth {
 
   /** Takes a sample that the estimate already includes. */
   review(sample: Sample, estimate: Estimate | undefined, seen: Observation, now: number): void {
+    this.#filledCores = seen.fullCpu?.cores ?? this.#filledCores
     if (sample.isQueued) this.#measure(sample, seen, now)
     else {
       this.proven = Math.max(this.proven, Math.floor(sample.instances))
@@ -99,6 +102,7 @@ export class Growth {
     }
     this.#answers = sample.isQueued || this.cap < NONE ? this.#answers + sample.answers : this.#answers / 2
     if (estimate !== undefined) this.#reviewCap(sample, estimate, seen, now)
+    this.cap = Math.max(this.cap, Math.min(seen.healthy, Math.ceil(this.#filledCores)))
   }
 
   /** Allows more instances than the cap, to see whether the bottleneck is still there. */
@@ -119,6 +123,7 @@ export class Growth {
     this.target = NONE
     this.#before = undefined
     this.#answers = 0
+    this.#filledCores = 0
   }
 
   #measure(sample: Sample, { requested }: Observation, now: number): void {

@@ -24,6 +24,8 @@ export interface Observation {
   readonly waiting: number
   readonly healthy: number
   readonly requested: number
+  /** Set while the healthy instances fill the cores of all hosts. `begun` also counts those that are starting. */
+  readonly fullCpu?: { readonly cores: number; readonly begun: number } | undefined
   readonly concurrencyLevel: number
   /** `ceiling` limits the requests at instances. `level` also starts instances for the rest, as `auto-tune` asks. */
   readonly control: 'instances' | 'ceiling' | 'level'

@@ -1,12 +1,13 @@
 /**
  * Learns what the instances of one service achieve, and limits its slots and instances to those that add answers (rules
- * H1 to H13). It has no clock and no side effects, so the leader and the simulator run the same code.
+ * H1 to H14). It has no clock and no side effects, so the leader and the simulator run the same code.
  */
 import type { CapacityFinding } from '@waiter/services'
 import type { ScaleSpec } from '../scaling-policy.ts'
 import { ArrivalRate } from './arrival-rate.ts'
 import { Backoff } from './backoff.ts'
 import { Ceiling, HEADROOM, isFull } from './ceiling.ts'
+import { CpuHold } from './cpu-hold.ts'
 import type { Estimate } from './estimate.ts'
 import { Growth } from './growth.ts'
 import { type GrowthLimit, limitGrowth } from './growth-limit.ts'
@@ -62,6 +63,7 @@ export class ServiceCapacity {
   readonly #doubts = new Backoff()
   readonly #ceiling: Ceiling
   readonly #growth: Growth
+  #cpuHold: CpuHold | undefined
   #estimate: Estimate | undefined
   #now = 0
   /** When requests last waited, when they waited or a client left, and when none waited for a running instance. */
@@ -131,6 +133,7 @@ export class ServiceCapacity {
     this.#watchPulse(seen)
     this.#limitSlots(seen)
     if (model.last !== undefined && (this.#estimate?.room.high ?? NONE) < NONE) this.#growth.noticeStep(seen)
+    if (this.control === 'level' && seen.fullCpu !== undefined) this.#cpuHold ??= new CpuHold()
     this.growthLimit = limitGrowth({
       seen,
       estimate: this.#estimate,
@@ -143,6 +146,7 @@ export class ServiceCapacity {
       coldSeconds: this.#coldSeconds,
       sinceBacklogSeconds: this.#now - this.#backlogAt,
       filled: this.#usualPending / this.#slotsEach(seen),
+      byCpu: this.#cpuHold?.limit(seen, this.#growth.finding, this.#now) ?? NONE,
       now: this.#now,
     })
     this.#healthy = seen.healthy
@@ -179,6 +183,7 @@ export class ServiceCapacity {
     this.#unansweredSeconds = model.hasAnswers || healthy === 0 ? 0 : this.#unansweredSeconds + work.pendingSeconds
     if (!this.#isCalm && healthy > 0) return
     this.#doubts.reset()
+    this.#cpuHold = undefined
     this.#growth.relax()
     this.#fullest = undefined
   }

@@ -132,9 +132,17 @@ export class FleetView {
       ...(hasData(definition) && this.#data.explain(definition, this.#postponed.has(id))),
       ...(noRoom && { noRoom }),
       ...(waitsForCpu && { waitsForCpu }),
+      ...this.#sumFilledCores(id),
       ...(stopping > 0 && { stopping }),
       instances,
     }
+  }
+
+  /** A further instance may help as long as the service does not fill every host. */
+  #sumFilledCores(id: ServiceId): Pick<ServiceRecord, 'filledCores'> {
+    const reachable = [...this.#followers.values()].filter(({ isReachable }) => isReachable)
+    const cores = reachable.map(({ mirror }) => mirror.find(id)?.filledCores ?? 0)
+    return cores.length === 0 || cores.includes(0) ? {} : { filledCores: cores.reduce((a, b) => a + b) }
   }
 
   /**

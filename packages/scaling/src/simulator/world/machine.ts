@@ -3,6 +3,8 @@ import type { Application, Dependency } from './scenario.ts'
 
 /** Less work than this is a rounding error. */
 const NOTHING = 1e-9
+/** A real host judges whether a service fills its cores at this interval, and by these shares of their time. */
+const FILL = { seconds: 0.25, busyShare: 0.9, ownShare: 1 / 3 }
 
 /** A request at an instance. */
 export interface Job<Request> {
@@ -33,6 +35,8 @@ export interface MachineEvents<Request> {
 
 export class Machine<Request> {
   instances: Instance<Request>[] = []
+  fillsCpu = false
+  #window = { seconds: 0, busy: 0, own: 0 }
   readonly #application: Application
   readonly #dependency: Dependency | undefined
   readonly #cores: number
@@ -66,8 +70,9 @@ export class Machine<Request> {
 
   advance(seconds: number, dependencySpeed: number, now: number): void {
     this.#admit(now)
-    const { threads, queries } = this.#countActive()
+    const { threads, starts, queries } = this.#countActive()
     const cpu = seconds * Math.min(1, this.#cores / threads)
+    this.#measureCpu(seconds, cpu * threads, cpu * (threads - starts))
     const query = seconds * dependencySpeed * this.#shareOf(queries)
     for (const instance of this.instances) {
       if (instance.state === 'starting') this.#advanceStart(instance, cpu, seconds)
@@ -76,13 +81,25 @@ export class Machine<Request> {
     if (this.instances.some(isDrained)) this.instances = this.instances.filter(one => !isDrained(one))
   }
 
-  /** Counts the threads that want a core, and the queries at the dependency. */
-  #countActive(): { threads: number; queries: number } {
+  #measureCpu(seconds: number, busy: number, own: number): void {
+    const window = this.#window
+    window.seconds += seconds
+    window.busy += busy
+    window.own += own
+    if (window.seconds < FILL.seconds) return
+    const all = window.seconds * this.#cores
+    this.fillsCpu = this.instances.length > 1 && window.busy > FILL.busyShare * all && window.own > FILL.ownShare * all
+    this.#window = { seconds: 0, busy: 0, own: 0 }
+  }
+
+  /** Counts the threads that want a core, the starts among them, and the queries at the dependency. */
+  #countActive(): { threads: number; starts: number; queries: number } {
     const { workers } = this.#application
     let threads = 0
+    let starts = 0
     let queries = 0
     for (const { state, startCpuLeft, jobs, sickness } of this.instances) {
-      if (state === 'starting' && startCpuLeft > 0) threads += 1
+      if (state === 'starting' && startCpuLeft > 0) starts += 1
       const working = sickness === undefined ? Math.min(jobs.length, workers ?? jobs.length) : 0
       let computing = 0
       for (let index = 0; index < working; index++) {
@@ -91,7 +108,7 @@ export class Machine<Request> {
       }
       threads += Math.min(workers ?? 1, computing)
     }
-    return { threads, queries }
+    return { threads: threads + starts, starts, queries }
   }
 
   #advanceJobs({ jobs, sickness }: Instance<Request>, cpu: number, wait: number, query: number): void {

@@ -178,10 +178,12 @@ class WorldRun {
     if (isAutoTuned) this.#order = decideQueueOrder(this.#order, { ...work, waiting, nowMs: this.#now * 1_000 })
     const { concurrencyLevel } = spec
     const control = isAutoTuned ? 'level' : 'ceiling'
+    const begun = staying.filter(({ state }) => state !== 'held').length
+    const fullCpu = this.#machine.fillsCpu ? { cores: this.#setup.cores, begun } : undefined
     const seen = { seconds, work, pending, streams: 0, waiting, healthy, requested, concurrencyLevel, control } as const
     if (policy.name === 'adaptive') this.#capacity ??= new ServiceCapacity(seen)
     const capacity = this.#capacity
-    capacity?.observe(seen)
+    capacity?.observe({ ...seen, fullCpu })
     const counts = { healthy, requested, scheduled: requested, expiredHealthy: 0, expiredUnhealthy: 0 }
     const { decision, memory } = policy.decide({
       spec: capacity?.narrow(spec) ?? spec,

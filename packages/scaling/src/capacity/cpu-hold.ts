@@ -1,0 +1,46 @@
+/** Holds further starts back while the instances that run fill the cores of their hosts (rule H14). */
+import type { CapacityFinding } from '@waiter/services'
+import { Backoff } from './backoff.ts'
+import { TRIAL_FACTOR } from './growth.ts'
+import type { Observation } from './observation.ts'
+
+/** A dip of the ceiling frees the cores for a moment. With an instance for each core, the hold outlasts that. */
+const LINGER_SECONDS = 1.5
+const NONE = Number.POSITIVE_INFINITY
+
+type Step = CapacityFinding['growth']
+
+/**
+ * Instances may also compute for something other than requests, and then more of them help. So the hold allows a trial
+ * now and then, and ends if one has added answers.
+ */
+export class CpuHold {
+  /** A start takes CPU time from the requests, so the shortest pause is left out. */
+  readonly #trials = new Backoff().postpone(0).postpone(0)
+  /** The time for which requests have waited under the hold. Only this time counts towards a trial. */
+  #heldSeconds = 0
+  #begun = 1
+  #until = Number.NEGATIVE_INFINITY
+  #trial: { readonly from: number; to: number; readonly stepBefore: Step } | undefined
+  #isRefuted = false
+
+  /** Returns the most instances. @param step the last step that was measured */
+  limit({ fullCpu, healthy, waiting, seconds }: Observation, step: Step, now: number): number {
+    const trial = this.#trial
+    if (trial !== undefined) {
+      this.#isRefuted ||= step !== trial.stepBefore && step?.hasHelped === true && step.to > trial.from
+      if (healthy >= trial.to) trial.to = 0
+    }
+    if (fullCpu !== undefined) {
+      this.#begun = Math.max(1, fullCpu.begun)
+      this.#until = now + (healthy >= fullCpu.cores ? LINGER_SECONDS : 0)
+    }
+    if (now > this.#until || this.#isRefuted) return NONE
+    if (waiting > 0) this.#heldSeconds += Math.min(seconds, LINGER_SECONDS)
+    if (this.#heldSeconds >= this.#trials.dueAt) {
+      this.#trials.postpone(this.#heldSeconds)
+      this.#trial = { from: this.#begun, to: Math.ceil(TRIAL_FACTOR * this.#begun), stepBefore: step }
+    }
+    return Math.max(healthy, this.#begun, this.#trial?.to ?? 0)
+  }
+}
