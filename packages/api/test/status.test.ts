@@ -4,12 +4,14 @@ import {
   nextRollout,
   type RolloutRecord,
   type Settings,
+  STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
 import type { ServiceStatus, StatusChanges, StatusRow } from '@waiter/services/status'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
+import { ROWS_PER_SLICE } from '../src/status/send-overview.ts'
 
 const BASE = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'alice', 'permitted-user': '*' }
 const RUNNING = detailsOfView(exampleView('waiter-service-alone')).status
@@ -435,4 +437,38 @@ t.test('questions about single tokens and about all get their rows in any order'
     (await json({ path: `/overview${query}` })).services.map(({ name }: StatusRow) => name)
   t.strictSame(await Promise.all([names('?name=one'), names('?name=two,absent')]), [['one'], ['two']])
   t.strictSame(await Promise.all([names('?name=one'), names('')]), [['one'], ['one', 'three', 'two']])
+})
+
+t.test('a long overview is streamed with the same rows, and asks each source once', async t => {
+  const { post, call, json, link, store } = await world(t)
+  const body = { ...BASE, version: '1', wakes: ['absent'], schedule: [{ cron: '0 0 1 1 *', call: '/a' }] }
+  t.equal((await post('/token?token=first', body)).status, 200)
+  const { value } = (await store.get('tokens/first'))!
+  for (let index = 1; index < 2 * ROWS_PER_SLICE; index++) await store.compareAndSet(`tokens/more-${index}`, 0, value)
+  await post('/token?token=zero', body)
+  const asked: string[] = []
+  link.readStatus = async () => {
+    asked.push('leader')
+    return { epoch: 'a', revision: 1, changed: [], removed: [], moreFollows: false }
+  }
+  await eventually(async () => (await json({ path: '/overview?limit=1' })).total === 2 * ROWS_PER_SLICE + 1)
+  const short = await call({ path: '/overview?name=first,zero' })
+  const list = store.list.bind(store)
+  store.list = prefix => {
+    asked.push(prefix)
+    return list(prefix)
+  }
+  asked.length = 0
+  const { text, headers } = await call({ path: '/overview' })
+  const { services, total, warnings } = JSON.parse(text)
+  t.equal(text, JSON.stringify({ services, total, warnings }))
+  t.equal(new Set(services.map(({ name }: StatusRow) => name)).size, total)
+  t.strictSame([services[0], services.at(-1)], JSON.parse(short.text).services)
+  t.strictSame(asked, ['leader', STORE_PREFIXES.schedules, STORE_PREFIXES.temporaryFiles])
+  t.has(headers, { 'content-type': short.headers['content-type'], 'transfer-encoding': 'chunked' })
+  t.strictSame(
+    Object.keys(short.headers).filter(name => !(name in headers)),
+    ['content-length'],
+  )
+  t.has(await call({ method: 'HEAD', path: '/overview' }), { status: 200, text: '' })
 })

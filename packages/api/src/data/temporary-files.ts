@@ -13,6 +13,7 @@ import {
 import type { StatusRow } from '@waiter/services/status'
 import { updateRecord } from '@waiter/store/port'
 import { type ApiCall, type ApiParts, mayLookInside, mayManage, userOf } from '../api-context.ts'
+import type { SharedReads } from '../status/shared-reads.ts'
 
 /** The overview must answer also while the store has no leader. */
 const READ_MS_MAX = 500
@@ -23,6 +24,7 @@ export async function readNotices(
   call: ApiCall,
   parts: ApiParts,
   rows: readonly StatusRow[],
+  shared?: SharedReads,
 ): Promise<ReadonlyMap<string, TemporaryFilesNotice>> {
   const visible = rows.flatMap(({ name, kind }) => {
     const record = kind === 'token' ? parts.tokens.find(name)?.record : undefined
@@ -30,10 +32,14 @@ export async function readNotices(
     return tenant === undefined ? [] : { name, keep: record?.keep, key: temporaryFilesKeyOf(tenant) }
   })
   if (visible.length === 0) return new Map()
-  const prefix = visible.length === 1 ? visible[0]!.key : STORE_PREFIXES.temporaryFiles
-  const listing = Array.fromAsync(parts.options.store.list(prefix)).catch(() => [])
-  const entries = await Promise.race([listing, pause(READ_MS_MAX, [], { ref: false })])
-  const texts = new Map(entries.map(({ key, value }) => [key, value]))
+  const prefix = visible.length === 1 && shared === undefined ? visible[0]!.key : STORE_PREFIXES.temporaryFiles
+  const read = async () => {
+    const listing = Array.fromAsync(parts.options.store.list(prefix)).catch(() => [])
+    const entries = await Promise.race([listing, pause(READ_MS_MAX, [], { ref: false })])
+    return new Map(entries.map(({ key, value }) => [key, value]))
+  }
+  const texts = shared?.temporaryFiles ?? (await read())
+  if (shared !== undefined) shared.temporaryFiles = texts
   return new Map(
     visible.flatMap(({ name, keep, key }) => {
       const { places = [] } = JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord

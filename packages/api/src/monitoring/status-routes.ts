@@ -15,6 +15,8 @@ import {
 } from '../schemas/status.ts'
 import { warnOfDisks } from '../status/disk-warnings.ts'
 import { noLeaderError } from '../status/no-leader.ts'
+import { ROWS_PER_SLICE, sendOverview } from '../status/send-overview.ts'
+import type { SharedReads } from '../status/shared-reads.ts'
 import { urlOfToken } from '../tokens/token-url.ts'
 import { addWakesToRows } from '../tokens/wake-warnings.ts'
 
@@ -53,11 +55,13 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
           ? name !== undefined || overview.isOwn(call.env.requester, row)
           : owner === '*' || owner === row.owner
       const wanted = (await addPullsToRows(parts, named.filter(isWanted))).sort(compareRows)
-      return call.json({
-        services: await withUrls(call, parts, await addWakesToRows(parts, wanted.slice(0, limit))),
-        total: wanted.length,
-        warnings,
-      })
+      const [shown, total] = [wanted.slice(0, limit), wanted.length]
+      const shared: SharedReads | undefined = shown.length > ROWS_PER_SLICE ? { rows } : undefined
+      const complete = async (slice: readonly StatusRow[]) =>
+        withUrls(call, parts, await addWakesToRows(parts, slice, shared), shared)
+      return shared === undefined
+        ? call.json({ services: await complete(shown), total, warnings })
+        : sendOverview(call, parts, { rows: shown, total, warnings, complete })
     },
   )
 
@@ -194,9 +198,9 @@ export function requireName(parameter: string, value: string | undefined): strin
   throw badRequest(`The query parameter ${parameter} must name a token`)
 }
 
-async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[]) {
-  const schedules = await (await import('../status/read-schedules.ts')).readSchedules(parts, rows)
-  const notices = await (await import('../data/temporary-files.ts')).readNotices(call, parts, rows)
+async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[], shared?: SharedReads) {
+  const schedules = await (await import('../status/read-schedules.ts')).readSchedules(parts, rows, shared)
+  const notices = await (await import('../data/temporary-files.ts')).readNotices(call, parts, rows, shared)
   const baseUrl = baseUrlOf(call)
   return rows.map(row => {
     if (row.kind !== 'token') return { ...row, url: null }

@@ -1,6 +1,7 @@
 import { warnOfWakes } from '@waiter/services'
 import type { StatusRow } from '@waiter/services/status'
 import type { ApiParts } from '../api-context.ts'
+import type { SharedReads } from '../status/shared-reads.ts'
 
 /** Says which of the tokens that this one lists in `wakes` will not start. */
 export function listWakeWarnings(
@@ -16,14 +17,18 @@ export function listWakeWarnings(
 }
 
 /** Adds those warnings to the reason of each row, and names the listed tokens that fail. */
-export async function addWakesToRows(parts: ApiParts, rows: readonly StatusRow[]): Promise<readonly StatusRow[]> {
+export async function addWakesToRows(
+  parts: ApiParts,
+  rows: readonly StatusRow[],
+  shared?: SharedReads,
+): Promise<readonly StatusRow[]> {
   const lists = ({ name, kind }: StatusRow): boolean =>
     kind === 'token' && parts.tokens.find(name)?.record.wakes !== undefined
   if (!rows.some(lists)) return rows
   const overview = await parts.overview()
   // A token that fails has a service, so it gets a row without being named.
-  await overview.refresh([])
-  const isFailing = (name: string): boolean => overview.rows.get(name)?.state === 'failing'
+  if (shared === undefined) await overview.refresh([])
+  const isFailing = (name: string): boolean => (shared ?? overview).rows.get(name)?.state === 'failing'
   return rows.map(row =>
     lists(row) ? { ...row, reason: [row.reason, ...listWakeWarnings(parts, row.name, isFailing)].join(' ') } : row,
   )

@@ -42,8 +42,8 @@ export interface WaiterClient {
   send(request: ApiRequest): Promise<ApiAnswer>
 }
 
-/** Limits a buffered response. The largest are files, which Waiter sends 64 MiB at a time. */
-const BODY_BYTES_MAX = 65 * 1024 * 1024
+/** Limits a buffered response. The largest is the overview, with 500 to 1,000 bytes for each token. */
+export const BODY_BYTES_MAX: number = 256 * 1024 * 1024
 const RETRY: BackoffLimits = { firstMs: 200, maxMs: 120_000 }
 /** Limits the whole request, even if data keeps arriving slowly. */
 const TOTAL_TIMEOUT_MS = 3_700_000
