@@ -1,6 +1,7 @@
 import type { InstanceRecord } from '@waiter/schedulers'
 import t from 'tap'
-import { InstanceCounters } from '../src/leader/instance-counters.ts'
+import { COUNTED_SERVICES_MAX, InstanceCounters } from '../src/leader/instance-counters.ts'
+import { SLEEP_LOGS_MAX, SleepLog } from '../src/scaling/sleep-log.ts'
 
 const STARTING = { serviceId: 's', state: 'starting', startedAtMs: 0, healthyAtMs: null, endedAtMs: null, flags: [] }
 const SERVICE = { id: 's', references: { tokenNames: ['shop'] }, staleness: undefined, deletion: undefined }
@@ -57,4 +58,31 @@ t.test('a bottleneck is listed while it lasts, also of a service that this leade
   const counters = new InstanceCounters({ findService: () => SERVICE, findWrittenAt: () => 1 })
   t.match(counters.list([], new Set(['s'])), [{ serviceId: 's', isAtBottleneck: true }])
   t.match(counters.list(), [{ serviceId: 's', isAtBottleneck: false }])
+})
+
+t.test('services that come and go do not push out the counters of one that keeps running', async t => {
+  const counters = new InstanceCounters({ findService: () => SERVICE, findWrittenAt: () => 1 })
+  const start = (serviceId: string): void =>
+    counters.observe({ ...STARTING, serviceId, instanceId: 'a' } as unknown as InstanceRecord, new Map())
+  start('s')
+  counters.forget(SERVICE)
+  start('s')
+  for (let index = 0; index < COUNTED_SERVICES_MAX; index++) {
+    start(`short-${index}`)
+    counters.forget({ ...SERVICE, id: `short-${index}` })
+  }
+  t.match(counters.list().slice(0, 2), [{ serviceId: 's', starts: { first: 2 } }, { serviceId: 'short-1' }])
+  for (let index = 0; index < COUNTED_SERVICES_MAX; index++) start(`long-${index}`)
+  t.equal(counters.list().length, COUNTED_SERVICES_MAX, 'the limit also holds if all of them run')
+})
+
+t.test('a service on standby keeps its figures, however many others fall asleep', async t => {
+  const sleeps = new SleepLog()
+  for (const id of ['s', 'ended']) {
+    sleeps.fallAsleep(id, 0)
+    sleeps.noteMemory(id, 64, 0)
+  }
+  sleeps.noteMemory('ended', undefined, 1_000)
+  for (let index = 0; index < SLEEP_LOGS_MAX; index++) sleeps.fallAsleep(`other-${index}`, 1_000)
+  t.strictSame([...sleeps.count(2_000)], [['s', { memMb: 64, seconds: 2, savedStarts: 0 }]])
 })

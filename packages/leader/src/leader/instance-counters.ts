@@ -1,11 +1,12 @@
-import { BoundedMap, createDurations, recordDuration, type ServiceId } from '@waiter/base'
+import { createDurations, recordDuration, type ServiceId } from '@waiter/base'
 import type { FailureReason, InstanceCounts, StandbyCounts, StartReason } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
+import { SparingMap } from '../state/sparing-map.ts'
 
 /**
  * The maximum number of services whose start and failure counters are kept. A limit is needed because the counters
- * of a token's service remain while it is idle. The least recently changed are dropped first.
+ * of a token's service remain while it is idle. Those that have been stopped longest are dropped first.
  */
 export const COUNTED_SERVICES_MAX = 10_000
 const START_SECONDS = [0.1, 0.3, 1, 3, 10, 30, 100, 300]
@@ -38,7 +39,7 @@ interface Counted extends InstanceCounts {
  * because Prometheus cannot see an increase in the first sample of a series.
  */
 export class InstanceCounters {
-  readonly #services = new BoundedMap<ServiceId, Counted>(COUNTED_SERVICES_MAX)
+  readonly #services = new SparingMap<ServiceId, Counted>(COUNTED_SERVICES_MAX)
   readonly #sources: CounterSources
 
   constructor(sources: CounterSources) {
@@ -69,6 +70,7 @@ export class InstanceCounters {
       return writtenAtMs === undefined ? [] : [[token, writtenAtMs] as const]
     })
     if (counted.idleTokens.length === 0) this.#services.delete(id)
+    else this.#services.markSpare(id)
   }
 
   /**

@@ -1,8 +1,9 @@
-import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
+import type { Millis, ServiceId } from '@waiter/base'
 import type { StandbyCounts } from '@waiter/protocol'
 import { NO_SLEEPS, recordSleep, type SleepHistory } from '@waiter/scaling'
+import { SparingMap } from '../state/sparing-map.ts'
 
-/** The limit on services whose sleeps are remembered. The one that fell asleep least recently is dropped first. */
+/** The limit on services whose sleeps are remembered. The oldest that is not on standby is dropped first. */
 export const SLEEP_LOGS_MAX = 10_000
 const MS_PER_SECOND = 1_000
 
@@ -17,7 +18,7 @@ interface Entry {
 
 /** Remembers how long services have slept, and what their standby has cost and saved. Entries outlive their services. */
 export class SleepLog {
-  readonly #entries = new BoundedMap<ServiceId, Entry>(SLEEP_LOGS_MAX)
+  readonly #entries = new SparingMap<ServiceId, Entry>(SLEEP_LOGS_MAX)
 
   /** Begins a sleep, and returns the earlier ones. @param inherited the history that an earlier leader has stored */
   fallAsleep(id: ServiceId, sinceMs: Millis, inherited?: SleepHistory): SleepHistory {
@@ -29,7 +30,7 @@ export class SleepLog {
       savedStarts: 0,
     }
     entry.asleepSinceMs = sinceMs
-    this.#entries.setNewest(id, entry)
+    this.#keep(id, entry)
     return entry.history
   }
 
@@ -48,6 +49,12 @@ export class SleepLog {
     if (entry === undefined) return
     entry.seconds = secondsOf(entry, nowMs)
     entry.current = memMb === undefined ? undefined : { memMb, sinceMs: nowMs }
+    this.#keep(id, entry)
+  }
+
+  #keep(id: ServiceId, entry: Entry): void {
+    this.#entries.setNewest(id, entry)
+    if (entry.current === undefined) this.#entries.markSpare(id)
   }
 
   /** Lists the counters of the services that have been on standby. */
