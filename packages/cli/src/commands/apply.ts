@@ -18,7 +18,7 @@ export interface ApplyOptions extends FormatOptions, WaitOptions {
   readonly dryRun?: boolean
 }
 
-export const TOKENS_MAX = 10_000
+export const TOKENS_MAX = 100_000
 const PROBLEMS_SHOWN_MAX = 20
 /** Keys that `apply` leaves alone, because Waiter or another command sets them. */
 const NOT_APPLIED = ['cluster', 'deleted', 'last-update-time', 'last-update-user', 'previous', 'root']

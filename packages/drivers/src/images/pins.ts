@@ -3,8 +3,11 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 
-/** Above this number of records for one platform, those that have been unused for longest are deleted. */
-export const PIN_RECORDS_MAX = 10_000
+/**
+ * Above this number of records for one platform, those that have been unused for longest are deleted. It has room for
+ * 100,000 sleeping tokens and recent former versions. A record takes about 600 bytes in the leader.
+ */
+export const PIN_RECORDS_MAX = 150_000
 const DAY_MS = 86_400_000
 /** A record is deleted when its service has not existed for this long. */
 export const PIN_UNUSED_MS_MAX: number = 365 * DAY_MS

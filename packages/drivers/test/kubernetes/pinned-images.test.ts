@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events'
 import { type LeaderStore, type StoreEntry, silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import t from 'tap'
-import { PIN_UNUSED_MS_MAX } from '../../src/images/pins.ts'
+import { listObsoletePins, PIN_UNUSED_MS_MAX } from '../../src/images/pins.ts'
 import { type KubernetesOptions, openKubernetesScheduler } from '../../src/kubernetes/open-kubernetes.ts'
 import { pinImages, readPin } from '../../src/kubernetes/spec/pinned-images.ts'
 import { createService } from '../../src/kubernetes/state/kube-service.ts'
@@ -116,4 +116,10 @@ t.test('an attempt to open the scheduler without a kubeconfig leaves no writer o
   const options = { kubeconfig: `${t.testdir()}/missing`, pinStore, signal, log: silentLogger } as KubernetesOptions
   await t.rejects(openKubernetesScheduler(options), { code: 'WTR_CONFIG' })
   t.strictSame(getEventListeners(signal, 'abort'), [])
+})
+
+t.test('100,000 sleeping services keep their pins', async t => {
+  const record = { images: {}, 'used-at': 0 }
+  const records = new Map(Array.from({ length: 100_000 }, (_, index) => [String(index), record]))
+  t.strictSame(listObsoletePins(records, { count: 1, exists: () => false, wallMs: 0 }), [])
 })

@@ -5,13 +5,7 @@ import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { Leader } from '@waiter/leader'
 import type { LeaderApi } from '@waiter/protocol'
 import { TokenReplica } from '@waiter/router/tokens'
-import {
-  objectOfToken,
-  type ServicesConfig,
-  STORE_PREFIXES,
-  type SuspensionRecord,
-  tokenVersion,
-} from '@waiter/services'
+import { type ServicesConfig, STORE_PREFIXES, type SuspensionRecord, tokenVersion } from '@waiter/services'
 import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import {
   computeStanding,
@@ -23,6 +17,7 @@ import {
   type StatusCursor,
 } from '@waiter/services/status'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+import { ManagedTokens } from './managed-tokens.ts'
 
 export interface ObjectTokensOptions {
   readonly leader: Leader
@@ -39,14 +34,14 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
   const { leader, store, config, listMembers, signal, log } = options
   const changed = new Set<string>()
   const replica = new TokenReplica(store, log, config)
-  const listManaged = (): string[] =>
-    [...replica.entries()].flatMap(([token, { record }]) => (objectOfToken(token, record) ? [token] : []))
+  const managed = new ManagedTokens()
+  replica.onChange((token, before, after) => managed.noteChange(token, before?.record, after?.record))
   const suspensions = new StoreMirror({
     store,
     prefix: STORE_PREFIXES.suspensions,
     parse: text => JSON.parse(text) as SuspensionRecord,
     onChange: () => {
-      if (suspensions.isSynced) for (const token of listManaged()) changed.add(token)
+      if (suspensions.isSynced) for (const token of managed.list()) changed.add(token)
     },
     log,
   })
@@ -71,7 +66,7 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       const hasDnsName = owner !== undefined && config.routerService?.tokenNamespace !== undefined
       return hasDnsName ? findShortNameHolder({ token, owner }, replica) : undefined
     },
-    listManaged,
+    listManaged: namespace => managed.list(namespace),
     listMembers,
     takeChanged: () => {
       const changes = JSON.parse(status.read(cursor)) as StatusChanges

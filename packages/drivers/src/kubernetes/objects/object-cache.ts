@@ -7,7 +7,9 @@ import { type KnownObject, objectsPath, readObject, type WaiterToken } from './o
 
 /** Further objects get neither a token nor a status until there is room. */
 export const OBJECTS_PER_NAMESPACE_MAX = 2_000
-export const OBJECTS_MAX = 10_000
+export const OBJECTS_MAX = 100_000
+/** The limit on remembered deletions. An older one is confirmed by a call to the API. */
+const DELETIONS_MAX = 10_000
 
 export interface ObjectCacheOptions {
   readonly api: ApiClient
@@ -37,7 +39,7 @@ export class ObjectCache {
   readonly #options: ObjectCacheOptions
   readonly #feeds = new Map<string, Feed>()
   readonly #objects = new Map<string, KnownObject>()
-  readonly #deletedUids = new BoundedMap<string, true>(OBJECTS_MAX)
+  readonly #deletedUids = new BoundedMap<string, true>(DELETIONS_MAX)
 
   constructor(options: ObjectCacheOptions) {
     this.#options = options
@@ -49,6 +51,10 @@ export class ObjectCache {
 
   tokens(): Iterable<string> {
     return this.#objects.keys()
+  }
+
+  tokensOf(namespace: string): readonly string[] {
+    return Array.from(this.#feeds.get(namespace)?.seen.values() ?? [], ({ token }) => token)
   }
 
   /** Returns true if the namespace is followed, and a list of it has succeeded since the definition was installed. */

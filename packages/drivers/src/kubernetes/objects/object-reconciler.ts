@@ -95,8 +95,8 @@ export class ObjectReconciler {
       hasToken: token => findOwnUid(token, tokens.find(token), this.#context()) !== undefined,
       onChange: token => this.#queue.mark(token),
       onListed: namespace => {
-        for (const token of [...this.#cache.tokens(), ...tokens.listManaged()])
-          if (token.endsWith(`.${namespace}`)) this.#queue.mark(token)
+        for (const token of [...this.#cache.tokensOf(namespace), ...tokens.listManaged(namespace)])
+          this.#queue.mark(token)
       },
     })
   }

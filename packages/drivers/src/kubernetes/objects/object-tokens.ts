@@ -13,8 +13,8 @@ export interface ObjectTokens {
   find(token: string): TokenRecord | undefined
   /** Returns another owner's token that pods reach if they leave out the namespace of this token's DNS name. */
   findShortNameHolder(token: string): string | undefined
-  /** Lists the live tokens that any object manages. */
-  listManaged(): readonly string[]
+  /** Lists the live tokens that objects manage, in one namespace or in all. */
+  listManaged(namespace?: string): readonly string[]
   /** Returns the tokens that have changed, or whose services have, since the last call. */
   takeChanged(): readonly string[]
   /** Returns undefined while the leader has not yet seen the write that `find` returns. */
