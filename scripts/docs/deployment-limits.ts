@@ -86,7 +86,7 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       [
         'Kubernetes, containers: services with [pinned digests](../operations/kubernetes.md#tags-and-digests)',
         count(PIN_RECORDS_MAX),
-        'those of the longest unused are forgotten',
+        'those of the longest unused are forgotten; their next instances use the tag again',
         FIXED,
       ],
       [

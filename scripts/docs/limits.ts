@@ -20,6 +20,7 @@ import { TOKEN_CHARS_MAX } from '../../packages/auth/src/web-token/verify-token.
 import { TIMEOUT_S_MAX } from '../../packages/cli/src/add-command.ts'
 import { TOKENS_MAX } from '../../packages/cli/src/commands/apply.ts'
 import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
+import { BODY_BYTES_MAX as CLI_ANSWER_BYTES_MAX } from '../../packages/cli/src/http/client.ts'
 import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
@@ -249,7 +250,7 @@ export const LIMITS: readonly LimitSection[] = [
         '`scaling.capacity`, `scaling.quotas`',
       ],
       ['scaling decisions of a service', count(DECISIONS_MAX), 'the oldest is dropped', FIXED],
-      ['services with stored habits', count(HISTORIES_MAX), 'the oldest is dropped', FIXED],
+      ['services with stored habits', count(HISTORIES_MAX), 'the longest unused learns them again', FIXED],
       [
         '[statistics](../operations/statistics.md) on each host',
         `${HISTORY_LIMITS.days} days, ${HISTORY_LIMITS.bytes / 2 ** 20} MiB, ${count(HISTORY_LIMITS.files)} files`,
@@ -337,8 +338,18 @@ export const LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['spans or lines that wait for the collector', count(BATCHING.maxQueueSize), 'dropped', FIXED],
-      ['services whose sleeps are noted for standby', count(SLEEP_LOGS_MAX), 'the oldest are forgotten', FIXED],
-      ['services with metrics of starts', count(COUNTED_SERVICES_MAX), 'the oldest count from zero again', FIXED],
+      [
+        'services whose sleeps are noted for standby',
+        count(SLEEP_LOGS_MAX),
+        'the oldest that is not on standby counts as new',
+        FIXED,
+      ],
+      [
+        'services with metrics of starts',
+        count(COUNTED_SERVICES_MAX),
+        'the longest stopped leaves `/metrics`, and later counts from zero',
+        FIXED,
+      ],
       [
         'age of a WebSocket',
         duration(numberOf('websocket-config.max-age-ms')),
@@ -393,8 +404,18 @@ export const LIMITS: readonly LimitSection[] = [
         'the rarest is dropped; a further service is left out',
         FIXED,
       ],
-      ['stopped services in `/explain`', count(STOPPED_HISTORIES_MAX), 'the same', FIXED],
-      ['stopped services in `/overview`', count(STOPPED_MAX), 'the same', FIXED],
+      [
+        'stopped services in `/explain`',
+        count(STOPPED_HISTORIES_MAX),
+        'the oldest loses its events and decisions',
+        FIXED,
+      ],
+      [
+        'stopped services in `/overview`',
+        count(STOPPED_MAX),
+        'the oldest shows as idle, with no time or failure',
+        FIXED,
+      ],
       ['new figures in `/overview`', `${FIGURE_ROWS_PER_SECOND} services a second`, 'services take turns', FIXED],
       ['the same, of calm services', `${CALM_ROWS_PER_SECOND} services a second`, 'services take turns', FIXED],
       ['reason in `/overview`', `${REASON_CHARS_MAX} characters`, 'it is cut', FIXED],
@@ -431,6 +452,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['wait of `waiter` for an answer from a pipe', duration(PIPED_ANSWER_MS), 'exit code 1', FIXED],
       ['trace of `waiter simulate`', `${bytes(TRACE_BYTES_MAX)}, ${TRACE_DAYS_MAX} days`, 'it is refused', FIXED],
       ['requests in one `waiter simulate`', count(REQUESTS_MAX), 'it is refused', FIXED],
+      ['answer that the `waiter` command reads', bytes(CLI_ANSWER_BYTES_MAX), 'the command fails', FIXED],
       ['file that the `waiter` command reads', bytes(FILE_BYTES_MAX), 'nothing is changed', FIXED],
     ],
   },
