@@ -1,4 +1,4 @@
-/** The rules H1 to H13, in the simulator's world and on single observations. */
+/** The rules H1 to H14, in the simulator's world and on single observations. */
 import { type Observation, POLICIES, type ScaleSpec, ServiceCapacity, slotsOfInstance } from '@waiter/scaling'
 import { type Application, runScenario, type Scenario } from '@waiter/scaling/simulator'
 import fc from 'fast-check'
@@ -344,4 +344,14 @@ t.test('any observations leave a service at least one slot and one instance', as
     })
   })
   t.equal(fc.check(property, { seed: 1, numRuns: process.env.TEST_LONG ? 500 : 150 }).counterexample, null)
+})
+
+t.test('H14 a cold service whose requests fill the cores gives most of the answers that they allow', async t => {
+  const { states, instancesMax, rate } = run({
+    application: { cpuSeconds: 0.02, waitSeconds: 0.3, startCpuSeconds: 0.8, warmUp: { requests: 20, factor: 3 } },
+    load: [{ seconds: 25, rate: 180 }],
+  })
+  t.ok(states.some(({ cause }) => cause === 'full-cpu'))
+  t.ok(instancesMax <= 6, `${instancesMax}`)
+  t.ok(rate(0, 22) > 55, `${rate(0, 22)} of 100`)
 })

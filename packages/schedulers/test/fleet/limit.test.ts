@@ -182,3 +182,17 @@ t.test('a start that a host has left unanswered goes to no other host once the s
   await Promise.allSettled([created, deleted])
   t.equal(asked, 1)
 })
+
+t.test('a service fills the cores only if it does so on every host', async t => {
+  const { clock, hosts, lead } = createHosts(t)
+  const definition = createExampleDefinition('s', 'true', { 'max-instances': 4 })
+  const { fleet, view } = await lead()
+  await fleet.create(definition, 2, FENCE)
+  const report = async (host: number, filledCores?: number) => {
+    await clock.settle()
+    hosts[host].scheduler.machine.publish({ kind: 'service', definition, requested: 1, filledCores })
+    await clock.settle()
+    return view.services.get('s').filledCores
+  }
+  t.strictSame([await report(0, 4), await report(1, 2), await report(0)], [undefined, 6, undefined])
+})
