@@ -31,7 +31,7 @@ for (const [story, idle, each, count, fills] of [
   ['nor do instances that leave half a core idle', 0.5, 0.7, 2, false],
   ['starts and neighbours do not count', 0, 0.2, 2, false],
   ['a host that cannot tell its idle time says no', null, 1, 2, false],
-  ['very many instances are not measured', 0, 0.1, 17, false],
+  ['some instances stand for very many', 0, 0.02, 80, true],
 ] as const)
   t.test(story, async t => {
     const { host, pass } = startHost({ idle, each }, count)

@@ -4,7 +4,13 @@ import { CpuHold } from '../src/capacity/cpu-hold.ts'
 import { Growth } from '../src/capacity/growth.ts'
 
 const NONE = Number.POSITIVE_INFINITY
-const full = (begun: number, more = {}) => ({ fullCpu: { begun, cores: 2 }, healthy: begun, waiting: 9, ...more })
+const full = (begun: number, more = {}) => ({
+  fullCpu: { begun, cores: 2 },
+  healthy: begun,
+  requested: begun,
+  waiting: 9,
+  ...more,
+})
 
 /** Returns a function that lets some seconds pass, and returns the last limit. */
 function startHold() {
@@ -21,6 +27,12 @@ t.test('H14 starts that have begun go on, and the hold outlasts a dip', async t 
   t.equal(pass(1, full(2, { fullCpu: undefined })), NONE)
   t.equal(pass(1, full(1)), 1)
   t.equal(pass(1, full(1, { fullCpu: undefined })), NONE, 'but not with fewer instances than cores')
+})
+
+t.test('H14 an instance that crashes under the hold is replaced', async t => {
+  const pass = startHold()
+  t.equal(pass(1, full(4, { requested: 12 })), 4)
+  t.equal(pass(1, full(3, { requested: 4 })), 4)
 })
 
 t.test('H14 further instances are tried now and then', async t => {

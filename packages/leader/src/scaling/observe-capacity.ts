@@ -8,7 +8,7 @@ import type { ManagedService } from '../services/managed-service.ts'
  */
 export function observeCapacity(
   service: ManagedService,
-  { healthy, requested, scheduled }: ScaleSnapshot,
+  { healthy, requested, scheduled, expiredHealthy, expiredUnhealthy }: ScaleSnapshot,
   traffic: Traffic | undefined,
   nowMs: Millis,
 ): void {
@@ -21,7 +21,8 @@ export function observeCapacity(
     return
   }
   const { pending } = loads.work
-  const { filledCores } = service.obstacles
+  // Replacements come on top of a limit, so one that follows the begun instances would rise with each of them.
+  const filledCores = expiredHealthy + expiredUnhealthy > 0 ? 0 : service.obstacles.filledCores
   const seen: Observation = {
     seconds: service.capacity === undefined ? 0 : scaler.secondsSinceDecision(nowMs),
     work,

@@ -25,14 +25,15 @@ export class CpuHold {
   #isRefuted = false
 
   /** Returns the most instances. @param step the last step that was measured */
-  limit({ fullCpu, healthy, waiting, seconds }: Observation, step: Step, now: number): number {
+  limit({ fullCpu, healthy, requested, waiting, seconds }: Observation, step: Step, now: number): number {
     const trial = this.#trial
     if (trial !== undefined) {
       this.#isRefuted ||= step !== trial.stepBefore && step?.hasHelped === true && step.to > trial.from
       if (healthy >= trial.to) trial.to = 0
     }
     if (fullCpu !== undefined) {
-      this.#begun = Math.max(1, fullCpu.begun)
+      // An instance that has crashed is still requested, and may come back.
+      this.#begun = Math.max(1, fullCpu.begun, Math.min(this.#begun, requested))
       this.#until = now + (healthy >= fullCpu.cores ? LINGER_SECONDS : 0)
     }
     if (now > this.#until || this.#isRefuted) return NONE

@@ -5,9 +5,10 @@ import type { HostCpu } from './host-cpu.ts'
 const LOOK_MS = 250
 /** A service is watched for this long after it has last grown, or has filled the cores. */
 const WATCH_MS = 10_000
-/** These limits bound the work of one look. The services that have grown last are watched. */
+/** Only the services that have grown last are watched. */
 const SERVICES_MAX = 4
-const INSTANCES_PER_CORE_MAX = 8
+/** The oldest instances stand for all, because a queue gives each the same load. */
+const MEASURED_MAX = 16
 /** A service fills the cores if they idle for less than the first share of their time, and it uses over the second. */
 const IDLE_SHARE_MAX = 0.1
 const OWN_SHARE_MIN = 1 / 3
@@ -16,6 +17,11 @@ const QUIET_SHARE = 0.5
 
 interface Measurable {
   readActivity(): Promise<CpuActivity | null>
+}
+
+interface Reading {
+  readonly atMs: Millis
+  readonly cpuMs: number
 }
 
 export interface CpuFillHooks<Service> {
@@ -31,7 +37,7 @@ export class CpuFillWatch<Service> {
   readonly #hooks: CpuFillHooks<Service>
   readonly #watchedUntilMs = new Map<Service, Millis>()
   /** The CPU times at the last look. */
-  #usedMs = new Map<Measurable, number>()
+  #readings = new Map<Measurable, Reading>()
   #cancelLook: CancelTimer | undefined
 
   constructor(clock: Clock, cpu: HostCpu, hooks: CpuFillHooks<Service>) {
@@ -67,16 +73,16 @@ export class CpuFillWatch<Service> {
   }
 
   async #look(fromMs: Millis, idleBeforeMs: number | null): Promise<void> {
-    const coreMsSince = (): number => (this.#clock.nowMs() - fromMs) * this.#cpu.cores
+    const coreMs = (this.#clock.nowMs() - fromMs) * this.#cpu.cores
     const idleMs = this.#cpu.readIdleMs()
-    const idleShare = idleMs === null || idleBeforeMs === null ? 1 : (idleMs - idleBeforeMs) / coreMsSince()
-    const before = this.#usedMs
-    this.#usedMs = new Map()
+    const idleShare = idleMs === null || idleBeforeMs === null ? 1 : (idleMs - idleBeforeMs) / coreMs
+    const before = this.#readings
+    this.#readings = new Map()
     const judge = async (service: Service): Promise<void> => {
-      const ownMs = idleShare < QUIET_SHARE ? await this.#measure(service, before) : 0
+      const ownCores = idleShare < QUIET_SHARE ? await this.#measure(service, before) : 0
       const untilMs = this.#watchedUntilMs.get(service)
       if (untilMs === undefined) return
-      const fillsCpu = idleShare < IDLE_SHARE_MAX && ownMs > OWN_SHARE_MIN * coreMsSince()
+      const fillsCpu = idleShare < IDLE_SHARE_MAX && ownCores > OWN_SHARE_MIN * this.#cpu.cores
       if (fillsCpu) this.#watch(service)
       if (fillsCpu || this.#clock.nowMs() < untilMs) this.#hooks.report(service, fillsCpu)
       else this.#drop(service)
@@ -84,21 +90,21 @@ export class CpuFillWatch<Service> {
     await Promise.all([...this.#watchedUntilMs.keys()].map(judge))
     this.#cancelLook = undefined
     if (this.#watchedUntilMs.size > 0) this.#scheduleLook()
-    else this.#usedMs.clear()
+    else this.#readings.clear()
   }
 
-  /** Returns the CPU time since the last look of those instances that were measured then too. */
-  async #measure(service: Service, before: ReadonlyMap<Measurable, number>): Promise<number> {
+  /** Returns the cores that a service has used since the last look. An instance counts from its second reading on. */
+  async #measure(service: Service, before: ReadonlyMap<Measurable, Reading>): Promise<number> {
     const instances = this.#hooks.listHealthy(service)
-    if (instances.length > INSTANCES_PER_CORE_MAX * Math.ceil(this.#cpu.cores)) return 0
-    let sumMs = 0
+    let cores = 0
     const add = async (instance: Measurable): Promise<void> => {
       const activity = await instance.readActivity().catch(() => null)
       if (activity === null) return
-      this.#usedMs.set(instance, activity.cpuMs)
-      sumMs += Math.max(0, activity.cpuMs - (before.get(instance) ?? activity.cpuMs))
+      const [last, atMs] = [before.get(instance), this.#clock.nowMs()]
+      this.#readings.set(instance, { atMs, cpuMs: activity.cpuMs })
+      if (last !== undefined) cores += Math.max(0, activity.cpuMs - last.cpuMs) / (atMs - last.atMs)
     }
-    await Promise.all(instances.map(add))
-    return sumMs
+    await Promise.all(instances.slice(0, MEASURED_MAX).map(add))
+    return cores * Math.max(1, instances.length / MEASURED_MAX)
   }
 }
