@@ -340,3 +340,15 @@ t.test('left-over temporary files are removed', async t => {
   await (await open(disk)).close()
   t.strictSame(disk.names(), [`${DIRECTORY}/0000000000000001.wal`])
 })
+
+t.test('recovered entries do not keep the bytes of those that a snapshot covers', async t => {
+  const disk = new FaultDisk()
+  const wal = await open(disk)
+  const data = Buffer.alloc(100_000, 7)
+  const written = [1, 2, 3].map((index): Entry => ({ kind: 'normal', index, term: 1, data }))
+  await wal.write({ hardState: { term: 1, vote: 1, commit: 3 }, snapshot: undefined, entries: written })
+  await wal.saveSnapshot({ index: 2, term: 1, conf: CONF }, [Buffer.from('state')])
+  await wal.close()
+  const last = (await open(disk)).reader.entries(3, 4, Number.POSITIVE_INFINITY)?.[0]
+  t.ok(last?.kind === 'normal' && data.equals(last.data) && last.data.buffer.byteLength === data.length)
+})

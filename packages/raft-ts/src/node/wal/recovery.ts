@@ -224,7 +224,14 @@ class Replay {
       const gap = `entries ${base.index + 1} to ${first - 1} are missing.`
       throw logCorrupt({ file: this.#directory, offset: 0 }, gap)
     }
-    return this.#entries.slice(base.index + 1 - first)
+    // An entry's data is a view of its whole segment. Copy it if the snapshot has made a part of that segment useless.
+    const covered = this.#segments.find(({ lastIndex }) => lastIndex > base.index)
+    const copiedThrough = first <= base.index ? (covered?.lastIndex ?? 0) : 0
+    return this.#entries
+      .slice(base.index + 1 - first)
+      .map(entry =>
+        entry.kind === 'normal' && entry.index <= copiedThrough ? { ...entry, data: Buffer.from(entry.data) } : entry,
+      )
   }
 
   #carryOut(record: RawRecord, where: { path: string; at: number; segment: Segment }): void {
