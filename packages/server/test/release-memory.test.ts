@@ -6,7 +6,11 @@ const MIB = 1024 * 1024
 
 for (const [story, heapUsed, wanted] of [
   ['memory is released once after each busy period', 30 * MIB, ['', 'all', '', 'young', '', 'all']],
-  ['a large old generation is left to V8', 500 * MIB, ['', 'young', '', 'young', '', 'young']],
+  [
+    'a large old generation is left to V8, which saves memory until the next check',
+    500 * MIB,
+    ['', 'save,young', 'stop', 'young', '', 'save,young'],
+  ],
 ] as const) {
   t.test(story, async t => {
     let cpuMs = 0
@@ -18,6 +22,7 @@ for (const [story, heapUsed, wanted] of [
     releaseMemoryWhenIdle(
       () => collections.push('all'),
       () => collections.push('young'),
+      isOn => collections.push(isOn ? 'save' : 'stop'),
     )
     const seen = [5_000, 100, 1_000, 100, 5_000, 100].map(usedMs => {
       cpuMs = usedMs

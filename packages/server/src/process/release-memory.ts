@@ -19,28 +19,41 @@ const HEAP_BYTES_MAX = 80 * 1024 * 1024
  * Runs a garbage collection when the process becomes idle after startup or a busy period. Garbage can be half of the
  * process's memory, and V8 would keep it for minutes.
  *
+ * A large heap is collected by V8 itself, in small steps. It is told to save memory until the next check.
+ *
  * While the process stays idle, only its young generation is collected. A router's has a fixed size, and the garbage of
  * gossip and keepalive pings would touch all of it within minutes.
  */
 export function releaseMemoryWhenIdle(
   collect: () => void = collectGarbage,
   collectYoung: () => void = collectYoungGarbage,
+  saveMemory: (isOn: boolean) => void = setMemorySaver,
 ): void {
   let before = process.cpuUsage()
   let isDue = true
+  let isSaving = false
   setInterval(() => {
+    if (isSaving) saveMemory(false)
+    isSaving = false
     const { user, system } = process.cpuUsage(before)
     before = process.cpuUsage()
     const share = (user + system) / 1_000 / CHECK_EVERY_MS
     if (share > BUSY_CPU_SHARE_MIN) isDue = true
     if (share > IDLE_CPU_SHARE_MAX) return
-    if (isDue && process.memoryUsage().heapUsed <= HEAP_BYTES_MAX) collect()
+    isSaving = isDue && process.memoryUsage().heapUsed > HEAP_BYTES_MAX
+    if (isSaving) saveMemory(true)
+    if (isDue && !isSaving) collect()
     else collectYoung()
     isDue = false
   }, CHECK_EVERY_MS).unref()
 }
 
-/** Only routers have `gc`. In the other processes, V8 shrinks the young generation itself. */
+/** In this mode, V8 starts to shrink a heap that has grown at its next look, which comes every 8 s. */
+function setMemorySaver(isOn: boolean): void {
+  process.getBuiltinModule('node:v8').setFlagsFromString(isOn ? '--memory-saver-mode' : '--no-memory-saver-mode')
+}
+
+/** Only routers and control processes have `gc`. In the others, V8 shrinks the young generation itself. */
 function collectYoungGarbage(): void {
   globalThis.gc?.({ type: 'minor' })
 }
