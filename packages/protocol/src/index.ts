@@ -22,7 +22,6 @@ export {
   RouterState,
 } from './generated/waiter/v1/cluster.ts'
 export { HostSchedulerServiceService } from './generated/waiter/v1/host_scheduler.ts'
-export { KeyValueServiceService } from './generated/waiter/v1/key_value.ts'
 export { ReleaseServiceService } from './generated/waiter/v1/releases.ts'
 export { MetricFamily, RouterServiceService } from './generated/waiter/v1/router.ts'
 export { COLD_STARTS_MAX } from './journal/cold-starts.ts'
@@ -126,6 +125,7 @@ export {
   type HistoryPeer,
   serveHistory,
 } from './rpc/history-service.ts'
+export { KeyValueServiceService } from './rpc/key-value-definition.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
 export { createNodeAuth, isWrongSecret, type NodeAuth, type NodeTls } from './rpc/node-auth.ts'
 export { fillPiece, PIECE_SIZE, WHOLE_SIZE } from './rpc/pieces.ts'
