@@ -14,6 +14,7 @@ t.test("the operator's limits are kept", async t => {
   t.notMatch(controlEngineFlags(['--min_semi_space_size=64']).join(), /semi-space/)
   t.strictSame(controlEngineFlags(['--max-semi-space-size=8 --max_old_space_size=300']), [
     '--no-allocation-site-pretenuring',
+    '--expose-gc',
   ])
   t.notMatch(controlEngineFlags(['--allocation_site_pretenuring']).join(), /pretenuring/)
 })

@@ -6,6 +6,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import type { Key, Version, Versioned } from './key-value-store.ts'
+import { checksumOf } from './packed-entries.ts'
 
 const ENTRIES_PER_BUCKET = 64
 const BUCKETS_MAX = 2_048
@@ -43,8 +44,9 @@ export async function findDifferences(
   if (known.length === 0 || known.length > BUCKETS_MAX) return { unchanged: [], entries }
   const digests = new Digests(known.length)
   const buckets: number[] = []
-  for (const { key, version, value } of entries)
-    if (buckets.push(digests.add(key, version, crc32(value))) % ENTRIES_PER_TURN === 0) await nextTurn()
+  for (const entry of entries)
+    if (buckets.push(digests.add(entry.key, entry.version, checksumOf(entry))) % ENTRIES_PER_TURN === 0)
+      await nextTurn()
   const unchanged = digests.sums.map((sum, bucket) => sum === known[bucket])
   return { unchanged, entries: entries.filter((_, index) => !unchanged[buckets[index]!]) }
 }

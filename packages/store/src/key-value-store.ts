@@ -10,6 +10,7 @@ export type Version = Brand<number, 'Version'>
 /** A key and its value, with the version of the last write. Values are opaque text of at most 1 MiB. */
 export interface Versioned {
   readonly key: Key
+  /** In a watch, this may be a getter that unpacks the value. Read it once, and do not spread the entry. */
   readonly value: string
   readonly version: Version
 }

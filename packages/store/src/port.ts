@@ -2,6 +2,7 @@
  * The store's interface: its types, its limits and `StoreMirror`. Other packages may import this module at run time, so
  * that a remote or replicated implementation rejects exactly the same input.
  */
+export { createBufferSweeper } from './buffer-sweeper.ts'
 export { findDifferences } from './digests.ts'
 export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'
 export type {

@@ -1,8 +1,9 @@
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
-import { crc32 } from 'node:zlib'
 import { Backoff, type BackoffLimits, type Logger } from '@waiter/base'
 import { Digests, ENTRIES_PER_TURN } from './digests.ts'
 import type { Key, KeyValueStore, Version, Versioned } from './key-value-store.ts'
+import { checksumOf } from './packed-entries.ts'
+import type { StoredText } from './record-pool.ts'
 
 /** The delays before a lost watch is reopened. */
 const RETRY: BackoffLimits = { firstMs: 50, maxMs: 2_000 }
@@ -13,8 +14,11 @@ export interface StoreMirrorOptions<T> {
   readonly store: KeyValueStore
   /** The prefix of the mirrored keys. A name is a key without this prefix. */
   readonly prefix: Key
-  /** Parses a stored value. If it throws, the entry is logged and ignored. */
-  readonly parse: (text: string, version: Version) => T
+  /**
+   * Parses a stored value. If it throws, the entry is logged and ignored. To read the text again later, keep `stored`,
+   * which a store in this process holds anyway.
+   */
+  readonly parse: (text: string, version: Version, stored: StoredText) => T
   /** Called after each change, in order. It is not called for entries that cannot be parsed. */
   readonly onChange?: (name: string, before: T | undefined, after: T | undefined) => void
   /** Called when the mirror is complete up to `version`: after each listing, and after each later change. */
@@ -115,27 +119,27 @@ export class StoreMirror<T> {
     const isOutdated = version <= this.#watchedVersion && !this.#entries.has(name)
     if (isOutdated) return undefined
     if (text === undefined && version > this.#watchedVersion) this.#deleted.set(name, version)
-    return this.#take(name, text, version)
+    return this.#take(name, text === undefined ? undefined : { value: text }, version)
   }
 
-  #take(name: string, text: string | undefined, version: Version): T | undefined {
+  #take(name: string, stored: StoredText | undefined, version: Version): T | undefined {
     const known = this.#entries.get(name)
     if (known !== undefined && known.version >= version) return known.value
     if ((this.#deleted.get(name) ?? 0) > version) return undefined
-    return this.#set(name, text, version)
+    return this.#set(name, stored, version)
   }
 
-  #set(name: string, text: string | undefined, version: Version): T | undefined {
+  #set(name: string, stored: StoredText | undefined, version: Version): T | undefined {
     const known = this.#entries.get(name)
     this.#highestVersion = Math.max(this.#highestVersion, version)
     const { parse, onChange } = this.#options
-    if (text === undefined) {
+    if (stored === undefined) {
       this.#entries.delete(name)
       if (known !== undefined) onChange?.(name, known.value, undefined)
       return undefined
     }
-    const value = parse(text, version)
-    this.#entries.set(name, { value, version, checksum: crc32(text) })
+    const value = parse(stored.value, version, stored)
+    this.#entries.set(name, { value, version, checksum: checksumOf(stored) })
     onChange?.(name, known?.value, value)
     return value
   }
@@ -153,8 +157,8 @@ export class StoreMirror<T> {
           const name = change.entry.key.slice(prefix.length)
           if (isListing) seen.add(name)
           else this.#watched(change.entry.version)
-          const isRead = this.#read(change.entry, () => this.#take(name, change.entry.value, change.entry.version))
-          isContradicted ||= isListing && isRead && !this.#has(name, change.entry)
+          const isRead = this.#read(change.entry, () => this.#take(name, change.entry, change.entry.version))
+          isContradicted ||= this.#isSynced && isListing && isRead && !this.#has(name, change.entry)
           if (isListing && seen.size % ENTRIES_PER_TURN === 0) await nextTurn()
           break
         }
@@ -197,9 +201,9 @@ export class StoreMirror<T> {
       if (!seen.has(name) && entry.version <= version) this.#set(name, undefined, version)
   }
 
-  #has(name: string, { value, version }: Versioned): boolean {
+  #has(name: string, entry: Versioned): boolean {
     const known = this.#entries.get(name)
-    return known?.version === version && known.checksum === crc32(value)
+    return known?.version === entry.version && known.checksum === checksumOf(entry)
   }
 
   /**
@@ -218,7 +222,7 @@ export class StoreMirror<T> {
       const isLearnedSince = this.#entries.get(name) !== before.get(name) || this.#deleted.has(name)
       if (isLearnedSince) continue
       if (entry === undefined) this.#set(name, undefined, watchedVersion)
-      else if (!this.#has(name, entry)) this.#read(entry, () => this.#set(name, entry.value, entry.version))
+      else if (!this.#has(name, entry)) this.#read(entry, () => this.#set(name, entry, entry.version))
     }
     for (const { version } of this.#entries.values()) this.#highestVersion = Math.max(this.#highestVersion, version)
   }

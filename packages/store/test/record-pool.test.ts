@@ -7,14 +7,14 @@ const TEXTS = ['plain', 'größer', '😀', '\ud800', '']
 for (const compresses of [true, false])
   t.test(`records stay readable through random writes, ${compresses ? 'with' : 'without'} compression`, async t => {
     const random = createPrng(7)
-    const pool = new RecordPool({ parsedCharsMax: 20_000, compresses })
+    const pool = new RecordPool({ parsedCharsMax: 20_000 })
     const written: { readonly text: string; readonly record: LazyRecord<unknown> }[] = []
     const current = new Map<number, LazyRecord<unknown>>()
     let wrong = 0
     for (let step = 0; step < 3_000; step++) {
       const repeats = random.below(100) === 0 ? 20_000 : random.below(300)
       const text = `{"step":${step},"text":"${TEXTS[random.below(TEXTS.length)]!.repeat(repeats)}"}`
-      const [key, record] = [random.below(300), pool.add(text)]
+      const [key, record] = [random.below(300), compresses ? pool.add(text) : pool.share({ value: text })]
       pool.release(current.get(key))
       current.set(key, record)
       written.push({ text, record })
@@ -26,7 +26,7 @@ for (const compresses of [true, false])
   })
 
 t.test('a parsed record is kept until newer ones need its room', async t => {
-  const pool = new RecordPool({ parsedCharsMax: 100, compresses: true })
+  const pool = new RecordPool({ parsedCharsMax: 100 })
   const [first, ...others] = Array.from({ length: 20 }, (_, at) => pool.add(JSON.stringify({ at: 1_000 + at })))
   const value = first!.value
   t.equal(first!.value, value)

@@ -1,7 +1,5 @@
 import type { Bytes } from '@waiter/releases'
-
-/** How many bytes of an archive pass between two collections. */
-const COLLECT_EVERY_BYTES = 2 * 1024 * 1024
+import { createBufferSweeper } from '@waiter/store/port'
 
 /**
  * Passes an archive on, and frees the copies that its pieces leave behind.
@@ -11,12 +9,9 @@ const COLLECT_EVERY_BYTES = 2 * 1024 * 1024
  * young generation is short, and frees them. It needs the flag `--expose-gc`, which the launcher gives to routers.
  */
 export async function* freeingPieces(archive: Bytes): AsyncGenerator<Uint8Array> {
-  let bytes = 0
+  const sweep = createBufferSweeper()
   for await (const piece of archive) {
     yield piece
-    bytes += piece.length
-    if (bytes < COLLECT_EVERY_BYTES) continue
-    bytes = 0
-    globalThis.gc?.({ type: 'minor' })
+    sweep(piece.length)
   }
 }

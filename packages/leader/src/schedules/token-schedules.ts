@@ -3,8 +3,6 @@ import { type CallOrder, type ScheduleRecord, STORE_PREFIXES, type TokenRecord }
 import type { SchedulePlan } from '@waiter/services/schedule'
 import type { LeaderState } from '../state/leader-state.ts'
 
-/** The text by which tokens with a schedule are found without parsing them. */
-export const SCHEDULE_TEXT = '"schedule":[{'
 /** Timers ignore a step of the wall clock, so that clock is read this often while any token has a schedule. */
 const CLOCK_CHECK_MS = 5_000
 /** The pause before a call that no router has begun is ordered again, or a plan that has failed is made again. */

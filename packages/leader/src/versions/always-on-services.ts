@@ -76,7 +76,7 @@ export class AlwaysOnServices {
   start(): void {
     this.#isStarted = true
     for (const service of this.#state.services.values()) this.serviceChanged(service)
-    const alwaysOn = this.#parts.knowledge.findMentioning('"always-on":true')
+    const alwaysOn = this.#parts.knowledge.findMentioning('alwaysOn')
     for (const name of [...this.#held.keys(), ...this.#absent.keys(), ...this.#scheduled.keys(), ...alwaysOn])
       this.tokenChanged(name)
   }
@@ -108,7 +108,7 @@ export class AlwaysOnServices {
     for (const name of service.references.tokenNames) {
       this.#absent.get(name)?.delete(service.id)
       const hasReason = isKept || this.#scheduled.has(name) || this.#held.has(name)
-      if (hasReason || this.#parts.knowledge.mentions(name, '"always-on":true')) this.tokenChanged(name)
+      if (hasReason || this.#parts.knowledge.mentions(name, 'alwaysOn')) this.tokenChanged(name)
     }
   }
 

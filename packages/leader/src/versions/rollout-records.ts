@@ -68,7 +68,13 @@ export class RolloutRecords {
         pool.release(before)
         if (this.#entries.has(name) && !writer.isWriting(name)) onForeignChange(name)
       }
-      const mirror = new StoreMirror({ store, prefix, parse: text => pool.add(text), onChange, log })
+      const mirror = new StoreMirror({
+        store,
+        prefix,
+        parse: (_text, _version, stored) => pool.share(stored),
+        onChange,
+        log,
+      })
       const writer = state.openWriter(prefix, 'token', mirror)
       return { mirror, writer }
     }

@@ -13,7 +13,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
-import { SCHEDULE_TEXT, TokenSchedules } from '../schedules/token-schedules.ts'
+import { TokenSchedules } from '../schedules/token-schedules.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { AlwaysOnServices } from './always-on-services.ts'
@@ -93,7 +93,7 @@ export class ServiceVersions {
       keepInstances: (name, count) => this.#alwaysOn.setScheduled(name, count),
       awaitsCall: name => [...this.#tracker.servicesOf(name)].some(({ needs }) => needs.jobWait?.kind === 'call'),
     })
-    void this.#knowledge.ready.then(() => this.#schedules.start(this.#knowledge.findMentioning(SCHEDULE_TEXT)))
+    void this.#knowledge.ready.then(() => this.#schedules.start(this.#knowledge.findMentioning('schedule')))
     this.successions = new SuccessionController(state, this.#knowledge)
     this.rollouts = new RolloutReconciler(state, {
       knowledge: this.#knowledge,
@@ -279,7 +279,7 @@ export class ServiceVersions {
     this.onTokenChange(token)
     this.holds.tokenChanged(token)
     this.#alwaysOn.tokenChanged(token)
-    if (this.#knowledge.isLoaded) this.#schedules.tokenChanged(token, this.#knowledge.mentions(token, SCHEDULE_TEXT))
+    if (this.#knowledge.isLoaded) this.#schedules.tokenChanged(token, this.#knowledge.mentions(token, 'schedule'))
     this.rollouts.resume(token)
   }
 

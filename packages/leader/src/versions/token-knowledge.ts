@@ -15,11 +15,12 @@ import {
   tokenVersion,
   type Withdrawal,
 } from '@waiter/services'
-import { type LazyRecord, RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
+import { RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { LEADER_POOL } from './leader-pool.ts'
 import { RolloutRecords } from './rollout-records.ts'
+import { type Mention, SkimmedToken } from './skimmed-token.ts'
 
 /** A new leader reconciles the tokens that were updated this recently, because the old one may have missed the write. */
 const RECENT_MS = 600_000
@@ -36,7 +37,7 @@ const ERASED_TOKEN = { deleted: true } as TokenRecord
 export class TokenKnowledge {
   readonly #state: LeaderState
   readonly #onChange: (token: string) => void
-  readonly #tokens: StoreMirror<LazyRecord<TokenRecord>>
+  readonly #tokens: StoreMirror<SkimmedToken>
   readonly #rollouts: RolloutRecords
   readonly #erased = new BoundedMap<string, true>(ERASED_MAX)
   /** When each write happened on the leader's clock, by its `last-update-time`. */
@@ -50,16 +51,16 @@ export class TokenKnowledge {
     this.#state = state
     this.#onChange = onChange
     const pool = new RecordPool<TokenRecord>(LEADER_POOL)
-    this.#tokens = new StoreMirror<LazyRecord<TokenRecord>>({
+    this.#tokens = new StoreMirror<SkimmedToken>({
       store: state.options.store,
       prefix: STORE_PREFIXES.tokens,
-      parse: text => pool.add(text),
+      parse: (text, _version, stored) => new SkimmedToken(text, pool.share(stored)),
       onChange: (token, before, after) => {
         if (after === undefined) this.#erased.setNewest(token, true)
         else this.#erased.delete(token)
-        if (this.#isLoaded && after !== undefined) this.#moments.setNewest(writeTimeOf(after.text), state.clock.nowMs())
-        if (this.#isLoaded) this.#rollouts.written(token, before && (() => readLazy(before)))
-        pool.release(before)
+        if (this.#isLoaded && after !== undefined) this.#moments.setNewest(after.writtenAtMs, state.clock.nowMs())
+        if (this.#isLoaded) this.#rollouts.written(token, before && (() => readLazy(before.record)))
+        pool.release(before?.record)
         if (this.#isLoaded && this.findLive(token) === undefined) state.recorder?.noteDeletion(token)
         onChange(token)
       },
@@ -106,13 +107,13 @@ export class TokenKnowledge {
     return record?.deleted === true ? undefined : record
   }
 
-  /** Returns true if the stored token or its history contains this text. That is much cheaper than parsing the token. */
-  mentions(name: string, text: string): boolean {
-    return this.#tokens.find(name)?.text.includes(text) === true
+  /** Returns true if the stored token or its history has this setting. That is much cheaper than parsing the token. */
+  mentions(name: string, mention: Mention): boolean {
+    return this.#tokens.find(name)?.mentions(mention) === true
   }
 
-  findMentioning(text: string): string[] {
-    return [...this.#tokens.entries()].filter(([, token]) => token.text.includes(text)).map(([name]) => name)
+  findMentioning(mention: Mention): string[] {
+    return [...this.#tokens.entries()].filter(([, token]) => token.mentions(mention)).map(([name]) => name)
   }
 
   /** Returns true if any of these tokens is known to have been deleted. */
@@ -187,7 +188,7 @@ export class TokenKnowledge {
   }
 
   #find(name: string): TokenRecord | undefined {
-    return readLazy(this.#tokens.find(name))
+    return readLazy(this.#tokens.find(name)?.record)
   }
 
   #resolve(token: string, write: PreviousToken | undefined, requester: string | undefined): Descriptor | undefined {
@@ -203,16 +204,16 @@ export class TokenKnowledge {
   }
 
   /**
-   * Finds the tokens whose last write or deletion an earlier leader may not have reconciled. It searches the stored
-   * text, because parsing thousands of idle tokens would delay the new leader.
+   * Finds the tokens whose last write or deletion an earlier leader may not have reconciled. It parses
+   * none, because parsing thousands of idle tokens would delay the new leader.
    */
   #findUnfinished(): string[] {
     const sinceMs = this.#state.clock.wallMs() - RECENT_MS
     const names = new Set<string>()
-    for (const [name, { text }] of this.#tokens.entries())
-      if (writeTimeOf(text) >= sinceMs && text.includes('"previous":')) names.add(name)
+    for (const [name, token] of this.#tokens.entries())
+      if (token.writtenAtMs >= sinceMs && token.mentions('previous')) names.add(name)
     for (const name of this.#rollouts.storedNames())
-      if (this.#tokens.find(name)?.text.includes('"deleted":true') ?? true) names.add(name)
+      if (this.#tokens.find(name)?.mentions('deleted') ?? true) names.add(name)
     return [...names]
   }
 
@@ -220,9 +221,4 @@ export class TokenKnowledge {
     this.#rollouts.reconcile(name)
     this.#onChange(name)
   }
-}
-
-/** Reads `last-update-time` from a stored token without parsing it. */
-function writeTimeOf(text: string): Millis {
-  return Number(/"last-update-time":(\d+)/.exec(text)?.[1])
 }

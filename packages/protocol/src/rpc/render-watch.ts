@@ -1,4 +1,4 @@
-import { type Change, findDifferences, type Versioned } from '@waiter/store/port'
+import { type Change, createBufferSweeper, findDifferences, type Versioned } from '@waiter/store/port'
 import type { WatchRequest, WatchResponse } from '../generated/waiter/v1/key_value.ts'
 
 /** A message of the initial listing ends with the entry that reaches this length. */
@@ -28,13 +28,15 @@ function render(change: WatchResponse['change'], unchanged: boolean[] = []): Wat
 }
 
 function* divide(entries: readonly Versioned[]): Generator<Versioned[]> {
+  const sweep = createBufferSweeper()
   let batch: Versioned[] = []
   let chars = 0
-  for (const entry of entries) {
-    batch.push(entry)
-    chars += entry.key.length + entry.value.length
+  for (const { key, value, version } of entries) {
+    batch.push({ key, value, version })
+    chars += key.length + value.length
     if (chars < BATCH_CHARS) continue
     yield batch
+    sweep(chars)
     batch = []
     chars = 0
   }

@@ -51,6 +51,8 @@ export const DEFAULT_KEY_VALUE_LIMITS: KeyValueLimits = {
 export interface KeyValueOptions {
   readonly limits?: Partial<KeyValueLimits>
   readonly remembersWrites?: boolean
+  /** Returns what the map keeps in place of an entry, such as a compressed form. Its properties must read the same. */
+  readonly packEntry?: (entry: KeyValueEntry) => KeyValueEntry
 }
 
 /**
@@ -61,6 +63,7 @@ export interface KeyValueOptions {
 export class KeyValueMachine {
   readonly #limits: KeyValueLimits
   readonly #remembersWrites: boolean
+  readonly #packEntry: (entry: KeyValueEntry) => KeyValueEntry
   #entries = new Map<string, KeyValueEntry>()
   #sessions: SessionTable
   #changes: RecentChanges
@@ -73,6 +76,7 @@ export class KeyValueMachine {
   constructor(options: KeyValueOptions = {}) {
     this.#limits = { ...DEFAULT_KEY_VALUE_LIMITS, ...options.limits }
     this.#remembersWrites = options.remembersWrites ?? true
+    this.#packEntry = options.packEntry ?? (entry => entry)
     this.#sessions = new SessionTable(this.#limits)
     this.#changes = new RecentChanges(this.#limits.maxRecentChanges, 0)
   }
@@ -145,7 +149,7 @@ export class KeyValueMachine {
     assert(this.#applied === 0 && this.#entries.size === 0, 'only a machine that has applied nothing can be seeded')
     for (const entry of entries) {
       assert(entry.version <= version, `an entry of version ${entry.version} in a state of version ${version}`)
-      this.#entries.set(entry.key, { key: entry.key, value: entry.value, version: entry.version })
+      this.#entries.set(entry.key, this.#packEntry({ key: entry.key, value: entry.value, version: entry.version }))
     }
     this.#version = version
     this.#sortedKeys = undefined
@@ -193,7 +197,7 @@ export class KeyValueMachine {
   }
 
   #decoder(): SnapshotDecoder {
-    return new SnapshotDecoder(() => new SessionTable(this.#limits))
+    return new SnapshotDecoder(() => new SessionTable(this.#limits), this.#packEntry)
   }
 
   #replace({ applied, version, digest, entries, sessions }: DecodedState): void {
@@ -251,7 +255,7 @@ export class KeyValueMachine {
     // The key was added or removed, so the sorted keys are stale.
     if ((value === undefined) !== (current === undefined)) this.#sortedKeys = undefined
     if (value === undefined) this.#entries.delete(key)
-    else this.#entries.set(key, { key, value, version })
+    else this.#entries.set(key, this.#packEntry({ key, value, version }))
     this.#changes.add(change)
     return change
   }

@@ -53,13 +53,15 @@ export interface DecodedState {
 /** Decodes a state from pieces of any size. It buffers no more input than one entry needs. */
 export class SnapshotDecoder {
   readonly #createSessions: () => SessionTable
+  readonly #packEntry: (entry: KeyValueEntry) => KeyValueEntry
   readonly #entries = new Map<string, KeyValueEntry>()
   #head: Pick<DecodedState, 'applied' | 'version' | 'digest'> | undefined
   #entriesLeft = 0
   /** The input that has not been decoded yet, because its item is incomplete. */
   #rest: Uint8Array = new Uint8Array(0)
 
-  constructor(createSessions: () => SessionTable) {
+  constructor(createSessions: () => SessionTable, packEntry: (entry: KeyValueEntry) => KeyValueEntry) {
+    this.#packEntry = packEntry
     this.#createSessions = createSessions
   }
 
@@ -109,7 +111,7 @@ export class SnapshotDecoder {
       return
     }
     const key = reader.text()
-    this.#entries.set(key, { key, value: reader.text(), version: reader.varint() })
+    this.#entries.set(key, this.#packEntry({ key, value: reader.text(), version: reader.varint() }))
     this.#entriesLeft--
   }
 }

@@ -47,7 +47,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   constructor(store: KeyValueStore, log: Logger, config: Pick<ServicesConfig, 'routerService'> = {}) {
     const listeners = new Set<TokenListener>()
     const [hostNames, deletedNames] = [new HostNames(), new HostNames()]
-    const pool = new RecordPool<TokenRecord>({ parsedCharsMax: PARSED_CHARS_MAX, compresses: true })
+    const pool = new RecordPool<TokenRecord>({ parsedCharsMax: PARSED_CHARS_MAX })
     super({
       store,
       prefix: STORE_PREFIXES.tokens,

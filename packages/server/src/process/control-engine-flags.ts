@@ -26,5 +26,7 @@ export function controlEngineFlags(given: readonly string[]): readonly string[] 
     flags.push(`--max-old-space-size=${Math.min(OLD_SPACE_MB, ownMb)}`, `--heap-growing-percent=${GROWTH_PERCENT}`)
   if (!isGiven('semi-space-size') && ownMb > OLD_SPACE_MB) flags.push(`--max-semi-space-size=${SEMI_SPACE_MB}`)
   if (!isGiven('allocation-site-pretenuring')) flags.push(NO_PRETENURING)
+  // Lets the process free the buffers of a large transfer as it goes, and its young garbage while it is idle.
+  if (!isGiven('expose-gc')) flags.push('--expose-gc')
   return flags
 }

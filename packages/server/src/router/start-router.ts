@@ -239,7 +239,7 @@ function mirrorRollouts(
   { store, log }: RouterOptions,
   onChange: (token: string) => void,
 ): StoreMirror<LazyRecord<RolloutRecord>> {
-  const pool = new RecordPool<RolloutRecord>({ parsedCharsMax: PARSED_ROLLOUT_CHARS_MAX, compresses: true })
+  const pool = new RecordPool<RolloutRecord>({ parsedCharsMax: PARSED_ROLLOUT_CHARS_MAX })
   return new StoreMirror({
     store,
     log,

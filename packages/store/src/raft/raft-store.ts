@@ -13,6 +13,7 @@ import type {
   WriteSessions,
 } from '../key-value-store.ts'
 import { bytesOf, checkKey, checkValue, checkWrites, VALUE_BYTES_MAX } from '../limits.ts'
+import { unpackEntry } from '../packed-entries.ts'
 import type { WatchLimits } from '../watch-hub.ts'
 import { createLeaderWait, type LeaderWait } from './leader-wait.ts'
 import { type ProposeOutcome, proposeHere } from './propose.ts'
@@ -120,7 +121,8 @@ class Member implements RaftStore {
 
   async get(key: Key): ReturnType<KeyValueStore['get']> {
     await this.#barrier(this.#parts.patienceMs)
-    return this.#parts.machine.state.get(key)
+    const entry = this.#parts.machine.state.get(key)
+    return entry && unpackEntry(entry)
   }
 
   peek(key: Key): string | undefined {
@@ -153,7 +155,7 @@ class Member implements RaftStore {
 
   async *list(prefix: Key): ReturnType<KeyValueStore['list']> {
     await this.#barrier(this.#parts.patienceMs)
-    yield* this.#parts.machine.state.list(prefix)
+    for (const entry of this.#parts.machine.state.list(prefix)) yield unpackEntry(entry)
   }
 
   async *watch(prefix: Key, signal: AbortSignal): ReturnType<KeyValueStore['watch']> {
