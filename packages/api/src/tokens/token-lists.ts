@@ -232,7 +232,7 @@ async function listTokens(
   const all = [...tokens.entries()].filter(([, { owner }]) => query.owners.length === 0 || query.owners.includes(owner))
   for (let at = 0; at < all.length; at += TOKENS_PER_TURN) {
     if (at > 0) await nextTurn()
-    const slice = all.slice(at, at + TOKENS_PER_TURN).map(([name, { record }]) => [name, record] as const)
+    const slice = all.slice(at, at + TOKENS_PER_TURN).map(([name, known]) => [name, known.parseOnce()] as const)
     entries.push(...renderTokenListing(slice, query, context))
   }
   return entries.sort((left, right) => (left.token < right.token ? -1 : 1))

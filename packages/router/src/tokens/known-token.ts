@@ -28,6 +28,11 @@ export class KnownToken {
     return this.stored.value
   }
 
+  /** Parses the record without caching it. A listing would otherwise push the busy tokens out of the cache. */
+  parseOnce(): TokenRecord {
+    return JSON.parse(this.stored.text) as TokenRecord
+  }
+
   /** A deleted token has an etag too. It is computed lazily, because most tokens get no request on this router. */
   get etag(): string {
     this.#etag ??= tokenEtag(this.record)
