@@ -11,7 +11,6 @@ import {
   BUILD_CACHES_MAX,
   UNUSED_CACHE_KEPT_MS,
 } from '../../packages/drivers/src/process/releases/build-cache-rules.ts'
-import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/tasks/build-errors.ts'
 import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/process/releases/build-progress.ts'
 import {
   BUILDS_MAX,
@@ -20,6 +19,7 @@ import {
 } from '../../packages/drivers/src/process/releases/builds.ts'
 import { FETCH_MS_MAX } from '../../packages/drivers/src/process/releases/fetch-attempts.ts'
 import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/process/releases/release-directories.ts'
+import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/tasks/build-errors.ts'
 import {
   BASE_IMAGES_MAX,
   DOCKERFILE_CHARS_MAX,

@@ -68,7 +68,7 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
     title: 'Kubernetes, Mesos and Marathon',
     rows: [
       [
-        'age of the [checkpoint](../operations/platforms.md) that a new leader finds',
+        'age of the [checkpoint](platforms.md#a-new-leader-during-an-outage) that a new leader finds',
         duration(CHECKPOINT_MS_MAX),
         'instances get no requests until their platform answers',
         FIXED,
@@ -84,7 +84,7 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       ['Kubernetes: WaiterToken objects in all namespaces', count(OBJECTS_MAX), IGNORED_OBJECTS, FIXED],
       ['Kubernetes: namespaces chosen by a label', count(SELECTED_NAMESPACES_MAX), 'further ones are ignored', FIXED],
       [
-        'Kubernetes, containers: services with [pinned digests](../operations/kubernetes.md#tags-and-digests)',
+        'Kubernetes, containers: services with [pinned digests](images.md#tags-and-digests)',
         count(PIN_RECORDS_MAX),
         'those of the longest unused are forgotten; their next instances use the tag again',
         FIXED,

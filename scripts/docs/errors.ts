@@ -110,8 +110,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_MARATHON_BUSY:
       'Marathon is still stopping a task or an app, or is at its limit of running deployments. Waiter tries again.',
     WTR_MARATHON_REFUSED: 'Marathon refused a call of Waiter. The message has its reason.',
-    WTR_PLATFORM_UNREACHABLE:
-      'The platform of the service does not answer ([platforms.md](../operations/platforms.md#outages)).',
+    WTR_PLATFORM_UNREACHABLE: 'The platform of the service does not answer ([platforms.md](platforms.md#outages)).',
     WTR_SCHEDULER_STOPPED: 'The node is stopping.',
     WTR_KUBERNETES_UNAVAILABLE: 'The API server of Kubernetes does not answer. Waiter tries again; what runs goes on.',
     WTR_KUBERNETES_REFUSED: 'Kubernetes refused a call of Waiter. The message has its reason.',
@@ -121,8 +120,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_USAGE: 'The command line is wrong. The message names the option.',
     WTR_RELOAD: 'A reload failed. The message says why, and whether the old Waiter goes on.',
     WTR_CONFIG: 'The configuration is wrong. The message names the file, the line and the key.',
-    WTR_MACHINE:
-      'The machine lacks something that Waiter needs ([installing.md](../operations/installing.md#requirements)).',
+    WTR_MACHINE: 'The machine lacks something that Waiter needs ([requirements.md](requirements.md)).',
     WTR_DATA_DIR: 'The data directory is in use, damaged or not writable.',
     WTR_NEWER_FORMAT: 'A newer release wrote the data. Run that release ([upgrading.md](../operations/upgrading.md)).',
     WTR_LISTEN_FAILED:

@@ -25,6 +25,8 @@ import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
 import { VIEWERS_MAX } from '../../packages/dashboard/src/feed/feed.ts'
+import { PULLS_MAX, PULLS_PER_OWNER_MAX } from '../../packages/drivers/src/containers/images/image-puller.ts'
+import { OWNER_BYTES_MAX } from '../../packages/drivers/src/process/disk/ended-file-rules.ts'
 import { SEGMENTS_MAX } from '../../packages/drivers/src/process/output/output-archive.ts'
 import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/output-tail.ts'
 import { LOG_COPIES_KEPT } from '../../packages/drivers/src/process/rotate-output.ts'
@@ -43,8 +45,6 @@ import { PENDING_LIMITS } from '../../packages/protocol/src/rpc/pending-connecti
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
-import { PULLS_MAX, PULLS_PER_OWNER_MAX } from '../../packages/drivers/src/containers/images/image-puller.ts'
-import { OWNER_BYTES_MAX } from '../../packages/drivers/src/process/disk/ended-file-rules.ts'
 import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
@@ -63,8 +63,8 @@ import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/service
 import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
 import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/request/no-wake.ts'
-import { HELD_TOKENS_MAX, WAKES_MAX } from '../../packages/services/src/rollout/wakes.ts'
 import { QUIET_LIMITS } from '../../packages/services/src/request/quiet-senders.ts'
+import { HELD_TOKENS_MAX, WAKES_MAX } from '../../packages/services/src/rollout/wakes.ts'
 import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/schedule/schedule-entry.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/services/src/secrets/change-secrets.ts'
 import { HISTORY_TOKENS_MAX } from '../../packages/services/src/status/history-axis.ts'
@@ -85,8 +85,6 @@ import {
   TOKEN_SETS_PER_SERVICE_MAX,
 } from '../../packages/services/src/versions/reference-history.ts'
 import { BUILD_SECTION } from './build-limits.ts'
-import { RELEASE_SECTION } from './release-limits.ts'
-import { TASK_SECTION } from './task-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
 import {
   bytes,
@@ -99,6 +97,8 @@ import {
   numberOf,
   REFUSED_START,
 } from './limit-cells.ts'
+import { RELEASE_SECTION } from './release-limits.ts'
+import { TASK_SECTION } from './task-limits.ts'
 
 const { defaults } = createServicesConfig()
 const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') as [number, number]
@@ -298,7 +298,7 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'files of ended instances',
         `${bytes(OWNER_BYTES_MAX)} per owner`,
-        '[the oldest are deleted](../operations/disk-space.md#files-of-ended-instances)',
+        '[the oldest are deleted](disk-space.md#files-of-ended-instances)',
         FIXED,
       ],
       ['pulls of images on a host', `${PULLS_MAX}, shared; ${PULLS_PER_OWNER_MAX} per owner`, 'the others wait', FIXED],

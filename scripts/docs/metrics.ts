@@ -15,12 +15,27 @@ apart. [monitoring.md](../operations/monitoring.md#prometheus) has the scrape co
 Generated from the code by \`npm run gen:docs\`.
 `
 
+const SERIES = `## How long series last
+
+The series of a service go away when Waiter deletes the service: after its token is deleted and its last instance has stopped, after a newer
+version has replaced it, or after \`waiter stop\`. A service that has scaled to zero keeps them. After \`idle-timeout-mins\` the routers drop
+theirs, and the leader keeps its counters of starts and failures until the token changes.
+
+\`rate()\` cannot see what a series has counted before its first scrape. So the statuses 500, 502, 503 and 504 begin at 0 with
+a router's first request for the service. The [alert rules](../operations/alerts.md) also count the errors and failed instances before the first scrape of a series.
+
+## Counts of instances in a large cluster
+
+With more than eight router processes, \`waiter_instances_healthy\` and \`waiter_instances_requested\` can lag. The delay is about 150 ms for each
+router that serves the service, or one second if that is more. With more than 32 such routers, a change of less than 10 % takes four times as long.
+A change from or to zero shows at once.
+`
+
 export function renderMetrics(): string {
   return `${INTRODUCTION}
 ## Services
 
 They have the labels \`service\` and \`metric_group\`. A router process has none for services that nobody has asked it for.
-[monitoring.md](../operations/monitoring.md#how-long-series-last) says when the series of a service go away.
 
 ${renderRows(SERVICE_METRICS)}
 ## Routers
@@ -35,7 +50,8 @@ ${renderRows(CONTROL_METRICS)}
 
 Only the node of the leader shows these. A new leader counts from zero.
 
-${renderRows(LEADER_METRICS)}`
+${renderRows(LEADER_METRICS)}
+${SERIES}`
 }
 
 function renderRows(metrics: Readonly<Record<string, readonly [kind: string, meaning: string]>>): string {

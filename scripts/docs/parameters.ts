@@ -46,7 +46,7 @@ them under \`warnings\`:
 `
 
 const code = ({ name }: { readonly name: string }): string => `\`${name}\``
-const bullets = (keys: readonly TokenKey[]): string => keys.map(key => `- ${code(key)}\n`).join('')
+const listed = (keys: readonly TokenKey[]): string => `${keys.map(code).join(', ')}\n`
 const working = TOKEN_KEYS.filter(key => !key.hasNoEffect)
 const parameters = working.filter(key => key.makesVersion)
 const isNeeded = (key: TokenKey): boolean => key.isRequired === true && !key.isFilledIn
@@ -62,9 +62,10 @@ export function renderParameters(): string {
     `${SYSTEM}\n${renderTable(['key', 'meaning'], shown)}`,
     `## Platforms\n\n${PLATFORMS}\n${renderPlatforms()}`,
     `## Who may set a key\n\n${renderRestrictions()}`,
+    `## Private tokens\n\n${renderPrivate()}`,
     `## Values of parameters\n\n${VALUES}\n${renderTable(['keys', 'rule'], listParameterLimits())}`,
-    `## Changes without a new version\n\n${OVERRIDES}\n${bullets(working.filter(key => key.isOverridable))}`,
-    `## Without effect\n\n${NO_EFFECT}\n${bullets(TOKEN_KEYS.filter(key => key.hasNoEffect))}`,
+    `## Changes without a new version\n\n${OVERRIDES}\n${listed(working.filter(key => key.isOverridable))}`,
+    `## Without effect\n\n${NO_EFFECT}\n${listed(TOKEN_KEYS.filter(key => key.hasNoEffect))}`,
   ].join('\n')
 }
 
@@ -95,4 +96,15 @@ function renderRestrictions(): string {
     `- Only a token can set ${list(key => key.isTokenOnly)}. A profile, a header and the cluster's defaults cannot.`,
     `- A [Kubernetes object](../guides/kubernetes-objects.md) cannot have ${list(key => !OBJECT_SPEC_KEYS.includes(key.name))}.\n`,
   ].join('\n')
+}
+
+function renderPrivate(): string {
+  const keys = working.filter(key => key.makesPrivate).map(code)
+  return `A token is _private_ if it has one of ${keys.join(', ')}.
+So is a [Kubernetes object](kubernetes-objects.md), and a token from its first [secret](secrets.md) until it is deleted, even if you unset all secrets.
+
+- It does not share its service with another token, whatever \`service-mapping\` says.
+- A request gets 400 if it combines the token or its service id with other tokens, or with headers that describe a service.
+- It needs a fixed \`run-as-user\`, unless Waiter has one user, and it cannot have \`allowed-params\`. Each requester or value would otherwise get a service.
+`
 }

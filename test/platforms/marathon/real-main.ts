@@ -1,4 +1,4 @@
-// `npm run test:marathon`; docs/operations/marathon.md describes it.
+// `npm run test:marathon`; ../README.md describes it.
 import { randomBytes } from 'node:crypto'
 import { userInfo } from 'node:os'
 import { schedulerClock } from '@waiter/schedulers'

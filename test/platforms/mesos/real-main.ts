@@ -1,4 +1,4 @@
-// `npm run test:mesos`; docs/operations/mesos.md describes it.
+// `npm run test:mesos`; ../README.md describes it.
 import { silentLogger } from '@waiter/base'
 import { createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'

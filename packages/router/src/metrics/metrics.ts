@@ -3,11 +3,8 @@ export const ROUTER_METRICS = {
   waiter_workers_silent: ['gauge', 'Router processes of this node that did not answer: their metrics are missing.'],
   waiter_info: ['gauge', 'Always 1. The labels name the router and its release.'],
   waiter_leader_connected: ['gauge', '1 if the router is connected to the leader.'],
-  waiter_platform_up: [
-    'gauge',
-    '1 if the leader reaches the [platform](../operations/platforms.md#outages) that the label names.',
-  ],
-  waiter_certificates: ['gauge', '[Automatic certificates](../operations/https.md#states), by state.'],
+  waiter_platform_up: ['gauge', '1 if the leader reaches the [platform](platforms.md#outages) that the label names.'],
+  waiter_certificates: ['gauge', '[Automatic certificates](certificates.md#states), by state.'],
   waiter_certificate_state: [
     'gauge',
     'Always 1. The labels are the host name, its state and the type of the error. Needs a login.',

@@ -1,10 +1,10 @@
+import { LANGUAGES } from '@waiter/services'
 import { parseRouterService } from '@waiter/services/cluster-names'
 import { z } from 'zod'
 import { containers } from './containers-schema.ts'
 import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
-import { httpUrl, ms, positive, section } from './schema-parts.ts'
-import { LANGUAGES } from '@waiter/services'
 import { RELEASE_IMAGE } from './pod-images.ts'
+import { httpUrl, ms, positive, section } from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */
 const portRange = z
@@ -101,7 +101,7 @@ const kubernetes = section('Instances as pods.', {
   'pin-images': z
     .boolean()
     .default(true)
-    .describe('Keep each version on the [digest](../operations/kubernetes.md#tags-and-digests) that it first ran.'),
+    .describe('Keep each version on the [digest](images.md#tags-and-digests) that it first ran.'),
   'eviction-wait-secs': z
     .int()
     .min(0)

@@ -186,7 +186,7 @@ const requests = section(
 )
 
 const gossip = section(
-  'Messages between routers, without the leader ([monitoring.md](../operations/monitoring.md#what-routers-know-of-each-other)).',
+  'Messages between routers, without the leader ([clusters.md](clusters.md#what-routers-know-of-each-other)).',
   {
     enabled: z
       .boolean()
