@@ -3,8 +3,11 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { brotliDecompressSync } from 'node:zlib'
+import { SETTINGS_SHAPE, settingsSchema } from '@waiter/server'
+import { findTokenKeyProblems } from '@waiter/services'
 import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
+import { parseAllDocuments } from 'yaml'
 import { missingLines, readExamples } from './support/console-examples.ts'
 import { archiveOf, RELEASES } from './support/released.ts'
 
@@ -35,13 +38,34 @@ for (const file of ['docs/reference/api.md', 'docs/reference/cli.md']) {
   })
 }
 
+t.test('each configuration in the manual is valid', async t => {
+  const isSetting = (key: string): boolean => key in (SETTINGS_SHAPE.properties ?? {})
+  const examples = globSync('docs/*/*.md')
+    .flatMap(readYamlBlocks)
+    .filter(({ value }) => Object.keys(value).some(isSetting))
+  t.ok(examples.length > 20)
+  for (const { page, value } of examples) t.strictSame(settingsSchema.safeParse(value).error?.issues ?? [], [], page)
+})
+
+t.test('the tokens on the pages about pods are valid', async t => {
+  const examples = ['docs/operations/kubernetes-stops.md', 'docs/reference/pods.md']
+    .flatMap(readYamlBlocks)
+    .filter(({ value }) => !('scheduler-config' in value))
+  t.ok(examples.length > 5)
+  for (const { page, value } of examples) t.strictSame(findTokenKeyProblems(value), [], page)
+})
+
 t.test('all links in the documents resolve', t => {
   const pages = globSync([
     '*.md',
     'docs/**/*.md',
     'packages/*/*.md',
     'packages/*/src/**/*.md',
+    'benchmarks/README.md',
     'benchmarks/*/README.md',
+    'deploy/README.md',
+    'deploy/*/README.md',
+    'test/*/README.md',
   ])
   t.ok(pages.length > 20)
   for (const page of pages) {
@@ -89,6 +113,13 @@ t.test('no table row of the manual is longer than 220 characters', async t => {
   )
   t.strictSame(rows, [])
 })
+
+/** Parses the YAML blocks of a page. A digest that the page has shortened gets its full length. */
+function readYamlBlocks(page: string): readonly { page: string; value: Record<string, unknown> }[] {
+  const text = readFileSync(page, 'utf8').replaceAll(/([0-9a-f]{8})…/g, (_, start: string) => start.repeat(8))
+  const blocks = [...text.matchAll(/^```yaml\n(.*?)^```/gms)]
+  return blocks.flatMap(([, block = '']) => parseAllDocuments(block).map(one => ({ page, value: one.toJS() })))
+}
 
 /** Finds paths such as `docs/reference/cli.md#log-in`. */
 function listNamedPages(text: string): readonly string[] {
