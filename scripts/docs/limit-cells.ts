@@ -8,7 +8,8 @@ export interface LimitSection {
   readonly rows: readonly LimitRow[]
 }
 
-export const FIXED = '_fixed_'
+/** Most limits cannot be changed, so the page marks only the others. */
+export const FIXED = ''
 export const REFUSED_START = 'Waiter does not start, and says why'
 
 function shapeOf(path: string): SettingShape {
