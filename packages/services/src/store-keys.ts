@@ -150,7 +150,7 @@ const KINDS = {
   },
   /** Host id → `FullDiskRecord`. */
   fullDisks: { prefix: 'full-disks/', content: 'the hosts whose disks are full', writers: ['hosts'] },
-  /** Host id → `PullReport`. */
+  /** Host id → `PullReport`. It counts until its host stops renewing it. */
   imagePulls: { prefix: 'image-pulls/', content: 'running and failed pulls of each host', writers: ['hosts'] },
   /** Platform, then the records of `FrameworkStore` of `@waiter/drivers`. */
   mesos: { prefix: 'mesos/', content: 'the Mesos framework id, services and tasks', writers: ['leader'] },
