@@ -1,6 +1,6 @@
 /**
- * Runs the openings of the pages in docs/operations. Those for one server, containers, Kubernetes, load balancers and
- * automatic certificates need more than this machine has, and have tests of their own.
+ * Runs the openings of pages in docs/operations. `one-server.test.ts`, `containers/` and `cluster/` follow the pages that
+ * need root or Kubernetes. `documents.test.ts` validates the configurations of all pages.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
