@@ -79,7 +79,7 @@ export class HistoryCopies {
       exchange.failures += 1
       if (exchange.failures > RETRIES_MAX) return
       if (exchange.failures === RETRIES_MAX)
-        this.#log.warn({ err: error, hostId }, 'could not copy the history to or from a host')
+        this.#log.warn({ err: error, hostId }, 'could not copy the statistics to or from a host')
       const delayMs = computeRetryMs(RETRY, exchange.failures - 1, Math.random)
       exchange.cancelRetry = this.#clock.schedule(delayMs, () => void this.#request(hostId))
     }

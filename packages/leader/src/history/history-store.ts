@@ -101,7 +101,7 @@ export class HistoryStore {
       } catch (error) {
         isComplete = false
         if (error instanceof DamagedFile) await this.#dropDamaged(file)
-        else this.#log.warn({ err: error, file: file.name }, 'could not read a file of the history')
+        else this.#log.warn({ err: error, file: file.name }, 'could not read a file of the statistics')
       }
     }
     return { series, beginsMs: Math.min(...files.map(({ fromMs }) => fromMs)), isComplete }
@@ -159,7 +159,7 @@ export class HistoryStore {
   }
 
   async #dropDamaged(file: HistoryFile): Promise<void> {
-    this.#log.warn({ file: file.name }, 'a file of the history is damaged; removing it')
+    this.#log.warn({ file: file.name }, 'a file of the statistics is damaged; removing it')
     await this.#remove([file])
   }
 

@@ -204,7 +204,7 @@ export class History {
   }
 
   #noteFailure(error: unknown): void {
-    if (!this.#isUnwritable) this.#options.log.warn({ err: error }, 'could not write the history')
+    if (!this.#isUnwritable) this.#options.log.warn({ err: error }, 'could not write the statistics')
     this.#isUnwritable = true
   }
 

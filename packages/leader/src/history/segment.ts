@@ -17,7 +17,7 @@ const ENTRY_BYTES = 12
 
 export class DamagedFile extends Error {
   constructor() {
-    super('a file of the history does not match its checksum')
+    super('a file of the statistics does not match its checksum')
   }
 }
 

@@ -288,12 +288,12 @@ export class Leader {
   }
 
   async readHistory(query: HistoryQuery): Promise<UsageHistory> {
-    assert(this.#history !== undefined, 'this leader keeps no history')
+    assert(this.#history !== undefined, 'this leader keeps no statistics')
     return await this.#history.read(query)
   }
 
   async readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand> {
-    assert(this.#history !== undefined, 'this leader keeps no history')
+    assert(this.#history !== undefined, 'this leader keeps no statistics')
     return await this.#history.readDemand(token, seconds, user)
   }
 

@@ -42,7 +42,7 @@ export class ScalingHistory {
       for (const entry of entries.sort((a, b) => a.version - b.version))
         this.#stored.set(entry.key.slice(PREFIX.length), entry.value)
     } catch (error) {
-      log.warn({ err: error }, 'could not read the scaling history; retrying')
+      log.warn({ err: error }, 'could not read the habits of services; retrying')
       this.#state.later(RETRY_MS, () => void this.#load())
       return
     }

@@ -88,7 +88,7 @@ async function receive(
     if (bytes > FILE_BYTES_MAX) break
   }
   if (last?.bytes !== bytes || bytes > FILE_BYTES_MAX)
-    throw new WaiterError('A file of the history is incomplete or too large.', { code: 'WTR_PROTOCOL' })
+    throw new WaiterError('A file of the statistics is incomplete or too large.', { code: 'WTR_PROTOCOL' })
   await folder.write(last.name, Buffer.concat(pieces), last.isDurable)
   return {}
 }
