@@ -6,6 +6,7 @@ import type { ServiceDescription, TaskRef } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import { followTask, taskContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { CREDENTIAL_HEADER } from '../../src/kubernetes/tasks/in-pod/protocol.ts'
 import { createWorld, PODS, web } from '../kubernetes/world.ts'
 import { createTaskOptions } from '../support/pod-tasks.ts'
 import { makeDirectory } from '../support/release-host.ts'
@@ -98,7 +99,8 @@ t.test("a keeper answers no call without its key, which the pod's spec lacks", a
   await followTask(tasks(), task, { until: 'ready' })
   const { status, spec } = podsOf(task)[0]!
   const body = JSON.stringify({ kind: 'stop', why: 'a test asks' })
-  t.equal((await fetch(`http://${status.podIP}:19091/`, { method: 'POST', body })).status, 401)
+  const refusal = await fetch(`http://${status.podIP}:19091/`, { method: 'POST', body })
+  t.strictSame([refusal.status, refusal.headers.get(CREDENTIAL_HEADER)], [401, null])
   const stored = await options.tasks!.store.get(`pod-tasks/kubernetes/${task.id}`)
   t.notMatch(JSON.stringify(spec), JSON.parse(stored!.value).pod.key)
   open()

@@ -26,7 +26,7 @@ import type { ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import { describeBuild } from './build-definition.ts'
 import { wrapBuild } from './in-pod/command-shell.ts'
 import type { PodTasks } from './pod-tasks.ts'
-import type { TaskFiles, TaskFilesOptions } from './task-files.ts'
+import { isUndelivered, type TaskFiles, type TaskFilesOptions } from './task-files.ts'
 
 const READ_WAIT_MS = 2_000
 const RESTART_MS = 1_000
@@ -74,8 +74,11 @@ export class PodBuilds implements PlatformBuilds {
           programs: `in the image ${image}. Name another one in image`,
         })
       const facts = { source, directoryName, architecture: POD_ARCHITECTURE, podImage: image }
-      const kept = await files.take(id, owner, facts, false)
-      if (kept.kind !== 'kept') throw buildInterrupted('its pod has delivered no files')
+      const kept = await files.take(id, owner, facts, false).catch(error => {
+        // Unlike a command, a build can run again.
+        if (!isUndelivered(error)) throw error
+      })
+      if (kept?.kind !== 'kept') throw buildInterrupted('its pod has delivered no files')
       return { kind: 'built', release: kept.release, cached: false }
     } finally {
       // After a change of leader this fails, and the next leader finds the task.

@@ -201,8 +201,8 @@ export class PodTasks implements TaskRunner {
     })
   }
 
-  #call<Answer>({ pod, begun }: PodTask, call: PodKeeperCall): Promise<Answer | undefined> {
-    return callPodKeeper({ address: begun!.address, key: pod!.key }, call, this.#options.signal)
+  #call<Answer>(task: PodTask, call: PodKeeperCall): Promise<Answer | undefined> {
+    return callPodKeeper(task, call, this.#options.signal)
   }
 
   #reportStored(id: string, task: PodTask | undefined, query: TaskQuery): TaskReport {

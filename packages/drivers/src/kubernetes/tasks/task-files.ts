@@ -4,7 +4,7 @@ import { waitAtMost } from '@waiter/schedulers/driver'
 import type { KeptFiles, TaskCode } from '@waiter/services'
 import { openPodKeeper } from './keeper-client.ts'
 import { FILES_MS_MAX, type TaskFollower } from './task-follower.ts'
-import type { PodTaskRecords } from './task-records.ts'
+import { hasFilesToTake, type PodTaskRecords } from './task-records.ts'
 
 /** How long one call of `keep` waits for the archive. The caller then asks again. */
 const CALL_MS = 5_000
@@ -19,8 +19,8 @@ export interface TaskFilesOptions {
 }
 
 /**
- * Stores the directory of a task's code as a release. The leader fetches it from the keeper, so a pod has no credential
- * with which it could write to Waiter. A pod hands over one result, and is then deleted.
+ * Stores the directory of a task's code as a release. The leader asks the keeper for it, so a pod needs no access to
+ * Waiter's API. The keeper's credential is good for this one result: the record then names it, and the pod is deleted.
  */
 export class TaskFiles {
   readonly #options: TaskFilesOptions
@@ -53,16 +53,16 @@ export class TaskFiles {
 
   async #take(id: string, owner: string, facts: BuildFacts, ifChanged: boolean): Promise<KeptFiles> {
     const { records, follower, archives, signal } = this.#options
-    const { pod, begun, files } = records.all.get(id) ?? {}
-    if (typeof files === 'object') return files
-    if (pod === undefined || begun === undefined || files === undefined) throw lost('Its pod is gone.')
+    const known = records.all.get(id)
+    if (typeof known?.files === 'object') return known.files
+    if (known === undefined || !hasFilesToTake(known)) throw lost('Its pod is gone.')
     const settle = (kept: KeptFiles | undefined): Promise<void> =>
       records.hold(id, (task, save) => save(task && { ...task, files: kept })).then(() => follower.mark(id))
     let kept: KeptFiles = { kind: 'unchanged' }
     try {
       const call = { kind: 'files', mark: facts.directoryName, ifChanged } as const
       const limit = AbortSignal.any([signal, AbortSignal.timeout(FILES_MS_MAX)])
-      const archive = await openPodKeeper({ address: begun.address, key: pod.key }, call, limit)
+      const archive = await openPodKeeper(known, call, limit)
       try {
         if (archive.statusCode === 200) kept = { kind: 'kept', release: await archives.addBuilt(archive, owner, facts) }
       } finally {
@@ -78,6 +78,13 @@ export class TaskFiles {
     await settle(kept)
     return kept
   }
+}
+
+/** Whether an error of `take` says that the pod has failed, and not that the store has refused its files. */
+export function isUndelivered(error: unknown): boolean {
+  return (
+    error instanceof WaiterError && error.code === 'WTR_RELEASE_UNAVAILABLE' && !(error.cause instanceof WaiterError)
+  )
 }
 
 function lost(message: string, cause?: unknown): WaiterError {

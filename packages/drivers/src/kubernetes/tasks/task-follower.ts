@@ -9,7 +9,7 @@ import { readEventTrouble, type Trouble } from '../state/trouble.ts'
 import type { Times } from '../times.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
 import { findContainerEnd, hasKeeperEnded, judgeStart } from './judge-task-pod.ts'
-import { callPodKeeper } from './keeper-client.ts'
+import { callPodKeeper, greetPodKeeper } from './keeper-client.ts'
 import { hasFilesToTake, type PodTask, type PodTaskRecords } from './task-records.ts'
 
 /** How long the outcome of a task is kept, and for how many tasks without a client. */
@@ -79,10 +79,11 @@ export class TaskFollower {
         await this.remove(task)
         return await save(undefined).then(() => 0)
       }
-      const address = pod.status?.podIP
-      const keeper = address === undefined ? undefined : { address, key: task.pod!.key }
-      if (keeper && (await callPodKeeper(keeper, { kind: 'result' }, signal)) !== undefined)
-        return await save({ ...task, begun: { uid: pod.metadata.uid, address: keeper.address } }).then(() => 0)
+      // Another pod may have the address of one that has ended.
+      const address = hasKeeperEnded(pod) ? undefined : pod.status?.podIP
+      const credentialHash = address && (await greetPodKeeper(address, task.pod!.key, signal))
+      if (address && credentialHash)
+        return await save({ ...task, begun: { uid: pod.metadata.uid, address, credentialHash } }).then(() => 0)
       const waitedMs = clock.wallMs() - task.atMs
       const isLate = waitedMs > POLL.laterAfterMs
       const verdict = judgeStart(pod, isLate ? await this.#readEvents(pod) : null, waitedMs, times.taskErrorMs)
@@ -95,7 +96,6 @@ export class TaskFollower {
   async #awaitEnd(id: string, task: PodTask): Promise<Millis> {
     const { records, clock, signal } = this.#options
     const pod = await this.#readPod(task)
-    // Another pod may have the address of one that has ended.
     const isLost = pod === undefined || pod.metadata.uid !== task.begun!.uid || hasKeeperEnded(pod)
     const result = isLost ? ({ state: { kind: 'lost' } } as const) : await this.#awaitResult(task)
     if (result === undefined || signal.aborted) return POLL.laterMs
@@ -107,13 +107,12 @@ export class TaskFollower {
   }
 
   /** Begins the command unless it has begun, and returns its result. Returns undefined if the keeper does not answer. */
-  async #awaitResult({ pod, begun }: PodTask): Promise<TaskResult | undefined> {
+  async #awaitResult(task: PodTask): Promise<TaskResult | undefined> {
     const { signal } = this.#options
-    const keeper = { address: begun!.address, key: pod!.key }
-    let result = await callPodKeeper<TaskResult | null>(keeper, { kind: 'begin' }, signal)
+    let result = await callPodKeeper<TaskResult | null>(task, { kind: 'begin' }, signal)
     while (result === null) {
-      const report = await callPodKeeper<TaskReport>(keeper, AWAIT_END, signal)
-      result = report && (await callPodKeeper<TaskResult | null>(keeper, { kind: 'result' }, signal))
+      const report = await callPodKeeper<TaskReport>(task, AWAIT_END, signal)
+      result = report && (await callPodKeeper<TaskResult | null>(task, { kind: 'result' }, signal))
     }
     return result
   }

@@ -7,7 +7,7 @@ import { createPodSpec, escapeDollars, type TokenSecret } from '../spec/pod-spec
 import { createOwnContainer, RELEASE_MOUNT, RELEASE_MOUNT_PATH } from '../spec/release-fields.ts'
 import { assertRunsAsPods, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import { COMMAND_SHELL, wrapInTerminal } from './in-pod/command-shell.ts'
-import { authorizationOf, hashAuthorization, type PodKeeperPlan, UNBEGUN_MS_MAX } from './in-pod/protocol.ts'
+import { authorizationOf, hashCredential, type PodKeeperPlan, UNBEGUN_MS_MAX } from './in-pod/protocol.ts'
 
 /** The name of the keeper's container, and of the volume with its pipes. */
 export const KEEPER_CONTAINER = 'waiter-task'
@@ -60,8 +60,10 @@ export function createTaskPod(order: TaskPodOrder, options: ReplicaSetSpecOption
   const labels = {
     ...added?.labels,
     'app.kubernetes.io/managed-by': 'waiter',
-    [LABELS.task]: id,
+    // A NetworkPolicy that confines the pods of services by these labels must confine this pod too.
+    [LABELS.cluster]: labelValue(options.clusterName),
     [LABELS.user]: labelValue(effective['run-as-user']),
+    [LABELS.task]: id,
   }
   return {
     apiVersion: 'v1',
@@ -102,7 +104,7 @@ function createCommandContainer(app: Container, order: TaskPodOrder): object {
 function createKeeperContainer(order: TaskPodOrder, options: ReplicaSetSpecOptions): object {
   const { definition, pod, timeMsMax, client, hasFiles, program } = order
   const plan: PodKeeperPlan = {
-    authorizationHash: hashAuthorization(authorizationOf(pod.key)),
+    authorizationHash: hashCredential(authorizationOf(pod.key)),
     launch: null,
     timeMsMax,
     graceMs: computeStopGraceMs(definition.effective),

@@ -20,7 +20,7 @@ export interface PodTask {
   readonly pod?: (ObjectName & { readonly key: string; readonly hasSecret: boolean }) | undefined
   readonly memMb?: number
   /** The one pod that may run the command. It is stored before that pod is told to begin, and never changes. */
-  readonly begun?: { readonly uid: string; readonly address: string }
+  readonly begun?: { readonly uid: string; readonly address: string; readonly credentialHash: string }
   readonly end?: TaskResult['state']
   /** The end of the output, encrypted. */
   readonly output?: string | undefined

@@ -1,10 +1,18 @@
 /** The keeper of a task that runs as a pod. It has a container of its own, and answers the leader by HTTP. */
+import { randomBytes } from 'node:crypto'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { systemClock } from '@waiter/base/node'
 import { TaskKeeper, type TaskResult } from '../../../tasks/keeper.ts'
 import { CommandPipes } from './command-pipes.ts'
-import { hashAuthorization, KEEPER_PORT, type PodKeeperCall, type PodKeeperPlan, UNBEGUN_MS_MAX } from './protocol.ts'
+import {
+  CREDENTIAL_HEADER,
+  hashCredential,
+  KEEPER_PORT,
+  type PodKeeperCall,
+  type PodKeeperPlan,
+  UNBEGUN_MS_MAX,
+} from './protocol.ts'
 import { sendFiles } from './send-files.ts'
 
 /** When its pod is evicted, the keeper stays for this long after the command's end, so that the leader learns of it. */
@@ -12,6 +20,7 @@ const FAREWELL_MS = 3_000
 
 const { WAITER_KEEPER_PLAN = '', WAITER_TASK_DIR = '', WAITER_TASK_FILES = '', POD_IP } = process.env
 const plan = JSON.parse(WAITER_KEEPER_PLAN) as PodKeeperPlan
+const credential = randomBytes(32).toString('hex')
 const keeper = new TaskKeeper(plan, systemClock)
 const pipes = new CommandPipes(WAITER_TASK_DIR)
 const leave = (): never => process.exit()
@@ -32,7 +41,8 @@ createServer((request, response) => answer(request, response).catch(() => respon
 )
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
-  if (hashAuthorization(request.headers.authorization) !== plan.authorizationHash) return response.writeHead(401).end()
+  if (hashCredential(request.headers.authorization) !== plan.authorizationHash) return response.writeHead(401).end()
+  response.setHeader(CREDENTIAL_HEADER, credential)
   const call = (await json(request)) as PodKeeperCall
   if (call.kind === 'files') return await sendFiles(WAITER_TASK_FILES, call, response)
   if (call.kind === 'begin') running ??= begin()

@@ -6,6 +6,12 @@ export const KEEPER_PORT = 19_091
 /** A keeper that has not been told to begin ends after this time. */
 export const UNBEGUN_MS_MAX: number = 15 * 60_000
 
+/**
+ * The header with the keeper's credential, a random value that exists only in its memory. Kubernetes gives the address
+ * of an ended pod to another one, so the leader takes output and files only with the credential that it saw first.
+ */
+export const CREDENTIAL_HEADER = 'x-waiter-keeper'
+
 /** The keeper gets this as JSON in `WAITER_KEEPER_PLAN`. The command's container does not. */
 export interface PodKeeperPlan extends KeeperPlan<null> {
   /** Every call must bring the key of this one pod. Others may read the pod's spec, so that has only a hash. */
@@ -16,7 +22,7 @@ export function authorizationOf(key: string): string {
   return `Bearer ${key}`
 }
 
-export function hashAuthorization(header = ''): string {
+export function hashCredential(header = ''): string {
   return hash('sha256', header)
 }
 
