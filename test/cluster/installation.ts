@@ -5,11 +5,14 @@ import { eventually } from '@waiter/testkit'
 import { ROOT } from '../../scripts/lib/install.mjs'
 import { readExamples } from '../support/console-examples.ts'
 import { run } from '../support/namespaces/commands.ts'
+import { LATEST_RELEASE } from '../support/released.ts'
 import { apply, findWaiter, get } from './fixture.ts'
+import { RELEASED_SOURCE } from './images/waiter-image.ts'
 
 const GUIDE = join(ROOT, 'docs/operations/kubernetes-install.md')
+const VALUES = '--values test/cluster/values.yaml'
 /** The guide sets `objectNamespaces` by a flag, and a flag wins over a file. */
-const OPTIONS = "--values test/cluster/values.yaml --set 'objectNamespaces={default,team}' --timeout 280s"
+const OPTIONS = `${VALUES} --set 'objectNamespaces={default,team}' --timeout 280s`
 const CONTROL_PODS = 3
 const ROUTER_PODS = 2
 
@@ -20,9 +23,25 @@ export interface Members {
 }
 
 export async function installWaiter(): Promise<void> {
-  await apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'team' } })
-  await run('bash', ['-c', `${readCommandsFrom('helm install')[0]} ${OPTIONS}`], { cwd: ROOT })
+  await installChart(ROOT, 'dev')
   await untilSettled()
+}
+
+/** Installs the chart and the image of the latest release, with the values of that release's own tests. */
+export function installReleasedWaiter(): Promise<void> {
+  return installChart(RELEASED_SOURCE, LATEST_RELEASE)
+}
+
+async function installChart(source: string, tag: string): Promise<void> {
+  await apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'team' } })
+  await run('bash', ['-c', `${readCommandsFrom('helm install')[0]} ${OPTIONS} --set image.tag=${tag}`], { cwd: source })
+}
+
+/** Runs the commands of the manual's section "Upgrade". The result is the installation that `installWaiter` makes. */
+export async function upgradeReleasedWaiter(): Promise<void> {
+  const commands = /^## Upgrade\n.*?```sh\n(.*?)\n```/ms.exec(readFileSync(GUIDE, 'utf8'))?.[1]
+  if (commands === undefined) throw new Error(`${GUIDE} shows no upgrade.`)
+  await run('bash', ['-ec', `${commands.replace('tag=NEW', 'tag=dev')} ${VALUES}`], { cwd: ROOT })
 }
 
 export async function upgradeWaiter(tag: string): Promise<void> {

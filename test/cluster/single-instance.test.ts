@@ -1,16 +1,17 @@
-// It drains a node and deletes the leader, so run it alone: TEST_LONG=1 npm run test:cluster -- FILE
+// It drains a node and deletes the leader, so `test-main.ts` runs it alone.
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
+import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { findWaiter, get, IMAGES, kubectl } from './fixture.ts'
 import { LEDGER, LedgerWriter } from './ledger.ts'
 
 const UPDATES = 10
 const WAIT = { everyMs: 200, timeoutMs: 120_000 }
 const NAMESPACE = process.env.WAITER_NAMESPACE ?? 'waiter'
-const skip = process.env.TEST_LONG === undefined && 'optional: too long for CI; see test/cluster/README.md'
+const LONG = { skip: SKIPS_LONG_TESTS, timeout: 600_000 }
 
-t.setTimeout(600_000)
-t.test('SQLite takes writes through updates, a drain and a deleted leader', { skip, timeout: 600_000 }, async t => {
+t.setTimeout(LONG.timeout)
+t.test('SQLite takes writes through updates, a drain and a deleted leader', LONG, async t => {
   const waiter = await findWaiter(NAMESPACE)
   const api = async (method: string, path: string, body?: object) => {
     const headers = { authorization: `Bearer ${waiter.key}` }

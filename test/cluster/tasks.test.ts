@@ -21,6 +21,7 @@ import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { startTraffic } from '../support/traffic.ts'
 import { get, IMAGES, kubectl } from './fixture.ts'
 import { pushNodeImage, pushPythonImage } from './images/language-images.ts'
+import { listPods } from './installation.ts'
 import { CONTROL_PLANE_HOST, NETWORKS } from './layout.ts'
 
 /** The address at which pods reach this process. */
@@ -164,6 +165,20 @@ t.test('Django is built, each migration begins once, and no request fails', { ..
 
   t.match(await cli.runHere(['rollback', 'shop', '--wait']), { code: 0 }, 'a rollback')
   await untilServed(2)
+
+  // After the reboot of a node, new pods must download the code, and the files that `collectstatic` has written.
+  const step = await waiter.api('/token-release-step?token=shop')
+  const listServing = async () => {
+    const pods = await listPods(`--namespace=${namespace.name}`, '--selector=waiter/service')
+    return pods.length === 2 && pods.every(pod => pod.isReady) ? pods : undefined
+  }
+  for (const { name } of await eventually(listServing, 'only the pods of one version', PATIENT)) {
+    await kubectl(['delete', 'pod', `--namespace=${namespace.name}`, name])
+    await eventually(listServing, 'its replacement', PATIENT)
+  }
+  await untilServed(2)
+  t.has(await waiter.api('/token-release-step?token=shop'), { task: step.task, state: 'succeeded' }, 'new pods')
+
   const create = 'python manage.py createsuperuser --noinput --username root --email a@example.com'
   t.match(await cli.run(['run', 'shop', '--', create]), { code: 0, stdout: /Superuser created/ })
   t.equal(await ask('/administrators'), 'root')

@@ -7,8 +7,9 @@ import { parseArgs } from 'node:util'
 import { ROOT } from '../../scripts/lib/install.mjs'
 import { findTests, hasLongTests, listSuite } from '../../scripts/lib/test-plan.mjs'
 import { TestSummary } from '../../scripts/lib/test-summary.mjs'
+import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { findCgroups, readMachineState } from '../support/namespaces/machine-state.ts'
-import { buildWaiterImage } from './images/waiter-image.ts'
+import { buildReleasedImage, buildWaiterImage } from './images/waiter-image.ts'
 import { parseStack } from './layout.ts'
 import { enterCluster, startCluster } from './namespaces/cluster-process.ts'
 import { findObstacle } from './requirements.ts'
@@ -18,8 +19,10 @@ const CLUSTER = `test-${process.pid}`
 const JOBS = 3
 /** It takes longest, so it must not begin last. It needs no installation, so it can begin while the image is built. */
 const CONTRACT = 'test/cluster/contract.test.ts'
-/** It disturbs the nodes and the installation, so it runs last and alone. */
-const DISRUPTIONS = 'test/cluster/disruptions.test.ts'
+/** They disturb the nodes and the installation, so they run last and alone, in this order. */
+const DISTURBING = ['test/cluster/single-instance.test.ts', 'test/cluster/disruptions.test.ts']
+/** It installs the latest release and upgrades it. Unless it is skipped, the other tests use that installation. */
+const UPGRADE = 'test/cluster/upgrade.test.ts'
 
 process.chdir(ROOT)
 const options = {
@@ -33,6 +36,7 @@ const stack = parseStack(values.stack)
 const named: string[] = positionals.length > 0 ? positionals.flatMap(findTests) : listSuite('cluster')
 const files = values.long ? named.filter(hasLongTests) : named
 const builds = values['no-build'] !== true
+const upgrades = files.includes(UPGRADE) && (values.long === true || SKIPS_LONG_TESTS === false)
 const summary = new TestSummary({ allowsSkips: values['allow-skips'] })
 
 const obstacle = findObstacle()
@@ -49,11 +53,11 @@ async function testAndCompareMachine(): Promise<void> {
   if (cluster === undefined) return void (await built)
   const early = files.filter(file => builds && file === CONTRACT)
   const contract = runTests(early)
-  const install = [process.execPath, join(import.meta.dirname, 'install-main.ts')]
-  const isInstalled = (await built) && (await step('helm install', () => runInside(install)))
-  if (isInstalled) await runContractFirst(files.filter(file => !early.includes(file) && file !== DISRUPTIONS))
+  const isInstalled = (await built) && (await (upgrades ? installByUpgrade() : install()))
+  const apart = [...early, ...DISTURBING, ...(upgrades ? [UPGRADE] : [])]
+  if (isInstalled) await runContractFirst(files.filter(file => !apart.includes(file)))
   await contract
-  if (isInstalled) await runTests(files.filter(file => file === DISRUPTIONS))
+  if (isInstalled) for (const last of DISTURBING) await runTests(files.filter(file => file === last))
   await step('the machine is as it was', async () => {
     const during = readMachineState()
     // This only closes a pipe, as SIGKILL to this process would.
@@ -61,6 +65,17 @@ async function testAndCompareMachine(): Promise<void> {
     const changes = [...during.union(readMachineState()).difference(before), ...findCgroups(cluster.cgroup)]
     if (changes.length > 0) throw new Error(changes.join('\n'))
   })
+}
+
+async function install(): Promise<boolean> {
+  const command = [process.execPath, join(import.meta.dirname, 'install-main.ts')]
+  return (await step('helm install', () => runInside(command))) !== undefined
+}
+
+async function installByUpgrade(): Promise<boolean> {
+  const failedBefore = summary.failed
+  if (await step('the build of the released image', buildReleasedImage)) await runTests([UPGRADE])
+  return summary.failed === failedBefore
 }
 
 /** Counts as one test. Returns undefined if it fails. */

@@ -1,9 +1,11 @@
-# build-image.sh NODE FOLDER
-# Builds deploy/docker/Dockerfile as it is, and writes the image to FOLDER/image. Tests reach no public registry, so the
+# build-image.sh NODE FOLDER IMAGE
+# Builds deploy/docker/Dockerfile as it is, and writes the result to the folder IMAGE. Tests reach no public registry, so the
 # base image is a stand-in with the same name: a minimal system from this machine's apt source, the program NODE, and npm.
+# FOLDER keeps that system for the next build.
 set -euo pipefail
 node=$1
 folder=$2
+image=$3
 if [ $$ -ne 1 ]; then exec unshare --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"; fi
 
 work=$folder/work
@@ -41,5 +43,5 @@ buildah commit --quiet --rm "$base" "$(awk '$1 == "FROM" { print $2; exit }' dep
 cache=$(npm config get cache)
 mkdir -p "$cache"
 buildah build --isolation chroot --pull-never --volume "$cache:/root/.npm" --tag waiter --file deploy/docker/Dockerfile .
-rm -rf "$folder/image"
-buildah push --quiet --disable-compression waiter "dir:$folder/image"
+rm -rf "$image"
+buildah push --quiet --disable-compression waiter "dir:$image"
