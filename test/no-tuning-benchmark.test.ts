@@ -9,6 +9,7 @@ import { hasFallenBehind, judge } from '../benchmarks/no-tuning/goals.ts'
 import { HELD_OUT_CASES } from '../benchmarks/no-tuning/held-out-cases.ts'
 import { listen } from '../benchmarks/no-tuning/listen.ts'
 import { drawPlot, listSeconds } from '../benchmarks/no-tuning/plot.ts'
+import { toLives } from '../benchmarks/no-tuning/pod-lives.ts'
 import { SharedQueries } from '../benchmarks/no-tuning/stand-in-database.ts'
 import { drawArrivals, fitTo, reliefOf, speedAt } from '../benchmarks/no-tuning/timeline.ts'
 
@@ -114,7 +115,7 @@ void t.test('a client retries only after it has left, and its request counts onc
     const arrivals = [{ atSeconds: 0, size: 1 }]
     const clients = new Clients({
       arrivals,
-      ports: [server.port],
+      routers: [server],
       token: 'a',
       patienceSeconds: 3,
       retries: 1,
@@ -147,6 +148,22 @@ const FIGURES = computeFigures(
 void t.test('requests count by their arrival, and instances until the load ends', async t => {
   t.has(FIGURES, { requests: 5, timely: 3, timelyEarly: 2, failed: 1, left: 1, p50: 1, p99: 2, recovered: 0.5 })
   t.has(FIGURES, { instanceSeconds: 45, starts: 3, startSeconds: 0.5 })
+})
+
+void t.test('a pod counts from its creation until it is gone, and is ready when its application says so', async t => {
+  const see = (podIP: string, createdMs: number, deletedMs: number, goneMs: number) => ({
+    pod: { metadata: { name: '', namespace: '', uid: '' }, spec: {}, status: { phase: 'Running', podIP } },
+    ...{ createdMs, deletedMs, goneMs },
+  })
+  const pods = [see('10.0.0.1', 1_000, 7_000, 9_000), see('10.0.0.2', 2_000, Infinity, Infinity)]
+  const counted = [
+    { host: '10.0.0.2', startedAt: 3 },
+    { host: '10.0.0.1', startedAt: 3, readyAt: 4, endedAt: 7 },
+  ]
+  t.strictSame(
+    toLives(pods, counted, ms => ms / 1_000),
+    [{ startedAt: 1, readyAt: 4, endedAt: 9 }, { startedAt: 2 }],
+  )
 })
 
 void t.test('each goal is met at its bound, and missed beyond it', async t => {

@@ -24,7 +24,7 @@ export function isRunning({ metadata, status }: Pod): boolean {
   return status.phase === 'Running' && metadata.deletionTimestamp === undefined
 }
 
-interface SeenPod extends PodLife {
+export interface SeenPod extends PodLife {
   readonly pod: Pod
 }
 
@@ -33,6 +33,7 @@ export class Pods {
   readonly #client: KubernetesClient
   readonly #seen = new Map<string, SeenPod>()
   #failure: unknown
+  #isStopped = false
 
   constructor(client: KubernetesClient) {
     this.#client = client
@@ -41,8 +42,13 @@ export class Pods {
     })
   }
 
+  /** Begins no further watch. The present one ends with the client. */
+  stop(): void {
+    this.#isStopped = true
+  }
+
   /** Leaves out pods that never got a node, such as the gated replacements in Waiter's scale-down. */
-  livesOf(prefix: string): PodLife[] {
+  livesOf(prefix: string): SeenPod[] {
     return this.#find(prefix).filter(({ pod }) => pod.spec.nodeName !== undefined)
   }
 
@@ -77,7 +83,7 @@ export class Pods {
   /** The API server ends a watch after some time, or if its reader falls behind. The next one continues from there. */
   async #watch(): Promise<void> {
     let version = ''
-    for (let count = 0; count < WATCHES_MAX; count++)
+    for (let count = 0; count < WATCHES_MAX && !this.#isStopped; count++)
       try {
         for await (const { type, object } of this.#client.watch(`/api/v1/pods?watch=true&resourceVersion=${version}`)) {
           if (type === 'ERROR') throw new Error(`The watch of the pods has failed: ${JSON.stringify(object)}`)
@@ -89,7 +95,7 @@ export class Pods {
         if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error
         await sleep(REWATCH_MS)
       }
-    throw new Error(`The watch of the pods has ended ${WATCHES_MAX} times.`)
+    if (!this.#isStopped) throw new Error(`The watch of the pods has ended ${WATCHES_MAX} times.`)
   }
 
   #record(pod: Pod, isGone: boolean): void {

@@ -1,9 +1,11 @@
 import type { Socket } from 'node:net'
-import { type Listener, listen } from './listen.ts'
+import { type Listener, LOOPBACK, listen } from './listen.ts'
 
 /** The times of one instance. */
 export interface Life {
   readonly startedAt: number
+  /** The IP address from which it reached the census. */
+  readonly host?: string | undefined
   readyAt?: number
   endedAt?: number
 }
@@ -20,11 +22,11 @@ export interface Census extends Listener {
 }
 
 /** @param now returns the time in seconds */
-export async function startCensus(now: () => number): Promise<Census> {
+export async function startCensus(now: () => number, host = LOOPBACK): Promise<Census> {
   const lives: Life[] = []
   const running = new Map<Socket, Life>()
-  const listener = await listen(socket => {
-    const life: Life = { startedAt: now() }
+  const count = (socket: Socket): void => {
+    const life: Life = { startedAt: now(), host: socket.remoteAddress }
     lives.push(life)
     running.set(socket, life)
     socket.on('data', () => {
@@ -34,9 +36,9 @@ export async function startCensus(now: () => number): Promise<Census> {
       life.endedAt = now()
       running.delete(socket)
     })
-  })
+  }
   return {
-    ...listener,
+    ...(await listen(count, { host })),
     lives,
     countRunning: () => running.size,
     sicken: kind => void [...running].find(([, life]) => life.readyAt !== undefined)?.[0].write(kind),

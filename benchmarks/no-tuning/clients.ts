@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net'
+import type { Address } from './listen.ts'
 import type { Arrival } from './timeline.ts'
 
 const TICK_MS = 2
@@ -19,7 +20,7 @@ export interface Outcome {
 
 export interface ClientOptions {
   readonly arrivals: readonly Arrival[]
-  readonly ports: readonly number[]
+  readonly routers: readonly Address[]
   readonly token: string
   readonly patienceSeconds: number
   readonly retries: number
@@ -66,7 +67,7 @@ export class Clients {
 
   constructor(options: ClientOptions) {
     this.#options = options
-    this.#idleByRouter = options.ports.map(() => [])
+    this.#idleByRouter = options.routers.map(() => [])
   }
 
   /** Resolves when each request has its outcome. */
@@ -99,8 +100,8 @@ export class Clients {
   }
 
   #send(next: Try): void {
-    const { ports, token, arrivals } = this.#options
-    const router = (next.index + next.retries) % ports.length
+    const { routers, token, arrivals } = this.#options
+    const router = (next.index + next.retries) % routers.length
     const connection = this.#idleByRouter[router]!.pop() ?? this.#connect(router)
     if (connection === undefined) {
       this.#end(next, 'unsent')
@@ -118,7 +119,8 @@ export class Clients {
       this.#receive(connection, buffer.toString('latin1', 0, bytes))
       return true
     }
-    const socket = connect({ host: '127.0.0.1', port: this.#options.ports[router]!, onread: { buffer, callback } })
+    const { host, port } = this.#options.routers[router]!
+    const socket = connect({ host, port, onread: { buffer, callback } })
     const connection: Connection = { socket, idle: this.#idleByRouter[router]!, received: '' }
     this.#connections.add(connection)
     socket.on('error', () => undefined)

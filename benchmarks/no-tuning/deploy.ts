@@ -6,18 +6,20 @@ import { createCommandLine } from '../../packages/cli/test/support/command-line.
 import { type Files, writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { quote } from '../../packages/testkit/src/backend-command.ts'
 import type { Settings } from './fixed-settings.ts'
+import type { Address } from './listen.ts'
+import type { Server, Stage } from './platform.ts'
 import type { Database } from './stand-in-database.ts'
 
-export const TOKEN = 'no-tuning'
+const FOLDER = 'application'
 const CENSUS_FD = 9
 const GUNICORN = '/usr/bin/gunicorn'
 
 export interface Deployment {
-  readonly url: string
+  readonly stage: Stage
   readonly scenario: Scenario
-  readonly server: 'node' | 'gunicorn'
+  readonly server: Server
   readonly settings: Settings
-  readonly censusPort: number
+  readonly census: Address
   readonly database: Database | undefined
 }
 
@@ -28,13 +30,25 @@ export function requireGunicorn(): void {
 
 /** Runs `waiter deploy` on a generated folder, and then `waiter kill`, so that the next request starts the service. */
 export async function deployAsleep(deployment: Deployment): Promise<void> {
-  const command = createCommandLine(deployment.url)
+  const { stage } = deployment
+  const commands = [
+    ['deploy', FOLDER, '--name', stage.token, '--watch-secs', '0'],
+    ['kill', stage.token, '--force'],
+  ]
+  await runCommands(stage, commands, composeFiles(deployment))
+}
+
+/** Runs commands of `waiter` in a temporary directory, whose `FOLDER` has these files. */
+export async function runCommands(
+  { url, key }: Pick<Stage, 'url' | 'key'>,
+  commands: readonly string[][],
+  files: Files = {},
+): Promise<void> {
+  const command = createCommandLine(url)
   try {
-    writeFiles(join(command.directory, TOKEN), composeFiles(deployment))
-    for (const args of [
-      ['deploy', TOKEN, '--watch-secs', '0'],
-      ['kill', TOKEN, '--force'],
-    ]) {
+    writeFiles(join(command.directory, FOLDER), files)
+    if (key !== undefined) command.file('.waiter.json', { http: { auth: { type: 'bearer', bearer: { key } } } })
+    for (const args of commands) {
       const { code, stdout, stderr } = await command.run(args)
       if (code !== 0) throw new Error(`waiter ${args.join(' ')} failed:\n${stdout}${stderr}`)
     }
@@ -43,23 +57,23 @@ export async function deployAsleep(deployment: Deployment): Promise<void> {
   }
 }
 
-function composeFiles({ scenario: { application }, server, settings, censusPort, database }: Deployment): Files {
+function composeFiles({ scenario: { application }, server, settings, stage, census, database }: Deployment): Files {
   const copy = (name: string) => ({ [name]: readFileSync(join(import.meta.dirname, 'applications', name)) })
   const describe = (program: string) => ({
-    'scenario.json': { application, database, censusFd: CENSUS_FD },
+    'scenario.json': { application, database, censusFd: CENSUS_FD, host: stage.instanceHost },
     'waiter-app.yaml': {
-      cmd: `exec ${CENSUS_FD}<>/dev/tcp/127.0.0.1/${censusPort}; exec ${program}`,
+      ...stage.describe(`exec ${CENSUS_FD}<>/dev/tcp/${census.host}/${census.port}; exec ${program}`),
       build: '',
       ...settings,
     },
   })
   if (server === 'gunicorn')
     return {
-      ...describe(`${GUNICORN} --workers ${application.workers} --bind 127.0.0.1:$PORT app:app`),
+      ...describe(`${GUNICORN} --workers ${application.workers} --bind ${stage.instanceHost}:$PORT app:app`),
       ...copy('app.py'),
     }
   return {
-    ...describe(`${quote(process.execPath)} server.mjs`),
+    ...describe(`${quote(stage.nodePath)} server.mjs`),
     ...copy('server.mjs'),
     ...copy('database-clients.mjs'),
     // This file makes `waiter deploy` choose its defaults for Node.

@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- no-tuning [-- --case NAME] [--contestant NAME] [--nodes 1] [--held-out] [--search] [--seconds N]
- * [--seed 1] [--trace] [--plot FILE] [--json]`: whether a service without settings answers as well as with the best fixed
- * ones. Method: README.md. Progress goes to stderr.
+ * `npm run bench -- no-tuning [-- --case NAME] [--contestant NAME] [--nodes 1] [--kubernetes] [--held-out] [--search]
+ * [--seconds N] [--seed 1] [--trace] [--plot FILE] [--json]`: whether a service without settings answers as well as with
+ * the best fixed ones. Method: README.md. Progress goes to stderr.
  */
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -12,8 +12,10 @@ import { CASES } from './cases.ts'
 import { chooseBest, readSearch, type Settings, writeSearch } from './fixed-settings.ts'
 import { type Goal, hasFallenBehind, judge } from './goals.ts'
 import { HELD_OUT_CASES } from './held-out-cases.ts'
+import { createLocalPlatform } from './local-platform.ts'
+import type { Platform } from './platform.ts'
 import { type Course, drawPlot } from './plot.ts'
-import { type Result, requirePrograms, runCase } from './run-case.ts'
+import { type Result, requirePrograms, runCase, serverOf } from './run-case.ts'
 import { fitTo, secondsOf } from './timeline.ts'
 
 const CONTESTANTS = ['default', 'kpa', 'fixed']
@@ -24,6 +26,7 @@ const { values } = parseArgs({
     case: { type: 'string', multiple: true },
     contestant: { type: 'string', multiple: true },
     nodes: { type: 'string', default: '1' },
+    kubernetes: { type: 'boolean', default: false },
     'held-out': { type: 'boolean', default: false },
     search: { type: 'boolean', default: false },
     seconds: { type: 'string' },
@@ -36,6 +39,8 @@ const { values } = parseArgs({
 const options = { nodes: Number(values.nodes), seed: Number(values.seed), isTraced: values.trace }
 const seconds = values.seconds === undefined ? undefined : Number(values.seconds)
 if (options.nodes !== 1 && options.nodes !== 3) throw new Error('--nodes must be 1 or 3')
+if (values.kubernetes && (options.nodes !== 1 || values.search))
+  throw new Error('--kubernetes takes neither --nodes nor --search')
 if (!Number.isInteger(options.seed)) throw new Error('--seed must be a whole number')
 if (seconds !== undefined && !(seconds >= 1 && seconds <= SECONDS_MAX))
   throw new Error(`--seconds must be from 1 to ${SECONDS_MAX}`)
@@ -52,6 +57,8 @@ const scenarios = cases
 if (values.plot !== undefined && (scenarios.length !== 1 || values.search))
   throw new Error('--plot needs one --case, and no --search')
 for (const scenario of scenarios) requirePrograms(scenario)
+using cluster = values.kubernetes ? await connectCluster() : undefined
+const platform = cluster ?? createLocalPlatform(options.nodes)
 
 const runs: ({ case: string; contestant: string } & Result)[] = []
 const courses: Course[] = []
@@ -63,7 +70,8 @@ for (const scenario of scenarios) {
 if (values.plot !== undefined) writeFileSync(values.plot, drawPlot(courses))
 const behind = runs.filter(hasFallenBehind).map(run => `${run.case} (${run.contestant})`)
 const passed = behind.length === 0 && goals.every(goal => goal.isMet || goal.isAim)
-if (values.json) console.log(toJson({ nodes: options.nodes, seed: options.seed, seconds, runs, goals, behind, passed }))
+const place = values.kubernetes ? { kubernetes: true } : { nodes: options.nodes }
+if (values.json) console.log(toJson({ ...place, seed: options.seed, seconds, runs, goals, behind, passed }))
 else {
   console.table(JSON.parse(toJson(runs)))
   for (const goal of goals) {
@@ -73,6 +81,12 @@ else {
   if (behind.length > 0) console.log(`The generator fell behind, so these runs do not count: ${behind.join(', ')}.`)
 }
 process.exitCode = passed ? 0 : 1
+
+/** Outside the test cluster, its modules refuse to load. */
+async function connectCluster(): Promise<Platform & Disposable> {
+  const module = await import('./cluster-platform.ts')
+  return await module.connectCluster(new Set(scenarios.map(serverOf)))
+}
 
 async function compare(scenario: Scenario): Promise<void> {
   const results = new Map<string, Result>()
@@ -102,7 +116,7 @@ async function search(scenario: Scenario): Promise<void> {
 
 async function run(scenario: Scenario, contestant: string, settings: Settings): Promise<Result> {
   console.error(`${scenario.name}, ${contestant}: ${JSON.stringify(settings)}`)
-  const { seconds: course, ...result } = await runCase(scenario, settings, options)
+  const { seconds: course, ...result } = await runCase(scenario, settings, { ...options, platform })
   courses.push({ name: contestant, seconds: course })
   console.error(`  ${toJson(result)}`)
   runs.push({ case: scenario.name, contestant, ...result })

@@ -1,5 +1,9 @@
+import { chmodSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import type { Dependency } from '@waiter/scaling/simulator'
 import { startPostgresServer } from '@waiter/testkit/postgres'
+import { LOOPBACK } from './listen.ts'
 import type { Database } from './stand-in-database.ts'
 
 const SETTINGS = [
@@ -8,11 +12,17 @@ const SETTINGS = [
   'deadlock_timeout=10min',
 ]
 
-/** Starts a PostgreSQL whose function `work()` is the dependency's query. */
-export async function startPostgres(dependency: Dependency): Promise<Database> {
-  const { query, ...server } = await startPostgresServer(SETTINGS)
+/** Starts a PostgreSQL whose function `work()` is the dependency's query. Whoever reaches `host` needs no password. */
+export async function startPostgres(dependency: Dependency, host: string): Promise<Database> {
+  // PostgreSQL reads this file only at its start, and as another user.
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'waiter-postgres-access-'))
+  const accessFile = join(folder.path, 'pg_hba.conf')
+  writeFileSync(accessFile, 'host all all all trust\n')
+  chmodSync(folder.path, 0o755)
+  const access = host === LOOPBACK ? [] : [`listen_addresses=${LOOPBACK},${host}`, `hba_file=${accessFile}`]
+  const { query, ...server } = await startPostgresServer([...SETTINGS, ...access])
   query(composeSchema(dependency))
-  return { kind: 'postgres', ...server }
+  return { kind: 'postgres', host, ...server }
 }
 
 /** A query sleeps while it holds one of `parallel` locks. Sequences count the open queries, as they ignore transactions. */

@@ -1,12 +1,11 @@
 import type { Socket } from 'node:net'
 import type { Dependency } from '@waiter/scaling/simulator'
-import { listen } from './listen.ts'
+import { type Address, listen } from './listen.ts'
 
 const TICK_MS = 2
 
-export interface Database extends AsyncDisposable {
+export interface Database extends Address, AsyncDisposable {
   readonly kind: 'stand-in' | 'postgres'
-  readonly port: number
 }
 
 /** Queries that share the capacity of a `Dependency`. All have the same size, so they end in the order of their arrival. */
@@ -41,7 +40,11 @@ export class SharedQueries<Query> {
 }
 
 /** Serves `SharedQueries`. A query is one byte, and so is its answer. */
-export async function startStandIn(dependency: Dependency, readSpeed: () => number): Promise<Database> {
+export async function startStandIn(
+  dependency: Dependency,
+  readSpeed: () => number,
+  address: Partial<Address>,
+): Promise<Database> {
   const queries = new SharedQueries<Socket>(dependency)
   let lastMs = performance.now()
   const advance = (): void => {
@@ -49,15 +52,18 @@ export async function startStandIn(dependency: Dependency, readSpeed: () => numb
     for (const socket of queries.advance(((nowMs - lastMs) / 1_000) * readSpeed())) socket.write('!')
     lastMs = nowMs
   }
-  const listener = await listen(socket =>
-    socket.on('data', bytes => {
-      advance()
-      for (let index = 0; index < bytes.length; index++) queries.add(socket)
-    }),
+  const listener = await listen(
+    socket =>
+      socket.on('data', bytes => {
+        advance()
+        for (let index = 0; index < bytes.length; index++) queries.add(socket)
+      }),
+    address,
   )
   const timer = setInterval(advance, TICK_MS)
   return {
     kind: 'stand-in',
+    host: listener.host,
     port: listener.port,
     [Symbol.asyncDispose]: async () => {
       clearInterval(timer)

@@ -1,19 +1,18 @@
-import type { StartedWaiter } from '@waiter/testkit'
-import type { Census } from './census.ts'
+import { request } from '@waiter/testkit'
 import type { Clients } from './clients.ts'
+import { countRunning, type Stage } from './platform.ts'
 
 const COLUMNS = ['second', 'arrivals', 'timely', 'failed', 'left', 'instances', 'at them', 'waiting']
 const METRICS_MS_MAX = 900
 
 interface Traced {
-  readonly waiter: StartedWaiter
-  readonly census: Census
+  readonly stage: Stage
   readonly clients: Clients
   now(): number
 }
 
 /** Prints a line each second until it is disposed. The last two columns are the routers' counts, or NaN if one is too busy. */
-export function startTrace({ waiter, census, clients, now }: Traced): Disposable {
+export function startTrace({ stage, clients, now }: Traced): Disposable {
   const print = (cells: readonly (string | number)[]) =>
     console.error(cells.map(cell => `${cell}`.padStart(10)).join(''))
   let seen = { arrived: 0, outcomes: 0 }
@@ -21,9 +20,9 @@ export function startTrace({ waiter, census, clients, now }: Traced): Disposable
   const timer = setInterval(async () => {
     const outcomes = clients.outcomes.slice(seen.outcomes)
     const counts = ['timely', 'failed', 'left'].map(kind => outcomes.filter(outcome => outcome.kind === kind).length)
-    const own = [Math.round(now()), clients.arrived - seen.arrived, ...counts, census.countRunning()]
+    const own = [Math.round(now()), clients.arrived - seen.arrived, ...counts, countRunning(stage)]
     seen = { arrived: clients.arrived, outcomes: clients.outcomes.length }
-    const metrics = await readMetrics(waiter)
+    const metrics = await readMetrics(stage)
     const waiting = sumGauge(metrics, 'waiter_requests_waiting')
     print([...own, sumGauge(metrics, 'waiter_requests_outstanding') - waiting, waiting])
   }, 1_000)
@@ -40,9 +39,10 @@ export function printDecisions(log: string, beganAtMs: number): void {
   }
 }
 
-async function readMetrics(waiter: StartedWaiter): Promise<string | undefined> {
+async function readMetrics({ routers, url, key }: Stage): Promise<string | undefined> {
   const signal = AbortSignal.timeout(METRICS_MS_MAX)
-  const answers = waiter.ports.map(port => waiter.request({ port, path: '/metrics?format=prometheus', signal }))
+  const headers = { host: new URL(url).host, ...(key !== undefined && { authorization: `Bearer ${key}` }) }
+  const answers = routers.map(router => request({ ...router, path: '/metrics?format=prometheus', headers, signal }))
   return await Promise.all(answers).then(
     all => all.map(({ text }) => text).join('\n'),
     () => undefined,

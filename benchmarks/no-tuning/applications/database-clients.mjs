@@ -6,14 +6,14 @@ const POSTGRES_PROTOCOL = 0x30000
 const READY = 'Z\0\0\0\x05I'
 
 /** Returns a function that sends one query, and resolves to true if it succeeds. */
-export function connectDatabase({ kind, port }) {
-  return kind === 'postgres' ? connectPostgres(port) : connectStandIn(port)
+export function connectDatabase({ kind, host, port }) {
+  return kind === 'postgres' ? connectPostgres({ host, port }) : connectStandIn({ host, port })
 }
 
 /** A query is one byte, and so is its answer. Answers arrive in order. */
-function connectStandIn(port) {
+function connectStandIn(address) {
   const open = []
-  const socket = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => process.exit(1))
+  const socket = connect({ ...address, noDelay: true }).on('error', () => process.exit(1))
   socket.on('data', answers => {
     for (const resolve of open.splice(0, answers.length)) resolve(true)
   })
@@ -24,13 +24,13 @@ function connectStandIn(port) {
 }
 
 /** Each parallel query has a connection of its own, which later queries use again. */
-function connectPostgres(port) {
+function connectPostgres(address) {
   const idle = new Set()
   const query = Buffer.concat([Buffer.from('Q'), withLength(Buffer.from('select work()\0'))])
   return async () => {
     let [socket] = idle
     if (!idle.delete(socket)) {
-      socket = connect({ host: '127.0.0.1', port, noDelay: true, timeout: IDLE_MS_MAX }).setEncoding('latin1')
+      socket = connect({ ...address, noDelay: true, timeout: IDLE_MS_MAX }).setEncoding('latin1')
       socket.on('error', () => undefined).on('close', () => idle.delete(socket))
       socket.on('timeout', () => idle.delete(socket) && socket.destroy())
       const hello = Buffer.from('....user\0postgres\0\0')

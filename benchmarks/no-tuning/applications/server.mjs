@@ -6,7 +6,8 @@ import { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectDatabase } from './database-clients.mjs'
 
-const { application, database, censusFd } = JSON.parse(readFileSync(new URL('scenario.json', import.meta.url), 'utf8'))
+const scenario = JSON.parse(readFileSync(new URL('scenario.json', import.meta.url), 'utf8'))
+const { application, database, censusFd, host } = scenario
 const { workers = Infinity, cpuSeconds = 0, waitSeconds = 0, warmUp } = application
 const query = database && connectDatabase(database)
 const waiting = []
@@ -30,7 +31,7 @@ const server = createServer((request, response) => {
 // Node's own start is a part of the start's CPU time.
 computeUntil(application.startCpuSeconds)
 await sleep((application.startWaitSeconds ?? 0) * 1_000)
-server.listen(Number(process.env.PORT), '127.0.0.1', () => census.write('ready'))
+server.listen(Number(process.env.PORT), host, () => census.write('ready'))
 
 async function runWorker() {
   working += 1
