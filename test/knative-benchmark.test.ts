@@ -2,8 +2,10 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import t from 'tap'
+import { withElections } from '../benchmarks/knative/bench.ts'
 import { sumPodUse } from '../benchmarks/knative/pod-seconds.ts'
 import { measureRows, type RowPlan } from '../benchmarks/knative/rows.ts'
+import type { System } from '../benchmarks/knative/system.ts'
 import { send } from '../benchmarks/knative/traffic.ts'
 import { type Row, takeTurns } from '../benchmarks/knative/turns.ts'
 
@@ -30,6 +32,16 @@ void t.test('turns alternate, figures are medians, and the errors of one bad rou
   }))
   t.equal(order.join(''), 'abbaab')
   t.strictSame(row, { a: { ms: 16, errors: 0 }, b: { ms: 9, errors: 7 } })
+})
+
+void t.test('a row gets the elections that were held during it', async t => {
+  let term = 4
+  const system = { readTerm: async () => term } as System
+  const row = await withElections({ label: 'waiter', system, settings: {} }, async () => {
+    term += 2
+    return { waiter: { ms: 1 }, knative: { ms: 2 } }
+  })
+  t.strictSame(row, { waiter: { ms: 1, elections: 2 }, knative: { ms: 2 } })
 })
 
 void t.test('a row that fails or hangs is reported, stopped and cleaned up before the next one runs', async t => {

@@ -29,6 +29,15 @@ export interface Bench {
 /** A row creates the services that must begin at zero, and returns its measurement. All rows then share one wait for zero. */
 export type PrepareRow = (bench: Bench) => Promise<() => Promise<Row>>
 
+/** Measures a row, and adds Waiter's elections during all of it, including the turns of Knative. */
+export async function withElections({ label, system }: Contestant, measure: () => Promise<Row>): Promise<Row> {
+  const before = await system.readTerm?.()
+  const row = await measure()
+  const after = await system.readTerm?.()
+  if (before === undefined || after === undefined) return row
+  return { ...row, [label]: { ...row[label], elections: after - before } }
+}
+
 /** Gives each contestant `count` services of its own. */
 export async function withServices(bench: Bench, contestants: readonly Contestant[], count: number) {
   const all: (Contestant & { readonly services: readonly Service[] })[] = []

@@ -17,6 +17,7 @@ export function expectSeconds(name: Options['rows'][number], options: Options): 
     path: 15 + 2 * seconds + rounds * (12 + 2 * seconds),
     // A turn with a limit leaves so many pods that the next turn has to wait.
     step: rounds * (2 * (seconds + 10) + limitedTurns * (seconds + 40)) + TO_ZERO_SECONDS + 30,
+    overload: (3 + limitedTurns) * 60,
     trace: (workload?.seconds ?? 0) + 15 * (2 + limitedTurns),
   }[name]
 }

@@ -1,6 +1,6 @@
 import { eventually } from '../../packages/testkit/src/index.ts'
 import type { KubernetesClient } from '../../packages/testkit/src/kubernetes/index.ts'
-import { BACKEND, type Service, type Settings, type System } from './system.ts'
+import { BACKEND, environmentOf, type Service, type Settings, type System } from './system.ts'
 import type { Target } from './traffic.ts'
 
 export const SIDECAR = { name: 'queue-proxy', port: 8012 } as const
@@ -70,12 +70,13 @@ export async function connectKnative(
   }
 }
 
-function templateOf(image: string, { limit, maxPods, pod }: Settings): object {
+function templateOf(image: string, settings: Settings): object {
+  const { limit, maxPods, pod } = settings
   const memory = `${BACKEND.mib}Mi`
   const container = {
     image,
     command: ['/bin/sh', '-c', BACKEND.cmd],
-    env: [{ name: 'APP', value: BACKEND.app }],
+    env: Object.entries(environmentOf(settings)).map(([name, value]) => ({ name, value })),
     resources: { requests: { cpu: `${BACKEND.milliCpus}m`, memory }, limits: { memory } },
   }
   const annotations = {

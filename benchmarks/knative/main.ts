@@ -7,6 +7,7 @@ import { measureIdle, preparePath } from './costs.ts'
 import { expectSeconds, SETUP_SECONDS } from './durations.ts'
 import { connectKnative } from './knative-system.ts'
 import { type Options, readOptions } from './options.ts'
+import { prepareOverload } from './overload.ts'
 import { Pods } from './pods.ts'
 import { containersOf } from './processes.ts'
 import { measureRows, type Result, type RowPlan } from './rows.ts'
@@ -144,6 +145,7 @@ async function tolerate(what: string, work: Promise<unknown>, timeoutMs = CHORE_
 function prepareOf(name: Options['rows'][number]): PrepareRow {
   if (name === 'idle') return async bench => () => measureIdle(bench)
   if (name === 'trace') return prepareTrace(options.workload!)
+  if (name === 'overload') return prepareOverload(options.address!)
   const { services, rate } = options
   return {
     cold: prepareCold,

@@ -1,11 +1,12 @@
 import { lookup } from 'node:dns/promises'
 import { readFileSync } from 'node:fs'
+import { isIP } from 'node:net'
 import { parseArgs } from 'node:util'
 import { loadWorkload } from '../scaling/workloads.ts'
 import { cutWorkload } from './scaling.ts'
 import type { Target } from './traffic.ts'
 
-const ROWS = ['idle', 'cold', 'standby', 'many', 'path', 'step', 'trace'] as const
+const ROWS = ['idle', 'cold', 'standby', 'many', 'path', 'step', 'overload', 'trace'] as const
 
 export type Options = Awaited<ReturnType<typeof readOptions>>
 
@@ -17,6 +18,7 @@ export async function readOptions() {
       waiter: { type: 'string' },
       'waiter-key-file': { type: 'string' },
       activator: { type: 'string' },
+      address: { type: 'string' },
       image: { type: 'string' },
       trace: { type: 'string' },
       'waiter-namespace': { type: 'string', default: 'waiter' },
@@ -47,6 +49,10 @@ export async function readOptions() {
     const { address } = await lookup(url.hostname.replace(/^\[|\]$/g, ''))
     return { address, port: Number(url.port || 80), host: url.host }
   }
+  const readAddress = (): string => {
+    if (isIP(readText('address')) !== 0) return readText('address')
+    throw new Error('--address must be an IP address of this machine.')
+  }
   const wanted = values.only.split(',')
   const unknown = wanted.find(name => !ROWS.some(row => row === name))
   if (unknown !== undefined) throw new Error(`--only takes ${ROWS.join(', ')}, not "${unknown}".`)
@@ -69,6 +75,7 @@ export async function readOptions() {
     waiterNamespace: values['waiter-namespace'],
     knativeNamespace: values['knative-namespace'],
     workload: wanted.includes('trace') ? await readTrace() : undefined,
+    address: wanted.includes('overload') ? readAddress() : undefined,
     waiter: await readTarget('waiter'),
     activator: await readTarget('activator'),
     isJson: values.json,

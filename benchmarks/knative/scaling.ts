@@ -4,7 +4,7 @@ import { POLICIES, scaleSpecOf } from '@waiter/scaling'
 import { simulate, summarizeWaits, type Workload, WorkloadBuilder } from '@waiter/scaling/simulator'
 import { computeEffectiveDescription, createServicesConfig } from '@waiter/services'
 import { percentileOf } from '../load/percentile.ts'
-import { type Contestant, type PrepareRow, withServices } from './bench.ts'
+import { type Contestant, type PrepareRow, withElections, withServices } from './bench.ts'
 import { sumPodUse } from './pod-seconds.ts'
 import { arriveEvenly, send } from './traffic.ts'
 import { combineRounds, type Figures, takeTurns } from './turns.ts'
@@ -19,7 +19,7 @@ export const prepareStep: PrepareRow = async bench => {
   const contestants = await withServices(bench, [...bench.defaults, ...bench.limited], bench.rounds)
   const all = contestants.flatMap(({ services }) => services)
   const listPods = () => all.flatMap(({ prefix }) => bench.pods.of(prefix))
-  return async () => {
+  const measure = async () => {
     const beganMs = performance.now()
     const row = await takeTurns(contestants, bench.rounds, async ({ label, services }, round) => {
       await bench.pods.until('earlier turns to scale down', () => listPods().length <= LEFT_PODS_MAX)
@@ -44,6 +44,7 @@ export const prepareStep: PrepareRow = async bench => {
     await bench.remove(all)
     return row
   }
+  return () => withElections(bench.defaults[0], measure)
 }
 
 /** Returns the first seconds of a workload, as the requests of one service. */

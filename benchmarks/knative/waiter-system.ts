@@ -1,10 +1,14 @@
 import { eventually, request } from '../../packages/testkit/src/index.ts'
-import { BACKEND, type Service, type Settings, type System } from './system.ts'
+import { BACKEND, environmentOf, type Service, type Settings, type System } from './system.ts'
 import type { Target } from './traffic.ts'
 
 /** `waiter deploy` gives this limit to a token without `auto-tune`. */
 const DEPLOY_CONCURRENCY_LEVEL = 80
+/** It gives a new token these. */
+const AUTO_TUNED = { 'auto-tune': true, 'concurrency-level': 250 } as const
 const CALL_MS_MAX = 60_000
+/** An overloaded cluster may have no leader for a moment. */
+const RETRIES = { everyMs: 1_000, timeoutMs: CALL_MS_MAX }
 
 const POD_PARAMETERS = {
   always: { 'min-instances': 1 },
@@ -26,7 +30,7 @@ export function connectWaiter(routers: Target, key: string, namespace: string, i
 
   async function create(name: string, settings: Settings): Promise<Service> {
     const token = {
-      ...{ name, version: '1', image, cmd: BACKEND.cmd, env: { APP: BACKEND.app } },
+      ...{ name, version: '1', image, cmd: BACKEND.cmd, env: environmentOf(settings) },
       ...{ cpus: BACKEND.milliCpus / 1_000, mem: BACKEND.mib, standby: false },
       ...{ authentication: 'disabled', 'permitted-user': '*', 'run-as-user': 'admin' },
       ...scalingOf(settings),
@@ -34,22 +38,32 @@ export function connectWaiter(routers: Target, key: string, namespace: string, i
     await call('POST', `/token?token=${name}`, { body: JSON.stringify(token) })
     const id = await call('GET', '/service-id', { token: name })
     const remove = async (): Promise<void> => {
-      // An overloaded cluster may have no leader for a moment.
       for (const path of [`/token?token=${name}`, `/apps/${id}`])
-        await eventually(() => call('DELETE', path), `DELETE ${path}`, { everyMs: 1_000, timeoutMs: CALL_MS_MAX })
+        await eventually(() => call('DELETE', path), `DELETE ${path}`, RETRIES)
     }
     let removed: Promise<void> | undefined
     return { ...routers, host: name, prefix: `${name}-`, remove: () => (removed ??= remove()) }
+  }
+
+  async function readTerm(): Promise<number> {
+    const members = await eventually(() => call('GET', '/cluster/members'), 'the Raft term', RETRIES)
+    return (JSON.parse(members) as { term: number }).term
   }
 
   return {
     label: 'waiter',
     namespace,
     create,
+    readTerm,
     simulatedAs: settings => ({ 'scaling-policy': 'adaptive', ...scalingOf(settings) }),
   }
 }
 
-function scalingOf({ limit = DEPLOY_CONCURRENCY_LEVEL, maxPods, pod }: Settings): object {
-  return { 'concurrency-level': limit, ...(maxPods && { 'max-instances': maxPods }), ...(pod && POD_PARAMETERS[pod]) }
+function scalingOf({ limit = DEPLOY_CONCURRENCY_LEVEL, maxPods, pod, isAutoTuned }: Settings): object {
+  return {
+    'concurrency-level': limit,
+    ...(isAutoTuned && AUTO_TUNED),
+    ...(maxPods && { 'max-instances': maxPods }),
+    ...(pod && POD_PARAMETERS[pod]),
+  }
 }
