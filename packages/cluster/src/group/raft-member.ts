@@ -1,6 +1,7 @@
 import { hkdfSync } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Logger, WaiterError } from '@waiter/base'
+import { type CancelTimer, type Logger, SetClock, WaiterError } from '@waiter/base'
+import { repeatOnBeat, systemClock } from '@waiter/base/node'
 import {
   type ClusterCalls,
   type ClusterMember,
@@ -37,6 +38,8 @@ const TICK_MS = 200
 const ELECTION_BACKOFF = { electionTicksMax: 12, longTermTicks: 150 }
 const RAFT = { electionTicks: 3, heartbeatTicks: 1, electionBackoff: ELECTION_BACKOFF }
 const KEY_BYTES = 32
+/** How often this node looks whether its wall clock was set. */
+const CLOCK_LOOK_MS = 2_000
 /** The timeout of a leadership transfer. An election takes no longer than this. */
 const HAND_OVER_MS = 1_000
 /**
@@ -105,6 +108,7 @@ export class RaftMember implements MemberNode {
   /** The Waiter version of each member, as that member reported it when announcing its address to this node. */
   readonly releases: Map<NodeId, string> = new Map()
   readonly #following: Promise<void>
+  readonly #cancelClockLooks: CancelTimer
   #isIntroduced = false
   #campaign: NodeJS.Timeout | undefined
 
@@ -123,6 +127,10 @@ export class RaftMember implements MemberNode {
     this.address = formatAddress(options.bind.advertise, parts.transport.port)
     this.store.node.subscribe(event => {
       if (event.kind === 'leaderChanged') this.#notifyLeaderListeners()
+    })
+    const wallClock = new SetClock(systemClock)
+    this.#cancelClockLooks = repeatOnBeat(CLOCK_LOOK_MS, () => {
+      if (wallClock.takeJumpMs() !== 0) this.#notifyLeaderListeners()
     })
   }
 
@@ -181,6 +189,7 @@ export class RaftMember implements MemberNode {
       : { term, leaderId: leader.nodeId, address: leader.grpc, ...where }
   }
 
+  /** The listener is also called when the wall clock was set, so that other nodes compare it with theirs again. */
   onLeaderNews(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -322,6 +331,7 @@ export class RaftMember implements MemberNode {
 
   async close(): Promise<void> {
     clearInterval(this.#campaign)
+    this.#cancelClockLooks()
     this.records.stop()
     await this.store.close()
     await this.#following

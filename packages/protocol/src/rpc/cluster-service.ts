@@ -25,8 +25,8 @@ import type {
 import { toServiceError } from './call-unary.ts'
 import type { ControlMeasures } from './control-measures.ts'
 
-/** The limit on open streams that watch for leader changes. Each router needs only one per control node. */
-const WATCHES_MAX = 1_000
+/** The limit on open streams that watch for leader changes. Each router has two per control node. */
+const WATCHES_MAX = 2_000
 
 /** The current leader as a control node knows it. The strings are empty if it knows none. */
 export interface LeaderNews {
@@ -60,6 +60,8 @@ export interface ClusterNode {
   leaderNews(): LeaderNews
   /** Subscribes to leader changes. @returns a function that removes the listener */
   onLeaderNews(listener: () => void): () => void
+  /** Reads the wall clock. A node with this method also calls the listeners of `onLeaderNews` when that clock is set. */
+  wallMs?(): number
   members(): Promise<MembersView>
   measure?(): ControlMeasures
   /** Transfers the leadership. @throws WaiterError if this node is not the leader, or the target is not a voter */
@@ -98,8 +100,8 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
         return
       }
       watches += 1
-      // Backpressure is not needed: there is at most one small message per election.
-      const unsubscribe = node.onLeaderNews(() => call.write(toWatchResponse(node.leaderNews())))
+      // Backpressure is not needed: messages are small and rare.
+      const unsubscribe = node.onLeaderNews(() => call.write(toWatchResponse(node)))
       let isOver = false
       const end = (): void => {
         if (isOver) return
@@ -110,7 +112,7 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
       call.on('cancelled', end)
       call.on('error', end)
       call.on('close', end)
-      call.write(toWatchResponse(node.leaderNews()))
+      call.write(toWatchResponse(node))
     },
     listMembers: (
       _call: ServerUnaryCall<ListMembersRequest, ListMembersResponse>,
@@ -144,8 +146,9 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
   }
 }
 
-function toWatchResponse(news: LeaderNews): WatchLeaderResponse {
-  return { ...news, members: [...news.members] }
+function toWatchResponse(node: ClusterNode): WatchLeaderResponse {
+  const news = node.leaderNews()
+  return { ...news, members: [...news.members], wallMs: node.wallMs?.() }
 }
 
 function toProposeResponse(outcome: ProposeOutcome): ProposeResponse {

@@ -34,6 +34,7 @@ export function asClusterNode(
     propose: (command, timeoutMs) => member.propose(command, timeoutMs),
     leaderNews: () => member.leaderNews(),
     onLeaderNews: listener => member.onLeaderNews(listener),
+    wallMs: () => Date.now(),
     members: async () => ({ ...(await member.members()), ...view() }),
     measure: () => ({
       eventLoopDelay: readEventLoopDelay(),

@@ -58,6 +58,8 @@ export interface WatchLeaderResponse {
   /** All control nodes, as of this version of the list; 0: not known yet. */
   members: MemberAddress[];
   membersVersion: number;
+  /** This node's wall clock. A node that gives it sends another message when that clock is set. Absent up to 0.3.0. */
+  wallMs?: number | undefined;
 }
 
 /** The addresses of a control node. */
@@ -421,7 +423,7 @@ export const WatchLeaderRequest: MessageFns<WatchLeaderRequest> = {
 };
 
 function createBaseWatchLeaderResponse(): WatchLeaderResponse {
-  return { term: 0, leaderId: "", address: "", members: [], membersVersion: 0 };
+  return { term: 0, leaderId: "", address: "", members: [], membersVersion: 0, wallMs: undefined };
 }
 
 export const WatchLeaderResponse: MessageFns<WatchLeaderResponse> = {
@@ -440,6 +442,9 @@ export const WatchLeaderResponse: MessageFns<WatchLeaderResponse> = {
     }
     if (message.membersVersion !== 0) {
       writer.uint32(40).uint64(message.membersVersion);
+    }
+    if (message.wallMs !== undefined) {
+      writer.uint32(48).uint64(message.wallMs);
     }
     return writer;
   },
@@ -495,6 +500,14 @@ export const WatchLeaderResponse: MessageFns<WatchLeaderResponse> = {
             }
 
             message.membersVersion = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.wallMs = longToNumber(reader.uint64());
             continue;
           }
         }
