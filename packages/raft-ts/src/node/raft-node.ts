@@ -243,8 +243,11 @@ export class RaftNode<R> implements AsyncDisposable {
     while (!this.#isStopping) {
       this.#proposals.flush(this.#raw)
       this.#reads.flush(this.#raw)
-      if (this.#raw.hasReady()) await this.#carryOut(this.#raw.ready())
-      else await new Promise<void>(resolve => (this.#wake = resolve))
+      const ready = this.#raw.hasReady() ? this.#raw.ready() : undefined
+      if (ready === undefined) await new Promise<void>(resolve => (this.#wake = resolve))
+      else await this.#carryOut(ready)
+      // Sending a heartbeat brings no new work, so it needs no further iteration of the event loop.
+      if (ready !== undefined && onlySends(ready)) continue
       // Yield, so that all messages and proposals from this event loop iteration are handled in one batch.
       await new Promise<void>(resolve => setImmediate(resolve))
     }
@@ -476,6 +479,11 @@ export class RaftNode<R> implements AsyncDisposable {
   #tell(event: RaftNodeEvent): void {
     for (const listener of this.#listeners) listener(event)
   }
+}
+
+/** Whether carrying out a Ready neither waits for the disk nor answers a caller. */
+function onlySends({ mustSync, softState, committed, reads, droppedReads }: Ready): boolean {
+  return !mustSync && softState === undefined && committed.length + reads.length + droppedReads.length === 0
 }
 
 function unexpected(id: NodeId, cause: unknown): RaftNodeError {

@@ -33,6 +33,10 @@ const TYPE_BY_TAG: ReadonlyMap<number, WireType> = new Map(
 
 /** A message that declares more entries is treated as corrupt. */
 const ENTRIES_MAX = 10_000_000
+/** The first size of the buffer for a batch with entries. */
+const ENTRIES_BYTES = 1024
+/** The same for heartbeats and other messages. V8 keeps an array of up to this size in its heap, which costs less. */
+const PLAIN_BYTES = 64
 
 /** True for messages that are sent over the network. The others are local. */
 export function isWireMessage(message: Message): message is WireMessage {
@@ -41,7 +45,7 @@ export function isWireMessage(message: Message): message is WireMessage {
 
 /** Encodes a batch of messages in order. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
-  const writer = new ByteWriter(1024)
+  const writer = new ByteWriter(messages.some(message => 'entries' in message) ? ENTRIES_BYTES : PLAIN_BYTES)
   for (const message of messages) {
     assert(isWireMessage(message), `${message.type} does not travel`)
     writer.varint(TAGS[message.type]).varint(message.from).varint(message.to).varint(message.term)
