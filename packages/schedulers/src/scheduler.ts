@@ -102,6 +102,8 @@ export interface Scheduler {
   listFailedPlaces?(id: ServiceId): readonly FailedPlace[]
   /** Returns the current outage, or null if the platform is reachable. Absent if the scheduler uses no remote API. */
   outage?(): PlatformOutage | null
+  /** Whether calls fail, even if that is no outage yet. While this returns false, `outage` is read less often. */
+  isFailing?(): boolean
   /**
    * Reports the state of all platforms to one listener, immediately and after each change. Absent for a single host's
    * scheduler.

@@ -22,6 +22,11 @@ export class FileChanges {
     return new FileChanges(files, await stampOf(files))
   }
 
+  /** Whether a check has seen a change that is not reported yet. */
+  get isPending(): boolean {
+    return this.#seen !== this.#reported
+  }
+
   /** Returns true once for each change. It never rejects: a missing file is a change like any other. */
   async check(): Promise<boolean> {
     const stamp = await stampOf(this.#files)

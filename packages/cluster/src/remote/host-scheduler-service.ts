@@ -1,5 +1,6 @@
 import type { ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import { type Logger, type Term, WaiterError } from '@waiter/base'
+import { repeatOnBeat } from '@waiter/base/node'
 import { PIECE_SIZE, serveStream, toServiceError } from '@waiter/protocol'
 import type {
   HostOrder,
@@ -15,7 +16,9 @@ import { formatEvent } from './event-json.ts'
  * The interval of the heartbeats that a host sends on the leader's event stream. If the leader misses a few, it
  * connects to another control process of that host.
  */
-export const SIGN_OF_LIFE_EVERY_MS = 500
+const SIGN_OF_LIFE_EVERY_MS = 500
+/** The same in a cluster whose hosts run no instances. There, a host that is wrongly taken for silent affects none. */
+const UNUSED_SIGN_OF_LIFE_EVERY_MS = 1_000
 
 /** A host's scheduler, as the control process that runs it (the keeper) exposes it to the leader. */
 export interface KeptHost {
@@ -56,12 +59,15 @@ export function notHostKeeper(hostId: string): WaiterError {
  * hangs, the leader fails over to another process of the host.
  *
  * @param hostId calls for any other host are rejected, because addresses can be reused
+ * @param runsInstances false if all platforms of the cluster are remote ones
  */
 export function createHostSchedulerHandlers(
   hostId: string,
   provider: HostSchedulerProvider,
   log: Logger,
+  runsInstances = true,
 ): HostSchedulerServiceServer {
+  const signEveryMs = runsInstances ? SIGN_OF_LIFE_EVERY_MS : UNUSED_SIGN_OF_LIFE_EVERY_MS
   const fenceOf = (order: HostOrder | undefined): Fence => {
     if (order === undefined || order.hostId !== hostId) throw notHostKeeper(order?.hostId ?? '')
     return { term: order.term }
@@ -86,7 +92,7 @@ export function createHostSchedulerHandlers(
         const fence = fenceOf(call.request.order)
         const host = await provider.take(fence)
         using watcher = watchers.admit(fence)
-        yield* watchHost(host, call, AbortSignal.any([signal, watcher.signal]))
+        yield* watchHost(host, call, AbortSignal.any([signal, watcher.signal]), signEveryMs)
       }),
     createHosted: unary(async (scheduler, { definitionJson, count }, fence) => {
       await scheduler.create(parseDefinition(definitionJson), count, fence)
@@ -181,17 +187,18 @@ async function* watchHost(
   { capacity, scheduler, drains }: KeptHost,
   call: ServerWritableStream<WatchHostRequest, WatchHostResponse>,
   signal: AbortSignal,
+  signEveryMs: number,
 ): AsyncIterable<WatchHostResponse> {
   const signOfLife = (): WatchHostResponse => ({ news: { $case: 'signOfLife', value: { drains: drains() } } })
   yield { news: { $case: 'capacity', value: capacity } }
   yield signOfLife()
-  const alive = setInterval(() => {
+  const cancelSigns = repeatOnBeat(signEveryMs, () => {
     if (!call.writableNeedDrain && !signal.aborted) call.write(signOfLife())
-  }, SIGN_OF_LIFE_EVERY_MS)
+  })
   try {
     for await (const event of scheduler.watch(signal)) yield* renderEvent(event, call.request.joinsPieces)
   } finally {
-    clearInterval(alive)
+    cancelSigns()
   }
 }
 

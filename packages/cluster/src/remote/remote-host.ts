@@ -42,7 +42,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import { parseEvent } from './event-json.ts'
 
 /**
- * If the host's event stream is silent for this long (four heartbeats), the leader connects to another control process
+ * If the host's event stream is silent for this long (several heartbeats), the leader connects to another control process
  * of that host.
  */
 const SILENT_MS_MAX = 2_000

@@ -70,6 +70,10 @@ export class KubernetesScheduler implements Scheduler {
     return this.#parts.watch.outage
   }
 
+  isFailing(): boolean {
+    return this.#parts.watch.isFailing
+  }
+
   create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     return this.#order(definition.id, fence, async service => {
       if (service?.set === undefined) await this.#parts.limit.create(definition, count, fence)

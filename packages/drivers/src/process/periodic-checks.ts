@@ -56,7 +56,10 @@ export function startPeriodicChecks(checks: PeriodicCheckOptions): CancelTimer {
     repeat(
       checks,
       () => memoryCheckIntervalMs,
-      asOwner(() => checkProcesses(checks, outputs)),
+      // `isOwner` reads a file. Without services, the rarer rounds suffice to notice another owner.
+      async () => {
+        if (checks.services().size > 0 && checks.isOwner()) await checkProcesses(checks, outputs)
+      },
     ),
     repeat(
       checks,

@@ -21,6 +21,8 @@ import { Checkpoint, type SavedService } from './checkpoint.ts'
 /** How long a new leader waits for a platform to list its services. Scaling is paused on all platforms meanwhile. */
 const FIRST_LISTING_MS_MAX = 2_000
 const OUTAGE_CHECK_EVERY_MS = 250
+/** The same while no call fails. It takes failures this long to become an outage, so none is reported later. */
+const CALM_CHECK_EVERY_MS = 1_000
 /**
  * How long a scheduler call waits for an unreachable platform to recover. The call then fails, and the leader decides
  * whether to repeat it.
@@ -229,7 +231,8 @@ export class PlatformLink {
     const { clock, signal } = this.#options
     while (!signal.aborted) {
       this.#checkOutage()
-      await sleep(clock, alignPause(clock, OUTAGE_CHECK_EVERY_MS), signal)
+      const isCalm = this.#outage === null && !this.#reachability.isFailing && this.#driver?.isFailing?.() === false
+      await sleep(clock, alignPause(clock, isCalm ? CALM_CHECK_EVERY_MS : OUTAGE_CHECK_EVERY_MS), signal)
     }
   }
 

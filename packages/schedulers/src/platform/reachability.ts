@@ -29,6 +29,11 @@ export class Reachability {
     return this.#options.clock.nowMs() - this.#failedAtMs >= TOLERATED_MS ? this.#failure : null
   }
 
+  /** Whether the last call has failed. That becomes an outage if no call succeeds soon. */
+  get isFailing(): boolean {
+    return this.#failure !== null
+  }
+
   /** Records a failed call. `reason` is shown to users, so it must not contain credentials. */
   failed(reason: string): void {
     const { platform, clock, log } = this.#options

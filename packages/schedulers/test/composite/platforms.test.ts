@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { WarpClock } from '@waiter/testkit/clock'
+import { VirtualClock, WarpClock } from '@waiter/testkit/clock'
 import { MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
@@ -110,6 +110,28 @@ t.test('an outage holds back the services of one platform, and says why', async 
   t.notOk(view.instances('w')[0]?.isPlatformDown)
   t.equal(platforms[1]?.outage, null)
   t.equal(view.listings, 1, 'the other platform was not listed again')
+})
+
+t.test('a platform is checked for an outage once a second, and four times as often while its calls fail', async t => {
+  const clock = new VirtualClock()
+  const state = { checks: 0, isFailing: false }
+  const driver = Object.assign(new Driver(), {
+    isFailing: () => state.isFailing,
+    outage: () => {
+      state.checks++
+      return null
+    },
+  })
+  t.teardown(openComposite({ west: () => driver }, { clock }).stop)
+  const countChecks = async (): Promise<number> => {
+    await clock.advance(1_000)
+    state.checks = 0
+    await clock.advance(2_000)
+    return state.checks
+  }
+  t.equal(await countChecks(), 2)
+  state.isFailing = true
+  t.equal(await countChecks(), 8)
 })
 
 t.test('a service that a busy platform has not created yet shows the reason until it exists', async t => {

@@ -19,6 +19,11 @@ export function listPlatforms({ 'scheduler-config': config }: Settings): readonl
   return named.length > 0 ? named : [[config.kind, config]]
 }
 
+/** Whether instances can run on Waiter's own hosts. */
+export function usesOwnHosts(settings: Settings): boolean {
+  return listPlatforms(settings).some(([, { kind }]) => kind === 'process')
+}
+
 /** Returns the Kubernetes Service in front of the routers, if a platform names it. */
 export function routerServiceOf(settings: Settings): ServicesConfig['routerService'] {
   const [, { kubernetes } = {}] = listPlatforms(settings).find(([, one]) => hasRouterService(one)) ?? []

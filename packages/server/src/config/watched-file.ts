@@ -1,6 +1,7 @@
+import { watchFile } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
-import { alignPause, decodeText, type Logger, WaiterError } from '@waiter/base'
-import { systemClock } from '@waiter/base/node'
+import { setTimeout as delay } from 'node:timers/promises'
+import { decodeText, type Logger, WaiterError } from '@waiter/base'
 import { parse } from 'yaml'
 import type { z } from 'zod'
 import { FileChanges } from '../file-changes.ts'
@@ -28,6 +29,8 @@ export class WatchedFile<T> {
   readonly #listeners = new Set<() => void>()
   #current!: T
   #shouldRetry = false
+  #hasSign = false
+  #isChecking = false
   /** Why the file is unusable, if it is. */
   #problem: string | undefined
 
@@ -45,7 +48,7 @@ export class WatchedFile<T> {
     const file = new WatchedFile(options, await FileChanges.open([options.path]))
     file.#current = options.fallback ?? (await readWatchedFile(options))
     if (options.fallback !== undefined) await file.#reload()
-    file.#schedule()
+    file.#watch()
     return file
   }
 
@@ -65,9 +68,26 @@ export class WatchedFile<T> {
     signal?.addEventListener('abort', () => this.#listeners.delete(listener), { once: true })
   }
 
-  #schedule(): void {
-    const pauseMs = alignPause(systemClock, this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS)
-    setTimeout(() => void this.#check(), pauseMs).unref()
+  /** Node polls the file without running JavaScript, which costs an idle process less. Checks follow only on its sign. */
+  #watch(): void {
+    const interval = this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS
+    const onSign = (): void => {
+      this.#hasSign = true
+      if (!this.#isChecking) void this.#checkUntilSettled(interval)
+    }
+    watchFile(this.#options.path, { interval, persistent: false }, onSign)
+    // Node reports no change that precedes its first look.
+    setTimeout(onSign, interval).unref()
+  }
+
+  async #checkUntilSettled(intervalMs: number): Promise<void> {
+    this.#isChecking = true
+    while (this.#hasSign || this.#changes.isPending || this.#shouldRetry) {
+      this.#hasSign = false
+      await this.#check()
+      await delay(intervalMs, undefined, { ref: false })
+    }
+    this.#isChecking = false
   }
 
   async #check(): Promise<void> {
@@ -77,7 +97,6 @@ export class WatchedFile<T> {
       this.#options.log.info({ file: this.#options.path }, 'read a changed file')
       for (const listener of this.#listeners) listener()
     }
-    this.#schedule()
   }
 
   /** @returns whether the file was usable */

@@ -58,6 +58,7 @@ import { DATA_FOLDER, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
 import { toEntitlements } from '../config/administrators.ts'
+import { usesOwnHosts } from '../config/platforms.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { openNodeAuth } from '../node-security.ts'
 import type { Bind, ControlStart } from '../process/messages.ts'
@@ -206,6 +207,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const countInstances = () => leadership.current?.leader.countInstances() ?? []
   const describeRedis = () => tokenStore?.health
   const node = asClusterNode(message, member, { calls, view, countInstances, describeRedis, log })
+  const hostHandlers = createHostSchedulerHandlers(hostId, keeper, log, usesOwnHosts(message.settings))
   const server = await serve(
     { ...message.bind, advertise },
     [
@@ -226,7 +228,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
           }),
         builds: runner.builds,
       }),
-      { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
+      { definition: HostSchedulerServiceService, handlers: { ...hostHandlers } },
     ],
     auth,
     log,

@@ -52,6 +52,10 @@ export class ClusterWatch {
     return this.#reachability.outage
   }
 
+  get isFailing(): boolean {
+    return this.#reachability.isFailing
+  }
+
   start(): void {
     this.#follow()
     this.#options.policy.onChange(() => {
