@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- no-tuning [-- --kind NAME] [--seed 1] [--cases 16] [--list]`: the goals of the benchmark `no-tuning`
+ * `npm run sim -- no-tuning [-- --kind NAME] [--seed 1] [--cases 16] [--noise] [--list]`: the goals of the benchmark `no-tuning`
  * in the simulator, for cases with random parameters. Method: ../README.md.
  */
 import { parseArgs } from 'node:util'
@@ -14,6 +14,7 @@ const { values } = parseArgs({
     kind: { type: 'string', multiple: true },
     seed: { type: 'string', default: '1' },
     cases: { type: 'string', default: '16' },
+    noise: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
   },
 })
@@ -43,7 +44,8 @@ function summarize(kind: Kind): Record<string, string | number> {
 /** Returns the figures without settings, divided by those with the best fixed settings. */
 function compare(kind: Kind, seed: number): { timely: number; instanceTime: number; isMet: boolean } {
   const drawn = drawCase(kind, seed)
-  const [untuned, fixed] = [simulateDefault(drawn), simulateFixed(drawn)]
+  const conditions = { isNoisy: values.noise, seed: values.noise ? seed : 1 }
+  const [untuned, fixed] = [simulateDefault(drawn, conditions), simulateFixed(drawn, conditions)]
   const [timely, instanceTime] = [untuned.timely / fixed.timely, untuned.instanceSeconds / fixed.instanceSeconds]
   const { recovered = 1 } = untuned
   if (values.list) console.log(JSON.stringify({ timely, instanceTime, recovered, ...drawn.scenario }))

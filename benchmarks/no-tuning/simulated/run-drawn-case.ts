@@ -16,29 +16,33 @@ export interface SimulatedFigures {
   readonly instanceSeconds: number
 }
 
-export function simulateDefault({ scenario }: DrawnCase): SimulatedFigures {
+/** What both contestants meet, apart from the case. */
+export type Conditions = Pick<WorldSetup, 'isNoisy' | 'seed'>
+
+export function simulateDefault({ scenario }: DrawnCase, conditions: Conditions): SimulatedFigures {
   const setup = setupOf('adaptive', { 'concurrency-level': DEPLOYED_LEVEL })
-  return simulate(scenario, { ...setup, isAutoTuned: true })
+  return simulate(scenario, { ...setup, ...conditions, isAutoTuned: true })
 }
 
 /** The time-outs of the candidates leave a request enough of its client's patience. */
-export function simulateFixed({ scenario, levels, instances, requestSeconds }: DrawnCase): SimulatedFigures {
+export function simulateFixed(drawn: DrawnCase, conditions: Conditions): SimulatedFigures {
+  const { scenario, levels, instances, requestSeconds } = drawn
   const timeouts = [2, 4].map(times => Math.max(0.5, scenario.patienceSeconds - Math.max(0.2, requestSeconds) * times))
   const candidates = levels.flatMap(level =>
     instances.flatMap(count =>
       timeouts.map(queueTimeoutSeconds => {
         const settings = { 'concurrency-level': level, 'min-instances': count, 'max-instances': count }
-        const figures = simulate(scenario, { ...setupOf('kpa', settings), isAutoTuned: false, queueTimeoutSeconds })
-        return { settings, ...figures }
+        const setup = { ...setupOf('kpa', settings), ...conditions, isAutoTuned: false, queueTimeoutSeconds }
+        return { settings, ...simulate(scenario, setup) }
       }),
     ),
   )
   return chooseBest(candidates)
 }
 
-function simulate(scenario: Scenario, setup: Omit<WorldSetup, 'cores' | 'freesSlots' | 'seed'>): SimulatedFigures {
+function simulate(scenario: Scenario, setup: Omit<WorldSetup, 'cores' | 'freesSlots'>): SimulatedFigures {
   const freesSlots = scenario.application.workers === undefined
-  const { results, instanceSeconds } = runScenario(scenario, { ...setup, cores: CORES, freesSlots, seed: 1 })
+  const { results, instanceSeconds } = runScenario(scenario, { ...setup, cores: CORES, freesSlots })
   const timely = results.filter(({ seconds }) => Number.isFinite(seconds))
   const recoveredAt = (reliefOf(scenario) ?? Number.POSITIVE_INFINITY) + RECOVERY_SECONDS
   const countAfter = (some: typeof results): number => some.filter(({ at }) => at >= recoveredAt).length

@@ -1,10 +1,12 @@
 /** The instances of one service on one host, with its cores and a dependency that they share. Time passes in steps. */
+import type { Noise } from './noise.ts'
 import type { Application, Dependency } from './scenario.ts'
 
 /** Less work than this is a rounding error. */
 const NOTHING = 1e-9
 /** A real host judges whether a service fills its cores at this interval, and by these shares of their time. */
 const FILL = { seconds: 0.25, busyShare: 0.9, ownShare: 1 / 3 }
+const QUIET = { cores: 1, dependency: 1 }
 
 /** A request at an instance. */
 export interface Job<Request> {
@@ -40,16 +42,18 @@ export class Machine<Request> {
   readonly #application: Application
   readonly #dependency: Dependency | undefined
   readonly #cores: number
+  readonly #noise: Noise | undefined
   readonly #events: MachineEvents<Request>
 
   constructor(
     { application, dependency }: { readonly application: Application; readonly dependency?: Dependency },
-    cores: number,
+    { cores, noise }: { readonly cores: number; readonly noise: Noise | undefined },
     events: MachineEvents<Request>,
   ) {
     this.#application = application
     this.#dependency = dependency
     this.#cores = cores
+    this.#noise = noise
     this.#events = events
   }
 
@@ -64,16 +68,19 @@ export class Machine<Request> {
     const { cpuSeconds = 0, waitSeconds = 0, warmUp } = this.#application
     const own = size * (warmUp !== undefined && instance.served < warmUp.requests ? warmUp.factor : 1)
     const queryLeft = size * (this.#dependency?.querySeconds ?? 0)
+    const waitLeft = own * waitSeconds + (this.#noise?.delayAfter(instance.served) ?? 0)
     instance.served += 1
-    instance.jobs.push({ request, sentAt: now, cpuLeft: own * cpuSeconds, waitLeft: own * waitSeconds, queryLeft })
+    instance.jobs.push({ request, sentAt: now, cpuLeft: own * cpuSeconds, waitLeft, queryLeft })
   }
 
   advance(seconds: number, dependencySpeed: number, now: number): void {
     this.#admit(now)
     const { threads, starts, queries } = this.#countActive()
-    const cpu = seconds * Math.min(1, this.#cores / threads)
-    this.#measureCpu(seconds, cpu * threads, cpu * (threads - starts))
-    const query = seconds * dependencySpeed * this.#shareOf(queries)
+    const share = seconds * Math.min(1, this.#cores / threads)
+    this.#measureCpu(seconds, share * threads, share * (threads - starts))
+    const speeds = this.#noise?.advance(seconds, starts) ?? QUIET
+    const cpu = share * speeds.cores
+    const query = seconds * dependencySpeed * speeds.dependency * this.#shareOf(queries)
     for (const instance of this.instances) {
       if (instance.state === 'starting') this.#advanceStart(instance, cpu, seconds)
       if (instance.sickness !== 'hangs') this.#advanceJobs(instance, cpu, seconds, query)

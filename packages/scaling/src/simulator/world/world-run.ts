@@ -5,6 +5,7 @@ import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
 import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
 import { WorkCounter } from '../work-counter.ts'
 import { type Instance, type Job, Machine } from './machine.ts'
+import { Noise } from './noise.ts'
 import type { Scenario } from './scenario.ts'
 import { type Visit, Visitors } from './visitors.ts'
 
@@ -17,6 +18,8 @@ export interface WorldSetup {
   readonly cores: number
   /** True if instances close the connection of a client that has left, as Node does. The work goes on without a slot. */
   readonly freesSlots: boolean
+  /** True if the speed of the machine varies for reasons that the service does not cause. */
+  readonly isNoisy?: boolean
   readonly seed: number
   readonly onDecision?: (seconds: number, state: WorldState) => void
 }
@@ -71,7 +74,8 @@ class WorldRun {
     this.#scenario = scenario
     this.#setup = setup
     this.#visitors = new Visitors(scenario, createPrng(setup.seed))
-    this.#machine = new Machine<Visit>(scenario, setup.cores, {
+    const host = { cores: setup.cores, noise: setup.isNoisy ? new Noise(createPrng(setup.seed + 1)) : undefined }
+    this.#machine = new Machine<Visit>(scenario, host, {
       onReady: ({ beganAt }) => {
         this.#startSeconds = this.#now - beganAt
       },

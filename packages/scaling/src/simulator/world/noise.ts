@@ -1,0 +1,42 @@
+/**
+ * What slows a service down on a small real machine, and has nothing to do with its load. The figures imitate three
+ * nodes that have just started on two cores.
+ */
+import type { Prng } from '@waiter/base'
+import { drawLogNormal } from '../workload.ts'
+
+/** Other programs change the speed by about this share, and each change fades in about this time. */
+const WANDER = { spread: 0.12, seconds: 1 }
+/** Routers that still compile their code take this share of the speed at first, and it fades in this time. */
+const COLD_ROUTERS = { share: 0.5, seconds: 4 }
+/** An instance's first request also waits this long for code and connections. That fades over so many requests. */
+const COLD_INSTANCE = { seconds: 0.06, requests: 20 }
+/** Each start that computes slows the dependency down by this share, because that runs on the same cores. */
+const START_SHARE = 0.15
+
+export class Noise {
+  readonly #prng: Prng
+  /** The logarithm of the speed that other programs leave. */
+  #wander = 0
+  #seconds = 0
+
+  constructor(prng: Prng) {
+    this.#prng = prng
+  }
+
+  /** Lets some time pass, and returns the factors for the speed of the cores and of the dependency. */
+  advance(seconds: number, starts: number): { readonly cores: number; readonly dependency: number } {
+    const kept = Math.exp(-seconds / WANDER.seconds)
+    const change = drawLogNormal(this.#prng, 1, WANDER.spread * Math.sqrt(1 - kept ** 2))
+    this.#wander = kept * this.#wander + Math.log(change)
+    this.#seconds += seconds
+    const cold = COLD_ROUTERS.share * Math.exp(-this.#seconds / COLD_ROUTERS.seconds)
+    const cores = Math.exp(this.#wander) * (1 - cold)
+    return { cores, dependency: cores / (1 + START_SHARE * starts) }
+  }
+
+  /** Returns the further time of a request at an instance that has served so many. */
+  delayAfter(served: number): number {
+    return COLD_INSTANCE.seconds * Math.exp(-served / COLD_INSTANCE.requests)
+  }
+}
