@@ -101,6 +101,16 @@ t.test('K2 an instance that fails again between two good rests is replaced, with
   t.equal(service.pass(MINUTE).failures, 14)
 })
 
+t.test('K2 requests that were running when an instance broke do not buy it a pause, but only once', async t => {
+  const service = failing('a').pass(300)
+  const treatmentAfterLateAnswers = () => {
+    service.sick.add('a', { answered: 2, failed: 0, otherAnswers: 0 }, service.nowMs)
+    return service.pass(300).sick.treatmentOf('a')
+  }
+  t.equal(treatmentAfterLateAnswers(), 'rest')
+  t.equal(treatmentAfterLateAnswers(), undefined)
+})
+
 t.test('K2 a burst on a failing route does not end a test, so the next good answers clear the suspect', async t => {
   for (const burst of [5, 10, 49]) {
     const service = failing('', failing('a').pass(300)).pass(1_000)

@@ -54,6 +54,8 @@ export class SickInstances {
   #results: ReadonlyMap<InstanceId, Results> = NO_ENTRIES
   #trial: Trial | undefined
   #nextTrialMs: Millis = Number.NEGATIVE_INFINITY
+  /** When good answers last ended a trial. */
+  #clearedAtMs: Millis = Number.NEGATIVE_INFINITY
   /** The sick instances that could not be replaced yet. */
   #kept: ReadonlyMap<InstanceId, SickInstance> = NO_ENTRIES
   #replaced: SickInstance | undefined
@@ -111,7 +113,11 @@ export class SickInstances {
     this.#hasFailures ||= outcomes.failed > 0 && results.failed >= SUSPECT_FAILURES
     if (!isWell) return
     this.#kept = withoutEntry(this.#kept, instanceId)
-    if (isOnTrial) this.#endTrial(nowMs + TRIAL_PAUSE_MS)
+    if (!isOnTrial) return
+    // An instance that has just broken may still finish its earlier requests well, so one new trial may begin at once.
+    const isSecondChance = this.#trial?.isFirstRest === true && nowMs >= this.#clearedAtMs + TRIAL_PAUSE_MS
+    this.#clearedAtMs = nowMs
+    this.#endTrial(isSecondChance ? nowMs : nowMs + TRIAL_PAUSE_MS)
   }
 
   /** Call this when an instance has ended. */

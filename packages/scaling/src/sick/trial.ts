@@ -61,6 +61,10 @@ export class Trial {
     this.#sinceMs = nowMs
   }
 
+  get isFirstRest(): boolean {
+    return this.#rests.ended === 0
+  }
+
   add(instanceId: InstanceId, { answered, failed }: Outcomes, nowMs: Millis): void {
     if (instanceId === this.suspect) {
       if (this.step !== 'test' || failed === 0) return
