@@ -1,8 +1,9 @@
 /**
- * `npm run sim -- no-tuning [-- --kind NAME] [--seed 1] [--cases 16] [--noise] [--list]`: the goals of the benchmark `no-tuning`
+ * `npm run sim -- no-tuning [-- --kind NAME] [--seed 1] [--cases 16] [--host quiet] [--list]`: the goals of the benchmark `no-tuning`
  * in the simulator, for cases with random parameters. Method: ../README.md.
  */
 import { parseArgs } from 'node:util'
+import { HOST_KINDS } from '@waiter/scaling/simulator'
 import { INSTANCE_TIME_FACTOR_MAX, RECOVERED_SHARE_MIN, TIMELY_SHARE_MIN } from '../goals.ts'
 import { drawCase, KINDS, type Kind } from './draw-case.ts'
 import { simulateDefault, simulateFixed } from './run-drawn-case.ts'
@@ -14,18 +15,23 @@ const { values } = parseArgs({
     kind: { type: 'string', multiple: true },
     seed: { type: 'string', default: '1' },
     cases: { type: 'string', default: '16' },
-    noise: { type: 'boolean', default: false },
+    host: { type: 'string', default: 'quiet' },
     list: { type: 'boolean', default: false },
   },
 })
 const [firstSeed, count] = [Number(values.seed), Number(values.cases)]
 const kinds = KINDS.filter(kind => values.kind?.includes(kind) ?? true)
 if (kinds.length < (values.kind?.length ?? 0)) throw new Error(`--kind must be one of ${KINDS.join(', ')}`)
+const hostKind = HOST_KINDS.find(kind => kind === values.host) ?? refuseHost()
 if (!Number.isInteger(firstSeed)) throw new Error('--seed must be a whole number')
 if (!(Number.isInteger(count) && count >= 1 && count <= CASES_MAX))
   throw new Error(`--cases must be from 1 to ${CASES_MAX}`)
 
 console.table(kinds.map(summarize))
+
+function refuseHost(): never {
+  throw new Error(`--host must be one of ${HOST_KINDS.join(', ')}`)
+}
 
 function summarize(kind: Kind): Record<string, string | number> {
   const results = Array.from({ length: count }, (_, index) => compare(kind, firstSeed + index))
@@ -44,7 +50,7 @@ function summarize(kind: Kind): Record<string, string | number> {
 /** Returns the figures without settings, divided by those with the best fixed settings. */
 function compare(kind: Kind, seed: number): { timely: number; instanceTime: number; isMet: boolean } {
   const drawn = drawCase(kind, seed)
-  const conditions = { isNoisy: values.noise, seed: values.noise ? seed : 1 }
+  const conditions = { hostKind, seed: hostKind === 'quiet' ? 1 : seed }
   const [untuned, fixed] = [simulateDefault(drawn, conditions), simulateFixed(drawn, conditions)]
   const [timely, instanceTime] = [untuned.timely / fixed.timely, untuned.instanceSeconds / fixed.instanceSeconds]
   const { recovered = 1 } = untuned

@@ -17,7 +17,7 @@ export interface SimulatedFigures {
 }
 
 /** What both contestants meet, apart from the case. */
-export type Conditions = Pick<WorldSetup, 'isNoisy' | 'seed'>
+export type Conditions = Pick<WorldSetup, 'hostKind' | 'seed'>
 
 export function simulateDefault({ scenario }: DrawnCase, conditions: Conditions): SimulatedFigures {
   const setup = setupOf('adaptive', { 'concurrency-level': DEPLOYED_LEVEL })

@@ -1,5 +1,6 @@
 /** The instances of one service on one host, with its cores and a dependency that they share. Time passes in steps. */
-import type { Noise } from './noise.ts'
+import { createPrng } from '@waiter/base'
+import { Noise } from './noise.ts'
 import type { Application, Dependency } from './scenario.ts'
 
 /** Less work than this is a rounding error. */
@@ -7,6 +8,18 @@ const NOTHING = 1e-9
 /** A real host judges whether a service fills its cores at this interval, and by these shares of their time. */
 const FILL = { seconds: 0.25, busyShare: 0.9, ownShare: 1 / 3 }
 const QUIET = { cores: 1, dependency: 1 }
+/** A pod's sandbox and network add this to each start. */
+const POD_START = { cpuSeconds: 0.6, waitSeconds: 0.3 }
+
+export const HOST_KINDS = ['quiet', 'noisy', 'kubernetes'] as const
+
+export interface Host {
+  /** The cores that the instances have. */
+  readonly cores: number
+  /** A node of Kubernetes is noisy too. It begins all starts at once, and does not report full cores. */
+  readonly hostKind?: (typeof HOST_KINDS)[number]
+  readonly seed: number
+}
 
 /** A request at an instance. */
 export interface Job<Request> {
@@ -43,22 +56,26 @@ export class Machine<Request> {
   readonly #dependency: Dependency | undefined
   readonly #cores: number
   readonly #noise: Noise | undefined
+  readonly #hasPods: boolean
   readonly #events: MachineEvents<Request>
 
   constructor(
     { application, dependency }: { readonly application: Application; readonly dependency?: Dependency },
-    { cores, noise }: { readonly cores: number; readonly noise: Noise | undefined },
+    { cores, hostKind = 'quiet', seed }: Host,
     events: MachineEvents<Request>,
   ) {
     this.#application = application
     this.#dependency = dependency
     this.#cores = cores
-    this.#noise = noise
+    this.#noise = hostKind === 'quiet' ? undefined : new Noise(createPrng(seed + 1))
+    this.#hasPods = hostKind === 'kubernetes'
     this.#events = events
   }
 
   start(): void {
-    const { startCpuSeconds: startCpuLeft, startWaitSeconds: startWaitLeft = 0 } = this.#application
+    const { startCpuSeconds, startWaitSeconds = 0 } = this.#application
+    const startCpuLeft = startCpuSeconds + (this.#hasPods ? POD_START.cpuSeconds : 0)
+    const startWaitLeft = startWaitSeconds + (this.#hasPods ? POD_START.waitSeconds : 0)
     const idle = { jobs: [], served: 0, isDraining: false, sickness: undefined }
     this.instances.push({ state: 'held', beganAt: 0, startCpuLeft, startWaitLeft, ...idle })
   }
@@ -77,8 +94,8 @@ export class Machine<Request> {
     this.#admit(now)
     const { threads, starts, queries } = this.#countActive()
     const share = seconds * Math.min(1, this.#cores / threads)
-    this.#measureCpu(seconds, share * threads, share * (threads - starts))
-    const speeds = this.#noise?.advance(seconds, starts) ?? QUIET
+    if (!this.#hasPods) this.#measureCpu(seconds, share * threads, share * (threads - starts))
+    const speeds = this.#noise?.advance(seconds, starts, Math.max(0, starts - Math.round(this.#cores))) ?? QUIET
     const cpu = share * speeds.cores
     const query = seconds * dependencySpeed * speeds.dependency * this.#shareOf(queries)
     for (const instance of this.instances) {
@@ -141,7 +158,7 @@ export class Machine<Request> {
     const next = this.instances.find(({ state }) => state === 'held')
     if (next === undefined) return
     const computing = this.instances.filter(({ state, startCpuLeft }) => state === 'starting' && startCpuLeft > 0)
-    if (computing.length >= Math.round(this.#cores)) return
+    if (!this.#hasPods && computing.length >= Math.round(this.#cores)) return
     next.state = 'starting'
     next.beganAt = now
   }

@@ -13,23 +13,27 @@ const COLD_ROUTERS = { share: 0.5, seconds: 4 }
 const COLD_INSTANCE = { seconds: 0.06, requests: 20 }
 /** Each start that computes slows the dependency down by this share, because that runs on the same cores. */
 const START_SHARE = 0.15
+/** Each start that computes beyond the cores makes a request wait this long for a core. */
+const CROWDING_SECONDS = 0.03
 
 export class Noise {
   readonly #prng: Prng
   /** The logarithm of the speed that other programs leave. */
   #wander = 0
   #seconds = 0
+  #excessStarts = 0
 
   constructor(prng: Prng) {
     this.#prng = prng
   }
 
   /** Lets some time pass, and returns the factors for the speed of the cores and of the dependency. */
-  advance(seconds: number, starts: number): { readonly cores: number; readonly dependency: number } {
+  advance(seconds: number, starts: number, excessStarts: number): { readonly cores: number; readonly dependency: number } {
     const kept = Math.exp(-seconds / WANDER.seconds)
     const change = drawLogNormal(this.#prng, 1, WANDER.spread * Math.sqrt(1 - kept ** 2))
     this.#wander = kept * this.#wander + Math.log(change)
     this.#seconds += seconds
+    this.#excessStarts = excessStarts
     const cold = COLD_ROUTERS.share * Math.exp(-this.#seconds / COLD_ROUTERS.seconds)
     const cores = Math.exp(this.#wander) * (1 - cold)
     return { cores, dependency: cores / (1 + START_SHARE * starts) }
@@ -37,6 +41,6 @@ export class Noise {
 
   /** Returns the further time of a request at an instance that has served so many. */
   delayAfter(served: number): number {
-    return COLD_INSTANCE.seconds * Math.exp(-served / COLD_INSTANCE.requests)
+    return COLD_INSTANCE.seconds * Math.exp(-served / COLD_INSTANCE.requests) + CROWDING_SECONDS * this.#excessStarts
   }
 }

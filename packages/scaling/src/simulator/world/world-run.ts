@@ -4,23 +4,17 @@ import { ServiceCapacity, slotsOfInstance } from '../../capacity/service-capacit
 import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
 import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
 import { WorkCounter } from '../work-counter.ts'
-import { type Instance, type Job, Machine } from './machine.ts'
-import { Noise } from './noise.ts'
+import { type Host, type Instance, type Job, Machine } from './machine.ts'
 import type { Scenario } from './scenario.ts'
 import { type Visit, Visitors } from './visitors.ts'
 
-export interface WorldSetup {
+export interface WorldSetup extends Host {
   readonly policy: ScalingPolicy
   readonly spec: ScaleSpec
   readonly isAutoTuned: boolean
   readonly queueTimeoutSeconds?: number | undefined
-  /** The cores that the instances have. */
-  readonly cores: number
   /** True if instances close the connection of a client that has left, as Node does. The work goes on without a slot. */
   readonly freesSlots: boolean
-  /** True if the speed of the machine varies for reasons that the service does not cause. */
-  readonly isNoisy?: boolean
-  readonly seed: number
   readonly onDecision?: (seconds: number, state: WorldState) => void
 }
 
@@ -74,8 +68,7 @@ class WorldRun {
     this.#scenario = scenario
     this.#setup = setup
     this.#visitors = new Visitors(scenario, createPrng(setup.seed))
-    const host = { cores: setup.cores, noise: setup.isNoisy ? new Noise(createPrng(setup.seed + 1)) : undefined }
-    this.#machine = new Machine<Visit>(scenario, host, {
+    this.#machine = new Machine<Visit>(scenario, setup, {
       onReady: ({ beganAt }) => {
         this.#startSeconds = this.#now - beganAt
       },
