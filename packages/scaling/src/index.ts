@@ -67,9 +67,9 @@ export {
   type DecideStayInput,
   decideStay,
   permitsStop,
-  saysBusy,
   type Stay,
   type Stop,
+  saysBusy,
 } from './decide-stay.ts'
 export {
   DEFAULT_DEPLOYMENT_ERROR,

@@ -1,19 +1,21 @@
-/** The rules H1 to H14, in the simulator's world and on single observations. */
+/** The rules H1 to H15, in the simulator's world and on single observations. */
 import { type Observation, POLICIES, type ScaleSpec, ServiceCapacity, slotsOfInstance } from '@waiter/scaling'
 import { type Application, runScenario, type Scenario } from '@waiter/scaling/simulator'
 import fc from 'fast-check'
 import t from 'tap'
 import { Belief } from '../src/capacity/belief.ts'
+import { Ceiling } from '../src/capacity/ceiling.ts'
 import { Estimate } from '../src/capacity/estimate.ts'
 import { Growth } from '../src/capacity/growth.ts'
 import { limitGrowth } from '../src/capacity/growth-limit.ts'
+import { LevelTrial } from '../src/capacity/level-trial.ts'
 import { Sampler } from '../src/capacity/sampler.ts'
 import { FIRST_CHANCES } from '../src/capacity/shapes.ts'
 import { SPEC } from './simulate.ts'
 
 type Sketch = Partial<Omit<Scenario, 'application'>> & Pick<Scenario, 'load'> & { application?: Partial<Application> }
 
-function run(sketch: Sketch, spec: Partial<ScaleSpec> = {}, isAutoTuned = true) {
+function run(sketch: Sketch, spec: Partial<ScaleSpec> = {}, isAutoTuned = true, host = {}) {
   const application = { startCpuSeconds: 0.1, startWaitSeconds: 0.2, ...sketch.application }
   const states = []
   const result = runScenario(
@@ -25,6 +27,7 @@ function run(sketch: Sketch, spec: Partial<ScaleSpec> = {}, isAutoTuned = true) 
       cores: 2,
       freesSlots: application.workers === undefined,
       seed: 1,
+      ...host,
       onDecision: (at, { capacity, ...counts }) => {
         const { slots, level, growthLimit, finding } = capacity
         states.push({ at, ...counts, slots, level, ...growthLimit, finding })
@@ -112,6 +115,43 @@ t.test('H2 a dependency that is merely slow gets all its requests', async t => {
   const tuned = run({ dependency: { querySeconds: 0.1 }, load })
   t.ok(tuned.share(10, 25) > 0.97, `${tuned.share(10, 25)}`)
   t.ok(run({ dependency: { querySeconds: 0.1 }, load }, { concurrencyLevel: 20 }, false).share(10, 25) > 0.97)
+})
+
+t.test('H2 rare long requests do not pass for a queue inside the instance', async t => {
+  const sketch = {
+    application: { waitSeconds: 0.2, spread: 1.3 },
+    load: [{ seconds: 8, rate: 200 }],
+    patienceSeconds: 99,
+  }
+  const most = Array.from({ length: 12 }, (_, seed) => run(sketch, {}, true, { seed }).instancesMax)
+  t.ok(Math.max(...most) <= 10, most.join())
+})
+
+t.test('H2 starts that slow the requests down do not justify further starts', async t => {
+  const sketch = { ...ONE_WORKER, application: { ...ONE_WORKER.application, startCpuSeconds: 0.3 } }
+  const most = [1, 2, 3, 4].map(
+    seed => run(sketch, {}, true, { seed, cores: 1.5, hostKind: 'kubernetes' }).instancesMax,
+  )
+  t.ok(most.reduce((a, b) => a + b) / most.length < 20, most.join())
+})
+
+t.test('H3 a full database that becomes quicker is not flooded', async t => {
+  const sketch = {
+    application: { spread: 0.3, startCpuSeconds: 0.46, startWaitSeconds: 0 },
+    dependency: { querySeconds: 0.13, parallel: 40, loss: 0.02 },
+    load: [
+      { seconds: 12, rate: 203 },
+      { seconds: 15, rate: 203, dependencySpeed: 0.25 },
+      { seconds: 18, rate: 203 },
+    ],
+    patienceSeconds: 5,
+  }
+  const shares = [1, 2, 3, 4].map(seed => run(sketch, {}, true, { seed }).share(33, 45))
+  t.ok(Math.min(...shares) > 0.9, shares.join())
+  const ceiling = new Ceiling(seenOf({}))
+  ceiling.review({ seconds: 1, answers: 400, time: 0.1, pending: 40, isQueued: true }, undefined, true, true)
+  ceiling.update(seenOf({ pending: 40 }), undefined, true, true)
+  t.equal(ceiling.limit, 60)
 })
 
 t.test('H3 an instance that takes more at once gets more, and the limit stays within concurrency-level', async t => {
@@ -310,6 +350,39 @@ t.test('H13 a service grows beyond what its arrivals need only while requests wa
   t.strictSame(limitOf(5, 0), { atMost: 6, cause: 'enough' })
   t.strictSame(limitOf(8, 0), { atMost: 8, cause: 'enough' })
   t.equal(limitOf(8, 1).cause, 'step')
+})
+
+t.test('H7 with auto-tune, a first start allows fewer instances, and clients that leave justify none', async t => {
+  const facts = { arrivals: { steady: 0, lasting: 0 }, requestSeconds: 0, growth: new Growth(1), pulse: {}, level: 1 }
+  const afterThreeSeconds = control =>
+    limitGrowth({ ...facts, coldSeconds: 3, seen: seenOf({ control, healthy: 0, waiting: 999 }) }).atMost
+  t.strictSame(['level', 'ceiling'].map(afterThreeSeconds), [4, 16])
+  const instancesFor = rate => ({ low: rate / 10, high: rate / 10 })
+  const estimate = { instancesFor, room: { high: 4 }, usefulInstances: {} }
+  const busy = { ...facts, estimate, arrivals: { lasting: 60 }, growth: new Growth(4) }
+  const seen = seenOf({ healthy: 4, requested: 4, waiting: 160 })
+  t.strictSame(
+    [0, 40].map(left => limitGrowth({ ...busy, seen, pulse: { left } }).atMost),
+    [12, 8],
+  )
+})
+
+t.test('H15 twice the slots are tried until requests become slower', async t => {
+  const trial = new LevelTrial()
+  const review = (time: number, level: number, more = {}) => {
+    const sample = { time, variance: 0, answers: 100, pending: 12, ...more }
+    return [trial.review(sample, level, seenOf({ healthy: 4 })), trial.isRunning]
+  }
+  t.strictSame(review(0.1, 2, { isQueued: true }), [false, false])
+  t.strictSame(review(0.1, 2, { pending: 2 }), [false, false], 'no instance would use the slots')
+  t.strictSame(review(0.5, 2), [false, false], 'long requests')
+  t.strictSame(review(0.1, 2), [false, true])
+  t.strictSame(review(0.105, 2), [true, false])
+  t.strictSame(review(0.105, 4), [false, false])
+  t.strictSame(review(0.105, 4), [false, true])
+  t.strictSame(review(0.15, 4), [false, false])
+  review(0.1, 4)
+  t.strictSame(review(0.1, 4), [false, false], 'no trial follows one that has failed')
 })
 
 t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {

@@ -39,11 +39,11 @@ t.test('H14 further instances are tried now and then', async t => {
   const pass = startHold()
   const earlier = { from: 2, to: 8, hasHelped: true }
   const flat = { from: 4, to: 6, hasHelped: false }
-  t.equal(pass(30, full(4, { waiting: 0 })), 4, 'a trial needs a queue')
-  t.equal(pass(9, full(4), earlier), 4)
+  t.equal(pass(60, full(4, { waiting: 0 })), 4, 'a trial needs a queue')
+  t.equal(pass(39, full(4), earlier), 4)
   t.equal(pass(2, full(4), earlier), 6, 'an earlier step proves nothing')
   t.equal(pass(1, full(6), flat), 6)
-  t.equal(pass(17, full(3), flat), 3, 'instances that have stopped do not come back')
+  t.equal(pass(77, full(3), flat), 3, 'instances that have stopped do not come back')
   t.equal(pass(1, full(3), flat), 5)
   t.equal(pass(1, full(5), { from: 3, to: 5, hasHelped: true }), NONE, 'a trial that helps ends the hold')
 })

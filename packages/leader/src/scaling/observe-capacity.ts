@@ -33,6 +33,7 @@ export function observeCapacity(
     requested,
     fullCpu: filledCores > 0 ? { cores: filledCores, begun: scheduled } : undefined,
     concurrencyLevel: definition.effective['concurrency-level'],
+    isBalanced: definition.effective['load-balancing'] !== 'oldest',
     control,
   }
   if (service.capacity?.control !== control) service.capacity = new ServiceCapacity(seen)

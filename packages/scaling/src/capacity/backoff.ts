@@ -6,9 +6,14 @@ export class Backoff {
   dueAt = 0
   /** The pauses since the last reset. */
   count = 0
+  readonly #firstSeconds: number
+
+  constructor(firstSeconds: number = PAUSE_SECONDS_MIN) {
+    this.#firstSeconds = firstSeconds
+  }
 
   postpone(now: number): this {
-    this.dueAt = now + Math.min(PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN * 2 ** this.count)
+    this.dueAt = now + Math.min(PAUSE_SECONDS_MAX, this.#firstSeconds * 2 ** this.count)
     this.count += 1
     return this
   }

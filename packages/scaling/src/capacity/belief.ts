@@ -31,15 +31,19 @@ const REQUEST_VARIANCE = 0.3
 const SAMPLE_VARIANCE = 0.004
 const DRIFT_VARIANCE = 0.001
 const FIRST_VARIANCE = 0.02
+/** Code, caches and connections warm up at first. That adds this variance, mostly within this time. */
+const WARM_UP = { variance: 0.1, seconds: 4 }
 /** The chance that the base time has jumped since the last sample, if the load has a known cause and if it has none. */
-const JUMP_CHANCE = 0.02
+const JUMP_CHANCE = 0.005
 const UNEXPLAINED_JUMP_CHANCE = 0.3
 const JUMP_DENSITY = 0.15
 /** A surprise with a larger exponent can only be a jump. */
 const EXPONENT_MAX = 12
 /** A disturbance makes requests at most this much slower, and at most this many starts compete with them for cores. */
-const DISTURBANCE = Math.log(1.6)
+const DISTURBANCE = 0.25
 const STARTS_MAX = 3
+/** Each start may also make requests wait this share longer for a core. That must not justify further starts. */
+const START_SLOWDOWN = 0.25
 /** The first answers are the quickest of their round. They fall short of the mean by this power of their share. */
 const FIRST_BIAS = 0.25
 /** Without a queue in the routers, the load follows the time of a request, so a sample counts only to this power. */
@@ -50,8 +54,15 @@ const FILLED_MIN = 1.5
  */
 const COINCIDENCE = 0.2
 const STEADY_WIDTH = 0.3
+/**
+ * Requests that queue for the workers of one instance all take long, so a larger variance speaks against such a queue.
+ * The queues of several instances may differ, and then it proves nothing.
+ */
+const QUEUE_VARIANCE = 0.8
 /** No shape is ever ruled out. Each second gives this share of the chances back to all of them. */
 const DOUBT_PER_SECOND = 0.0003
+/** The shapes with the same workers form a row. Two rows further, there are twice as many workers. */
+const ROW_LENGTH = SHARED.length * LOSSES.length
 
 /** What one sample says, apart from any shape. */
 interface Evidence {
@@ -68,6 +79,8 @@ export class Belief {
   readonly chances: Float32Array
   readonly baseTimes: Float32Array = new Float32Array(SHAPES.length)
   readonly #variances = new Float32Array(SHAPES.length)
+  /** The share of the warm-up that is still to come. */
+  #coldness = 1
 
   constructor(chances: Float32Array, { time, count, pending, isSteady }: FirstAnswers) {
     this.chances = chances.slice()
@@ -92,21 +105,26 @@ export class Belief {
 
   learn(sample: Sample, circumstances: Circumstances): void {
     const { isQueued } = sample
-    const evidence = readEvidence(sample, circumstances)
+    const warming = this.#coldness * (1 - Math.exp(-sample.seconds / WARM_UP.seconds))
+    this.#coldness -= warming
+    const evidence = readEvidence(sample, circumstances, warming)
     const [pending, instances] = [Math.log(sample.pending), Math.log(sample.instances)]
     // If requests fill several instances, Waiter has decided how many each of them has.
     const isWeak = !isQueued && !circumstances.isLoadTheCause && sample.instances < FILLED_MIN
     const coincidence = evidence.width < STEADY_WIDTH ? COINCIDENCE : 0
+    const unevenness = sample.instances < FILLED_MIN ? Math.max(0, Math.log(sample.variance / QUEUE_VARIANCE)) : 0
     let index = 0
     let sum = 0
     for (const workers of WORKERS) {
       const running = Math.min(pending, workers + instances)
       const withStarts = Math.log(Math.exp(running) + Math.min(STARTS_MAX, sample.starts))
+      const byVariance = Math.exp(-unevenness * (pending - running))
       for (const shared of SHARED) {
         const useful = Math.min(running, shared)
         const crowding = Math.max(0, withStarts - Math.max(running, shared))
         for (const loss of LOSSES) {
-          const fit = this.#follow(index, useful - loss * Math.max(0, running - shared), crowding, evidence)
+          const fit =
+            byVariance * this.#follow(index, useful - loss * Math.max(0, running - shared), crowding, evidence)
           this.chances[index]! *= isWeak
             ? Math.exp(CALM_WEIGHT * Math.log(fit) - coincidence * (pending - useful))
             : fit
@@ -125,11 +143,21 @@ export class Belief {
   /** Doubts only what the instances share. What one of them can do is a matter of its code. */
   doubtShared(share: number): void {
     const { chances } = this
-    const rowLength = SHARED.length * LOSSES.length
-    for (let from = 0; from < chances.length; from += rowLength) {
-      const [row, first] = [chances.subarray(from, from + rowLength), FIRST_CHANCES.subarray(from, from + rowLength)]
+    for (let from = 0; from < chances.length; from += ROW_LENGTH) {
+      const [row, first] = [chances.subarray(from, from + ROW_LENGTH), FIRST_CHANCES.subarray(from, from + ROW_LENGTH)]
       const scale = row.reduce((a, b) => a + b) / first.reduce((a, b) => a + b)
-      for (let index = 0; index < rowLength; index++) row[index]! += share * (scale * first[index]! - row[index]!)
+      for (let index = 0; index < ROW_LENGTH; index++) row[index]! += share * (scale * first[index]! - row[index]!)
+    }
+  }
+
+  /** Gives this share of each shape's chance to the shape with twice its workers. */
+  raiseWorkers(share: number): void {
+    const { chances } = this
+    const lastRow = chances.length - ROW_LENGTH
+    for (let index = lastRow - 1; index >= 0; index--) {
+      const moved = share * chances[index]!
+      chances[index]! -= moved
+      chances[Math.min(index + 2 * ROW_LENGTH, lastRow + (index % ROW_LENGTH))]! += moved
     }
   }
 
@@ -166,15 +194,17 @@ export class Belief {
   }
 }
 
-function readEvidence(sample: Sample, { isLoadTheCause, waste }: Circumstances): Evidence {
-  const { seconds, answers, time, variance, pending, isDisturbed } = sample
+/** @param warming the share of the warm-up that falls into this sample */
+function readEvidence(sample: Sample, { isLoadTheCause, waste }: Circumstances, warming: number): Evidence {
+  const { seconds, answers, time, variance, pending, starts, isDisturbed } = sample
   // By Little's law, these two are equal while the load is steady. After a change, the truth is between them.
   const [byTime, byRate] = [Math.log(time / pending), Math.log(seconds / answers)]
+  const slowdown = Math.log1p(waste) + Math.log1p(START_SLOWDOWN * starts) + (isDisturbed ? DISTURBANCE : 0)
   return {
     noise: Math.max(REQUEST_VARIANCE, variance) / answers + SAMPLE_VARIANCE,
-    drift: DRIFT_VARIANCE * seconds,
+    drift: DRIFT_VARIANCE * seconds + WARM_UP.variance * warming,
     jumpChance: isLoadTheCause ? JUMP_CHANCE : UNEXPLAINED_JUMP_CHANCE,
     longest: Math.max(byTime, byRate),
-    width: Math.abs(byTime - byRate) + Math.log1p(waste) + (isDisturbed ? DISTURBANCE : 0),
+    width: Math.abs(byTime - byRate) + slowdown,
   }
 }

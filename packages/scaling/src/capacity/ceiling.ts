@@ -13,6 +13,11 @@ const FIRST_SLOTS = 20
 /** The reach is this multiple of the pending requests of the last sample, or the other if they were slow. */
 const REACH_FACTOR = 4
 const SLOW_REACH_FACTOR = 2
+/**
+ * A shared bottleneck that seems to have gone may only have become quicker, and a flood can bring it to a halt. So the
+ * reach then grows by this factor, and only while the answers do not fall.
+ */
+const SHARED_REACH_FACTOR = 1.5
 /** A silence raises the reach by a factor that depends on its likely cause. */
 const SILENCE_FACTORS: Readonly<Record<Silence, number>> = { 'first-requests': 3, burst: 2, stall: 1.5 }
 /** Rounds of longer requests are too slow to follow the instances, so the reach grows with them. */
@@ -54,6 +59,7 @@ export class Ceiling {
   /** A lower limit for a moment, which shows whether fewer requests give as many answers. */
   #dip: number | undefined
   #lastSeconds: number = NONE
+  #lastRate = 0
   #samplesSinceDip = 0
   #isRetreating = false
   #retreatedAt: number = Number.NEGATIVE_INFINITY
@@ -81,8 +87,12 @@ export class Ceiling {
     if (!this.#isRetreating) this.#reach = Math.max(this.#reach, FIRST_SLOTS)
   }
 
-  /** Takes a sample that the estimate already includes. */
-  review(sample: Sample, estimate: Estimate | undefined, mayRise: boolean): void {
+  /**
+   * Takes a sample that the estimate already includes.
+   *
+   * @param isShared true if a bottleneck was found that the instances share
+   */
+  review(sample: Sample, estimate: Estimate | undefined, mayRise: boolean, isShared: boolean): void {
     const { pending, answers, time, variance, isQueued } = sample
     const longest = isQueued ? Math.max(time, pending / rateOf(sample)) : time
     // A full bottleneck may still pass for a jump of the base time, so the last sample counts too.
@@ -91,7 +101,10 @@ export class Ceiling {
     this.#lastSeconds = time
     // As in TCP's slow start, each answer makes room for further requests.
     const earned = isQueued ? Math.min(pending, answers) : pending
-    const factor = isSlow || this.#isRetreating ? SLOW_REACH_FACTOR : REACH_FACTOR
+    const usualFactor = isSlow || this.#isRetreating ? SLOW_REACH_FACTOR : REACH_FACTOR
+    const sharedFactor = rateOf(sample) < this.#lastRate ? 1 : SHARED_REACH_FACTOR
+    this.#lastRate = rateOf(sample)
+    const factor = isShared ? sharedFactor : usualFactor
     if (mayRise) this.#extend(pending + (factor - 1) * earned, isQueued)
     const isProbablyFree = (estimate?.room.middle ?? NONE) > REACH_FACTOR * pending
     this.#floor = mayRise ? (isProbablyFree ? SLOW_REACH_FACTOR : RISE_FACTOR) * pending : 0

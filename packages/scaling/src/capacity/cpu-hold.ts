@@ -6,6 +6,8 @@ import type { Observation } from './observation.ts'
 
 /** A dip of the ceiling frees the cores for a moment. With an instance for each core, the hold outlasts that. */
 const LINGER_SECONDS = 1.5
+/** A trial on full cores seldom helps, and its starts take CPU time from the requests. So the first one comes late. */
+const FIRST_PAUSE_SECONDS = 40
 const NONE = Number.POSITIVE_INFINITY
 
 type Step = CapacityFinding['growth']
@@ -15,8 +17,7 @@ type Step = CapacityFinding['growth']
  * now and then, and ends if one has added answers.
  */
 export class CpuHold {
-  /** A start takes CPU time from the requests, so the shortest pause is left out. */
-  readonly #trials = new Backoff().postpone(0).postpone(0)
+  readonly #trials = new Backoff(FIRST_PAUSE_SECONDS).postpone(0)
   /** The time for which requests have waited under the hold. Only this time counts towards a trial. */
   #heldSeconds = 0
   #begun = 1

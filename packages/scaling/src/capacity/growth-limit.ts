@@ -47,6 +47,8 @@ export interface GrowthFacts {
 
 /** The instances for a first start double with each second that it takes, up to this number. */
 const FIRST_INSTANCES_MAX = 16
+/** With `auto-tune`, one instance may turn out to be enough for any queue, so they double only in this time. */
+const TUNED_DOUBLING_SECONDS = 3
 /** After a stall, the work for clients that have left takes about this long to end. */
 const AFTER_STALL_SECONDS = 3
 /** Instances are planned for this multiple of the arrivals, and to work off the queue in this time. */
@@ -59,7 +61,7 @@ const QUICK_BACKLOG_SECONDS = 2
 const SETTLED_SECONDS = 0.75
 const AFTER_QUEUE_SECONDS = 10
 /** Longer requests give too few answers by then. A wrong belief would stop instances that are needed. */
-const KNOWN_SECONDS_MAX = 0.3
+const KNOWN_SECONDS_MAX = 1
 /** If the measured instances may be this full, one more is allowed. */
 const FULL_SHARE = 0.8
 
@@ -93,18 +95,20 @@ function limitByAnswers(facts: GrowthFacts): GrowthLimit | undefined {
  * Soon after a backlog, a service keeps what its highest arrivals need, because the policy would take the backlog for a
  * habit. Later, it gets no more than that unless requests wait.
  */
-function countEnough({ seen, estimate, arrivals, sinceBacklogSeconds, filled }: GrowthFacts): number {
+function countEnough({ seen, estimate, arrivals, sinceBacklogSeconds, filled, level }: GrowthFacts): number {
   const isSoon = sinceBacklogSeconds < AFTER_QUEUE_SECONDS
   const isDue = sinceBacklogSeconds > SETTLED_SECONDS && (isSoon || seen.waiting === 0)
   const isKnown = seen.control === 'level' && estimate !== undefined && estimate.baseSeconds <= KNOWN_SECONDS_MAX
   if (!isDue || !isKnown) return Number.POSITIVE_INFINITY
   const busy = Math.max(estimate.instancesFor(arrivals.peak).high, filled)
-  return Math.max(Math.ceil(busy + Math.sqrt(busy)), isSoon ? 0 : seen.requested)
+  // The reserve is the square root of the busy slots.
+  return Math.max(Math.ceil(busy + Math.sqrt(busy / level)), isSoon ? 0 : seen.requested)
 }
 
 /** The longer a start takes, the more waiting a step costs that is too small. */
-function countForStart({ coldSeconds }: GrowthFacts): number {
-  return Math.min(FIRST_INSTANCES_MAX, Math.floor(2 ** (1 + coldSeconds)))
+function countForStart({ coldSeconds, seen }: GrowthFacts): number {
+  const doublings = seen.control === 'level' ? coldSeconds / TUNED_DOUBLING_SECONDS : coldSeconds
+  return Math.min(FIRST_INSTANCES_MAX, Math.floor(2 ** (1 + doublings)))
 }
 
 /** Slots come first while an instance may take as many as it is allowed, and while a silence may be a stall. */
@@ -123,12 +127,16 @@ function limitStalled(seen: Observation, { instances, retries }: Stall, now: num
 
 /** A service gets the instances that it very likely needs, and one step towards those that it may need. */
 function countForStep(facts: GrowthFacts): number {
-  const { seen, estimate, growth, arrivals } = facts
+  const { seen, estimate, growth, arrivals, pulse } = facts
   const { waiting, control } = seen
   const { proven } = growth
   if (control !== 'level' || estimate === undefined) return countBySlots(facts)
+  // The policy's accounts are still full from a queue that has just ended.
+  if (waiting === 0 && facts.sinceBacklogSeconds <= SETTLED_SECONDS) return seen.requested
   if (waiting === 0 && seen.requested < 2 * proven) return 2 * proven
-  const { low, high } = estimate.instancesFor(SPARE_FACTOR * arrivals.lasting + waiting / BACKLOG_SECONDS)
+  // Clients that leave shorten the queue too.
+  const backlog = Math.max(0, waiting / BACKLOG_SECONDS - pulse.left)
+  const { low, high } = estimate.instancesFor(SPARE_FACTOR * arrivals.lasting + backlog)
   const step = Math.min(
     growth.sizeOfStep(estimate),
     Math.max(Math.ceil(high), high > FULL_SHARE * proven ? proven + 1 : 1),

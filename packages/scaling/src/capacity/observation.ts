@@ -27,6 +27,8 @@ export interface Observation {
   /** Set while the healthy instances fill the cores of all hosts. `begun` also counts those that are starting. */
   readonly fullCpu?: { readonly cores: number; readonly begun: number } | undefined
   readonly concurrencyLevel: number
+  /** True if `load-balancing` spreads the requests. By default, they fill the oldest instance first. */
+  readonly isBalanced?: boolean
   /** `ceiling` limits the requests at instances. `level` also starts instances for the rest, as `auto-tune` asks. */
   readonly control: 'instances' | 'ceiling' | 'level'
 }

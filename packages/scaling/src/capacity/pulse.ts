@@ -61,6 +61,8 @@ export interface Stall {
 export class Pulse {
   /** The steps that the present silence has led to. */
   steps = 0
+  /** The clients that have left in about the last second. */
+  left = 0
   stall: Stall | undefined
   stalledAt: number = Number.NEGATIVE_INFINITY
   /** Set if the answers of the last observation have ended a pause. After a long one, they are probably `stale`. */
@@ -113,6 +115,7 @@ export class Pulse {
     this.#answers = kept * this.#answers + work.answers
     this.#answerSeconds = kept * this.#answerSeconds + work.answerSeconds
     this.#dropped = kept * this.#dropped + work.dropped
+    this.left = kept * this.left + work.left
     this.#arrivals += work.arrivals
     const ended = work.arrivals + this.#outstanding - (pending + waiting + streams)
     this.#outstanding = pending + waiting + streams

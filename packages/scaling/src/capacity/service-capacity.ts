@@ -1,6 +1,6 @@
 /**
  * Learns what the instances of one service achieve, and limits its slots and instances to those that add answers (rules
- * H1 to H14). It has no clock and no side effects, so the leader and the simulator run the same code.
+ * H1 to H15). It has no clock and no side effects, so the leader and the simulator run the same code.
  */
 import type { CapacityFinding } from '@waiter/services'
 import type { ScaleSpec } from '../scaling-policy.ts'
@@ -11,6 +11,7 @@ import { CpuHold } from './cpu-hold.ts'
 import type { Estimate } from './estimate.ts'
 import { Growth } from './growth.ts'
 import { type GrowthLimit, limitGrowth } from './growth-limit.ts'
+import { LevelTrial } from './level-trial.ts'
 import type { Observation } from './observation.ts'
 import { Pulse } from './pulse.ts'
 import { rateOf, type Sample, Sampler } from './sampler.ts'
@@ -27,6 +28,8 @@ const CHANGE_FACTOR = 1.3
 const OVERDUE_SECONDS = 0.7
 const SHORT_SECONDS = 0.3
 const CATCH_UP_SECONDS = 2
+/** The first sample takes only one round of requests if the queue is this multiple of the ceiling. */
+const FLOOD_FACTOR = 50
 /** A calm service with one instance is left alone, unless its requests wait this long inside that instance. */
 const INSIDE_WAIT_SECONDS = 0.5
 /** Nobody notices that a request waits inside an instance for one that is shorter than this. */
@@ -37,6 +40,10 @@ const DRAINING_FACTOR = 1.15
 const ROUTINE_DOUBT = 0.4
 const LOSS_DOUBT = 0.3
 const SILENCE_DOUBT = 0.5
+/** A successful trial of the level moves this share of the belief to twice the workers. */
+const TRIAL_SHARE = 0.8
+/** Once the pending requests have grown by this factor, the pauses between tests begin again. */
+const MOVED_FACTOR = 1.7
 /** A queue is not about to end by itself while this share of its answers is replaced by arrivals. */
 const LASTING_SHARE = 0.9
 /** A verdict on the instances is unsure if this many more may be of use. */
@@ -63,6 +70,7 @@ export class ServiceCapacity {
   readonly #doubts = new Backoff()
   readonly #ceiling: Ceiling
   readonly #growth: Growth
+  #levelTrial: LevelTrial | undefined
   #cpuHold: CpuHold | undefined
   #estimate: Estimate | undefined
   #now = 0
@@ -73,6 +81,8 @@ export class ServiceCapacity {
   /** When a queue was last more than a moment's. */
   #backlogAt: number = Number.NEGATIVE_INFINITY
   #usualPending = 0
+  /** The pending requests when the limits were last tested. */
+  #testedPending = 0
   #coldSeconds = 0
   /** The time that requests have spent at instances before the first answer. */
   #unansweredSeconds = 0
@@ -134,18 +144,19 @@ export class ServiceCapacity {
     this.#limitSlots(seen)
     if (model.last !== undefined && (this.#estimate?.room.high ?? NONE) < NONE) this.#growth.noticeStep(seen)
     if (this.control === 'level' && seen.fullCpu !== undefined) this.#cpuHold ??= new CpuHold()
+    const level = Math.min(seen.concurrencyLevel, this.level)
     this.growthLimit = limitGrowth({
       seen,
       estimate: this.#estimate,
       growth: this.#growth,
       pulse: this.#pulse,
-      level: Math.min(seen.concurrencyLevel, this.level),
+      level,
       isHeldBack: this.#isHeldBack(seen),
       arrivals: this.#arrivals,
       requestSeconds,
       coldSeconds: this.#coldSeconds,
       sinceBacklogSeconds: this.#now - this.#backlogAt,
-      filled: this.#usualPending / this.#slotsEach(seen),
+      filled: this.#usualPending / level,
       byCpu: this.#cpuHold?.limit(seen, this.#growth.finding, this.#now) ?? NONE,
       now: this.#now,
     })
@@ -179,6 +190,7 @@ export class ServiceCapacity {
     this.#usualPending += Math.min(1, seconds / SMOOTHING_SECONDS) * (pending - this.#usualPending)
     if (healthy === 0) this.#coldSeconds = waiting > 0 && this.#healthy === 0 ? this.#coldSeconds + seconds : 0
     if (healthy === 0 && model.hasAnswers) model.sleep()
+    if (healthy === 0) this.#levelTrial = undefined
     this.#isTakeover &&= healthy > 0
     this.#unansweredSeconds = model.hasAnswers || healthy === 0 ? 0 : this.#unansweredSeconds + work.pendingSeconds
     if (!this.#isCalm && healthy > 0) return
@@ -212,7 +224,8 @@ export class ServiceCapacity {
     const filled = waiting > 0 ? before : Math.min(before, Math.ceil(pending / this.#slotsEach(seen)))
     sampler.add(seen, filled, isWarming || (healthy > 1 && this.#isDraining(seen)))
     const hasRoom = this.control === 'level' && (this.#estimate?.room.middle ?? 0) > 2 * ceiling.limit
-    const sample = sampler.take(model.baseSeconds, ceiling.isRising || hasRoom)
+    const isFlooded = model.last === undefined && waiting > FLOOD_FACTOR * ceiling.limit
+    const sample = sampler.take(model.baseSeconds, ceiling.isRising || hasRoom || isFlooded)
     if (sample === undefined) return undefined
     // Without `auto-tune`, the model matters only while requests keep waiting.
     if (this.control !== 'level' && !sample.isQueued && this.#growth.cap === NONE) model.startOver(sample)
@@ -227,9 +240,14 @@ export class ServiceCapacity {
     const isDoubted = this.#doubtIfDue(sample, seen) || (this.#isTakeover && sample.isQueued)
     this.#isTakeover = false
     const estimate = this.#estimate
-    ceiling.review(sample, estimate, !isDraining && !this.#pulse.isDropping)
+    ceiling.review(sample, estimate, !isDraining && !this.#pulse.isDropping, growth.cap < NONE)
     if (estimate !== undefined && (!ceiling.isDipping || !isDraining)) ceiling.reviewDip(sample, estimate, isDoubted)
     growth.review(sample, estimate, seen, now)
+    if (this.level < NONE && seen.healthy > 1 && !seen.isBalanced) this.#levelTrial ??= new LevelTrial()
+    if (this.#levelTrial?.review(sample, this.level, seen)) {
+      this.#model.raiseWorkers(TRIAL_SHARE)
+      this.#estimate = this.#model.estimate(seen)
+    }
     if (sample.isQueued && !isDraining && sample.pending > (this.#fullest?.pending ?? 0)) this.#fullest = sample
   }
 
@@ -241,6 +259,8 @@ export class ServiceCapacity {
     const isTestable = sample.isQueued && !sample.isDisturbed && !this.#ceiling.isDipping
     const hasAllSlots = this.control === 'level' && this.slots === NONE
     if (!isTestable || !(hasAllSlots || isFull(sample, this.#estimate?.bestSlots ?? NONE))) return false
+    if (sample.pending > MOVED_FACTOR * this.#testedPending) doubts.reset()
+    if (doubts.count === 0 || now >= doubts.dueAt) this.#testedPending = sample.pending
     if (doubts.count === 0) doubts.postpone(now)
     if (now < doubts.dueAt || this.#arrivals.lasting < LASTING_SHARE * rateOf(sample)) return false
     doubts.postpone(now)
@@ -265,7 +285,7 @@ export class ServiceCapacity {
     if (isLong) model.doubt(SILENCE_DOUBT, 'all')
     if (isLong) growth.relax()
     const silence = pulse.explainSilence(seen, now)
-    if (this.#isHeldBack(seen)) ceiling.widen(seen, silence, isLong || silence === 'burst')
+    if (this.#isHeldBack(seen)) ceiling.widen(seen, silence, isLong || (silence === 'burst' && growth.cap === NONE))
     else growth.proven = Math.max(growth.proven, seen.healthy)
   }
 
@@ -274,8 +294,10 @@ export class ServiceCapacity {
     const [model, ceiling, before] = [this.#model, this.#ceiling, this.#healthy]
     const estimate = this.#isLeftAlone(seen) ? undefined : this.#estimate
     const { limit } = ceiling
-    if (estimate !== undefined && healthy > before && before > 0) ceiling.follow(healthy / before, estimate)
-    ceiling.update(seen, estimate, model.hasAnswers, this.#growth.cap < NONE)
+    const isShared = this.#growth.cap < NONE
+    if (estimate !== undefined && healthy > before && before > 0 && !isShared)
+      ceiling.follow(healthy / before, estimate)
+    ceiling.update(seen, estimate, model.hasAnswers, isShared)
     const hasMoved = model.last !== undefined && Math.max(ceiling.limit / limit, limit / ceiling.limit) > CHANGE_FACTOR
     if (hasMoved || (healthy === requested && healthy >= CHANGE_FACTOR * before)) this.#sampler.restart()
     if (this.control === 'instances') return
@@ -287,7 +309,8 @@ export class ServiceCapacity {
     if (this.control === 'level') this.level = this.#chooseLevel(seen, estimate, most / instances)
     // Without a queue, a spare slot would only make a request wait inside a busy instance while another one is idle.
     const isSpread = healthy > 1 && waiting === 0 && model.baseSeconds > BRIEF_SECONDS
-    const slots = Math.min(most, isSpread ? instances * this.level + this.#streams : NONE)
+    const onTrial = waiting === 0 && this.#levelTrial?.isRunning ? 2 * instances * this.level + this.#streams : 0
+    const slots = Math.max(onTrial, Math.min(most, isSpread ? instances * this.level + this.#streams : NONE))
     this.slots = slots < concurrencyLevel * instances ? slots : NONE
   }
 
@@ -308,7 +331,8 @@ export class ServiceCapacity {
     const isCatchingUp = (last === undefined || isQuick) && this.#now < this.#emptyAt + CATCH_UP_SECONDS
     const isOverdue = waiting > 0 && this.#now > this.#emptyAt + OVERDUE_SECONDS
     const { low = 1, middle = NONE } = estimate?.workers ?? {}
-    const likely = HEADROOM * middle + streams / Math.max(1, healthy)
+    // Between one worker and two, a second slot may double the time of a request. A trial of the level can add it later.
+    const likely = (middle < 2 ? 1 : HEADROOM * middle) + streams / Math.max(1, healthy)
     const isBySlots = !isCatchingUp && (isOverdue || healthy > 1)
     return Math.max(1, Math.round(isBySlots ? Math.min(likely, Math.max(slotsEach, low)) : likely))
   }

@@ -79,6 +79,11 @@ export class ServiceModel {
     this.#estimate = undefined
   }
 
+  raiseWorkers(share: number): void {
+    this.#belief?.raiseWorkers(share)
+    this.#estimate = undefined
+  }
+
   /** Takes a sample's time as the base time, and forgets everything else. */
   startOver(sample: Sample): void {
     this.#reset({ time: sample.time, count: sample.answers, pending: Math.max(1, sample.pending), isSteady: true })

@@ -28,7 +28,11 @@ export class Noise {
   }
 
   /** Lets some time pass, and returns the factors for the speed of the cores and of the dependency. */
-  advance(seconds: number, starts: number, excessStarts: number): { readonly cores: number; readonly dependency: number } {
+  advance(
+    seconds: number,
+    starts: number,
+    excessStarts: number,
+  ): { readonly cores: number; readonly dependency: number } {
     const kept = Math.exp(-seconds / WANDER.seconds)
     const change = drawLogNormal(this.#prng, 1, WANDER.spread * Math.sqrt(1 - kept ** 2))
     this.#wander = kept * this.#wander + Math.log(change)
