@@ -75,6 +75,6 @@ export class HistoryDirectory implements HistoryFolder {
 
   #pathOf(name: string): string {
     if (NAME.test(name)) return join(this.#options.path, name)
-    throw new WaiterError('This is not the name of a history file.', { code: 'WTR_PROTOCOL', status: 400 })
+    throw new WaiterError('This is not the name of a file of statistics.', { code: 'WTR_PROTOCOL', status: 400 })
   }
 }
