@@ -375,6 +375,7 @@ t.test('H15 twice the slots are tried until requests become slower', async t => 
   }
   t.strictSame(review(0.1, 2, { isQueued: true }), [false, false])
   t.strictSame(review(0.1, 2, { pending: 2 }), [false, false], 'no instance would use the slots')
+  t.strictSame(review(0.1, 2, { answers: 10 }), [false, false])
   t.strictSame(review(0.5, 2), [false, false], 'long requests')
   t.strictSame(review(0.1, 2), [false, true])
   t.strictSame(review(0.105, 2), [true, false])
@@ -383,6 +384,19 @@ t.test('H15 twice the slots are tried until requests become slower', async t => 
   t.strictSame(review(0.15, 4), [false, false])
   review(0.1, 4)
   t.strictSame(review(0.1, 4), [false, false], 'no trial follows one that has failed')
+})
+
+t.test('H15 a waiting request ends the trials, and brief requests get none', async t => {
+  const trial = new LevelTrial()
+  const review = () => trial.review({ time: 0.1, variance: 0, answers: 100, pending: 12 }, 2, seenOf({ healthy: 4 }))
+  review()
+  review()
+  trial.watch(seenOf({}))
+  t.ok(trial.isRunning)
+  trial.watch(seenOf({ waiting: 1 }))
+  t.strictSame([review(), review(), review(), trial.isRunning], [false, false, false, false])
+  const { states } = run({ application: { workers: 1, waitSeconds: 0.05 }, load: [{ seconds: 60, rate: 50 }] })
+  t.ok(states.every(({ at, level }) => at < 15 || level <= 2))
 })
 
 t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {

@@ -137,6 +137,7 @@ export class ServiceCapacity {
     this.#followQueue(seen)
     this.#arrivals.add(seen.work.arrivals, seen.seconds, requestSeconds)
     this.#pulse.observe(seen, this.#healthy > 0, this.#now)
+    this.#levelTrial?.watch(seen)
     const sample = this.#measure(seen)
     this.#estimate = this.control === 'level' || model.last?.isQueued ? model.estimate(seen) : undefined
     if (sample !== undefined) this.#review(sample, seen)
@@ -243,7 +244,9 @@ export class ServiceCapacity {
     ceiling.review(sample, estimate, !isDraining && !this.#pulse.isDropping, growth.cap < NONE)
     if (estimate !== undefined && (!ceiling.isDipping || !isDraining)) ceiling.reviewDip(sample, estimate, isDoubted)
     growth.review(sample, estimate, seen, now)
-    if (this.level < NONE && seen.healthy > 1 && !seen.isBalanced) this.#levelTrial ??= new LevelTrial()
+    // Instances of brief requests have spare slots anyway, so a trial would change nothing.
+    if (seen.isBalanced || this.#model.baseSeconds <= BRIEF_SECONDS) this.#levelTrial = undefined
+    else if (this.level < NONE && seen.healthy > 1) this.#levelTrial ??= new LevelTrial()
     if (this.#levelTrial?.review(sample, this.level, seen)) {
       this.#model.raiseWorkers(TRIAL_SHARE)
       this.#estimate = this.#model.estimate(seen)
@@ -309,7 +312,7 @@ export class ServiceCapacity {
     if (this.control === 'level') this.level = this.#chooseLevel(seen, estimate, most / instances)
     // Without a queue, a spare slot would only make a request wait inside a busy instance while another one is idle.
     const isSpread = healthy > 1 && waiting === 0 && model.baseSeconds > BRIEF_SECONDS
-    const onTrial = waiting === 0 && this.#levelTrial?.isRunning ? 2 * instances * this.level + this.#streams : 0
+    const onTrial = this.#levelTrial?.isRunning ? 2 * instances * this.level + this.#streams : 0
     const slots = Math.max(onTrial, Math.min(most, isSpread ? instances * this.level + this.#streams : NONE))
     this.slots = slots < concurrencyLevel * instances ? slots : NONE
   }
