@@ -291,6 +291,14 @@ t.test('H10 work for clients that have left gets no instances, and the service r
   t.equal(share(28, 35), 1)
 })
 
+t.test('H10 a stall does not end the starts that began before it', async t => {
+  const capacity = new ServiceCapacity(seenOf({}))
+  for (let step = 0; step < 10; step++) capacity.observe({ ...steady(4, 0.1), requested: 4 })
+  const work = { ...NO_WORK, left: 3, dropped: 3 }
+  for (let step = 0; step < 20; step++) capacity.observe(seenOf({ work, pending: 4, waiting: 50, requested: 6 }))
+  t.strictSame(capacity.growthLimit, { atMost: 4, cause: 'stall' })
+})
+
 t.test('H11 streams keep their slots, and instances that they fill are not limited', async t => {
   const capacity = new ServiceCapacity(seenOf({}))
   capacity.observe(seenOf({ streams: 100 }))

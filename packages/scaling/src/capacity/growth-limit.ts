@@ -36,7 +36,7 @@ export interface GrowthFacts {
   readonly requestSeconds: number
   /** For how long requests have waited for the first of the present instances. */
   readonly coldSeconds: number
-  /** The time since a queue was last more than a moment's. */
+  /** The time since a queue was last more than a moment's, or since a trial raised the level. Both leave spare instances. */
   readonly sinceBacklogSeconds: number
   /** The instances that the recent mean of the pending requests fills. Single requests must not move a limit. */
   readonly filled: number

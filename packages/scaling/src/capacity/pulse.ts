@@ -53,7 +53,7 @@ export type Silence = 'first-requests' | 'burst' | 'stall'
 
 /** A time in which instances answer nothing before their clients leave. */
 export interface Stall {
-  /** The healthy instances at the last answer. */
+  /** The instances at the last answer, including those that were starting. */
   readonly instances: number
   readonly retries: Backoff
 }
@@ -110,7 +110,8 @@ export class Pulse {
   }
 
   /** @param wasServing true if an instance was healthy at the last observation */
-  observe({ seconds, work, pending, waiting, streams, healthy }: Observation, wasServing: boolean, now: number): void {
+  observe(seen: Observation, wasServing: boolean, now: number): void {
+    const { seconds, work, pending, waiting, streams, healthy, requested } = seen
     const kept = Math.exp(-seconds)
     this.#answers = kept * this.#answers + work.answers
     this.#answerSeconds = kept * this.#answerSeconds + work.answerSeconds
@@ -129,7 +130,7 @@ export class Pulse {
       this.steps = 0
       this.#noteArrivals(now)
       this.stall = undefined
-      this.#instancesBefore = Math.max(1, healthy)
+      this.#instancesBefore = Math.max(1, requested)
     }
     if (isFlowing || healthy === 0 || !wasServing) this.#answeredAt = now
     if (this.#answeredAt === now || waiting === 0) this.#silentSince = now

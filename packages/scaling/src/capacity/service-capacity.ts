@@ -80,6 +80,8 @@ export class ServiceCapacity {
   #emptyAt = 0
   /** When a queue was last more than a moment's. */
   #backlogAt: number = Number.NEGATIVE_INFINITY
+  /** When a trial of the level last succeeded. */
+  #raisedAt: number = Number.NEGATIVE_INFINITY
   #usualPending = 0
   /** The pending requests when the limits were last tested. */
   #testedPending = 0
@@ -156,7 +158,7 @@ export class ServiceCapacity {
       arrivals: this.#arrivals,
       requestSeconds,
       coldSeconds: this.#coldSeconds,
-      sinceBacklogSeconds: this.#now - this.#backlogAt,
+      sinceBacklogSeconds: this.#now - Math.max(this.#backlogAt, this.#raisedAt),
       filled: this.#usualPending / level,
       byCpu: this.#cpuHold?.limit(seen, this.#growth.finding, this.#now) ?? NONE,
       now: this.#now,
@@ -249,6 +251,7 @@ export class ServiceCapacity {
     else if (this.level < NONE && seen.healthy > 1) this.#levelTrial ??= new LevelTrial()
     if (this.#levelTrial?.review(sample, this.level, seen)) {
       this.#model.raiseWorkers(TRIAL_SHARE)
+      this.#raisedAt = now
       this.#estimate = this.#model.estimate(seen)
     }
     if (sample.isQueued && !isDraining && sample.pending > (this.#fullest?.pending ?? 0)) this.#fullest = sample
