@@ -383,10 +383,10 @@ t.test('H15 twice the slots are tried until requests become slower', async t => 
   }
   t.strictSame(review(0.1, 2, { isQueued: true }), [false, false])
   t.strictSame(review(0.1, 2, { pending: 2 }), [false, false], 'no instance would use the slots')
-  t.strictSame(review(0.1, 2, { answers: 10 }), [false, false])
   t.strictSame(review(0.5, 2), [false, false], 'long requests')
   t.strictSame(review(0.1, 2), [false, true])
-  t.strictSame(review(0.105, 2), [true, false])
+  t.strictSame(review(0.105, 2, { answers: 50 }), [false, true], 'short samples add up')
+  t.strictSame(review(0.105, 2, { answers: 50 }), [true, false])
   t.strictSame(review(0.105, 4), [false, false])
   t.strictSame(review(0.105, 4), [false, true])
   t.strictSame(review(0.15, 4), [false, false])
@@ -394,14 +394,14 @@ t.test('H15 twice the slots are tried until requests become slower', async t => 
   t.strictSame(review(0.1, 4), [false, false], 'no trial follows one that has failed')
 })
 
-t.test('H15 a waiting request ends the trials, and brief requests get none', async t => {
+t.test('H15 a long queue ends the trials, and brief requests get none', async t => {
   const trial = new LevelTrial()
   const review = () => trial.review({ time: 0.1, variance: 0, answers: 100, pending: 12 }, 2, seenOf({ healthy: 4 }))
   review()
   review()
-  trial.watch(seenOf({}))
+  trial.watch(seenOf({ waiting: 1, pending: 12 }))
   t.ok(trial.isRunning)
-  trial.watch(seenOf({ waiting: 1 }))
+  trial.watch(seenOf({ waiting: 13, pending: 12 }))
   t.strictSame([review(), review(), review(), trial.isRunning], [false, false, false, false])
   const { states } = run({ application: { workers: 1, waitSeconds: 0.05 }, load: [{ seconds: 60, rate: 50 }] })
   t.ok(states.every(({ at, level }) => at < 15 || level <= 2))
@@ -413,6 +413,8 @@ t.test('H7 a burst counts once, although it is both arrivals and a queue', async
   const times = { requestSeconds: 0.05, coldSeconds: 0.3, sinceBacklogSeconds: 0, now: 1 }
   const limit = limitGrowth({ seen, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 })
   t.equal(limit.atMost, Math.ceil(1.3 * 300 * 0.05))
+  const held = { ...seen, requested: 4, held: 2 }
+  t.equal(limitGrowth({ seen: held, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 }).atMost, 16)
 })
 
 t.test('any observations leave a service at least one slot and one instance', async t => {

@@ -32,6 +32,7 @@ export function observeCapacity(
     healthy,
     requested,
     fullCpu: filledCores > 0 ? { cores: filledCores, begun: scheduled } : undefined,
+    held: service.obstacles.shortage === null ? Math.max(0, requested - scheduled) : 0,
     concurrencyLevel: definition.effective['concurrency-level'],
     isBalanced: definition.effective['load-balancing'] !== 'oldest',
     control,

@@ -85,7 +85,8 @@ function limitByAnswers(facts: GrowthFacts): GrowthLimit | undefined {
   if (waitsForSlots(facts)) return { atMost: Math.max(1, requested), cause: 'more-slots' }
   const enough = countEnough(facts) + forStreams
   // Starts that are under way end when the queue has gone, unless something else justifies them.
-  const atMost = Math.max(waiting > 0 ? requested : healthy, Math.min(growth.target, countForStep(facts)) + forStreams)
+  const step = Math.min(growth.target, countForStep(facts), countForHosts(seen))
+  const atMost = Math.max(waiting > 0 ? requested : healthy, step + forStreams)
   if (enough < atMost) return { atMost: enough, cause: 'enough' }
   if (healthy > 0) return { atMost, cause: 'step' }
   return { atMost: Math.max(atMost, countForStart(facts)), cause: 'first-start' }
@@ -103,6 +104,11 @@ function countEnough({ seen, estimate, arrivals, sinceBacklogSeconds, filled, le
   const busy = Math.max(estimate.instancesFor(arrivals.peak).high, filled)
   // The reserve is the square root of the busy slots.
   return Math.max(Math.ceil(busy + Math.sqrt(busy / level)), isSoon ? 0 : seen.requested)
+}
+
+/** While hosts hold starts back, further requests for instances would only lengthen that queue. */
+function countForHosts({ requested, held = 0 }: Observation): number {
+  return held > 0 ? Math.max(FIRST_INSTANCES_MAX, 2 * (requested - held)) : Number.POSITIVE_INFINITY
 }
 
 /** The longer a start takes, the more waiting a step costs that is too small. */

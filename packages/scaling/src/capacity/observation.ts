@@ -26,6 +26,8 @@ export interface Observation {
   readonly requested: number
   /** Set while the healthy instances fill the cores of all hosts. `begun` also counts those that are starting. */
   readonly fullCpu?: { readonly cores: number; readonly begun: number } | undefined
+  /** The requested instances whose start has not begun although there is room, as when hosts have no free core. */
+  readonly held?: number
   readonly concurrencyLevel: number
   /** True if `load-balancing` spreads the requests. By default, they fill the oldest instance first. */
   readonly isBalanced?: boolean
