@@ -338,7 +338,7 @@ export class ServiceCapacity {
     const isOverdue = waiting > 0 && this.#now > this.#emptyAt + OVERDUE_SECONDS
     const { low = 1, middle = NONE } = estimate?.workers ?? {}
     // Between one worker and two, a second slot may double the time of a request. A trial of the level can add it later.
-    const likely = (middle < 2 ? 1 : HEADROOM * middle) + streams / Math.max(1, healthy)
+    const likely = (middle < 2 && baseSeconds > BRIEF_SECONDS ? 1 : HEADROOM * middle) + streams / Math.max(1, healthy)
     const isBySlots = !isCatchingUp && (isOverdue || healthy > 1)
     return Math.max(1, Math.round(isBySlots ? Math.min(likely, Math.max(slotsEach, low)) : likely))
   }
