@@ -61,7 +61,7 @@ const QUICK_BACKLOG_SECONDS = 2
 const SETTLED_SECONDS = 0.75
 const AFTER_QUEUE_SECONDS = 10
 /** Longer requests give too few answers by then. A wrong belief would stop instances that are needed. */
-const KNOWN_SECONDS_MAX = 1
+const KNOWN_SECONDS_MAX = 0.3
 /** If the measured instances may be this full, one more is allowed. */
 const FULL_SHARE = 0.8
 
