@@ -4,7 +4,7 @@ import type { Target } from './traffic.ts'
 
 /** `waiter deploy` gives this limit to a token without `auto-tune`. */
 const DEPLOY_CONCURRENCY_LEVEL = 80
-/** It gives a new token these. */
+/** `waiter deploy` writes these keys into a new token. */
 const AUTO_TUNED = { 'auto-tune': true, 'concurrency-level': 250 } as const
 const CALL_MS_MAX = 60_000
 /** An overloaded cluster may have no leader for a moment. */

@@ -1,4 +1,4 @@
-// It drains a node and deletes the leader, so `test-main.ts` runs it alone.
+// This test drains a node and deletes the leader, so `test-main.ts` runs it alone.
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'

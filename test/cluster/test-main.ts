@@ -21,7 +21,7 @@ const JOBS = 3
 const CONTRACT = 'test/cluster/contract.test.ts'
 /** They disturb the nodes and the installation, so they run last and alone, in this order. */
 const DISTURBING = ['test/cluster/single-instance.test.ts', 'test/cluster/disruptions.test.ts']
-/** It installs the latest release and upgrades it. Unless it is skipped, the other tests use that installation. */
+/** This test installs the latest release and upgrades it. If it runs, the other tests use that installation. */
 const UPGRADE = 'test/cluster/upgrade.test.ts'
 
 process.chdir(ROOT)

@@ -16,7 +16,7 @@ export interface SimulatedFigures {
   readonly instanceSeconds: number
 }
 
-/** What both contestants meet, apart from the case. */
+/** Both contestants of a case run on this kind of host, and with this seed. */
 export type Conditions = Pick<WorldSetup, 'hostKind' | 'seed'>
 
 export function simulateDefault({ scenario }: DrawnCase, conditions: Conditions): SimulatedFigures {
