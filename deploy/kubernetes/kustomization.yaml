@@ -1,5 +1,5 @@
 # kubectl apply -k deploy/kubernetes
-# Your own changes belong here. docs/operations/kubernetes-install.md explains them.
+# Your own changes belong here. docs/operations/kubernetes-kustomize.md explains them.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

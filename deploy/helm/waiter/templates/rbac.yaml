@@ -42,7 +42,7 @@ rules:
     resources: [limitranges] # for standby
     verbs: [list]
   - apiGroups: [metrics.k8s.io]
-    resources: [pods] # for memory and CPU in the history
+    resources: [pods] # for memory and CPU in the statistics
     verbs: [list]
   {{- if and $.Values.dnsNames $hasObjects }}
   - apiGroups: [""]
