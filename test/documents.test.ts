@@ -62,7 +62,7 @@ t.test('all links in the documents resolve', t => {
     'packages/*/*.md',
     'packages/*/src/**/*.md',
     'benchmarks/README.md',
-    'benchmarks/*/README.md',
+    'benchmarks/*/*.md',
     'deploy/README.md',
     'deploy/*/README.md',
     'test/*/README.md',

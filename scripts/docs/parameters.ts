@@ -38,7 +38,7 @@ const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it
 `
 
 const OVERRIDES = `An administrator or the service's manager can change these while the service runs, without a new version
-(\`POST /apps/ID/override\`, [services.md](../guides/services.md#changing-a-service-that-runs)):
+([\`POST /apps/ID/override\`](api.md#services)). The service keeps its id, and its instances go on. \`DELETE\` undoes the changes.
 `
 
 const NO_EFFECT = `These are accepted for descriptions that were written for the original Waiter, and do nothing. The answer to a write names
