@@ -3,13 +3,18 @@
  * need root or Kubernetes. `documents.test.ts` validates the configurations of all pages.
  */
 import { spawn } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer, type RequestListener } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import {
   claimPorts,
   eventually,
+  fastKitchenCommand,
   freePort,
   guestEnvironment,
   makeCertificate,
@@ -17,6 +22,7 @@ import {
   startGuard,
   startWaiter,
 } from '@waiter/testkit'
+import { type FakeCluster, startFakeCluster } from '@waiter/testkit/kubernetes'
 import { FakeMarathon } from '@waiter/testkit/marathon'
 import { FakeMesos } from '@waiter/testkit/mesos'
 import { missingRedis, RedisServer } from '@waiter/testkit/redis'
@@ -24,10 +30,13 @@ import t, { type Test } from 'tap'
 import { parse } from 'yaml'
 import { type Example, missingLines, readExamples } from './support/console-examples.ts'
 import { maskIds, openPageShell, type PageShell } from './support/follow-page.ts'
+import { readSpans } from './support/otlp.ts'
+import { describeService, helloService, postToken } from './support/services.ts'
 import { createHosts } from './support/several-hosts.ts'
 
 const TEST_MS_MAX = 420_000
 const START_MS_MAX = 120_000
+const KEY = 'the-key-of-admin'
 const GUEST = guestEnvironment(resolve('.'))
 const PATH = `${resolve('node_modules/.bin')}:${GUEST['PATH'] ?? process.env.PATH}`
 
@@ -44,7 +53,8 @@ t.test('one host starts, shows logs, statistics and disks, restores a backup, an
   const stop = await startInTerminal(t, up, { home, port, last })
   await shell.run(`cp -r '${resolve('examples/hello')}' shop`)
   await shell.follow(t, [{ command: 'waiter deploy shop', output: [] }])
-  for (const page of ['logs', 'statistics', 'disk-space', 'backups']) await shell.follow(t, readConsole(page))
+  for (const page of ['logs', 'statistics', 'monitoring', 'disk-space', 'backups'])
+    await shell.follow(t, readConsole(page))
   await shell.follow(t, readConsole('backups', 1))
   t.match((await shell.run('curl -s http://shop.localhost:9091/')).printed, /^Hello from process/)
   await stop()
@@ -52,6 +62,48 @@ t.test('one host starts, shows logs, statistics and disks, restores a backup, an
   const stopSupervisor = await startInTerminal(t, { ...up, command: 'waiter supervise' }, { home, port, last })
   await shell.follow(t, readConsole('running', 1))
   await stopSupervisor()
+})
+
+t.test('one host has quotas, sends traces, and keeps an instance on standby', async t => {
+  const spans: string[] = []
+  await using collector = createServer(async (request, response) => {
+    spans.push(...readSpans(await buffer(request).catch(() => Buffer.alloc(0))).map(({ name }) => name))
+    response.end()
+  }).listen(0, '127.0.0.1')
+  await once(collector, 'listening')
+  const { port } = collector.address() as AddressInfo
+  const [capacity, standby] = ['capacity', 'standby'].map(page => parse(readBlock(page, 'yaml')).scaling)
+  const tracing = parse(readBlock('tracing', 'yaml').replace('localhost:4318', `127.0.0.1:${port}`))
+  await using waiter = await startWaiter({ config: { ...tracing, scaling: { ...capacity, ...standby } } })
+
+  t.match((await postToken(waiter, 'large', helloService('large', { cpus: 17 }))).text, /warnings.*scaling\.quotas/)
+  t.match(await waiter.request({ headers: { 'x-waiter-token': 'large' } }), { status: 503, text: /scaling\.quotas/ })
+
+  // Standby is for slow starters. With this price, the policy gives up an idle instance within seconds.
+  await postToken(waiter, 'shop', describeService(`sleep 0.3; ${fastKitchenCommand()}`, { price: 1, wear: 0 }))
+  const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`
+  t.equal((await waiter.request({ headers: { 'x-waiter-token': 'shop', traceparent } })).status, 200)
+  await t.resolves(eventually(() => spans.includes('GET shop') || undefined, 'the span of the request'))
+  const findStandby = async () => (await waiter.api('/explain?name=shop')).status.standby
+  await eventually(findStandby, 'standby', { timeoutMs: START_MS_MAX, everyMs: 500 })
+  const shell = await openShell(t, t.testdir(), waiter.port)
+  t.match((await shell.run('waiter status')).printed, /standby/)
+})
+
+t.test('a self-signed certificate gives HTTPS', async t => {
+  const home = t.testdir()
+  const { first: port, last } = await claimPorts()
+  const shell = await openShell(t, home, port)
+  const [certify, configure, start, ask] = readConsole('https').map(({ command, output }) => ({
+    command: command.replace('9443', String(port + 1)),
+    output,
+  })) as [Example, Example, Example, Example]
+  await shell.follow(t, [certify, configure])
+  // `npm start` would run in the checkout.
+  const command = start.command.replace('npm start --', 'waiter up --nodes 1')
+  const stop = await startInTerminal(t, { command, output: ['Waiter is ready.'] }, { home, port, last })
+  await shell.follow(t, [ask])
+  await stop()
 })
 
 t.test('three hosts with a login and mutual TLS form a cluster', async t => {
@@ -109,6 +161,83 @@ t.test('Waiter keeps its tokens in a Redis with a login and TLS', { skip: missin
   t.match(await redis.call('HKEYS', 'waiter:{store}:data'), 'tokens/shop')
 })
 
+t.test('on the test double of Kubernetes, a token scales, and a folder runs with a hook for node drains', async t => {
+  // Only a second pod lets the parallel requests end. curl sends the first of them alone.
+  const nginx: RequestListener = (request, response) => {
+    const isReady = () => ['/', '/?1'].includes(request.url ?? '') || cluster.pods().length > 1
+    cluster.until(isReady, 'a second pod', { timeoutMs: START_MS_MAX }).then(
+      () => response.end('Welcome to nginx!'),
+      () => response.destroy(),
+    )
+  }
+  const images = { 'nginx:stable': { serve: () => nginx }, node: { command: ['node'] } }
+  await using cluster: FakeCluster = await startFakeCluster({ images })
+  cluster.createNamespace('waiter-services')
+  const port = await freePort()
+  const [own, folders] = ['kubernetes', 'releases-on-platforms'].map(
+    page => parse(readBlock(page, 'yaml').replace('waiter.waiter.svc', `127.0.0.1:${port}`))['scheduler-config'],
+  )
+  const kubernetes = { ...own.kubernetes, ...folders.kubernetes, 'release-image': 'node' }
+  await using waiter = await startWaiter({
+    args: ['--port', String(port)],
+    config: {
+      'scheduler-config': { ...own, ...folders, kubernetes },
+      'authenticator-config': {
+        kind: 'api-keys',
+        'api-keys': { keys: [{ user: 'admin', sha256: hash('sha256', KEY) }] },
+      },
+    },
+    environment: { KUBECONFIG: cluster.kubeconfigPath },
+  })
+  const home = t.testdir()
+  const shell = await openShell(t, home, 0)
+  const follow = (command: string, ...output: string[]) =>
+    shell.follow(t, [{ command: command.replace(':9091', `:${port}`), output }])
+  await follow(`key=${KEY}; echo "$key" | waiter login ${waiter.url}`)
+  const [create = '', ask = '', burst = ''] = [0, 1, 2].map(index => readBlock('kubernetes', 'sh', index))
+  // The pods of the double share this machine's ports.
+  await follow(create.replace('PORT 80', `PORT ${await freePort()}`))
+  t.strictSame(cluster.pods(), [])
+  await follow(ask, 'Welcome to nginx!')
+  await follow(burst.replace(/^.*kubectl.*\n/, '').replace('100000', '40'))
+  t.ok(cluster.pods('waiter-services').length > 1)
+  await follow('waiter show web && waiter logs web')
+
+  await shell.run(`cp -r '${resolve('examples/hello')}' shop`)
+  const env = [{ name: 'HOST', valueFrom: { fieldRef: { fieldPath: 'status.podIP' } } }]
+  const ownAddress = `pod-template: ${JSON.stringify({ spec: { containers: [{ name: 'app', env }] } })}\n`
+  appendFileSync(join(home, 'shop/waiter-app.yaml'), readBlock('kubernetes-stops', 'yaml') + ownAddress)
+  await follow('waiter deploy shop --watch-secs 0')
+  await follow(ask.replace('web', 'shop'), 'Hello from process 10976')
+  t.match(JSON.stringify(cluster.pods()), /"preStop".*-lt 120 /)
+})
+
+t.test('a service with an image runs on the first of two clusters, and moves to the second', async t => {
+  const open = (name: string) => {
+    const serve = (): RequestListener => (_, response) => response.end(name)
+    return startFakeCluster({
+      images: { 'registry.example.com/shop:6': { serve }, 'registry.example.com/shop:7': { serve } },
+    })
+  }
+  await using east = await open('east')
+  await using west = await open('west')
+  const files = Object.entries({ east, west }).map(([name, one]) => [
+    name,
+    one.kubeconfig().replaceAll(/(?<=:)"(?:fake|user)"/g, `"${name}"`),
+  ])
+  const home = t.testdir(Object.fromEntries(files))
+  const environment = { KUBECONFIG: `${home}/east:${home}/west` }
+  await using waiter = await startWaiter({ config: parse(readBlock('platforms', 'yaml')), environment })
+  const ask = async () => (await waiter.request({ headers: { 'x-waiter-token': 'shop' } })).text
+  await postToken(waiter, 'shop', { image: 'registry.example.com/shop:6', cpus: 0.1, mem: 64, version: '1' })
+  t.equal(await ask(), 'east')
+  const shell = await openShell(t, home, waiter.port)
+  await shell.follow(t, [{ command: readBlock('platforms', 'sh'), output: [] }])
+  await t.resolves(
+    eventually(async () => (await ask()) === 'west' || undefined, 'the move', { timeoutMs: START_MS_MAX }),
+  )
+})
+
 t.test('Waiter reaches the test double of Mesos', async t => {
   await using mesos = await FakeMesos.start({ masters: 2, agents: [{}] })
   await checkPlatform(t, 'mesos', mesos.urls)
@@ -131,7 +260,7 @@ async function checkPlatform(t: Test, page: string, urls: readonly string[]): Pr
 
 /** Returns the text of a page's first code block in this language, or of a later one. */
 function readBlock(page: string, language: string, index = 0): string {
-  const blocks = readFileSync(`docs/operations/${page}.md`, 'utf8').matchAll(/^```(\w*)\n(.*?)^```/gms)
+  const blocks = readFileSync(`docs/operations/${page}.md`, 'utf8').matchAll(/^ *```(\w*)\n(.*?)^ *```/gms)
   const text = [...blocks].filter(block => block[1] === language)[index]?.[2]
   if (text === undefined) throw new Error(`${page}.md has no block ${index} of the language '${language}'`)
   return text
