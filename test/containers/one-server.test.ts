@@ -1,6 +1,7 @@
-// Follows the five commands of docs/operations/one-server.md. The changes to /etc, /opt and /var stay in memory.
+// Follows the five commands of docs/operations/one-server.md, and the opening of https.md. The changes to /etc, /opt and
+// /var stay in memory.
 import { exec } from 'node:child_process'
-import { existsSync, linkSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { readExamples } from '../support/console-examples.ts'
@@ -8,6 +9,7 @@ import { startPebble } from '../support/pebble.ts'
 import { engine, IMAGES } from './fixture.ts'
 
 const SITE = 'www.example.com'
+const VISIT = `curl -sS --cacert /run/root.pem --resolve ${SITE}:443:127.0.0.1 https://${SITE}/`
 const PRELUDE = `sudo() { "$@"; }; waiter() { '${process.execPath}' packages/cli/bin/waiter.mjs "$@"; }`
 
 // The folder has the stand-in for `systemctl`.
@@ -46,7 +48,7 @@ t.test('five commands lead from an empty machine to an HTTPS site from an image'
   const printed = await shell(deploy.replace(/--image \S+/, `--image ${IMAGES.fixedPort}`))
   t.equal(printed.trim().split('\n').at(-1), `https://${SITE}/`)
   writeFileSync('/run/root.pem', pebble.root)
-  t.equal(await shell(`curl -sS --cacert /run/root.pem --resolve ${SITE}:443:127.0.0.1 https://${SITE}/`), '1')
+  t.equal(await shell(VISIT), '1')
   t.match(await engine.containers(), [{ State: 'running' }])
 
   const command = 'create plain --cmd true --version 1 --cpus 0.1 --mem 64 --run-as-user waiter --wait'
@@ -54,6 +56,17 @@ t.test('five commands lead from an empty machine to an HTTPS site from an image'
   await shell('waiter setup --undo --yes')
   t.strictSame(await engine.containers(), [])
   t.notOk(existsSync('/etc/systemd/system/waiter.service.d/containers.conf'))
+})
+
+t.test('the page about HTTPS opens with a command that gives a folder a certificate', async t => {
+  const [, setup = ''] = /```sh\n(.*?)\n```/s.exec(readFileSync('docs/operations/https.md', 'utf8')) ?? []
+  // The undo of the first test has kept the configuration and the data.
+  for (const folder of ['/etc/waiter', '/var/lib/waiter']) rmSync(folder, { recursive: true })
+  usePebble()
+  t.match(await shell(setup), /Waiter is running/)
+  await shell(`waiter --config /etc/waiter/admin.json deploy examples/hello --host ${SITE} --public`)
+  t.match(await shell(VISIT), /^Hello from process/)
+  await shell('waiter setup --undo --yes')
 })
 
 /** Setup knows Podman by the path of its socket. This `/run` is private, so the path leads to the test's own engine. */
