@@ -92,7 +92,6 @@ t.test('a restored store that has the same version for another text is noticed',
 t.test('a watcher of an earlier release gets every entry in a message of its own', async t => {
   const changes = (await fill()).watch('k/', new AbortController().signal)
   const kinds: unknown[] = []
-  for await (const { change } of renderWatch(changes, { prefix: 'k/', known: [], takesBatches: false }))
-    if (kinds.push(change?.$case) > KEYS) break
+  for await (const { change } of renderWatch(changes, false)) if (kinds.push(change?.$case) > KEYS) break
   t.strictSame(kinds, [...Array(KEYS).fill('put'), 'syncedVersion'])
 })

@@ -58,7 +58,7 @@ export interface KeyValueStore {
    * Yields all current entries under `prefix`, then `synced`, then every later change in version order. A watcher that
    * reads too slowly gets `WTR_WATCH_LAGGED` and must restart. The watch ends when `signal` aborts.
    *
-   * @param known the `Digests` of the entries that the watcher has. Only a store in another process uses them.
+   * @param known the `Digests` of the entries that the watcher has. The store may leave those out.
    */
   watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): AsyncIterable<Change>
   /** Returns the health of the shared store (Redis). Absent, or returns undefined, if there is none. */

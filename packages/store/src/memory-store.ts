@@ -52,9 +52,9 @@ export function createMemoryStore(options: MemoryStoreOptions = {}): KeyValueSto
       checkOpen()
       yield* state.list(prefix)
     },
-    watch: async function* (prefix, signal) {
+    watch: async function* (prefix, signal, known) {
       checkOpen()
-      yield* state.watch(prefix, signal)
+      yield* state.watch(prefix, signal, known)
     },
     close: async () => {
       isClosed = true

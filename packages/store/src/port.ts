@@ -3,7 +3,6 @@
  * that a remote or replicated implementation rejects exactly the same input.
  */
 export { createBufferSweeper } from './buffer-sweeper.ts'
-export { findDifferences } from './digests.ts'
 export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'
 export type {
   Change,

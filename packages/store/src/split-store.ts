@@ -43,9 +43,9 @@ export function createSplitStore(options: SplitStoreOptions): KeyValueStore & Wr
         for await (const entry of store.list(prefix)) if (storeOf(entry.key) === store) entries.push(entry)
       yield* entries.sort((a, b) => compareKeys(a.key, b.key))
     },
-    watch: async function* (prefix, signal) {
+    watch: async function* (prefix, signal, known) {
       if (spansBoth(prefix)) throw storeSplit()
-      yield* storeOf(prefix).watch(prefix, signal)
+      yield* storeOf(prefix).watch(prefix, signal, known)
     },
     describeShared: () => shared.describeShared(),
     recoverShared: how => shared.recoverShared(how),

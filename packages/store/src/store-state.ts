@@ -23,7 +23,7 @@ export interface StoreState {
    * Watches a prefix. The watch ends normally on `signal` or `endWatches`, and with `WTR_WATCH_LAGGED` if read too
    * slowly.
    */
-  watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change>
+  watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): AsyncIterable<Change>
   endWatches(): void
 }
 
@@ -37,25 +37,30 @@ export interface StoreStateOptions {
 /** Creates a state that holds `entries` at `version`. */
 export function createStoreState(options: StoreStateOptions = {}): StoreState {
   const entryByKey = new Map<Key, Versioned>()
-  for (const entry of options.entries ?? []) entryByKey.set(entry.key, entry)
-  let sortedKeys: Key[] = [...entryByKey.keys()].sort(compareKeys)
+  /** A listing is a slice of this array, so it takes no look-up for each entry. */
+  let sorted: Versioned[] = []
   let version: Version = options.version ?? 0
   const hub = createWatchHub(options.watchLimits)
 
-  const list = (prefix: Key): Versioned[] => {
-    const entries: Versioned[] = []
-    for (let at = lowerBound(sortedKeys, prefix); sortedKeys[at]?.startsWith(prefix); at++) {
-      entries.push(entryByKey.get(sortedKeys[at] as Key) as Versioned)
-    }
-    return entries
+  const load = (entries: Iterable<Versioned>): void => {
+    entryByKey.clear()
+    for (const entry of entries) entryByKey.set(entry.key, entry)
+    sorted = [...entryByKey.values()].sort((left, right) => compareKeys(left.key, right.key))
   }
+  const positionOf = (wanted: Key): number => countLeading(sorted, key => compareKeys(key, wanted) < 0)
+  const list = (prefix: Key): Versioned[] =>
+    sorted.slice(
+      positionOf(prefix),
+      countLeading(sorted, key => compareKeys(key, prefix) < 0 || key.startsWith(prefix)),
+    )
   const put = (entry: Versioned): void => {
-    if (!entryByKey.has(entry.key)) sortedKeys.splice(lowerBound(sortedKeys, entry.key), 0, entry.key)
+    sorted.splice(positionOf(entry.key), entryByKey.has(entry.key) ? 1 : 0, entry)
     entryByKey.set(entry.key, entry)
   }
   const remove = (key: Key): void => {
-    if (entryByKey.delete(key)) sortedKeys.splice(lowerBound(sortedKeys, key), 1)
+    if (entryByKey.delete(key)) sorted.splice(positionOf(key), 1)
   }
+  load(options.entries ?? [])
   return {
     version: () => version,
     size: () => entryByKey.size,
@@ -70,24 +75,23 @@ export function createStoreState(options: StoreStateOptions = {}): StoreState {
       hub.publish(change)
     },
     replace: (entries, nextVersion) => {
-      entryByKey.clear()
-      for (const entry of entries) entryByKey.set(entry.key, entry)
-      sortedKeys = [...entryByKey.keys()].sort(compareKeys)
+      load(entries)
       version = nextVersion
       hub.restart('A watch was ended: this node was so far behind that it was sent everything anew. Start it again.')
     },
-    watch: (prefix, signal) => hub.watch({ prefix, signal, present: () => ({ entries: list(prefix), version }) }),
+    watch: (prefix, signal, known = []) =>
+      hub.watch({ prefix, signal, known, present: () => ({ entries: list(prefix), version }) }),
     endWatches: hub.end,
   }
 }
 
-/** Returns the first index whose key is not less than `key`. */
-function lowerBound(sortedKeys: readonly Key[], key: Key): number {
+/** Counts the entries whose keys pass the test, by a binary search. They must come before all others. */
+function countLeading(sorted: readonly Versioned[], test: (key: Key) => boolean): number {
   let low = 0
-  let high = sortedKeys.length
+  let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (compareKeys(sortedKeys[middle] as Key, key) < 0) low = middle + 1
+    if (test(sorted[middle]!.key)) low = middle + 1
     else high = middle
   }
   return low

@@ -1,3 +1,4 @@
+import { findDifferences } from './digests.ts'
 import { watchLagged } from './errors.ts'
 import type { Change, Key, Version, Versioned } from './key-value-store.ts'
 import { WATCH_QUEUE_BYTES_MAX, WATCH_QUEUE_CHANGES_MAX } from './limits.ts'
@@ -12,6 +13,8 @@ export interface WatchLimits {
 export interface WatchOrder {
   readonly prefix: Key
   readonly signal: AbortSignal
+  /** The digests of the entries that the watcher has already. */
+  readonly known: readonly number[]
   present(): { readonly entries: readonly Versioned[]; readonly version: Version }
 }
 
@@ -32,19 +35,20 @@ export function createWatchHub(wanted: Partial<WatchLimits> = {}): WatchHub {
   const watchers = new Set<Watcher>()
   let hasEnded = false
 
-  async function* watch({ prefix, signal, present }: WatchOrder): AsyncGenerator<Change> {
+  async function* watch({ prefix, signal, known, present }: WatchOrder): AsyncGenerator<Change> {
     if (hasEnded || signal.aborted) return
     const watcher = createWatcher(prefix, limits)
     watchers.add(watcher)
     signal.addEventListener('abort', watcher.end)
     try {
-      const { entries, version } = present()
+      const { entries: all, version } = present()
+      const { entries, unchanged } = await findDifferences(all, known)
       for (const entry of entries) {
         if (watcher.isOver()) return
         yield { kind: 'put', entry }
       }
       if (watcher.isOver()) return
-      yield { kind: 'synced', version }
+      yield { kind: 'synced', version, ...(unchanged.length > 0 && { unchanged }) }
       for (let change = await watcher.take(); change !== undefined; change = await watcher.take()) yield change
     } finally {
       signal.removeEventListener('abort', watcher.end)

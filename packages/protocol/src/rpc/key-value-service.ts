@@ -76,8 +76,10 @@ export function createKeyValueHandlers(
       void serveStream(call, async function* () {
         for await (const entry of store.list(call.request.prefix)) yield { entry }
       }),
-    watch: (call: ServerWritableStream<WatchRequest, WatchResponse>) =>
-      void serveStream(call, signal => renderWatch(store.watch(call.request.prefix, signal), call.request)),
+    watch: (call: ServerWritableStream<WatchRequest, WatchResponse>) => {
+      const { prefix, known, takesBatches } = call.request
+      void serveStream(call, signal => renderWatch(store.watch(prefix, signal, known), takesBatches))
+    },
   }
 }
 

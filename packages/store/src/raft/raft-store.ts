@@ -158,7 +158,7 @@ class Member implements RaftStore {
     for (const entry of this.#parts.machine.state.list(prefix)) yield unpackEntry(entry)
   }
 
-  async *watch(prefix: Key, signal: AbortSignal): ReturnType<KeyValueStore['watch']> {
+  async *watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): ReturnType<KeyValueStore['watch']> {
     this.#checkOpen()
     if (signal.aborted) return
     try {
@@ -167,7 +167,7 @@ class Member implements RaftStore {
       this.#checkOpen()
       this.#parts.log.warn({ err: error, prefix }, 'no leader confirmed the read; starting the watch from local data')
     }
-    yield* this.#parts.machine.state.watch(prefix, signal)
+    yield* this.#parts.machine.state.watch(prefix, signal, known)
   }
 
   close(): Promise<void> {

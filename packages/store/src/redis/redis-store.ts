@@ -162,11 +162,11 @@ class Store implements RedisStore {
     yield* this.#state.list(prefix)
   }
 
-  async *watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change> {
+  async *watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): AsyncIterable<Change> {
     // Start the watch even if Redis is unreachable, so that a router that starts during an outage gets the last known
     // state.
     await this.#barrier().catch(() => this.#checkOpen())
-    yield* this.#state.watch(prefix, signal)
+    yield* this.#state.watch(prefix, signal, known)
   }
 
   async compareAndSet(key: Key, expected: Version, value: string | undefined): Promise<Outcome> {
