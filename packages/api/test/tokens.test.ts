@@ -3,11 +3,11 @@ import { createServicesConfig, createSimpleEntitlements, type TokenRecord } from
 import { type Change, createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { createTestLogger, eventually, within } from '@waiter/testkit'
 import t, { type Test } from 'tap'
-import { DescriptorCache } from '../../router/src/versions/descriptor-cache.ts'
 import { TokenReplica } from '../../router/src/tokens/token-replica.ts'
-import { TokenService } from '../src/writers/token-service.ts'
+import { DescriptorCache } from '../../router/src/versions/descriptor-cache.ts'
 import { headOf } from '../../router/test/support/fake-exchange.ts'
 import { createVersions } from '../../router/test/support/versions.ts'
+import { TokenService } from '../src/writers/token-service.ts'
 
 const config = createServicesConfig({ waiterHostnames: ['localhost'] })
 const entitlements = createSimpleEntitlements(['alice'])
@@ -171,18 +171,19 @@ t.test('a replica', async t => {
     t.match(await log.records.waitFor(({ level }) => level === 'error'), { fields: { key: 'tokens/broken' } })
   })
 
-  await t.test('increments the generation on every change, and only then', async t => {
+  await t.test('calls its listeners on every change, and only then', async t => {
     const { replica, watch } = follow(t)
     const first = await watch(0)
     for (const change of [put('a', 1), synced(1)]) first.push(change)
     await replica.ready
-    const before = replica.generation
+    let calls = 0
+    replica.onChange(() => calls++)
     first.push(put('a', 1))
     await turn()
-    t.equal(replica.generation, before, 'told again')
+    t.equal(calls, 0, 'told again')
     first.push(put('a', 2))
     await turn()
-    t.equal(replica.generation, before + 1)
+    t.equal(calls, 1)
   })
 })
 
@@ -233,7 +234,7 @@ t.test('the descriptor cache', async t => {
     t.strictSame(modes, ['client', 'client-or-waiter', 'waiter', 'client'])
   })
 
-  await t.test('caches a selection until any token changes', async t => {
+  await t.test('caches a selection until its token changes', async t => {
     const { replica, find } = setUp()
     replica.learn('app', text(), 1)
     const first = find('app')
@@ -246,6 +247,36 @@ t.test('the descriptor cache', async t => {
     t.match(find('app'), { ok: false, error: { status: 404 } })
   })
 
+  await t.test('a deployment of one token leaves the others cached, unless hosts may lead elsewhere', async t => {
+    const { replica, find } = setUp()
+    for (const name of ['app', 'other']) replica.learn(name, text(), 1)
+    const first = find('app')
+    replica.learn('other', text({ cmd: 'serve more' }), 2)
+    t.equal(find('app'), first)
+    replica.learn('other', text({ hosts: ['app.example.com'] }), 3)
+    t.not(find('app'), first)
+  })
+
+  await t.test('does not cache what was looked up before a write, and resolved after it', async t => {
+    const { replica, cache, find } = setUp()
+    replica.learn('app', text(), 1)
+    const early = cache.select(headOf({ headers: { host: 'localhost' } }), new Map([['token', 'app']]))
+    replica.learn('app', text({ cmd: 'serve more' }), 2)
+    find('missing')
+    early.resolveFor(alice)
+    t.match(find('app'), { value: { core: { cmd: 'serve more' } } })
+  })
+
+  await t.test('drops the selections that no request uses any more, and keeps a busy one', async t => {
+    const { replica, find } = setUp()
+    const names = Array.from({ length: 1_200 }, (_, index) => `rare-${index}`)
+    for (const name of ['busy', ...names]) replica.learn(name, text(), 1)
+    const [busy, rare] = [find('busy'), find('rare-0')]
+    for (const name of names.slice(1)) for (const asked of [name, 'busy']) find(asked)
+    t.equal(find('busy'), busy)
+    t.not(find('rare-0'), rare)
+  })
+
   await t.test('keeps users, hosts and headers separate', async t => {
     const { replica, cache, find } = setUp()
     replica.learn('app', text(), 1)
@@ -256,11 +287,9 @@ t.test('the descriptor cache', async t => {
   })
 
   await t.test('does not cache failures', async t => {
-    const { replica, find } = setUp()
+    const { find } = setUp()
     t.match(find('app'), { ok: false, error: { status: 404, kind: 'token-not-found' } })
-    const { generation } = replica
     t.not(find('app'), find('app'))
-    t.equal(replica.generation, generation)
   })
 
   await t.test('does not cache requests with description headers', async t => {

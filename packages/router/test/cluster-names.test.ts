@@ -33,7 +33,7 @@ function createRouter(config = ON) {
     isOneUser: true,
     findServiceDescription: () => undefined,
     findOverrides: () => undefined,
-    versions: { choose: () => t.fail('no version is chosen') as never, forgetAll: () => undefined },
+    versions: { choose: () => t.fail('no version is chosen') as never, forget: () => undefined },
   })
   let version = 1_000
   return {

@@ -28,7 +28,7 @@ function createRouter(store: KeyValueStore) {
         resolution: { ok: true, value, fallbackFrom: undefined, answerHeaders: [] },
         splitter: undefined,
       }),
-      forgetAll: () => undefined,
+      forget: () => undefined,
     },
   })
   const descriptions = { find: () => undefined, learn: async () => false }

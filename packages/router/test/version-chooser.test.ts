@@ -4,10 +4,10 @@ import {
   createSimpleEntitlements,
   type Descriptor,
   nextRollout,
-  resolveDescriptor,
   type ResolveInput,
-  tokenEtag,
+  resolveDescriptor,
   type TokenRecord,
+  tokenEtag,
 } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { type HeaderReader, NO_HEAD } from '../src/versions/traffic-splitter.ts'
@@ -22,7 +22,6 @@ const WRITTEN_MS = 1_000_000
 function world(t: Test, changes: readonly Partial<TokenRecord>[], headers: Record<string, string> = {}) {
   const clock = { nowMs: WRITTEN_MS }
   const around = createVersions(createSimpleEntitlements(['alice']), () => clock.nowMs)
-  t.teardown(() => around.versions.forgetAll())
   const records: TokenRecord[] = []
   for (const [index, change] of changes.entries()) {
     const previous = records.at(-1)
@@ -65,8 +64,11 @@ function world(t: Test, changes: readonly Partial<TokenRecord>[], headers: Recor
       ],
       removals: [],
     })
-  const choose = (isRemembered = true) =>
-    around.versions.choose(descriptors.at(-1)!, input, { isRemembered, isLatest: false })
+  const choose = (isRemembered = true) => {
+    const choice = around.versions.choose(descriptors.at(-1)!, input, { isRemembered, isLatest: false })
+    t.teardown(() => around.versions.forget(choice))
+    return choice
+  }
   const versionOf = ({ resolution }: Choice) => resolution.ok && resolution.value.core.version
   const state = (from: number, kind: SuccessionState['kind']): SuccessionState => ({
     predecessorId: descriptors[from - 1]!.serviceId,
@@ -337,13 +339,13 @@ t.test('a version that was scaled to zero does not serve, but a bad successor ca
 
 t.test('a queued request moves to the version that serves, even after the cached choices were cleared', async t => {
   const w = world(t, [{}, {}])
-  const { resolution } = w.choose()
-  const queued = resolution.ok ? resolution.value : w.descriptors[0]!
+  const choice = w.choose()
+  const queued = choice.resolution.ok ? choice.resolution.value : w.descriptors[0]!
   const replacement = () => {
     const found = w.versions.findReplacement(queued)
     return typeof found === 'object' ? found.core.version : found
   }
-  w.versions.forgetAll()
+  w.versions.forget(choice)
   t.equal(replacement(), undefined, 'it waits for the new version')
   w.tell(2, 0, [w.state(1, 'withdrawn')])
   t.equal(replacement(), '1', 'the new version is withdrawn')

@@ -20,7 +20,7 @@ import { KnownToken } from './known-token.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
 
 /** The tokens that were read last stay parsed, up to this length of their texts. */
-const PARSED_CHARS_MAX = 8_000_000
+const PARSED_CHARS_MAX = 2_000_000
 
 /** Called for every change of a token, with the old and the new value. */
 export type TokenListener = (name: string, before: KnownToken | undefined, after: KnownToken | undefined) => void
@@ -34,7 +34,6 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   updatedAtMs: number = Date.now()
   /** The replica has all token changes up to this version of the store. */
   completeVersion: Version = 0
-  #generation = 0
   readonly #usages = new Map<string, OwnerUsage>()
   readonly #listeners: Set<TokenListener>
   readonly #hostNames: HostNames
@@ -53,7 +52,6 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       prefix: STORE_PREFIXES.tokens,
       parse: (text, version) => new KnownToken(text, version, pool),
       onChange: (name, before, after) => {
-        this.#generation += 1
         this.updatedAtMs = Date.now()
         if (before !== undefined) this.#count(before, -1)
         if (after !== undefined) this.#count(after, 1)
@@ -165,11 +163,6 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   /** Yields all tokens. They are parsed one by one, so do not collect the records. */
   *records(): Generator<[name: string, record: TokenRecord]> {
     for (const [name, { record }] of this.entries()) yield [name, record]
-  }
-
-  /** A counter that increases with every token change. Caches compare it to detect that they are stale. */
-  get generation(): number {
-    return this.#generation
   }
 
   /** Returns an owner's storage usage. */

@@ -21,16 +21,16 @@ import {
   type WaiterHeaders,
   withoutPort,
 } from '@waiter/services'
+import type { KnownToken } from '../tokens/known-token.ts'
 import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
+import { CachedSelections, type CacheEntry } from './cached-selections.ts'
 import { NO_HEAD } from './traffic-splitter.ts'
 import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
 
-/**
- * Limits the descriptor cache. It is cleared when full, after which the next request for each service takes about 100
- * µs longer.
- */
-const ENTRIES_MAX = 20_000
+/** Limits the cached results. They are cleared if half as many are in use, and each is computed again on demand. */
+const RESULTS_MAX = 40_000
+const ROUTED_HOSTS_MAX = 20_000
 const NO_HEADERS: WaiterHeaders = new Map()
 
 export interface DescriptorCacheOptions {
@@ -41,7 +41,7 @@ export interface DescriptorCacheOptions {
   readonly isOneUser: boolean
   readonly findServiceDescription: (serviceId: string) => ServiceDescription | undefined
   readonly findOverrides: (serviceId: string) => ServiceOverrides | undefined
-  readonly versions: Pick<VersionChooser, 'choose' | 'observe' | 'forgetAll'>
+  readonly versions: Pick<VersionChooser, 'choose' | 'observe' | 'forget'>
 }
 
 /** The service that was selected to serve a request. */
@@ -72,26 +72,32 @@ export interface Requester {
 /** Which version is wanted: the one that should serve, the tokens' current one, or the one that serves without a start. */
 type Wanted = 'serving' | 'latest' | 'observed'
 type Resolve = (discovery: Discovery, requester: Requester, wanted: Wanted) => Choice
+type Entry = CacheEntry<Selection>
+type Where = Pick<Entry, 'place' | 'name'>
 
 /**
- * Finds the service that a request names. Results that depend only on a token are cached until any token changes, so
- * the hot path costs one map lookup.
+ * Finds the service that a request names. Results that depend only on a token are cached until that token changes, or
+ * until a host may lead to another token. So the hot path costs one map lookup.
  */
 export class DescriptorCache {
   readonly #options: DescriptorCacheOptions
-  readonly #byToken = new Map<string, Selection>()
-  readonly #byHost = new Map<string, Selection>()
+  readonly #byToken = new Map<string, Entry>()
+  readonly #byHost = new Map<string, Entry>()
   /**
    * The routes of the hosts that tokens list in `hosts`. A wildcard matches any number of hosts, so these have their
    * own limit, and share one selection for each token. Many hosts then never evict the entries of other tokens.
    */
-  readonly #routesByHost = new BoundedMap<string, readonly HostRoute[]>(ENTRIES_MAX)
-  readonly #byRoutedToken = new Map<string, Selection>()
-  #entryCount = 0
-  #generation = -1
+  readonly #routesByHost = new BoundedMap<string, readonly HostRoute[]>(ROUTED_HOSTS_MAX)
+  readonly #byRoutedToken = new Map<string, Entry>()
+  readonly #cached = new CachedSelections<Selection>(RESULTS_MAX)
+  /** Counts the calls of `forget`. */
+  #generation = 0
 
   constructor(options: DescriptorCacheOptions) {
     this.#options = options
+    options.tokens.onChange((name, before, after) =>
+      this.forget(this.#cached.size > 0 && keepsRoutes(before, after) ? name : undefined),
+    )
   }
 
   /**
@@ -105,21 +111,20 @@ export class DescriptorCache {
         // These two headers do not describe a service, but they change the result.
         !headers.has('fallback-period-secs') &&
         !headers.has('forward-authorization'))
-    this.#forgetIfOutdated()
     if (!isCacheable) {
       const routes = this.#routesOf(head)
       return this.#discover(head, headers, undefined, routes && matchRoute(routes, routedPathOf(head)))
     }
     // A blank header names no token, so the host decides, as in `discoverService`.
     const token = headers?.get('token')?.trim() || undefined
-    const selections = token === undefined ? this.#byHost : this.#byToken
+    const place = token === undefined ? this.#byHost : this.#byToken
     // Use the name as written, because another spelling may mean another token.
     const name = token ?? head.authority
-    const cached = selections.get(name)
+    const cached = use(place.get(name))
     if (cached !== undefined) return cached
     const routes = token === undefined ? this.#routesOf(head) : undefined
     return routes === undefined
-      ? this.#discover(head, headers ?? NO_HEADERS, { selections, name })
+      ? this.#discover(head, headers ?? NO_HEADERS, { place, name })
       : this.#selectByRoute(head, headers ?? NO_HEADERS, routes)
   }
 
@@ -137,39 +142,34 @@ export class DescriptorCache {
   #selectByRoute(head: RequestHead, headers: WaiterHeaders, routes: readonly HostRoute[]): Selection {
     const name = matchRoute(routes, routedPathOf(head))
     if (name === undefined) return this.#discover(head, headers, undefined)
-    const selections = this.#byRoutedToken
-    return selections.get(name) ?? this.#discover(head, headers, { selections, name }, name)
+    const place = this.#byRoutedToken
+    return use(place.get(name)) ?? this.#discover(head, headers, { place, name }, name)
   }
 
-  /** Clears the cache. Call it when something other than a token changes how requests resolve to services. */
-  forget(): void {
-    this.#generation = -1
+  /**
+   * Forgets the results that depend on a token, or all of them. Call it when something other than a write of a token
+   * changes how requests resolve to services.
+   */
+  forget(token?: string): void {
+    this.#generation += 1
+    if (token !== undefined) this.#cached.dropToken(token)
+    else {
+      this.#cached.clear()
+      this.#routesByHost.clear()
+    }
   }
 
-  #forgetIfOutdated(): void {
-    const { generation } = this.#options.tokens
-    if (this.#generation === generation && this.#entryCount < ENTRIES_MAX) return
-    this.#byToken.clear()
-    this.#byHost.clear()
-    this.#routesByHost.clear()
-    this.#byRoutedToken.clear()
-    this.#options.versions.forgetAll()
-    this.#entryCount = 0
-    this.#generation = generation
-  }
-
-  #discover(
-    head: RequestHead,
-    headers: WaiterHeaders,
-    place: { selections: Map<string, Selection>; name: string } | undefined,
-    routedToken?: string,
-  ): Selection {
-    const { config, tokens, entitlements, isOneUser, findOverrides, findServiceDescription } = this.#options
+  #discover(head: RequestHead, headers: WaiterHeaders, where: Where | undefined, routedToken?: string): Selection {
+    const { config, tokens, entitlements, isOneUser, findOverrides, findServiceDescription, versions } = this.#options
+    const read = new Set<string>()
     const input = {
       headers,
       host: head.authority,
       routedToken,
-      findToken: (name: string) => tokens.find(name)?.record,
+      findToken: (name: string) => {
+        read.add(name)
+        return tokens.find(name)?.record
+      },
       findNameIgnoringCase: (lowerName: string) => tokens.findNameIgnoringCase(lowerName),
       config,
       entitlements,
@@ -177,17 +177,28 @@ export class DescriptorCache {
       findOverrides,
       findServiceDescription,
     }
-    const isRemembered = place !== undefined
-    const resolve: Resolve = (discovery, { principal, hasConsent = false, isIdOnly = false }, wanted) =>
-      this.#resolve(discovery, { ...input, requester: principal, hasConsent, isIdOnly }, { isRemembered, wanted })
-    // Failures are not cached, so that a client that tries random names cannot evict useful entries.
-    const onSuccess = (): void => {
-      this.#entryCount += 1
-      place?.selections.set(place.name, selection)
+    const generation = this.#generation
+    const resolve: Resolve = (discovery, { principal, hasConsent = false, isIdOnly = false }, wanted) => {
+      // A token may have been written while the request was being authenticated.
+      const isCurrent = entry?.state === 'cached' || (entry?.state === 'new' && generation === this.#generation)
+      const isRemembered = isCurrent && wanted !== 'latest'
+      const resolving = { ...input, requester: principal, hasConsent, isIdOnly }
+      const choice = this.#resolve(discovery, resolving, { isRemembered, wanted })
+      // Failures are not cached, so that a client that tries random names cannot evict useful entries.
+      if (isRemembered && choice.resolution.ok) this.#cached.add(entry, () => versions.forget(choice))
+      return choice
     }
     const discovery = discoverService(input)
     const isInternal = discovery.ok && namesInternalService(discovery.value, input.findToken)
-    const selection = new Selection(discovery, resolve, onSuccess, isInternal)
+    const selection = new Selection(discovery, resolve, isInternal)
+    const entry: Entry | undefined = where && {
+      selection,
+      ...where,
+      tokens: read,
+      releases: [],
+      state: 'new',
+      isUsed: false,
+    }
     return selection
   }
 
@@ -204,6 +215,20 @@ export class DescriptorCache {
   }
 }
 
+function use(entry: Entry | undefined): Selection | undefined {
+  if (entry === undefined) return undefined
+  entry.isUsed = true
+  return entry.selection
+}
+
+/** Returns true if no host name and no path leads to another token after this change. */
+function keepsRoutes(before: KnownToken | undefined, after: KnownToken | undefined): boolean {
+  if (before === undefined || after === undefined) return false
+  const describe = ({ owner, isDeleted, record }: KnownToken): string =>
+    JSON.stringify([owner, isDeleted, record.hosts])
+  return describe(before) === describe(after)
+}
+
 /** The tokens and headers that a request names, and the service that they resolve to for each requester. */
 export class Selection {
   readonly discovery: Result<Discovery, DescriptorError>
@@ -214,23 +239,16 @@ export class Selection {
   /** Undefined unless the tokens have `no-wake` rules. */
   readonly matchNoWake: NoWakeMatcher | undefined
   readonly #resolve: Resolve
-  readonly #onSuccess: () => void
   readonly #byPrincipal = new Map<string | undefined, Choice>()
   readonly #consentedByPrincipal = new Map<string | undefined, Choice>()
   #lastPrincipal: string | undefined
   #last: Choice | undefined
   #observing: Selection | undefined
 
-  constructor(
-    discovery: Result<Discovery, DescriptorError>,
-    resolve: Resolve,
-    onSuccess: () => void,
-    isInternal: boolean,
-  ) {
+  constructor(discovery: Result<Discovery, DescriptorError>, resolve: Resolve, isInternal: boolean) {
     this.discovery = discovery
     this.isInternal = isInternal
     this.#resolve = resolve
-    this.#onSuccess = onSuccess
     this.matchNoWake = discovery.ok ? compileNoWake(discovery.value.metadata['no-wake']) : undefined
     this.isPlain =
       discovery.ok &&
@@ -242,12 +260,7 @@ export class Selection {
   /** Creates a selection that refuses every requester. */
   static refusing(error: DescriptorError): Selection {
     const resolution = { ok: false, error } as const
-    return new Selection(
-      resolution,
-      () => ({ resolution, splitter: undefined }),
-      () => undefined,
-      false,
-    )
+    return new Selection(resolution, () => ({ resolution, splitter: undefined }), false)
   }
 
   /** The same selection for `no-wake` requests. Resolving it starts no version. */
@@ -256,7 +269,6 @@ export class Selection {
     this.#observing ??= new Selection(
       this.discovery,
       (found, user) => resolve(found, user, 'observed'),
-      this.#onSuccess,
       this.isInternal,
     )
     return this.#observing
@@ -289,10 +301,7 @@ export class Selection {
   #resolveAnew(requester: Requester, byPrincipal: Map<string | undefined, Choice>): Choice {
     if (!this.discovery.ok) return { resolution: this.discovery, splitter: undefined }
     const choice = this.#resolve(this.discovery.value, requester, 'serving')
-    if (choice.resolution.ok) {
-      byPrincipal.set(requester.principal, choice)
-      this.#onSuccess()
-    }
+    if (choice.resolution.ok) byPrincipal.set(requester.principal, choice)
     return choice
   }
 }

@@ -12,9 +12,9 @@ import {
   type ResolveInput,
   resolveDescriptor,
   stopsBeforeStart,
-  wouldPublish,
   type TokenRecord,
   tokenEtag,
+  wouldPublish,
 } from '@waiter/services'
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
@@ -86,7 +86,7 @@ export class VersionChooser implements VersionFacts {
   }
 
   /**
-   * Chooses which version serves the tokens that a request names. A cached choice is kept up to date until `forgetAll`
+   * Chooses which version serves the tokens that a request names. A cached choice is kept up to date until `forget`
    * is called; a result that refuses the request is never updated.
    *
    * @param wanted `isLatest` selects the tokens' current version, ignoring fallback
@@ -214,10 +214,14 @@ export class VersionChooser implements VersionFacts {
     this.onOutdated()
   }
 
-  /** Clears all cached choices and their timers. */
-  forgetAll(): void {
-    for (const all of this.#followedByService.values()) for (const { timer } of all) clearTimeout(timer)
-    this.#followedByService.clear()
+  /** Stops updating a cached choice, so that it does not ask the leader to start a version any more. */
+  forget(choice: Choice): void {
+    if (!isFollowed(choice)) return
+    clearTimeout(choice.timer)
+    for (const { serviceId } of choice.rollout.versions) {
+      const all = this.#followedByService.get(serviceId)
+      if (all?.delete(choice) && all.size === 0) this.#followedByService.delete(serviceId)
+    }
   }
 
   isHealthy(serviceId: ServiceId): boolean {
@@ -400,6 +404,10 @@ export class VersionChooser implements VersionFacts {
 }
 
 const NO_HEADERS: Selected['answerHeaders'] = []
+
+function isFollowed(choice: Choice): choice is Followed {
+  return 'rollout' in choice
+}
 
 /** Returns a test for the successions of the version's own write, as opposed to earlier writes of its description. */
 function isAbout({ tokens }: Descriptor) {

@@ -68,7 +68,7 @@ export interface Router {
 }
 
 const { nowMs } = systemClock
-const PARSED_ROLLOUT_CHARS_MAX = 4_000_000
+const PARSED_ROLLOUT_CHARS_MAX = 1_000_000
 
 /** Builds a router and connects its parts. It takes requests after `listen`. */
 export async function startRouter(options: RouterOptions): Promise<Router> {
@@ -82,7 +82,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     overview?.suspensionChanged(serviceId)
   })
   const onRolloutChange = (token: string): void => {
-    versions.onOutdated()
+    requestParts.descriptors.forget(token)
     pipeline.waiting.tokenChanged(token)
     overview?.tokenChanged(token)
   }
@@ -170,13 +170,8 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     pipeline.waiting.serviceChanged(serviceId)
   }
   table.onNewLeader = () => versions.leaderChanged()
-  versions.onOutdated = () => {
-    requestParts.descriptors.forget()
-    // Stop following the cached choices at once, so that no outdated one asks the leader to start a version.
-    versions.forgetAll()
-  }
+  versions.onOutdated = () => requestParts.descriptors.forget()
   tokens.onChange(token => {
-    versions.onOutdated()
     pipeline.waiting.tokenChanged(token)
     acme?.setToken(token, tokens.find(token)?.record)
   })
@@ -219,7 +214,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       for (const part of [exchange, link]) part?.close()
       for (const mirror of mirrors) mirror.stop()
       await Promise.all(following)
-      versions.forgetAll()
+      requestParts.descriptors.forget()
       table.dispose()
       await store.close()
       await options.accessLog?.close()

@@ -1,0 +1,76 @@
+/** The cache is swept after this many results were added, or as many as were left by the last sweep. */
+const SWEEP_AFTER_MIN = 500
+
+/** What the cache knows about a selection. */
+export interface CacheEntry<Selection> {
+  readonly selection: Selection
+  /** The map and the name under which requests find the selection. */
+  readonly place: Map<string, CacheEntry<Selection>>
+  readonly name: string
+  /** The tokens that were read to make it. */
+  readonly tokens: Set<string>
+  /** Ends the updates of each of its cached results. */
+  readonly releases: (() => void)[]
+  /** A dropped selection has results that are not updated any more, so it must not be added again. */
+  state: 'new' | 'cached' | 'dropped'
+  /** True if a request has found it since the last sweep. */
+  isUsed: boolean
+}
+
+/** Keeps the cached selections, and drops those of a changed token and those that no request uses any more. */
+export class CachedSelections<Selection> {
+  readonly #entries = new Set<CacheEntry<Selection>>()
+  readonly #byToken = new Map<string, Set<CacheEntry<Selection>>>()
+  readonly #resultsMax: number
+  #results = 0
+  #sweepAt = SWEEP_AFTER_MIN
+
+  constructor(resultsMax: number) {
+    this.#resultsMax = resultsMax
+  }
+
+  get size(): number {
+    return this.#entries.size
+  }
+
+  /** Adds a result of a selection, and the selection itself if it is new. */
+  add(entry: CacheEntry<Selection>, release: () => void): void {
+    const other = entry.place.get(entry.name)
+    if (other !== undefined && other !== entry) this.#drop(other)
+    entry.place.set(entry.name, entry)
+    entry.releases.push(release)
+    entry.state = 'cached'
+    this.#entries.add(entry)
+    for (const token of entry.tokens) this.#byToken.set(token, (this.#byToken.get(token) ?? new Set()).add(entry))
+    if (++this.#results >= this.#sweepAt) this.#sweep()
+  }
+
+  dropToken(token: string): void {
+    for (const entry of this.#byToken.get(token) ?? []) this.#drop(entry)
+  }
+
+  clear(): void {
+    for (const entry of this.#entries) this.#drop(entry)
+  }
+
+  #sweep(): void {
+    for (const entry of this.#entries) {
+      if (!entry.isUsed) this.#drop(entry)
+      entry.isUsed = false
+    }
+    if (this.#results > this.#resultsMax / 2) this.clear()
+    this.#sweepAt = this.#results + Math.max(SWEEP_AFTER_MIN, this.#results)
+  }
+
+  #drop(entry: CacheEntry<Selection>): void {
+    entry.state = 'dropped'
+    this.#entries.delete(entry)
+    entry.place.delete(entry.name)
+    for (const token of entry.tokens) {
+      const entries = this.#byToken.get(token)
+      if (entries?.delete(entry) && entries.size === 0) this.#byToken.delete(token)
+    }
+    this.#results -= entry.releases.length
+    for (const release of entry.releases.splice(0)) release()
+  }
+}
