@@ -36,6 +36,7 @@ interface Entry {
 interface Records<Stored> {
   readonly mirror: StoreMirror<LazyRecord<Stored>>
   readonly writer: RecordWriter
+  readonly pool: RecordPool<Stored>
 }
 
 /**
@@ -47,10 +48,12 @@ export class RolloutRecords {
   readonly #options: RolloutRecordsOptions
   readonly #stored: Records<RolloutRecord>
   readonly #withdrawals: Records<WithdrawalRecord>
-  /** The records of the tokens that were updated or had a service in this term. */
+  /** The records of the tokens that were updated in this term, or have a service. */
   readonly #entries = new Map<string, Entry>()
   /** The tokens whose records may have to be written. */
   readonly #unsaved: WorkQueue
+  /** The tokens whose entries go once they are saved. */
+  readonly #released = new Set<string>()
   /** The tokens whose stored record was restored from a snapshot before the token itself. */
   readonly #restored = new Set<string>()
   /** The live tokens whose last write this leader has seen arrive. */
@@ -76,7 +79,7 @@ export class RolloutRecords {
         log,
       })
       const writer = state.openWriter(prefix, 'token', mirror)
-      return { mirror, writer }
+      return { mirror, writer, pool }
     }
     this.#stored = open(STORE_PREFIXES.rollouts, name => this.#adoptRecord(name))
     this.#withdrawals = open(STORE_PREFIXES.withdrawals, name => this.#adoptWithdrawals(name))
@@ -144,6 +147,14 @@ export class RolloutRecords {
     this.#unsaved.mark(name)
   }
 
+  /** Frees the memory of a token that has no service any more. Its record is read from the store again when needed. */
+  release(name: string): void {
+    this.#stored.pool.release(this.#stored.mirror.find(name))
+    if (!this.#entries.has(name)) return
+    this.#released.add(name)
+    this.#unsaved.mark(name)
+  }
+
   /** Applies an observation to the token's record. @returns true if the observed service is withdrawn by it */
   observe(name: string, observation: RolloutObservation): boolean {
     const before = this.find(name)
@@ -199,6 +210,7 @@ export class RolloutRecords {
 
   async #save(name: string): Promise<void> {
     const entry = this.#entries.get(name)
+    const isReleased = this.#released.delete(name)
     if (entry === undefined) return
     const { record, mustStore } = entry
     try {
@@ -209,7 +221,7 @@ export class RolloutRecords {
       return
     }
     if (this.#entries.get(name)?.record !== record) this.#unsaved.mark(name)
-    else if (record === undefined) this.#entries.delete(name)
+    else if (record === undefined || (isReleased && !this.#restored.has(name))) this.#entries.delete(name)
   }
 }
 

@@ -248,6 +248,8 @@ export class ServiceVersions {
     this.#lastWrites.set(service, kept === undefined ? this.#deleted.add(service) : this.#archive.put(service.id, kept))
     const { references } = service
     this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
+    for (const token of references.tokenNames)
+      if ([...this.servicesOf(token)].length === 0) this.#knowledge.release(token)
   }
 
   /** Restarts a deleted service with all its token references. */

@@ -38,6 +38,7 @@ export class TokenKnowledge {
   readonly #state: LeaderState
   readonly #onChange: (token: string) => void
   readonly #tokens: StoreMirror<SkimmedToken>
+  readonly #pool = new RecordPool<TokenRecord>(LEADER_POOL)
   readonly #rollouts: RolloutRecords
   readonly #erased = new BoundedMap<string, true>(ERASED_MAX)
   /** When each write happened on the leader's clock, by its `last-update-time`. */
@@ -50,17 +51,16 @@ export class TokenKnowledge {
   constructor(state: LeaderState, onChange: (token: string) => void) {
     this.#state = state
     this.#onChange = onChange
-    const pool = new RecordPool<TokenRecord>(LEADER_POOL)
     this.#tokens = new StoreMirror<SkimmedToken>({
       store: state.options.store,
       prefix: STORE_PREFIXES.tokens,
-      parse: (text, _version, stored) => new SkimmedToken(text, pool.share(stored)),
+      parse: (text, _version, stored) => new SkimmedToken(text, this.#pool.share(stored)),
       onChange: (token, before, after) => {
         if (after === undefined) this.#erased.setNewest(token, true)
         else this.#erased.delete(token)
         if (this.#isLoaded && after !== undefined) this.#moments.setNewest(after.writtenAtMs, state.clock.nowMs())
         if (this.#isLoaded) this.#rollouts.written(token, before && (() => readLazy(before.record)))
-        pool.release(before?.record)
+        this.#pool.release(before?.record)
         if (this.#isLoaded && this.findLive(token) === undefined) state.recorder?.noteDeletion(token)
         onChange(token)
       },
@@ -124,6 +124,12 @@ export class TokenKnowledge {
   /** Returns undefined if the token is deleted or absent, and until the records are loaded. */
   findRollout(name: string): RolloutRecord | undefined {
     return this.#isLoaded ? this.#rollouts.find(name) : undefined
+  }
+
+  /** Drops what was parsed or computed for a token that has no service any more. */
+  release(name: string): void {
+    this.#pool.release(this.#tokens.find(name)?.record)
+    this.#rollouts.release(name)
   }
 
   /** Returns true if no rollout of the token is in progress, and none of its versions is withdrawn. */
