@@ -6,7 +6,16 @@ import { BottleneckWorld, Clients } from './support/bottleneck-world.ts'
 import { service } from './support/leader-world.ts'
 import { begin, NEW_TOKEN } from './support/scaling-world.ts'
 
-const NO_WORK: WorkRow = { pending: 0, pendingMs: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0, dropped: 0 }
+const NO_WORK: WorkRow = {
+  pending: 0,
+  pendingMs: 0,
+  answers: 0,
+  answerMs: 0,
+  answerSquares: 0,
+  lagMs: 0,
+  left: 0,
+  dropped: 0,
+}
 
 /** @param work undefined for a router of 0.3.0 */
 function report(loads: ServiceLoads, routerId: string, atMs: number, work?: Partial<WorkRow>, isFirst = false): void {
@@ -21,9 +30,9 @@ t.test('the work of all routers is added up, and a later report corrects the est
   report(loads, 'b', 0, { pending: 2 }, true)
   t.hasStrict(loads.work.take(0, 1_000), { answers: 0, pendingSeconds: 6 })
   report(loads, 'a', 2_000, { pending: 1, pendingMs: 5_000, answers: 3, answerMs: 3_000, answerSquares: 3e6 })
-  report(loads, 'b', 2_000, { pending: 2, pendingMs: 4_000, dropped: 1 })
+  report(loads, 'b', 2_000, { pending: 2, pendingMs: 4_000, dropped: 1, lagMs: 500 })
   const work = { arrivals: 7, answers: 3, answerSeconds: 3, answerSquares: 3, left: 0, dropped: 1, pendingSeconds: 3 }
-  t.strictSame([loads.work.take(7, 2_000), loads.work.pending], [work, 3])
+  t.strictSame([loads.work.take(7, 2_000), loads.work.pending], [{ ...work, lagSeconds: 0.5 }, 3])
 })
 
 t.test('totals from the time of another leader are only a baseline', async t => {

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { FakeExchange } from './support/fake-exchange.ts'
 import { completed, notSent, unanswered, type World, world } from './support/request-world.ts'
 
-const NOTHING = { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0 }
+const NOTHING = { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, lagMs: 0, left: 0 }
 const ANSWERED = { answers: 1, answerMs: 30, answerSquares: 900 }
 const GONE = { kind: 'client-gone', phase: 'waiting', isBackendBusy: true } as const
 
@@ -96,4 +96,12 @@ t.test('a request that is sent again counts against its first instance only', as
   t.match(w.runtime.loadRow().outcomes, [{ failed: 1, hanging: 0 }])
   fake.end(unanswered(false))
   t.strictSame(w.runtime.loadRow().outcomes, [])
+})
+
+t.test("the router's lag counts once for each answer since the last report", async t => {
+  const w = world(t)
+  w.assign({ a: 1, b: 1 })
+  for (const fake of [w.request(), w.request()]) sendHead(fake, 200)
+  t.equal(w.runtime.loadRow(7).work.lagMs, 14)
+  t.equal(w.runtime.loadRow(50).work.lagMs, 14)
 })

@@ -1,4 +1,4 @@
-/** The rules H1 to H15, in the simulator's world and on single observations. */
+/** The rules H1 to H16, in the simulator's world and on single observations. */
 import { type Observation, POLICIES, type ScaleSpec, ServiceCapacity, slotsOfInstance } from '@waiter/scaling'
 import { type Application, runScenario, type Scenario } from '@waiter/scaling/simulator'
 import fc from 'fast-check'
@@ -451,4 +451,36 @@ t.test('H14 a cold service whose requests fill the cores gives most of the answe
   t.ok(states.some(({ cause }) => cause === 'full-cpu'))
   t.ok(instancesMax <= 6, `${instancesMax}`)
   t.ok(rate(0, 22) > 55, `${rate(0, 22)} of 100`)
+})
+
+t.test('H16 a router that lags does not cost an instance that answers at once its slots', async t => {
+  /** Sends 1,000 requests a second after a backlog, and returns the queue that is left after a minute. */
+  const findLastQueue = (isLagKnown: boolean) => {
+    const capacity = new ServiceCapacity(seenOf({ seconds: 0 }))
+    let waiting = 5_000
+    for (let step = 0; step < 600; step++) {
+      // A request holds its slot for a turn of the router, which other services make longer for the first 20 s.
+      const turn = Math.min(0.1, 0.002 * 1.02 ** step)
+      const answers = Math.min(waiting + 100, Math.round((0.1 * Math.min(250, capacity.slots)) / turn), 110)
+      waiting += 100 - answers
+      const held = answers * turn
+      const times = { answerSeconds: held, answerSquares: held * turn, pendingSeconds: held }
+      const work = { ...NO_WORK, ...times, arrivals: 100, answers, lagSeconds: isLagKnown ? held / 3 : 0 }
+      capacity.observe(seenOf({ work, waiting, pending: Math.ceil(held / 0.1) }))
+    }
+    return waiting
+  }
+  t.equal(findLastQueue(true), 0)
+  const unexplained = findLastQueue(false)
+  t.ok(unexplained > 1_000, `without the lag, the longer times pass for a queue in the instance: ${unexplained}`)
+})
+
+t.test('H16 a calm service with instant answers has slots for a pause of the routers', async t => {
+  const slotsAfter = (seconds: number) => {
+    const capacity = new ServiceCapacity(seenOf({ seconds: 0 }))
+    for (let step = 0; step < 100; step++) capacity.observe({ ...steady(1, seconds), waiting: 0 })
+    return capacity.slots
+  }
+  t.ok(slotsAfter(0.001) >= 100, '1,000 answers a second')
+  t.equal(slotsAfter(0.05), 20, 'slower requests keep the usual limit')
 })

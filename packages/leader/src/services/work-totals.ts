@@ -3,7 +3,16 @@ import type { WorkRow } from '@waiter/protocol'
 import type { Work } from '@waiter/scaling'
 import { REPORT_DELAY_MS } from './traffic-meter.ts'
 
-const NO_WORK: WorkRow = { pending: 0, pendingMs: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0, dropped: 0 }
+const NO_WORK: WorkRow = {
+  pending: 0,
+  pendingMs: 0,
+  answers: 0,
+  answerMs: 0,
+  answerSquares: 0,
+  lagMs: 0,
+  left: 0,
+  dropped: 0,
+}
 
 /** Turns the routers' running totals of what instances achieve into the work between two decisions. */
 export class WorkTotals {
@@ -13,6 +22,7 @@ export class WorkTotals {
   #answers = 0
   #answerMs = 0
   #answerSquares = 0
+  #lagMs = 0
   #left = 0
   #dropped = 0
 
@@ -30,6 +40,7 @@ export class WorkTotals {
     this.#answers += row.answers - known.answers
     this.#answerMs += row.answerMs - known.answerMs
     this.#answerSquares += row.answerSquares - known.answerSquares
+    this.#lagMs += row.lagMs - known.lagMs
     this.#left += Math.max(0, row.left - known.left)
     this.#dropped += Math.max(0, row.dropped - known.dropped)
   }
@@ -48,6 +59,7 @@ export class WorkTotals {
       answers: this.#answers,
       answerSeconds: this.#answerMs / 1_000,
       answerSquares: this.#answerSquares / 1_000_000,
+      lagSeconds: this.#lagMs / 1_000,
       left: this.#left,
       dropped: this.#dropped,
       pendingSeconds: Math.max(0, this.#pendingMs) / 1_000,
@@ -56,6 +68,7 @@ export class WorkTotals {
     this.#answers = 0
     this.#answerMs = 0
     this.#answerSquares = 0
+    this.#lagMs = 0
     this.#left = 0
     this.#dropped = 0
     return work

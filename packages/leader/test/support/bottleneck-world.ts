@@ -12,7 +12,16 @@ export class Clients {
   readonly definition: ServiceDefinition
   count: number
   #open = 0
-  readonly #work = { pending: 0, pendingMs: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0, dropped: 0 }
+  readonly #work = {
+    pending: 0,
+    pendingMs: 0,
+    answers: 0,
+    answerMs: 0,
+    answerSquares: 0,
+    lagMs: 0,
+    left: 0,
+    dropped: 0,
+  }
   /** When the requests that instances have got their slots. */
   readonly #grantedAtMs: number[] = []
 

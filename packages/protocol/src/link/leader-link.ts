@@ -221,6 +221,8 @@ export interface WorkRow {
   readonly answerMs: number
   /** The sum of the squares of those times, in ms². */
   readonly answerSquares: number
+  /** The sum of the router's event loop lags at those answers. Each lag has made an answer's time longer. */
+  readonly lagMs: number
   /** The requests whose client gave up before a response head, in the queue or at an instance. */
   readonly left: number
   /** Those of `left` that an instance had. */
@@ -263,8 +265,11 @@ export interface AgentHost {
   applyAssignment(change: AssignmentChange): void
   /** Called when the leader becomes unreachable, so that its data about other routers may be outdated. */
   leaderLost(): void
-  /** Returns the load reports that have changed since the last call, or all of them for a new leader. */
-  collectLoads(all: boolean): readonly ServiceLoadRow[]
+  /**
+   * Returns the load reports that have changed since the last call, or all of them for a new leader.
+   * @param lagMs how late the router's event loop has been recently
+   */
+  collectLoads(all: boolean, lagMs?: number): readonly ServiceLoadRow[]
   /** Marks every service that has requests as changed, so that the next `collectLoads` includes all of them. */
   markLoaded?(): void
   /** Returns the in-flight requests of the given services on all their instances. */

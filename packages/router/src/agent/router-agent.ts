@@ -127,10 +127,15 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   noteLoadChange(): void {
     if (this.#isReportDue) return
     this.#isReportDue = true
-    const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.clock.nowMs()
+    const nowMs = this.clock.nowMs()
+    const waitMs = Math.max(0, this.#lastReportMs + REPORT_FLOOR_MS - nowMs)
+    const report = (): void => {
+      this.#uplink?.lag.note(this.clock.nowMs() - nowMs - waitMs)
+      this.#report()
+    }
     // Even a report that is due waits until the end of this event loop turn, so that a burst causes only one report.
-    if (waitMs <= 0) this.clock.soon(() => this.#report())
-    else this.#cancelReport = this.clock.schedule(waitMs, () => this.#report())
+    if (waitMs === 0) this.clock.soon(report)
+    else this.#cancelReport = this.clock.schedule(waitMs, report)
   }
 
   setDraining(isDraining: boolean): void {

@@ -1,6 +1,7 @@
 import type { ServiceId, Term } from '@waiter/base'
 import { type AgentHost, fromLoadRow, fromReference, type ServiceUseRow, toUse } from '@waiter/protocol'
 import type { AttachRequest, ServiceNeeded, Welcome } from '@waiter/protocol/messages'
+import { LoopLag } from './loop-lag.ts'
 
 /**
  * Requests to start services are sent to the leader in batches, whose size grows by one for every this many unsent
@@ -20,6 +21,7 @@ interface UplinkStream {
  * pending at a time.
  */
 export class RouterUplink {
+  readonly lag: LoopLag = new LoopLag()
   readonly #stream: UplinkStream
   readonly #host: AgentHost
   readonly #term: Term
@@ -73,7 +75,7 @@ export class RouterUplink {
     const isComplete = this.#isRepeatDue
     this.#isRepeatDue = false
     if (isComplete) this.#host.markLoaded?.()
-    const services = this.#host.collectLoads(all).map(fromLoadRow)
+    const services = this.#host.collectLoads(all, this.lag.ms).map(fromLoadRow)
     if (services.length === 0 && !all && !isComplete) return
     this.#isReporting = true
     this.send({ $case: 'report', value: { services, isComplete } }, () => {

@@ -446,7 +446,7 @@ export class ServiceRuntime implements SharedService {
     return isNearReported(this.#reported, this.#load, this.#problems)
   }
 
-  loadRow(): ServiceLoadRow {
+  loadRow(lagMs = 0): ServiceLoadRow {
     const isFirst = this.#reported === undefined
     this.#reported = { load: this.#load, waiting: this.machine.waiting, problems: this.#problems }
     const nowMs = this.#clock.nowMs()
@@ -460,7 +460,7 @@ export class ServiceRuntime implements SharedService {
       lastRequestMs: this.lastRequestMs,
       ...this.#results.read(),
       refused: this.refused,
-      work: this.work.read(nowMs),
+      work: this.work.read(nowMs, lagMs),
       outcomes: this.outcomes.take(nowMs),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),

@@ -364,13 +364,13 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     }
   }
 
-  collectLoads(all: boolean): readonly ServiceLoadRow[] {
+  collectLoads(all: boolean, lagMs?: number): readonly ServiceLoadRow[] {
     // The last load reports of removed services go first, so that if a service was recreated, its newer report
     // overrides the old one.
     const rows = [...this.#finalLoads.values()]
     if (all) for (const runtime of this.#runtimes.values()) this.#due.noteChange(runtime)
     for (const runtime of this.#due.take(this.#clock.nowMs())) {
-      rows.push(runtime.loadRow())
+      rows.push(runtime.loadRow(lagMs))
       if (runtime.isInUse) this.#reportedInUse.add(runtime)
       else this.#reportedInUse.delete(runtime)
     }

@@ -12,6 +12,8 @@ export class WorkMeter {
   #answers = 0
   #answerMs = 0
   #answerSquares = 0
+  #lagMs = 0
+  #answersRead = 0
 
   /** Counts a request that goes to an instance. */
   begin(nowMs: number): void {
@@ -28,14 +30,18 @@ export class WorkMeter {
     this.#answerSquares += tookMs * tookMs
   }
 
-  read(nowMs: number): WorkRow {
+  /** @param lagMs the event loop's lag, which counts for each answer since the last call */
+  read(nowMs: number, lagMs: number): WorkRow {
     this.#addPending(0, nowMs)
+    this.#lagMs += lagMs * (this.#answers - this.#answersRead)
+    this.#answersRead = this.#answers
     return {
       pending: this.#pending,
       pendingMs: this.#pendingMs,
       answers: this.#answers,
       answerMs: this.#answerMs,
       answerSquares: this.#answerSquares,
+      lagMs: this.#lagMs,
       left: this.left,
       dropped: this.dropped,
     }

@@ -6,6 +6,8 @@ export interface Work {
   /** The sum of the times that instances took for those answers, and the sum of their squares. */
   readonly answerSeconds: number
   readonly answerSquares: number
+  /** The sum of the routers' own delays at those answers. They are part of `answerSeconds`. */
+  readonly lagSeconds?: number
   /** The requests whose client left, and those of them that were pending then. */
   readonly left: number
   readonly dropped: number

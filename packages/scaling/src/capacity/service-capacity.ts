@@ -1,6 +1,6 @@
 /**
  * Learns what the instances of one service achieve, and limits its slots and instances to those that add answers (rules
- * H1 to H15). It has no clock and no side effects, so the leader and the simulator run the same code.
+ * H1 to H16). It has no clock and no side effects, so the leader and the simulator run the same code.
  */
 import type { CapacityFinding } from '@waiter/services'
 import type { ScaleSpec } from '../scaling-policy.ts'
@@ -16,6 +16,7 @@ import type { Observation } from './observation.ts'
 import { Pulse } from './pulse.ts'
 import { rateOf, type Sample, Sampler } from './sampler.ts'
 import { ServiceModel } from './service-model.ts'
+import { Transit } from './transit.ts'
 
 /** While requests wait, a decision is due at this interval even without news, because silence is news too. */
 const WATCH_SECONDS = 0.25
@@ -68,6 +69,7 @@ export class ServiceCapacity {
   readonly #model = new ServiceModel()
   readonly #pulse = new Pulse(this.#model)
   readonly #doubts = new Backoff()
+  readonly #transit = new Transit()
   readonly #ceiling: Ceiling
   readonly #growth: Growth
   #levelTrial: LevelTrial | undefined
@@ -139,6 +141,7 @@ export class ServiceCapacity {
     this.#followQueue(seen)
     this.#arrivals.add(seen.work.arrivals, seen.seconds, requestSeconds)
     this.#pulse.observe(seen, this.#healthy > 0, this.#now)
+    this.#transit.observe(seen, model.baseSeconds, this.#now < this.#backlogAt + CALM_SECONDS)
     this.#levelTrial?.watch(seen)
     const sample = this.#measure(seen)
     this.#estimate = this.control === 'level' || model.last?.isQueued ? model.estimate(seen) : undefined
@@ -311,12 +314,13 @@ export class ServiceCapacity {
     const rise = waiting > 0 ? Math.max(0, streams - this.#streams) : 0
     if (streams > this.#streams || streams < this.#streams / 2 - 2) this.#streams = streams
     const instances = Math.max(1, healthy)
-    const most = Math.max(instances, Math.ceil(ceiling.limit - SLOT_SHARE_MIN)) + this.#streams + rise
+    const kept = this.#streams + this.#transit.slots
+    const most = Math.max(instances, Math.ceil(ceiling.limit - SLOT_SHARE_MIN)) + kept + rise
     if (this.control === 'level') this.level = this.#chooseLevel(seen, estimate, most / instances)
     // Without a queue, a spare slot would only make a request wait inside a busy instance while another one is idle.
     const isSpread = healthy > 1 && waiting === 0 && model.baseSeconds > BRIEF_SECONDS
-    const onTrial = this.#levelTrial?.isRunning ? 2 * instances * this.level + this.#streams : 0
-    const slots = Math.max(onTrial, Math.min(most, isSpread ? instances * this.level + this.#streams : NONE))
+    const onTrial = this.#levelTrial?.isRunning ? 2 * instances * this.level + kept : 0
+    const slots = Math.max(onTrial, Math.min(most, isSpread ? instances * this.level + kept : NONE))
     this.slots = slots < concurrencyLevel * instances ? slots : NONE
   }
 
@@ -338,7 +342,8 @@ export class ServiceCapacity {
     const isOverdue = waiting > 0 && this.#now > this.#emptyAt + OVERDUE_SECONDS
     const { low = 1, middle = NONE } = estimate?.workers ?? {}
     // Between one worker and two, a second slot may double the time of a request. A trial of the level can add it later.
-    const likely = (middle < 2 && baseSeconds > BRIEF_SECONDS ? 1 : HEADROOM * middle) + streams / Math.max(1, healthy)
+    const working = middle < 2 && baseSeconds > BRIEF_SECONDS ? 1 : HEADROOM * middle
+    const likely = working + (streams + this.#transit.slots) / Math.max(1, healthy)
     const isBySlots = !isCatchingUp && (isOverdue || healthy > 1)
     return Math.max(1, Math.round(isBySlots ? Math.min(likely, Math.max(slotsEach, low)) : likely))
   }

@@ -241,6 +241,7 @@ export interface ServiceWork {
   answerMs: number;
   answerSquares: number;
   left: number;
+  lagMs: number;
 }
 
 export interface InstanceLoad {
@@ -2468,7 +2469,7 @@ export const InstanceOutcomes: MessageFns<InstanceOutcomes> = {
 };
 
 function createBaseServiceWork(): ServiceWork {
-  return { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0 };
+  return { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0, lagMs: 0 };
 }
 
 export const ServiceWork: MessageFns<ServiceWork> = {
@@ -2493,6 +2494,9 @@ export const ServiceWork: MessageFns<ServiceWork> = {
     }
     if (message.left !== 0) {
       writer.uint32(56).uint64(message.left);
+    }
+    if (message.lagMs !== 0) {
+      writer.uint32(65).double(message.lagMs);
     }
     return writer;
   },
@@ -2564,6 +2568,14 @@ export const ServiceWork: MessageFns<ServiceWork> = {
             }
 
             message.left = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 65) {
+              break;
+            }
+
+            message.lagMs = reader.double();
             continue;
           }
         }
