@@ -168,3 +168,31 @@ t.test('cheap starts share a core, until one proves expensive', async t => {
   await clock.advance(100)
   t.equal(finish(12), 2)
 })
+
+t.test('a cheap start counts as cheap although a full machine has made it slow', async t => {
+  const countAfterSlowStarts = async (cpuMs: number): Promise<number> => {
+    const clock = new VirtualClock()
+    const unfinished: AdmittedStart[] = []
+    const facts = ofOneOwner(() => false)
+    let readAtMs = 0
+    const admit = (): void => {
+      while (admission.choose(['new'], facts) !== undefined) {
+        const admitted = admission.admit('new', true)
+        admitted.follow(async () => {
+          readAtMs = clock.nowMs()
+          return { cpuMs, isRunnable: true }
+        })
+        unfinished.push(admitted)
+      }
+    }
+    const admission = new StartAdmission<string>(clock, withIdle(2, 0)(clock), admit)
+    admit()
+    await clock.advance(1_000)
+    while (clock.nowMs() < readAtMs + 60) await clock.advance(1)
+    for (const start of unfinished.splice(0)) start.end()
+    await clock.advance(0)
+    return unfinished.length
+  }
+  t.equal(await countAfterSlowStarts(10), 5)
+  t.equal(await countAfterSlowStarts(60), 2)
+})

@@ -18,11 +18,12 @@ export class CheapStarts<Service> {
     if (cpuMs >= CHEAP_CPU_MS) this.#perCore = 1
   }
 
-  /** @param cpuMsMax the most CPU time that the start can have used */
-  noteEnd(service: Service, cpuMsMax: number, nowMs: Millis): void {
-    if (cpuMsMax >= CHEAP_CPU_MS) return
+  /** Returns true if the start was cheap. @param cpuMsMax the most CPU time that it can have used */
+  noteEnd(service: Service, cpuMsMax: number, nowMs: Millis): boolean {
+    if (cpuMsMax >= CHEAP_CPU_MS) return false
     this.#perCore = Math.min(PER_CORE_MAX, this.countPerCore(nowMs) + 1)
     this.#last = { service, atMs: nowMs }
+    return true
   }
 
   countPerCore(nowMs: Millis): number {

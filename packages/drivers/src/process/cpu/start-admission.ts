@@ -104,8 +104,17 @@ export class StartAdmission<Service> {
     if (!this.#starts.delete(start)) return
     const nowMs = this.#clock.nowMs()
     // The start may have computed ever since it was last measured.
-    if (start.read !== undefined) this.#cheap.noteEnd(start.service, start.cpuMs + nowMs - start.readAtMs, nowMs)
+    const cpuMsMax = start.cpuMs + nowMs - start.readAtMs
+    const isCheap = start.read !== undefined && this.#cheap.noteEnd(start.service, cpuMsMax, nowMs)
+    if (!isCheap && this.#cancelLook !== undefined) void this.#measureEnded(start)
     this.#onNews()
+  }
+
+  /** On a full machine, even a cheap start takes long. So while others wait, its CPU time is read once more. */
+  async #measureEnded({ service, read, cpuMs }: Start<Service>): Promise<void> {
+    const activity = await read?.().catch(() => null)
+    if (activity == null) return
+    if (this.#cheap.noteEnd(service, Math.max(cpuMs, activity.cpuMs), this.#clock.nowMs())) this.#onNews()
   }
 
   #look(): void {
