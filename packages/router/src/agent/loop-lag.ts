@@ -1,9 +1,9 @@
-/** A timer on an idle machine may be this late. */
-const TOLERANCE_MS = 2
+/** Timers are this late even on a machine with room, for example while an instance starts. */
+const TOLERANCE_MS = 5
 /** The weight of the newest reading in the average. */
 const WEIGHT = 0.25
 
-/** Averages how late the event loop runs its timers. A router with too much work, or too little CPU, reads answers as late. */
+/** Averages how late the event loop runs its timers. The router reads the answers of instances just as late. */
 export class LoopLag {
   #averageMs = 0
 
