@@ -66,7 +66,7 @@ let lookups = 0
  * The cache of rendered JSON is cleared after this many lookups to free memory, because most service definitions are
  * not sent again once their service is running.
  */
-const LOOKUPS_MAX = 200_000
+const LOOKUPS_MAX = 1_000
 
 function renderOnce(value: object): string {
   if (++lookups % LOOKUPS_MAX === 0) rendered = new WeakMap()
