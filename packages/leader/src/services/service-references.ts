@@ -1,4 +1,3 @@
-import { BoundedMap } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import {
   joinTokenSets,
@@ -8,10 +7,12 @@ import {
   type TokenSets,
 } from '@waiter/services'
 
+const NO_SETS: TokenSets = []
+
 /** Records how requests have reached a service: through tokens, or on the fly (described by headers). */
 export class ServiceReferences {
-  readonly #sourceTokens = new BoundedMap<string, readonly SourceToken[]>(TOKEN_SETS_PER_SERVICE_MAX)
-  #sourceTokensNow: readonly (readonly SourceToken[])[] | undefined
+  /** Oldest first. Most services have one set, for which a list takes much less memory than a map. */
+  #sourceTokens = NO_SETS
   #tokenNames: readonly string[] | undefined
   /** True if a request has reached the service without a token. */
   isOnTheFly = false
@@ -21,9 +22,8 @@ export class ServiceReferences {
    */
   others: TokenSets | undefined
 
-  get sourceTokens(): readonly (readonly SourceToken[])[] {
-    this.#sourceTokensNow ??= [...this.#sourceTokens.values()]
-    return this.#sourceTokensNow
+  get sourceTokens(): TokenSets {
+    return this.#sourceTokens
   }
 
   get tokenNames(): readonly string[] {
@@ -44,16 +44,14 @@ export class ServiceReferences {
       this.addOthers([tokens])
       return false
     }
-    const key = JSON.stringify(tokens)
-    if (this.#sourceTokens.has(key)) return false
-    this.#sourceTokens.set(key, tokens)
-    this.#sourceTokensNow = undefined
+    if (this.has(tokens)) return false
+    this.#sourceTokens = [...this.#sourceTokens, tokens].slice(-TOKEN_SETS_PER_SERVICE_MAX)
     this.#tokenNames = undefined
     return true
   }
 
   has(tokens: readonly SourceToken[]): boolean {
-    return tokens.length === 0 ? this.isOnTheFly : this.#sourceTokens.has(JSON.stringify(tokens))
+    return tokens.length === 0 ? this.isOnTheFly : this.#sourceTokens.some(set => isSameSet(set, tokens))
   }
 
   addOthers(sets: TokenSets): void {
@@ -64,4 +62,9 @@ export class ServiceReferences {
     const named = this.sourceTokens.map(sources => ({ sources }))
     return this.isOnTheFly ? [{ sources: [] }, ...named] : named
   }
+}
+
+function isSameSet(one: readonly SourceToken[], other: readonly SourceToken[]): boolean {
+  if (one.length !== other.length) return false
+  return one.every(({ token, version }, at) => token === other[at]!.token && version === other[at]!.version)
 }
