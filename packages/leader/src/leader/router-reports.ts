@@ -81,7 +81,7 @@ export class RouterReports {
     // A request that only goes on, such as a stream, must not cancel a deletion: its drain would never time out.
     const isAskedAnew = row.waiting > 0 || row.total !== before?.total || row.outstanding > before.outstanding
     const news = readQueueNews(before, row)
-    service.loads.set(session.routerId, row, received)
+    service.loads.set(session.routerId, row, received, service.instances)
     if (updateQueueOrder(service, news, nowMs)) {
       this.#state.publish(service)
       this.#state.touch(service)

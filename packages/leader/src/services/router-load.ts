@@ -1,9 +1,12 @@
-import type { Millis } from '@waiter/base'
+import type { InstanceId, Millis } from '@waiter/base'
 import type { InstanceLoadRow, OutcomeRow, ServiceLoadRow, WorkRow } from '@waiter/protocol'
 import { Witness } from '@waiter/scaling'
 
 /** A row of a load report, without the service id and the time of the last request. */
 export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
+
+/** The instances that the leader knows of a service. */
+export type KnownInstances = ReadonlyMap<InstanceId, { readonly instanceId: InstanceId }>
 
 type InstanceLoad = { -readonly [Key in keyof InstanceLoadRow]: InstanceLoadRow[Key] }
 
@@ -49,7 +52,7 @@ export class RouterLoad implements LoadFigures {
   hangs: readonly OutcomeRow[] = NONE
   readonly witness: Witness = new Witness()
 
-  update(row: LoadFigures, nowMs: Millis): void {
+  update(row: LoadFigures, known: KnownInstances, nowMs: Millis): void {
     this.outstanding = row.outstanding
     this.outstandingMs = row.outstandingMs ?? 0
     this.waiting = row.waiting
@@ -67,18 +70,20 @@ export class RouterLoad implements LoadFigures {
     this.reportedAtMs = nowMs
     this.latencyCounts = copyInto(this.latencyCounts, row.latencyCounts)
     this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)
-    this.#updateInstances(row.instances)
+    this.#updateInstances(row.instances, known)
     this.hangs = row.outcomes?.some(isHanging) ? row.outcomes.filter(isHanging) : NONE
     this.witness.add(row.outcomes ?? NONE, countFailuresInRow(row), nowMs)
   }
 
-  #updateInstances(reported: readonly InstanceLoadRow[]): void {
+  #updateInstances(reported: readonly InstanceLoadRow[], known: KnownInstances): void {
     const unused = this.instances.length - reported.length
     if (unused < 0 || unused > UNUSED_MAX) this.instances = reported.map(createEntry)
     for (let at = 0; at < this.instances.length; at++) {
       const entry = this.instances[at]!
       const row = at < reported.length ? reported[at] : undefined
-      if (row !== undefined && row.instanceId !== entry.instanceId) entry.instanceId = row.instanceId
+      // Each report brings its own copy of the id, which would take as much memory as the entry.
+      if (row !== undefined && row.instanceId !== entry.instanceId)
+        entry.instanceId = known.get(row.instanceId)?.instanceId ?? row.instanceId
       const { inUse, consecutiveFailures, isListening, unansweredMs, asyncMs, sessionIdleMs } = row ?? UNUSED
       entry.inUse = inUse
       entry.consecutiveFailures = consecutiveFailures
@@ -123,8 +128,8 @@ function isSameList(one: readonly number[], other: readonly number[]): boolean {
   return true
 }
 
-function createEntry({ instanceId }: InstanceLoadRow): InstanceLoad {
+function createEntry(): InstanceLoad {
   // A spread would put most fields into a second allocation.
   const { inUse, consecutiveFailures, isListening, unansweredMs, asyncMs, sessionIdleMs } = UNUSED
-  return { instanceId, inUse, consecutiveFailures, isListening, unansweredMs, asyncMs, sessionIdleMs }
+  return { instanceId: '', inUse, consecutiveFailures, isListening, unansweredMs, asyncMs, sessionIdleMs }
 }

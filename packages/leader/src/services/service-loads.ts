@@ -9,7 +9,7 @@ import {
 } from '@waiter/base'
 import type { ServiceLoadRow } from '@waiter/protocol'
 import type { Hang } from '@waiter/scaling'
-import { countFailuresInRow, type LoadFigures, RouterLoad } from './router-load.ts'
+import { countFailuresInRow, type KnownInstances, type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 import { WorkTotals } from './work-totals.ts'
 
@@ -131,7 +131,12 @@ export class ServiceLoads {
   }
 
   /** Applies a router's latest load report. The object that `of` returns is updated in place to avoid garbage. */
-  set(routerId: RouterId, row: Omit<ServiceLoadRow, 'serviceId'>, clocks: Clocks): void {
+  set(
+    routerId: RouterId,
+    row: Omit<ServiceLoadRow, 'serviceId'>,
+    clocks: Clocks,
+    instances: KnownInstances = NO_ENTRIES,
+  ): void {
     const nowMs = clocks.nowMs()
     const known = this.#rows.get(routerId)
     const elapsedMs = nowMs - (known?.reportedAtMs ?? nowMs)
@@ -148,7 +153,7 @@ export class ServiceLoads {
     this.#lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.#lastRequestMs, row.lastRequestMs))
     const load = known ?? new RouterLoad()
     if (known === undefined) this.#rows.set(routerId, load)
-    load.update(row, nowMs)
+    load.update(row, instances, nowMs)
     for (const { instanceId, sessionIdleMs } of row.instances)
       if (sessionIdleMs !== undefined) this.#noteSession(instanceId, nowMs - sessionIdleMs)
     this.#noteFailing(routerId, countFailuresInRow(row) > 0)
