@@ -16,7 +16,7 @@ export interface DecideExpiredInput {
     readonly startedAtMs: number
     readonly flags: readonly string[]
     readonly state?: string
-    readonly findings?: StartFindings
+    readonly findings?: StartFindings | undefined
   }[]
   readonly nowMs: number
   /** The value of `instance-expiry-mins`. With 0, instances never expire by age. */

@@ -2,6 +2,7 @@ import { createDurations, recordDuration, type ServiceId } from '@waiter/base'
 import type { FailureReason, InstanceCounts, StandbyCounts, StartReason } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { TrackedInstance } from '../services/tracked-instance.ts'
 import { SparingMap } from '../state/sparing-map.ts'
 
 /**
@@ -11,7 +12,7 @@ import { SparingMap } from '../state/sparing-map.ts'
 export const COUNTED_SERVICES_MAX = 10_000
 const START_SECONDS = [0.1, 0.3, 1, 3, 10, 30, 100, 300]
 
-type Known = ReadonlyMap<string, InstanceRecord>
+type Known = ReadonlyMap<string, TrackedInstance>
 
 /** The facts about a service that decide whether its counters outlive it. */
 type CountedService = Pick<ManagedService, 'id' | 'staleness' | 'deletion'> & {

@@ -259,7 +259,7 @@ export class ServiceReviewer {
         graceMs: removal.isHard ? 0 : graceMs,
         reason,
       }
-      const isOnStandby = service.instances.get(instanceId)?.standby !== undefined
+      const isOnStandby = service.instances.get(instanceId)?.reported.standby !== undefined
       scheduler.kill(request, fence).then(
         result => {
           if (result.kind === 'no-such-instance') {

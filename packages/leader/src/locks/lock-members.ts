@@ -33,7 +33,7 @@ export function hasInstances(service: ManagedService): boolean {
   // A service whose creation has failed keeps its count, but is created again only through the lock.
   if ((service.requested > 0 && service.isCreated) || service.stopping > 0) return true
   for (const record of service.instances.values())
-    if (!isEnded(record) && record.hostContact !== 'given-up') return true
+    if (!isEnded(record) && record.reported.hostContact !== 'given-up') return true
   return false
 }
 

@@ -26,7 +26,8 @@ function check(state: LeaderState, instances: readonly InstanceRef[], checksLeft
   for (const instance of instances) {
     const service = state.services.get(instance.serviceId)
     const record = service?.instances.get(instance.instanceId)
-    if (record === undefined ? isAnyGivenUp : service?.lost.isUnreachable(record)) state.publishUnreachable(instance)
+    if (record === undefined ? isAnyGivenUp : service?.lost.isUnreachable(record.reported))
+      state.publishUnreachable(instance)
     else if (record === undefined) unknown.push(instance)
   }
   if (unknown.length > 0 && checksLeft > 1) state.later(CHECK_MS, () => check(state, unknown, checksLeft - 1))

@@ -1,7 +1,7 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { CallSuspect, LeaderQuestions } from '@waiter/protocol'
 import type { ManagedService } from '../services/managed-service.ts'
-import { isEnded } from '../services/tracked-instance.ts'
+import { isEnded, recordOf } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { ShareAccount } from './share-account.ts'
 
@@ -134,7 +134,7 @@ function hasRunningRequests(service: ManagedService): boolean {
 }
 
 function describeSuspect({ id, instances, removals }: ManagedService, isStuck: boolean): CallSuspect {
-  const running = [...instances.values()].filter(record => !isEnded(record))
+  const running = [...instances.values()].map(recordOf).filter(record => !isEnded(record))
   return {
     serviceId: id,
     hosts: [...new Set(running.map(({ host }) => host))],

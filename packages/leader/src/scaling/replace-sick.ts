@@ -36,7 +36,9 @@ export function replaceSick(state: LeaderState, service: ManagedService, nowMs: 
   if (service.deletion !== undefined || nowMs < state.settledAtMs || !sick.needsReview(hangs.size > 0, nowMs))
     return NEVER
   const found = sick.review({
-    instances: service.reachable().filter(({ state, hostContact }) => state === 'healthy' && hostContact === undefined),
+    instances: service
+      .reachable()
+      .filter(({ state, reported }) => state === 'healthy' && reported.hostContact === undefined),
     hangs,
     isComplete: service.healthyCount >= (service.lastDecision?.target ?? 0),
     isQueueStanding: loads.waiting > 0 && nowMs - loads.waitingSinceMs >= QUEUE_STANDING_MS,
@@ -52,7 +54,7 @@ export function replaceSick(state: LeaderState, service: ManagedService, nowMs: 
 export function replaceGrown({ log, settings }: LeaderState, service: ManagedService, nowMs: Millis): void {
   const { requested, scaler, definition, obstacles } = service
   for (const record of service.reachable()) {
-    if (record.nearMemory === undefined || record.standby !== undefined) continue
+    if (record.reported.nearMemory === undefined || record.reported.standby !== undefined) continue
     const hasRoom =
       requested < scaler.instanceLimit && obstacles.shortage === null && !definition.effective['single-instance']
     if (!hasRoom || service.expired(nowMs, settings.suspectAfterFailures).ids.size > 0) return

@@ -82,8 +82,8 @@ export class RuleFacts implements BoundFacts {
 
   get leftAfterExit(): number | undefined {
     let exitedAtMs = Number.POSITIVE_INFINITY
-    for (const { state, endCause, endedAtMs } of this.#service.instances.values()) {
-      const isOwnExit = state === 'killed' && endCause?.kind === 'exit' && endedAtMs !== null
+    for (const { state, reported, endedAtMs } of this.#service.instances.values()) {
+      const isOwnExit = state === 'killed' && reported.endCause?.kind === 'exit' && endedAtMs !== null
       if (isOwnExit && endedAtMs > this.usedAtMs) exitedAtMs = Math.min(exitedAtMs, endedAtMs)
     }
     if (exitedAtMs === Number.POSITIVE_INFINITY) return undefined

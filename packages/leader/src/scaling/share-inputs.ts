@@ -42,7 +42,8 @@ export function isIdle(service: ManagedService, nowMs: Millis): boolean {
 /** Counts the instances that use capacity: those that have not ended and whose host has not been declared dead. */
 export function countRunning({ instances }: ManagedService): number {
   let count = 0
-  for (const record of instances.values()) if (!isEnded(record) && record.hostContact !== 'given-up') count += 1
+  for (const record of instances.values())
+    if (!isEnded(record) && record.reported.hostContact !== 'given-up') count += 1
   return count
 }
 
@@ -50,7 +51,7 @@ export function countRunning({ instances }: ManagedService): number {
 export function countStopping({ removals, instances, stopping }: ManagedService): number {
   let ordered = 0
   for (const [instanceId, { isStopping }] of removals)
-    if (isStopping && instances.get(instanceId)?.hostContact !== 'given-up') ordered += 1
+    if (isStopping && instances.get(instanceId)?.reported.hostContact !== 'given-up') ordered += 1
   // The scheduler also knows of the stops that an earlier leader has ordered.
   return Math.max(ordered, stopping)
 }
@@ -59,7 +60,8 @@ export function countStopping({ removals, instances, stopping }: ManagedService)
 export function countDraining({ removals, instances, lingering }: ManagedService): number {
   let count = 0
   for (const [instanceId, removal] of removals) {
-    if (!removal.isFinal || removal.isStopping || instances.get(instanceId)?.hostContact === 'given-up') continue
+    if (!removal.isFinal || removal.isStopping || instances.get(instanceId)?.reported.hostContact === 'given-up')
+      continue
     if (!lingering.some(one => one.removal === removal)) count += 1
   }
   return count

@@ -65,7 +65,7 @@ export class StandbyKeeper {
 
   /** Takes over an instance that an earlier leader has put on standby. */
   adopt(service: ManagedService): void {
-    const record = service.staying().find(({ standby }) => standby !== undefined)
+    const record = service.staying().find(({ reported }) => reported.standby !== undefined)?.reported
     if (record?.standby === undefined || service.standby !== undefined) return
     const { note } = record.standby
     const sinceMs = momentOf(note.sinceMs, this.#state.clock)
@@ -123,8 +123,9 @@ export class StandbyKeeper {
     else if (nowMs < this.#state.settledAtMs) return this.#state.settledAtMs
     else {
       const obstacle = this.#findObstacle(service, record, nowMs)
+      const report = record.reported.standby
       if (obstacle !== undefined) this.stop(service, obstacle)
-      else if (record.standby !== undefined) this.#update(service, standby, record, record.standby)
+      else if (report !== undefined) this.#update(service, standby, record, report)
     }
     return NEVER
   }
@@ -221,7 +222,7 @@ export class StandbyKeeper {
     this.#state.later(RETRY_MS, () => {
       const record = service.staying().find(one => one.instanceId === instanceId)
       const isKnown = this.#state.services.get(service.id) === service
-      if (isKnown && record?.standby !== undefined && service.standby === undefined)
+      if (isKnown && record?.reported.standby !== undefined && service.standby === undefined)
         void this.#tellResumed(service, instanceId)
     })
   }

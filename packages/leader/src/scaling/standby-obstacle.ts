@@ -15,9 +15,9 @@ export function findStandbyObstacle(
   if (needs.isInMaintenance) return 'its token is in maintenance'
   if (definition.effective.standby === false) return 'the service has standby: false'
   if (scaler.isChosen && scaler.choice.hasIdleTimeout) return 'the service sets idle-timeout-mins'
-  if (record.hostContact !== undefined) return 'its host does not answer'
+  if (record.reported.hostContact !== undefined) return 'its host does not answer'
   if (record.state !== 'healthy') return 'it failed a health check'
   if (expired.has(record.instanceId)) return 'it was due to be replaced'
-  const cpus = record.standby?.cpus ?? 0
+  const cpus = record.reported.standby?.cpus ?? 0
   return cpus > STANDBY_CPUS_MAX ? `it kept using ${Math.round(cpus * 100)} % of a core without requests` : undefined
 }

@@ -54,7 +54,7 @@ export function takeCapacityFromStandby(
 
 /** Returns true if the platform gets some of the resource back when the service's instance on standby stops. */
 function holds(service: ManagedService, resource: PlatformResource): boolean {
-  if (resource === 'cpus') return service.staying().some(({ standby }) => standby?.reservesCpus)
+  if (resource === 'cpus') return service.staying().some(({ reported }) => reported.standby?.reservesCpus)
   return resource !== 'gpus' || Boolean(service.definition.effective.gpus)
 }
 

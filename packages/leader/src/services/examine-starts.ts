@@ -11,12 +11,13 @@ import {
 import type { InstanceRecord, StartError } from '@waiter/schedulers'
 import { judgeHealthStatus, type ServiceDefinition, type Symptom } from '@waiter/services'
 import { describeProblem } from './service-problem.ts'
+import { onLeaderClock, type TrackedInstance } from './tracked-instance.ts'
 
 export interface ExamineStartsInput {
   readonly definition: ServiceDefinition
-  readonly instances: ReadonlyMap<InstanceId, InstanceRecord>
+  readonly instances: ReadonlyMap<InstanceId, TrackedInstance>
   /** The running instances that are not being removed. */
-  readonly staying: readonly InstanceRecord[]
+  readonly staying: readonly TrackedInstance[]
   /** How many of the `staying` instances are healthy. */
   readonly healthy: number
   /** When an instance was last seen healthy, or 0 if none ever was. */
@@ -64,7 +65,9 @@ export const NOTHING_KNOWN: StartReview = {
 export function examineStarts(input: ExamineStartsInput): StartReview {
   if (isUneventful(input)) return NOTHING_KNOWN
   const { definition, instances, nowMs } = input
-  const failed = [...instances.values()].filter(record => record.state === 'failed' && record.healthyAtMs !== null)
+  const failed = [...instances.values()]
+    .filter(record => record.state === 'failed' && record.healthyAtMs !== null)
+    .map(onLeaderClock)
   const { text: recentFailure, cause: crash, untilMs } = describeRecentFailure({ definition, failed, nowMs })
   const starts = input.healthy > 0 ? examineFurtherStarts(input) : examineFirstStarts(input)
   return { ...NOTHING_KNOWN, ...starts, recentFailure, crash, nextMs: Math.min(starts.nextMs, untilMs) }
@@ -87,7 +90,9 @@ function examineFurtherStarts(input: ExamineStartsInput): StartsReview {
 function examineFirstStarts(input: ExamineStartsInput): StartsReview {
   const { definition, healthy, staying, nowMs, refusal, hadHealthyAtMs, startError, config } = input
   const failed = failedStartsSince(input, hadHealthyAtMs)
-  const unhealthy = staying.filter(record => record.state !== 'healthy' && !isSettling(record, definition))
+  const unhealthy = staying
+    .filter(record => record.state !== 'healthy' && !isSettling(record.reported, definition))
+    .map(onLeaderClock)
   const hasServed = hadHealthyAtMs > 0 || lastSuccessOf(input) > 0
   const blocked = startError !== null && staying.length === 0 ? { schedulerError: startError } : {}
   const found = decideDeploymentError({ definition, healthy, hasServed, failed, unhealthy, config, ...blocked })
@@ -110,9 +115,9 @@ function lookForFailingStarts(input: ExamineStartsInput): StartNews {
 }
 
 function failedStartsSince({ instances }: ExamineStartsInput, sinceMs: Millis): readonly InstanceRecord[] {
-  const isFailedStart = (record: InstanceRecord): boolean =>
+  const isFailedStart = (record: TrackedInstance): boolean =>
     record.state === 'failed' && record.healthyAtMs === null && (record.endedAtMs ?? 0) >= sinceMs
-  return [...instances.values()].filter(isFailedStart)
+  return [...instances.values()].filter(isFailedStart).map(onLeaderClock)
 }
 
 /** Returns when an instance last became healthy, or 0 if none ever did. */

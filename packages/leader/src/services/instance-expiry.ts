@@ -51,10 +51,11 @@ export class InstanceExpiry {
 
   /** Decides once whether an instance is replaced for its memory. @returns the reason if it expires now */
   considerMemory(record: TrackedInstance, all: Iterable<TrackedInstance>, nowMs: Millis): string | undefined {
-    const { instanceId, nearMemory, startedAtMs } = record
+    const { instanceId, nearMemory } = record.reported
     if (nearMemory === undefined || this.#grown.has(instanceId)) return undefined
     this.#memory ??= new MemoryReplacements()
-    const reason = this.#memory.admit(nowMs - startedAtMs, [...all].some(isOverMemory))
+    const isAnyOverMemory = [...all].some(({ reported }) => isOverMemory(reported))
+    const reason = this.#memory.admit(nowMs - record.startedAtMs, isAnyOverMemory)
       ? `Instance ${instanceId} is replaced, because its memory has grown to ${nearMemory.usedMb} of ${nearMemory.limitMb} MiB.`
       : undefined
     this.#grown = withEntry(this.#grown, instanceId, reason)
@@ -75,10 +76,17 @@ export class InstanceExpiry {
   }
 
   find(input: ExpiryInput): Expired {
-    const { expired, nextExpiryMs } = decideExpired(input)
+    const instances = input.instances.map(({ instanceId, state, startedAtMs, reported: { flags, findings } }) => ({
+      instanceId,
+      state,
+      startedAtMs,
+      flags,
+      findings,
+    }))
+    const { expired, nextExpiryMs } = decideExpired({ ...input, instances })
     const due = expired.map(entry => entry.instanceId)
-    for (const record of input.instances)
-      if (record.hostDrains || this.explain(record) !== undefined) due.push(record.instanceId)
+    for (const { reported } of input.instances)
+      if (reported.hostDrains || this.explain(reported) !== undefined) due.push(reported.instanceId)
     return { ids: due.length === 0 ? NO_MEMBERS : new Set(due), nextMs: nextExpiryMs }
   }
 }

@@ -4,7 +4,7 @@ import type { TrackedInstance } from './tracked-instance.ts'
 /** Converts an instance for the slot ledger. Reuses the ledger's object if it is unchanged. */
 export function ledgerInstanceOf(
   // Use the host's own start time, so that routers get the same value from every leader.
-  { instanceId, host, port, reported: { startedAtMs } }: TrackedInstance,
+  { reported: { instanceId, host, port, startedAtMs } }: TrackedInstance,
   facts: {
     readonly slots: number
     readonly expired: boolean

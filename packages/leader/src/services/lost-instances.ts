@@ -1,7 +1,7 @@
 import { type InstanceId, type Millis, NO_ENTRIES, NO_MEMBERS, withEntry, withMember, withoutEntry } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceLoads } from './service-loads.ts'
-import { isEnded } from './tracked-instance.ts'
+import { isEnded, type TrackedInstance } from './tracked-instance.ts'
 
 /**
  * The bounds on how long an instance on a host that was declared dead may leave requests unanswered before it counts as
@@ -58,14 +58,14 @@ export class LostInstances {
    * Chooses the healthy instances that get requests. An instance on a lost host is used only while the reachable ones
    * have too few slots. An instance on a host that was declared dead is used only while none is reachable.
    */
-  choose<Record extends InstanceRecord>(
-    healthy: readonly Record[],
+  choose(
+    healthy: readonly TrackedInstance[],
     slotsEach: number,
     loads: ServiceLoads,
     nowMs: Millis,
-  ): readonly Record[] {
+  ): readonly TrackedInstance[] {
     if (this.isEmpty) return healthy
-    const reachableSlots = slotsEach * healthy.filter(({ hostContact }) => hostContact === undefined).length
+    const reachableSlots = slotsEach * healthy.filter(({ reported }) => reported.hostContact === undefined).length
     const candidates = new Set(healthy.map(({ instanceId }) => instanceId))
     const patienceMs = Math.min(PATIENCE_MS_MAX, Math.max(PATIENCE_MS_MIN, 2 * loads.slowestSuccessMs))
     for (const [instanceId, lost] of this.#lost) {
@@ -94,7 +94,7 @@ export class LostInstances {
   }
 
   /** Returns true if the instance is on a lost host and gets no requests. */
-  isWithdrawn({ instanceId }: InstanceRecord): boolean {
+  isWithdrawn({ instanceId }: TrackedInstance): boolean {
     return this.#lost.get(instanceId)?.withdrawnAtMs !== undefined
   }
 

@@ -324,7 +324,7 @@ export class ManagedService {
     const before = this.#instances
     this.#instances = new Map()
     this.#change()
-    for (const record of records) this.journal.observe(record, before.get(record.instanceId), this.definition)
+    for (const record of records) this.journal.observe(record, before.get(record.instanceId)?.reported, this.definition)
     for (const record of records) this.#follow(trackInstance(record, clocks, before.get(record.instanceId)), clocks)
     this.lost.keepOnly(this.#instances)
     for (const instanceId of before.keys()) if (!this.#instances.has(instanceId)) this.sick.forget(instanceId)
@@ -335,8 +335,8 @@ export class ManagedService {
     if (isFresh) this.#fresh = withMember(this.#fresh, record.instanceId)
     const before = this.#instances.get(record.instanceId)
     const message = record.state === 'killed' ? this.#expiry.explain(record) : undefined
-    this.journal.observe(message === undefined ? record : { ...record, message }, before, this.definition)
-    this.journal.observeNow(record, before, clocks)
+    this.journal.observe(message === undefined ? record : { ...record, message }, before?.reported, this.definition)
+    this.journal.observeNow(record, before?.reported, clocks)
     const tracked = trackInstance(record, clocks, before)
     if (before?.healthyAtMs == null) this.scaler.noteStarted(tracked)
     this.#follow(tracked, clocks)
@@ -346,7 +346,7 @@ export class ManagedService {
     this.#change()
     this.startWatch.observe(record, clocks)
     this.#instances.set(record.instanceId, record)
-    this.lost.observe(record)
+    this.lost.observe(record.reported)
     if (isEnded(record)) {
       this.#removals = withoutEntry(this.#removals, record.instanceId)
       this.#fresh = withoutMember(this.#fresh, record.instanceId)
@@ -391,7 +391,7 @@ export class ManagedService {
   get pendingRemovals(): number {
     let count = 0
     for (const [instanceId, removal] of this.removals)
-      if (!removal.isStopping && this.instances.get(instanceId)?.hostContact !== 'given-up') count += 1
+      if (!removal.isStopping && this.instances.get(instanceId)?.reported.hostContact !== 'given-up') count += 1
     return count
   }
 

@@ -28,7 +28,7 @@ export function leasesOf(
   } of assigned) {
     const record = service.instances.get(instanceId)
     if (record === undefined) continue
-    const { extraPorts, logDirectory } = record
+    const { extraPorts, logDirectory } = record.reported
     const lease = { instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory, isSessionsOnly }
     leases.push(isTested ? { ...lease, isTested } : lease)
   }

@@ -47,7 +47,7 @@ export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
 
 /** Describes what the service's instance on standby costs. Returns undefined until its platform has reported that. */
 export function describeStandby({ standby, instances }: ManagedService): StandbyStatus | undefined {
-  const report = standby && instances.get(standby.instanceId)?.standby
+  const report = standby && instances.get(standby.instanceId)?.reported.standby
   return (
     report && { sinceMs: standby.note.sinceMs, place: report.place, memMb: report.memMb, cpus: report.cpus ?? null }
   )

@@ -14,7 +14,7 @@ export function keepsSessions(service: ManagedService, instanceId: InstanceId): 
   if (service.ledger.find(instanceId) !== undefined) return true
   const removal = service.removals.get(instanceId)
   if (removal !== undefined && removal.stay !== 'sessions') return false
-  return record.state !== 'starting' && record.hostContact !== 'given-up'
+  return record.state !== 'starting' && record.reported.hostContact !== 'given-up'
 }
 
 /** Lists the instances that keep their sessions. */

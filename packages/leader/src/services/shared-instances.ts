@@ -25,12 +25,12 @@ export class SharedInstances {
     const slots = definition.effective['concurrency-level']
     const shared = lost.choose(listServing(service), slots, loads, nowMs)
     const rowOf = (record: TrackedInstance, index: number): LedgerInstance => {
-      const { instanceId } = record
+      const { instanceId, hostContact } = record.reported
       const treatment = sick.treatmentOf(instanceId)
       return ledgerInstanceOf(record, {
         slots: slotsOfInstance(slotsInAll, index, shared.length, slots),
         // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
-        expired: expired.ids.has(instanceId) || record.hostContact !== undefined || treatment === 'last-choice',
+        expired: expired.ids.has(instanceId) || hostContact !== undefined || treatment === 'last-choice',
         isTested: treatment === 'test',
         isFresh: service.isFresh(instanceId),
         isSessionsOnly: service.removals.has(instanceId) || full.includes(instanceId) || treatment === 'rest',

@@ -70,7 +70,7 @@ export class StartWatch {
       this.#broken = undefined
       return undefined
     }
-    const hosts = new Set(this.failedSince(this.#hadHealthyAtMs).map(({ host }) => host))
+    const hosts = new Set(this.failedSince(this.#hadHealthyAtMs).map(({ reported }) => reported.host))
     if (hosts.size > (this.#broken?.failedHosts ?? 0)) this.#broken = { failedHosts: hosts.size, sinceMs: nowMs }
     return this.#broken
   }

@@ -41,7 +41,7 @@ export function findStaying(
     all,
     reachable: all.some(isOutOfReach) ? all.filter(record => !isOutOfReach(record)) : all,
     healthy,
-    isAnyEvacuating: all.some(record => record.hostDrains),
+    isAnyEvacuating: all.some(({ reported }) => reported.hostDrains),
     lingering,
     healthyWithLingering: healthy + lingering.filter(({ record }) => record.state === 'healthy').length,
   }

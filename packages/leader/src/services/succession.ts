@@ -277,5 +277,5 @@ function countListening(service: ManagedService): number {
   if (service.definition.effective['health-check-port-index'] === 0) return service.healthyCount
   return service
     .staying()
-    .filter(({ state, findings }) => state === 'healthy' && findings?.check?.problem !== 'refused').length
+    .filter(({ state, reported }) => state === 'healthy' && reported.findings?.check?.problem !== 'refused').length
 }

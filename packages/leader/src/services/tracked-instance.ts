@@ -9,23 +9,24 @@ type Times = Pick<InstanceRecord, 'startedAtMs' | 'healthyAtMs' | 'endedAtMs'>
 
 /**
  * An instance with its times converted to the leader's monotonic clock. These times stay comparable even if wall clocks
- * change on this or other hosts.
+ * change on this or other hosts. The other fields are not copied, because the leader may track 100,000 instances.
  */
-export interface TrackedInstance extends InstanceRecord {
-  /** The original record with the host's own timestamps, for display. */
+export interface TrackedInstance extends Times, Pick<InstanceRecord, 'instanceId' | 'state'> {
+  /** The scheduler's record, with the host's own timestamps. */
   readonly reported: InstanceRecord
 }
 
 /** Converts a record to the leader's clock. @param known the previous state; changes since then get the current time */
 export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: TrackedInstance): TrackedInstance {
   if (known?.reported === record) return known
-  const { startedAtMs, healthyAtMs, endedAtMs } = record
+  const { instanceId, state, startedAtMs, healthyAtMs, endedAtMs } = record
   const moment = (reportedMs: Millis, key: keyof Times): Millis => {
     if (known === undefined) return momentOf(reportedMs, clocks)
     return known.reported[key] === reportedMs ? (known[key] ?? clocks.nowMs()) : clocks.nowMs()
   }
   return {
-    ...record,
+    instanceId,
+    state,
     startedAtMs: moment(startedAtMs, 'startedAtMs'),
     healthyAtMs: healthyAtMs === null ? null : moment(healthyAtMs, 'healthyAtMs'),
     endedAtMs: endedAtMs === null ? null : moment(endedAtMs, 'endedAtMs'),
@@ -47,7 +48,12 @@ export function recordOf({ reported }: TrackedInstance): InstanceRecord {
   return reported
 }
 
-export function isEnded(record: InstanceRecord): boolean {
+/** Returns a copy of the instance's record with the times of the leader's clock. */
+export function onLeaderClock({ reported, startedAtMs, healthyAtMs, endedAtMs }: TrackedInstance): InstanceRecord {
+  return { ...reported, startedAtMs, healthyAtMs, endedAtMs }
+}
+
+export function isEnded(record: Pick<InstanceRecord, 'state'>): boolean {
   return record.state === 'failed' || record.state === 'killed'
 }
 
@@ -64,6 +70,7 @@ export function forgetEnded(
 }
 
 /** Returns true if the instance cannot be stopped because its host or platform is unreachable. */
-export function isOutOfReach(record: InstanceRecord | undefined): boolean {
+export function isOutOfReach(instance: TrackedInstance | undefined): boolean {
+  const record = instance?.reported
   return (record?.hostContact !== undefined && !record.isRemovable) || record?.isPlatformDown === true
 }

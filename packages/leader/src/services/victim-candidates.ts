@@ -13,14 +13,14 @@ export function victimCandidatesOf(
   const facts = { hangs: service.loads.hangs(), slowestSuccessMs: service.loads.slowestSuccessMs, nowMs }
   return service.reachable().map(record => {
     // Treat an instance on a draining host as idle, so that it is removed now. Its running requests may still finish.
-    const inUse = record.hostDrains ? 0 : (inUseByInstance.get(record.instanceId) ?? 0)
+    const inUse = record.reported.hostDrains ? 0 : (inUseByInstance.get(record.instanceId) ?? 0)
     return {
       instanceId: record.instanceId,
       inUse,
       // Routers do not report when requests began. Assume that they began now, so that no scale-down aborts them.
       newestRequestStartedAtMs: inUse === 0 ? null : nowMs,
       startedAtMs: record.startedAtMs,
-      health: healthOf(record),
+      health: healthOf(record.reported),
       isEjected: service.sick.isSuspect(record.instanceId, facts),
       isExpired: expired.has(record.instanceId),
       isLeaving: false,

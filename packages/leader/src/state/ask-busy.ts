@@ -8,7 +8,7 @@ import type { LeaderState } from './leader-state.ts'
 export function askBusy(
   { options, signal }: LeaderState,
   { definition: { effective } }: ManagedService,
-  { host, port }: TrackedInstance,
+  { reported: { host, port } }: TrackedInstance,
   { path }: BusyCheck,
 ): Promise<BusyAnswer> {
   const call = { effective, host, port, method: 'GET', path, purpose: 'busy-check', timeoutMs: BUSY_CHECK_MS } as const

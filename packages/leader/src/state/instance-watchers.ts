@@ -1,6 +1,7 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import { fillPiece, type InstancesChange, PIECE_SIZE, WHOLE_SIZE } from '@waiter/protocol'
 import type { ManagedService } from '../services/managed-service.ts'
+import { onLeaderClock } from '../services/tracked-instance.ts'
 
 /** The limit on watchers. Each router needs only one. */
 const WATCHERS_MAX = 1_000
@@ -111,7 +112,12 @@ export class InstanceWatchers {
     return {
       serviceId,
       definition: service?.definition,
-      instances: isLeaving ? [] : service.staying().filter(record => record.state === 'healthy'),
+      instances: isLeaving
+        ? []
+        : service
+            .staying()
+            .filter(record => record.state === 'healthy')
+            .map(onLeaderClock),
     }
   }
 }

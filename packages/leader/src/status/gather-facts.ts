@@ -3,7 +3,7 @@ import type { LeaderFacts } from '@waiter/protocol'
 import { explainStart, type StartCause } from '@waiter/scaling'
 import { describeObstacle, type Fault, type Supply } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
-import { isEnded } from '../services/tracked-instance.ts'
+import { isEnded, onLeaderClock, recordOf } from '../services/tracked-instance.ts'
 
 /** A queue that has not been empty for this long is more than a burst. */
 const QUEUE_STANDING_MS = 5_000
@@ -17,7 +17,7 @@ const SICK_SHOWN_MS = 120_000
 export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Clocks): LeaderFacts {
   const { loads, starts } = service
   const { startingSinceMs } = service.startWatch
-  const live = [...service.instances.values()].filter(record => !isEnded(record))
+  const live = [...service.instances.values()].map(recordOf).filter(record => !isEnded(record))
   const lost = live.filter(({ hostContact }) => hostContact !== undefined)
   const { lockWait } = service.obstacles
   const isStarting = service.healthyCount === 0 && !lockWait?.awaitsJob && !lockWait?.awaitsTask
@@ -94,6 +94,6 @@ function describeUnhealthy(service: ManagedService): LeaderFacts['unhealthy'] {
   const unhealthy = service
     .reachable()
     .filter(({ state, healthyAtMs }) => state === 'unhealthy' && healthyAtMs !== null)
-  const cause = unhealthy[0] && explainStart(unhealthy[0], service.definition)
+  const cause = unhealthy[0] && explainStart(onLeaderClock(unhealthy[0]), service.definition)
   return cause && { count: unhealthy.length, text: cause.text }
 }

@@ -44,7 +44,8 @@ export class BusyChecks {
     nowMs: Millis,
   ): BusyFacts | undefined {
     const check = busyCheckOf(this.#service.definition.effective)
-    if (check === undefined || record.healthyAtMs === null || record.hostContact !== undefined) return undefined
+    if (check === undefined || record.healthyAtMs === null || record.reported.hostContact !== undefined)
+      return undefined
     const { sinceMs, last } = this.#inquiryOf(record.instanceId, leaving, nowMs)
     return { check, sinceMs, deadlineMs, last }
   }

@@ -106,7 +106,7 @@ export class ServiceJournal {
   }
 
   /** Returns the events in time order, each with the healthy count after it. @param instances the current instances */
-  events(instances: Iterable<InstanceRecord>): ServiceHistory['events'] {
+  events(instances: Iterable<Pick<InstanceRecord, 'state'>>): ServiceHistory['events'] {
     const healthy = [...instances].filter(({ state }) => state === 'healthy').length
     const entries = this.#log.list()
     let count = entries.reduce((left, { gain }) => left - gain, healthy)
