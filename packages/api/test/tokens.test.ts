@@ -189,9 +189,10 @@ t.test('a replica', async t => {
 
 t.test('the descriptor cache', async t => {
   const alice = { principal: 'alice' }
-  const setUp = () => {
+  const setUp = (nowMs = () => 0) => {
     const replica = new TokenReplica(createMemoryStore(), silentLogger)
     const cache = new DescriptorCache({
+      nowMs,
       config,
       tokens: replica,
       versions: createVersions(entitlements).versions,
@@ -268,11 +269,15 @@ t.test('the descriptor cache', async t => {
   })
 
   await t.test('drops the selections that no request uses any more, and keeps a busy one', async t => {
-    const { replica, find } = setUp()
-    const names = Array.from({ length: 1_200 }, (_, index) => `rare-${index}`)
+    let nowMs = 0
+    const { replica, find } = setUp(() => nowMs)
+    const names = ['rare-0', 'rare-1', 'rare-2']
     for (const name of ['busy', ...names]) replica.learn(name, text(), 1)
     const [busy, rare] = [find('busy'), find('rare-0')]
-    for (const name of names.slice(1)) for (const asked of [name, 'busy']) find(asked)
+    for (const name of names.slice(1)) {
+      nowMs += 120_000
+      for (const asked of ['busy', name]) find(asked)
+    }
     t.equal(find('busy'), busy)
     t.not(find('rare-0'), rare)
   })

@@ -159,7 +159,7 @@ t.test('cheap starts share a core, until one proves expensive', async t => {
   }
   const admission = new StartAdmission<string>(clock, withIdle(2, 0)(clock), admit)
   const finish = (count: number): number => {
-    for (let left = count; left > 0; left--) unfinished.shift()?.end()
+    for (let left = count; left > 0; left--) unfinished.shift()?.end(true)
     return unfinished.length
   }
   admit()
@@ -170,7 +170,7 @@ t.test('cheap starts share a core, until one proves expensive', async t => {
 })
 
 t.test('a cheap start counts as cheap although a full machine has made it slow', async t => {
-  const countAfterSlowStarts = async (cpuMs: number): Promise<number> => {
+  const countAfterSlowStarts = async (cpuMs: number, isHealthy = true): Promise<number> => {
     const clock = new VirtualClock()
     const unfinished: AdmittedStart[] = []
     const facts = ofOneOwner(() => false)
@@ -189,10 +189,11 @@ t.test('a cheap start counts as cheap although a full machine has made it slow',
     admit()
     await clock.advance(1_000)
     while (clock.nowMs() < readAtMs + 60) await clock.advance(1)
-    for (const start of unfinished.splice(0)) start.end()
+    for (const start of unfinished.splice(0)) start.end(isHealthy)
     await clock.advance(0)
     return unfinished.length
   }
   t.equal(await countAfterSlowStarts(10), 5)
   t.equal(await countAfterSlowStarts(60), 2)
+  t.equal(await countAfterSlowStarts(0, false), 2, 'the processes of a failed start have gone, with their CPU time')
 })

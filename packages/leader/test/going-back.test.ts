@@ -38,6 +38,20 @@ t.test('a version that starts slowly after one failure is not withdrawn', async 
   t.equal(stateOf(w, slow), 'withdrawn')
 })
 
+t.test('a first version is the way back although its service was deleted as idle', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1', { 'idle-timeout-mins': 1 })
+  const first = w.resolve()
+  await w.visit()
+  await w.pass(3 * MINUTE, 10 * SECOND)
+  t.equal(w.view(first.serviceId), undefined)
+  await w.write('2')
+  const broken = w.resolve()
+  await start(w, broken)
+  for (let count = 0; count < 2; count++) await crash(w, broken)
+  t.equal(stateOf(w, broken), 'withdrawn')
+})
+
 t.test('a withdrawal for one set of parameters keeps the old version for those parameters only', async t => {
   const w = await beginWithToken(t)
   const keys = { 'allowed-params': ['SHARD'], 'min-instances': 1 }

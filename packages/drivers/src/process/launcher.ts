@@ -85,7 +85,7 @@ export class Launcher {
     if (instance.record.state === 'starting') return
     const start = this.#unfinished.get(instance)
     this.#unfinished.delete(instance)
-    start?.end()
+    start?.end(instance.record.state === 'healthy')
   }
 
   /** Starts the missing instances, now or after the back-off, and drops those that are no longer wanted. */
@@ -180,7 +180,7 @@ export class Launcher {
     service.pending += 1
     const launch = this.#tryLaunch(service, additions, start).then(isLaunched => {
       this.#launches.delete(launch)
-      if (!isLaunched) start.end()
+      if (!isLaunched) start.end(false)
       this.#launchWaiting()
     })
     this.#launches.add(launch)

@@ -147,7 +147,7 @@ export class RolloutRecords {
     this.#unsaved.mark(name)
   }
 
-  /** Frees the memory of a token that has no service any more. Its record is read from the store again when needed. */
+  /** Frees the memory of a token that has no service any more. Its record is then found as a new leader would find it. */
   release(name: string): void {
     this.#stored.pool.release(this.#stored.mirror.find(name))
     if (!this.#entries.has(name)) return
@@ -221,7 +221,12 @@ export class RolloutRecords {
       return
     }
     if (this.#entries.get(name)?.record !== record) this.#unsaved.mark(name)
-    else if (record === undefined || (isReleased && !this.#restored.has(name))) this.#entries.delete(name)
+    else if (record === undefined) this.#entries.delete(name)
+    // Without a stored record, the latest version is presumed to be good. So the entry of any other must stay.
+    else if (isReleased && record.latest.isGood && !this.#restored.has(name)) {
+      this.#entries.delete(name)
+      this.#witnessed.delete(name)
+    }
   }
 }
 

@@ -1,5 +1,7 @@
 /** Timers are this late even on a machine with room, for example while an instance starts. */
 const TOLERANCE_MS = 5
+/** One long pause says little about the time after it. */
+const LATE_MS_MAX = 100
 /** The weight of the newest reading in the average. */
 const WEIGHT = 0.25
 
@@ -12,6 +14,6 @@ export class LoopLag {
   }
 
   note(lateMs: number): void {
-    this.#averageMs += WEIGHT * (lateMs - this.#averageMs)
+    this.#averageMs += WEIGHT * (Math.min(LATE_MS_MAX, lateMs) - this.#averageMs)
   }
 }

@@ -1,5 +1,5 @@
-/** The cache is swept after this many results were added, or as many as were left by the last sweep. */
-const SWEEP_AFTER_MIN = 500
+/** When a result is added, those that no request has used for this long are dropped, up to twice as late. */
+const SWEEP_EVERY_MS = 120_000
 
 /** What the cache knows about a selection. */
 export interface CacheEntry<Selection> {
@@ -22,10 +22,13 @@ export class CachedSelections<Selection> {
   readonly #entries = new Set<CacheEntry<Selection>>()
   readonly #byToken = new Map<string, Set<CacheEntry<Selection>>>()
   readonly #resultsMax: number
+  readonly #nowMs: () => number
   #results = 0
-  #sweepAt = SWEEP_AFTER_MIN
+  #sweptAtMs: number
 
-  constructor(resultsMax: number) {
+  constructor(resultsMax: number, nowMs: () => number) {
+    this.#nowMs = nowMs
+    this.#sweptAtMs = nowMs()
     this.#resultsMax = resultsMax
   }
 
@@ -40,9 +43,11 @@ export class CachedSelections<Selection> {
     entry.place.set(entry.name, entry)
     entry.releases.push(release)
     entry.state = 'cached'
+    entry.isUsed = true
     this.#entries.add(entry)
     for (const token of entry.tokens) this.#byToken.set(token, (this.#byToken.get(token) ?? new Set()).add(entry))
-    if (++this.#results >= this.#sweepAt) this.#sweep()
+    if (++this.#results > this.#resultsMax) this.clear()
+    else if (this.#nowMs() >= this.#sweptAtMs + SWEEP_EVERY_MS) this.#sweep()
   }
 
   dropToken(token: string): void {
@@ -58,8 +63,7 @@ export class CachedSelections<Selection> {
       if (!entry.isUsed) this.#drop(entry)
       entry.isUsed = false
     }
-    if (this.#results > this.#resultsMax / 2) this.clear()
-    this.#sweepAt = this.#results + Math.max(SWEEP_AFTER_MIN, this.#results)
+    this.#sweptAtMs = this.#nowMs()
   }
 
   #drop(entry: CacheEntry<Selection>): void {

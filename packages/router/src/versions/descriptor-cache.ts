@@ -1,4 +1,5 @@
 import { BoundedMap, type Result, type ServiceId } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import type { RequestHead } from '@waiter/proxy'
 import {
   compileNoWake,
@@ -28,8 +29,8 @@ import { CachedSelections, type CacheEntry } from './cached-selections.ts'
 import { NO_HEAD } from './traffic-splitter.ts'
 import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
 
-/** Limits the cached results. They are cleared if half as many are in use, and each is computed again on demand. */
-const RESULTS_MAX = 40_000
+/** The cache is cleared beyond this many results. Each is then computed again for its next request. */
+const RESULTS_MAX = 20_000
 const ROUTED_HOSTS_MAX = 20_000
 const NO_HEADERS: WaiterHeaders = new Map()
 
@@ -42,6 +43,7 @@ export interface DescriptorCacheOptions {
   readonly findServiceDescription: (serviceId: string) => ServiceDescription | undefined
   readonly findOverrides: (serviceId: string) => ServiceOverrides | undefined
   readonly versions: Pick<VersionChooser, 'choose' | 'observe' | 'forget'>
+  readonly nowMs?: () => number
 }
 
 /** The service that was selected to serve a request. */
@@ -76,8 +78,9 @@ type Entry = CacheEntry<Selection>
 type Where = Pick<Entry, 'place' | 'name'>
 
 /**
- * Finds the service that a request names. Results that depend only on a token are cached until that token changes, or
- * until a host may lead to another token. So the hot path costs one map lookup.
+ * Finds the service that a request names. Results that depend only on a token are cached until that token changes. So
+ * the hot path costs one map lookup. All are dropped if a host may lead elsewhere: when any token is created or deleted,
+ * or changes its owner or `hosts`.
  */
 export class DescriptorCache {
   readonly #options: DescriptorCacheOptions
@@ -89,12 +92,13 @@ export class DescriptorCache {
    */
   readonly #routesByHost = new BoundedMap<string, readonly HostRoute[]>(ROUTED_HOSTS_MAX)
   readonly #byRoutedToken = new Map<string, Entry>()
-  readonly #cached = new CachedSelections<Selection>(RESULTS_MAX)
+  readonly #cached: CachedSelections<Selection>
   /** Counts the calls of `forget`. */
   #generation = 0
 
   constructor(options: DescriptorCacheOptions) {
     this.#options = options
+    this.#cached = new CachedSelections(RESULTS_MAX, options.nowMs ?? systemClock.nowMs)
     options.tokens.onChange((name, before, after) =>
       this.forget(this.#cached.size > 0 && keepsRoutes(before, after) ? name : undefined),
     )

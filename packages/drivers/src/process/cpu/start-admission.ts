@@ -21,7 +21,7 @@ export type ReadActivity = () => Promise<CpuActivity | null>
 export interface AdmittedStart {
   /** Says how to measure the start, once it has a process or a container. */
   follow(read: ReadActivity): void
-  end(): void
+  end(isHealthy: boolean): void
 }
 
 interface Start<Service> extends Omit<UnfinishedStart<Service>, 'ageMs' | 'load' | 'cpuMs'> {
@@ -91,7 +91,7 @@ export class StartAdmission<Service> {
         start.load = 1
         start.readAtMs = this.#clock.nowMs()
       },
-      end: () => this.#end(start),
+      end: isHealthy => this.#end(start, isHealthy),
     }
   }
 
@@ -100,13 +100,13 @@ export class StartAdmission<Service> {
     this.#starts.clear()
   }
 
-  #end(start: Start<Service>): void {
+  #end(start: Start<Service>, isHealthy: boolean): void {
     if (!this.#starts.delete(start)) return
     const nowMs = this.#clock.nowMs()
     // The start may have computed ever since it was last measured.
     const cpuMsMax = start.cpuMs + nowMs - start.readAtMs
     const isCheap = start.read !== undefined && this.#cheap.noteEnd(start.service, cpuMsMax, nowMs)
-    if (!isCheap && this.#cancelLook !== undefined) void this.#measureEnded(start)
+    if (isHealthy && !isCheap && this.#cancelLook !== undefined) void this.#measureEnded(start)
     this.#onNews()
   }
 
@@ -114,6 +114,7 @@ export class StartAdmission<Service> {
   async #measureEnded({ service, read, cpuMs }: Start<Service>): Promise<void> {
     const activity = await read?.().catch(() => null)
     if (activity == null) return
+    this.#cheap.noteProgress(activity.cpuMs)
     if (this.#cheap.noteEnd(service, Math.max(cpuMs, activity.cpuMs), this.#clock.nowMs())) this.#onNews()
   }
 
