@@ -14,7 +14,7 @@ import { applyEnded, createServiceState, type ServiceState } from './service-sta
 import { readChangeMs, type StoredInstance } from './state-files.ts'
 import type { Workload } from './workload.ts'
 
-/** How many services are adopted at startup before yielding to the event loop. One batch takes about 2 ms. */
+/** The files of this many services are read before the event loop gets a turn. That takes a few milliseconds. */
 const SERVICES_PER_TURN_MAX = 25
 
 /** `containers` is null on a host without an engine. */
@@ -44,9 +44,7 @@ export async function adoptServices(context: InstanceContext, containers: Contai
   const adopted: Instance[] = []
   const others: StoredInstance[] = []
   const doomed: ServiceState[] = []
-  for (const id of context.files.listServiceIds()) {
-    const stored = context.files.readService(id)
-    const instances = context.files.readInstances(id)
+  for (const { id, stored, instances } of await readServices(context)) {
     const isKnown = stored !== null && stored.definition.id === id
     // Orphaned processes are killed below, but a container can be stopped only while its engine answers. Its service
     // stays listed until then, or the leader could start a `single-instance` service on another host.
@@ -73,6 +71,16 @@ export async function adoptServices(context: InstanceContext, containers: Contai
     return { definition, record, sandbox, isLost: !hasEnded }
   })
   return { services, adopted, lost, ended, doomed }
+}
+
+/** Reading the files of thousands of services takes seconds, in which a new leader must keep sending heartbeats. */
+async function readServices({ files }: InstanceContext) {
+  const found = []
+  for (const id of files.listServiceIds()) {
+    found.push({ id, stored: files.readService(id), instances: files.readInstances(id) })
+    if (found.length % SERVICES_PER_TURN_MAX === 0) await nextTurn()
+  }
+  return found
 }
 
 function mayRunContainer(context: InstanceContext, { container, hasEnded, bootId }: StoredInstance): boolean {

@@ -5,10 +5,12 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { silentLogger } from '@waiter/base'
 import { eventually, fastKitchenCommand } from '@waiter/testkit'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import type { InstanceRecord } from '../../../schedulers/src/scheduler.ts'
+import { StateFiles } from '../../src/process/state-files.ts'
 import { SILENT } from '../support/commands.ts'
 import { FENCE, isRunning, openScheduler, processesBelow } from '../support/open.ts'
 import { portRange } from '../support/ports.ts'
@@ -304,4 +306,21 @@ t.test('instances stay on standby for the next scheduler, and are not replaced i
   await view.untilEnded('s', resumed!.instanceId)
   await view.untilHealthy('s', 1)
   t.equal(view.instances('s').length, 4, 'only the instance that had returned to service is replaced')
+})
+
+t.test('the event loop gets turns while the files of many services are read', async t => {
+  const dataDir = makeDir(t)
+  const files = new StateFiles(dataDir, silentLogger)
+  for (let index = 0; index < 100; index++)
+    files.writeService({ definition: createExampleDefinition(`s${index}`, SILENT), requested: 0 })
+  const reads = t.capture(StateFiles.prototype, 'readService', StateFiles.prototype.readService)
+  const readsPerTurn: number[] = []
+  const count = (): void => {
+    readsPerTurn.push(reads().length)
+    turn = setImmediate(count)
+  }
+  let turn = setImmediate(count)
+  await openScheduler(t, { dataDir })
+  clearImmediate(turn)
+  t.strictSame(readsPerTurn.filter(Boolean), [25, 25, 25, 25])
 })

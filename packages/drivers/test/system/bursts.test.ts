@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { silentLogger } from '@waiter/base'
 import { eventually } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
@@ -92,4 +93,26 @@ t.test('a start fails with the same code in this process and in the fork server'
     gatedCgroup: null,
   }
   for (let count = 0; count < BURST; count++) await t.rejects(spawner.spawn(wanted), { code: 'ENOENT' })
+})
+
+t.test('a large process starts its fork server after two starts', async t => {
+  const directory = mkdtempSync(join(tmpdir(), 'waiter-spawner-'))
+  const spawner = new Spawner(
+    silentLogger,
+    () => 0,
+    () => 2 ** 30,
+  )
+  const pids: number[] = []
+  t.teardown(() => {
+    for (const pid of pids) process.kill(-pid, 'SIGKILL')
+    spawner.close()
+    rmSync(directory, { recursive: true })
+  })
+  const place = { directory, environment: {}, identity: null, prelude: '/dev/null', gatedCgroup: null }
+  const wanted = { shell: '/bin/bash', command: 'exec /bin/sleep 60', ...place }
+  while (pids.length < 3) pids.push((await spawner.spawn(wanted)).pid)
+  t.strictSame(
+    pids.map(pid => readStat(pid)?.parentPid === process.pid),
+    [true, true, false],
+  )
 })

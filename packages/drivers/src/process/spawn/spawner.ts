@@ -7,6 +7,8 @@ import { type Child, type ShellSpawn, spawnShell } from './spawn-shell.ts'
  * instances more cheaply. Starting the helper costs about as much as this many direct starts.
  */
 const BURST_STARTS = 10
+/** A direct start copies this process's page tables. So it counts as one more start for each this much of its memory. */
+const BYTES_PER_START = 100 * 2 ** 20
 /** Two instance starts count as part of the same burst if they are at most this far apart. */
 const BURST_PAUSE_MS_MAX = 1000
 
@@ -14,11 +16,13 @@ const BURST_PAUSE_MS_MAX = 1000
 export class Spawner {
   readonly #log: Logger
   readonly #nowMs: () => Millis
+  readonly #readBytes: () => number
   #server: ForkServer | undefined
   #startsInRow = 0
   #startedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(log: Logger, nowMs: () => Millis) {
+  constructor(log: Logger, nowMs: () => Millis, readBytes: () => number = process.memoryUsage.rss) {
+    this.#readBytes = readBytes
     this.#log = log
     this.#nowMs = nowMs
   }
@@ -39,7 +43,8 @@ export class Spawner {
 
   #countStart(): void {
     const nowMs = this.#nowMs()
-    this.#startsInRow = nowMs - this.#startedAtMs > BURST_PAUSE_MS_MAX ? 1 : this.#startsInRow + 1
+    const cost = Math.max(1, Math.floor(this.#readBytes() / BYTES_PER_START))
+    this.#startsInRow = nowMs - this.#startedAtMs > BURST_PAUSE_MS_MAX ? 1 : this.#startsInRow + cost
     this.#startedAtMs = nowMs
     if (this.#startsInRow < BURST_STARTS) return
     this.#startsInRow = 0
