@@ -256,6 +256,8 @@ t.test('cluster maintenance and draining', async t => {
   const { text: snapshot } = await check(t, { path: '/cluster/snapshot' })
   await check(t, { method: 'POST', path: '/cluster/restore?force=true', body: snapshot })
   await check(t, { method: 'POST', path: '/cluster/restore', body: snapshot.slice(1), status: 400 })
+  await check(t, { method: 'POST', path: '/cluster/restore-token?token=absent', body: snapshot, status: 400 })
+  await check(t, { method: 'POST', path: '/cluster/restore-token?token=documented', body: snapshot })
   await check(t, { method: 'POST', path: '/cluster/recover' })
   await check(t, { method: 'POST', path: '/cluster/leave?node=node-1', status: 409 })
   await check(t, { method: 'POST', path: '/cluster/leave?node=node-2', status: 404 })

@@ -153,6 +153,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_NOT_TRANSFERRED: 'The node did not take over the leadership. It may be behind: try again.',
     WTR_CONTENDED: 'Others wrote the same entries at the same time. Try again.',
     WTR_SNAPSHOT_CORRUPT: 'The snapshot is damaged, incomplete or of a newer release.',
+    WTR_NOT_IN_SNAPSHOT: 'The snapshot does not have the token that `--token` names.',
     WTR_NOT_EMPTY: 'The cluster has tokens already. `--force` replaces them.',
     WTR_NO_SPACE: '507. A disk has no room for a snapshot or a release. The message names the directory.',
   },

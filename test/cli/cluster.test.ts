@@ -63,6 +63,17 @@ t.test('a snapshot is taken, and restored elsewhere', async t => {
     stderr: /The cluster is not empty: it has 2 entries/,
   })
   await post('later')
+  for (const token of ['kept-1', 'kept-2']) t.match(await from.runHere(['delete', token]), { code: 0 })
+  t.match(await from.runHere(['cluster', 'restore', file, '--token', 'kept-1']), {
+    code: 0,
+    stdout: /^The token kept-1 /,
+  })
+  t.match(await from.runHere(['cluster', 'restore', file, '--token', 'later']), {
+    code: 1,
+    stderr: /has no token "later"/,
+  })
+  const statusOf = async (token: string) => (await one.request({ path: `/token?token=${token}` })).status
+  t.strictSame(await Promise.all(['kept-1', 'kept-2', 'later'].map(statusOf)), [200, 404, 200])
   t.match(await from.runHere(['cluster', 'restore', file, '--force']), {
     code: 0,
     stdout: /; 1 others were removed\.$/m,

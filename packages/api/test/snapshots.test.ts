@@ -17,7 +17,7 @@ async function takeSnapshot(store: KeyValueStore, about: typeof header): Promise
   return Buffer.concat(pieces)
 }
 
-async function restoreSnapshot(store: KeyValueStore, bytes: Buffer, force: boolean) {
+async function restoreSnapshot(store: KeyValueStore, bytes: Buffer, force: boolean, token?: string) {
   const half = bytes.length >> 1
   const snapshot = await receiveSnapshot(async take => {
     await take(bytes.subarray(0, half))
@@ -25,7 +25,7 @@ async function restoreSnapshot(store: KeyValueStore, bytes: Buffer, force: boole
   }, directory)
   t.strictSame(readdirSync(directory), [], 'what waits on the disk has no name')
   try {
-    return await snapshot.restore(store, force)
+    return await (token === undefined ? snapshot.restore(store, force) : snapshot.restoreToken(store, token))
   } finally {
     await snapshot.close()
   }
@@ -59,6 +59,15 @@ t.test('of all kinds of records, a snapshot contains those of 0.3.0 and the rele
     'acme-accounts certificates data-directories overrides registry-logins release-steps releases rollouts secrets ' +
       'status-pages suspensions tokens withdrawals',
   )
+})
+
+t.test('one token is restored with its secrets, and all others stay', async t => {
+  const bytes = await takeSnapshot(await storeWith({ 'tokens/a': '1', 'secrets/a': '1', 'tokens/ab': '1' }), header)
+  const others = { 'tokens/ab': '2', 'secrets/ab': '2', 'tokens/c': '2' }
+  const store = await storeWith({ 'tokens/a': '2', 'rollouts/a': '2', ...others })
+  t.strictSame(await restoreSnapshot(store, bytes, false, 'a'), { written: 2, removed: 1, pieces: 1 })
+  await t.rejects(restoreSnapshot(store, bytes, false, 'c'), { code: 'WTR_NOT_IN_SNAPSHOT' })
+  t.strictSame(await contentOf(store), { 'tokens/a': '1', 'secrets/a': '1', ...others })
 })
 
 t.test('existing data is replaced only with force', async t => {

@@ -188,14 +188,15 @@ function addCluster(program: Command, add: AddCommand): void {
   ).option('--releases <dir>', 'keep the code in this directory, shared with other backups')
   add(
     'restore <file>',
-    'load a backup into an empty cluster',
+    'load a backup, or one token from it',
     async (context, file, options) => {
       const { restoreSnapshot } = await import('./commands/snapshots.ts')
       return await restoreSnapshot(context, file, options)
     },
     cluster,
   )
-    .option('-f, --force', 'replace what the cluster has')
+    .option('-f, --force', 'replace all tokens of the cluster; later changes are lost')
+    .option('--token <name>', 'replace only this token, with its secrets')
     .option('--releases <dir>', 'the code that the file lacks (default: releases beside the file)')
   add(
     'recover',

@@ -1,15 +1,31 @@
 import { tmpdir } from 'node:os'
 import { z } from 'zod'
-import { receiveSnapshot, takeSnapshot } from '../operations/snapshots.ts'
-import { type ApiParts, requireAdministrator, takenOver } from '../api-context.ts'
+import { type ApiCall, type ApiParts, requireAdministrator, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { flag } from '../contract/query.ts'
+import { flag, text } from '../contract/query.ts'
+import { receiveSnapshot, takeSnapshot } from '../operations/snapshots.ts'
 import { findGoneReleases } from '../releases/release-access.ts'
 import { findUnreadableSecrets } from '../secrets/unreadable-secrets.ts'
 import { sendPieces } from '../send-pieces.ts'
 
 /** The size limit of a snapshot file. It equals the limit on the state that control nodes send to each other. */
 export const SNAPSHOT_BYTES_MAX: number = 4 * 1024 ** 3
+
+const RESTORE_ANSWERS = {
+  200: {
+    description: 'It is restored.',
+    json: z.strictObject({
+      written: z.int(),
+      removed: z.int(),
+      pieces: z.int(),
+      'tokens-without-release': z.array(z.string()).optional(),
+      'unreadable-secrets': z
+        .record(z.string(), z.array(z.string()))
+        .optional()
+        .describe('By token, the names of the secrets for which this Waiter lacks the cluster secret.'),
+    }),
+  },
+}
 
 /**
  * Registers `/cluster/snapshot` and `/cluster/restore`, which export and import user data as a file, and
@@ -51,47 +67,54 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       tag: 'operations',
       access: 'administrator',
       query: { force: flag('In place of what the cluster has; what the file does not have is deleted.') },
-      answers: {
-        200: {
-          description: 'It is restored.',
-          json: z.strictObject({
-            written: z.int(),
-            removed: z.int(),
-            pieces: z.int(),
-            'tokens-without-release': z.array(z.string()).optional(),
-            'unreadable-secrets': z
-              .record(z.string(), z.array(z.string()))
-              .optional()
-              .describe('By token, the names of the secrets for which this Waiter lacks the cluster secret.'),
-          }),
-        },
-      },
+      answers: RESTORE_ANSWERS,
     },
-    async ({ call, query: { force } }) => {
-      requireAdministrator(call, parts)
-      const { exchange } = call.env
-      const snapshot = await receiveSnapshot(
-        take => exchange.readBodyInPieces(SNAPSHOT_BYTES_MAX, take),
-        spoolDirectory,
-      )
-      try {
-        const restored = await snapshot.restore(store, force)
-        log.warn({ ...restored, force }, 'a snapshot was restored')
-        const releases = await snapshot.restoreReleases(store)
-        const gone = await findGoneReleases(parts, [...releases.values()])
-        const tokens = [...releases].flatMap(([token, release]) => (gone.has(release) ? token : []))
-        const unreadable = await findUnreadableSecrets(store, parts.options.secretSealer)
-        return call.json({
-          ...restored,
-          ...(tokens.length > 0 ? { 'tokens-without-release': tokens } : {}),
-          ...(unreadable.size > 0 ? { 'unreadable-secrets': Object.fromEntries(unreadable) } : {}),
-        })
-      } finally {
-        await snapshot.close()
-      }
+    ({ call, query: { force } }) => restore(call, parts, { force }),
+  )
+  // It is a route of its own, because a router of an earlier release would ignore a parameter and restore everything.
+  endpoints.add(
+    {
+      method: 'post',
+      path: '/cluster/restore-token',
+      summary: 'Take one token back to such a copy',
+      description:
+        'The body is the file. The token, its secrets and its versions are replaced, and no other token changes.',
+      tag: 'operations',
+      access: 'administrator',
+      query: { token: text('The token; required.') },
+      answers: RESTORE_ANSWERS,
     },
+    ({ call, query: { token = '' } }) => restore(call, parts, { token }),
   )
   addRecoveryRoute(endpoints, parts)
+}
+
+async function restore(call: ApiCall, parts: ApiParts, how: { readonly force: boolean } | { readonly token: string }) {
+  requireAdministrator(call, parts)
+  const { store, log, secretSealer, spoolDirectory = tmpdir() } = parts.options
+  const { exchange } = call.env
+  const snapshot = await receiveSnapshot(take => exchange.readBodyInPieces(SNAPSHOT_BYTES_MAX, take), spoolDirectory)
+  try {
+    const restored = await ('token' in how
+      ? snapshot.restoreToken(store, how.token)
+      : snapshot.restore(store, how.force))
+    log.warn({ ...restored, ...how }, 'a snapshot was restored')
+    const isRestored = ([token]: readonly [string, unknown]): boolean => !('token' in how) || token === how.token
+    const releases = [...(await snapshot.restoreReleases(store))].filter(isRestored)
+    const gone = await findGoneReleases(
+      parts,
+      releases.map(([, release]) => release),
+    )
+    const tokens = releases.flatMap(([token, release]) => (gone.has(release) ? token : []))
+    const unreadable = [...(await findUnreadableSecrets(store, secretSealer))].filter(isRestored)
+    return call.json({
+      ...restored,
+      ...(tokens.length > 0 ? { 'tokens-without-release': tokens } : {}),
+      ...(unreadable.length > 0 ? { 'unreadable-secrets': Object.fromEntries(unreadable) } : {}),
+    })
+  } finally {
+    await snapshot.close()
+  }
 }
 
 function addRecoveryRoute(endpoints: Endpoints, parts: ApiParts): void {

@@ -40,6 +40,8 @@ export interface SnapshotRestorerOptions {
   /** Returns true for the store keys that snapshots cover. */
   readonly isKept: (key: string) => boolean
   readonly force: boolean
+  /** True if `isKept` covers only a part of the snapshot, which then says nothing about other tokens. */
+  readonly isPartial?: boolean
 }
 
 /** The metadata of an existing store entry, without its value. */
@@ -74,7 +76,7 @@ export class SnapshotRestorer {
    * @throws WaiterError WTR_NOT_EMPTY, WTR_CONTENDED, or an error of the store
    */
   async restore(keys: ReadonlySet<string>, entries: AsyncIterable<SnapshotEntry>): Promise<Restored> {
-    const { store, force } = this.#options
+    const { store, force, isPartial = false } = this.#options
     const shared = await store.describeShared?.()
     const isLost = (shared?.lost ?? 0) > 0
     let present = await this.#readPresent()
@@ -104,7 +106,7 @@ export class SnapshotRestorer {
     await this.#flush()
     // Mark the tokens now in Redis as authoritative only with `force`, because other clusters that share this Redis
     // then drop the tokens that exist only in their local copies.
-    if (force && shared?.isWritable === true) await store.recoverShared?.('confirm')
+    if (force && !isPartial && shared?.isWritable === true) await store.recoverShared?.('confirm')
     return { written: keys.size, removed, pieces: this.#pieces }
   }
 
@@ -205,7 +207,8 @@ function notEmpty(count: number, isLost: boolean): WaiterError {
     : ''
   return new WaiterError(
     `The cluster is not empty: it has ${count} entries. With --force (force=true) the snapshot takes their place, and what it ` +
-      `does not have is deleted. Tokens in Redis are replaced for all clusters that share them.${advice}`,
+      `does not have is deleted. Tokens in Redis are replaced for all clusters that share them.${advice} ` +
+      'To restore only one token, use --token NAME.',
     { code: 'WTR_NOT_EMPTY', status: 409 },
   )
 }

@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
-import { findRestoreRule } from '@waiter/services'
+import { findRestoreRule, STORE_PREFIXES } from '@waiter/services'
 import {
   frameSnapshot,
   type KeyValueStore,
@@ -56,6 +56,12 @@ export async function takeSnapshot(
 export interface ReceivedSnapshot {
   /** Restores the snapshot into the cluster. See `SnapshotRestorer`. */
   restore(store: KeyValueStore, force: boolean): Promise<Restored>
+  /**
+   * Replaces the records of one token, and leaves all others alone.
+   *
+   * @throws WaiterError WTR_NOT_IN_SNAPSHOT
+   */
+  restoreToken(store: KeyValueStore, token: string): Promise<Restored>
   /** Restores the records of releases, and returns the release of each token that has one. Call it after `restore`. */
   restoreReleases(store: KeyValueStore): Promise<ReadonlyMap<string, ReleaseId>>
   close(): Promise<void>
@@ -85,6 +91,14 @@ export async function receiveSnapshot(
     const entries = { [Symbol.asyncIterator]: () => entriesOf(spool, isKept) }
     return {
       restore: (store, force) => new SnapshotRestorer({ store, isKept, force }).restore(reader.keys, entries),
+      restoreToken: async (store, token) => {
+        const keys = listKeysOfToken(token)
+        if (!reader.keys.has(keys[0]!)) throw lacksToken(token)
+        const isOfToken = (key: string): boolean => keys.includes(key)
+        const restorer = new SnapshotRestorer({ store, isKept: isOfToken, force: true, isPartial: true })
+        const saved = new Set(keys.filter(key => reader.keys.has(key)))
+        return await restorer.restore(saved, { [Symbol.asyncIterator]: () => entriesOf(spool, isOfToken) })
+      },
       restoreReleases: store =>
         restoreReleaseRecords(
           store,
@@ -108,6 +122,22 @@ async function* entriesOf(spool: SpoolFile, isWanted: (key: string) => boolean):
 function isKept(key: string): boolean {
   const rule = findRestoreRule(key)
   return rule === 'replace' || rule === 'add'
+}
+
+/** Returns the keys of the records that a snapshot has of one token. The first is the token itself. */
+function listKeysOfToken(token: string): readonly string[] {
+  const { tokens, rollouts, withdrawals, releaseSteps, statusPages, secrets } = STORE_PREFIXES
+  return [tokens, rollouts, withdrawals, releaseSteps, statusPages, secrets].map(prefix => prefix + token)
+}
+
+function lacksToken(token: string): WaiterError {
+  return new WaiterError(
+    `The snapshot has no token ${JSON.stringify(token)}. Check the name, or try another snapshot.`,
+    {
+      code: 'WTR_NOT_IN_SNAPSHOT',
+      status: 400,
+    },
+  )
 }
 
 function foreign(key: string): WaiterError {

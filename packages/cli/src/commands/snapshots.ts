@@ -55,8 +55,9 @@ export async function restoreSnapshot(
   file: string,
   {
     force = false,
+    token,
     releases: directory = join(dirname(file), 'releases'),
-  }: { readonly force?: boolean; readonly releases?: string },
+  }: { readonly force?: boolean; readonly token?: string; readonly releases?: string },
 ): Promise<number> {
   const api = onlyCluster(context)
   const backup = await readBackup(file)
@@ -65,19 +66,19 @@ export async function restoreSnapshot(
   const restore = async () => {
     // Upload the archives first, so that each token can start as soon as it exists.
     for await (const id of restoreArchives(api, backup, directory)) uploaded.add(id)
-    return await api.restoreSnapshot({ bytes: snapshot.bytes, open: () => readPart(snapshot) }, force)
+    return await api.restoreSnapshot({ bytes: snapshot.bytes, open: () => readPart(snapshot) }, force, token)
   }
   const isUnavailable = (error: unknown) => error instanceof WaiterError && error.status === SERVICE_UNAVAILABLE
   const restored = await withRetries(text => context.io.err(text), restore, isUnavailable, RESTORE_ATTEMPTS_MAX)
   const removed = numberOf(restored, 'removed')
   const pieces = numberOf(restored, 'pieces')
   const how = pieces > 1 ? ` (in ${pieces} pieces: it was too large to take effect all at once)` : ''
-  context.io.out(
-    printable(
-      `${numberOf(restored, 'written')} entries of cluster ${header.cluster} as of ${header.created} are in ` +
-        `${labelOf(api.cluster)}${removed === 0 ? '' : `; ${removed} others were removed`}${how}.`,
-    ),
-  )
+  const result =
+    token === undefined
+      ? `${numberOf(restored, 'written')} entries of cluster ${header.cluster} as of ${header.created} are in ` +
+        `${labelOf(api.cluster)}${removed === 0 ? '' : `; ${removed} others were removed`}${how}.`
+      : `The token ${token} in ${labelOf(api.cluster)} is as it was at ${header.created}. No other token was changed.`
+  context.io.out(printable(result))
   if (uploaded.size > 0) context.io.out(printable(`Restored the code of ${countOf(uploaded.size, 'release')}.`))
   const tokens = restored['tokens-without-release']
   if (Array.isArray(tokens))

@@ -234,10 +234,13 @@ export class WaiterApi {
     await this.#expect({ method: 'GET', path: '/cluster/snapshot', readTimeoutMs: SNAPSHOT_MS, download: take })
   }
 
-  async restoreSnapshot(file: NonNullable<ApiRequest['upload']>, force: boolean): Promise<Json> {
+  async restoreSnapshot(file: NonNullable<ApiRequest['upload']>, force: boolean, token?: string): Promise<Json> {
     const request: ApiRequest = {
       method: 'POST',
-      path: `/cluster/restore?${query({ force: String(force) })}`,
+      path:
+        token === undefined
+          ? `/cluster/restore?${query({ force: String(force) })}`
+          : `/cluster/restore-token?${query({ token })}`,
       headers: { 'content-type': 'application/octet-stream' },
       upload: file,
       readTimeoutMs: SNAPSHOT_MS,
