@@ -13,7 +13,7 @@ let isScheduled = false
 
 /**
  * Flushes a writer together with others, at the end of this turn of the event loop at the latest. Batched writes are
- * cheaper than writes interleaved with request parsing (benchmarks/proxy/README.md).
+ * cheaper than writes interleaved with request parsing.
  */
 export function flushSoon(writer: Writer): void {
   if (writers.push(writer) >= WRITES_MAX) flushAll()

@@ -41,7 +41,7 @@ const NODE_24_FLAGS = ['--no-separate-gc-phases', '--no-async-context-frame']
  * - The young generation has a fixed size. V8 would start with 1 MiB, collect it fifty times a second, and grow it
  *   under load until the process takes 100 MiB more.
  * - GC helper threads cost more than they save when little survives: 4 to 8 % of a small request. Pauses take the same
- *   time without them (benchmarks/proxy/README.md), and a router shares its machine with many processes anyway.
+ *   time without them, and a router shares its machine with many processes anyway.
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
