@@ -108,7 +108,7 @@ t.test('a busy router reports at once that the load has fallen below half, or ha
 
 t.test('steady traffic of many services is reported once a second, and a change of one of them alone', async t => {
   const due = new DueReports()
-  const services = Array.from({ length: 2_000 }, () => ({ isSteady: true, idleReportAtMs: Number.NEGATIVE_INFINITY }))
+  const services = Array.from({ length: 2_000 }, () => ({ isSteady: true }))
   const reportedAtMs = []
   for (let nowMs = 0; nowMs < 3_500; nowMs += TICK_MS) {
     for (const service of services) due.noteTraffic(service)
@@ -118,68 +118,3 @@ t.test('steady traffic of many services is reported once a second, and a change 
   due.noteChange(services[7]!)
   t.equal(due.take(3_500).length, 1)
 })
-
-/** Returns a router that has used up its budget, and a function that ends a tick in which 999 other services had a request. */
-function crowdedWorld(test: Parameters<typeof world>[0], changes: Parameters<typeof world>[1] = {}) {
-  const w = world(test, { 'concurrency-level': 9, 'min-instances': 1, ...changes })
-  w.assign({ a: 9 })
-  const { definition, leases, summary } = w.runtime
-  const others = Array.from({ length: 999 }, (_, index) => w.table.open({ ...definition, id: `other-${index}` }))
-  for (const other of others) other.apply(other.definition, [...leases.values()], summary)
-  const tick = (): number[] => {
-    w.pass(TICK_MS)
-    for (const other of others) {
-      other.accept()
-      other.finish()
-    }
-    return w.table.collectLoads(false).flatMap(row => (row.serviceId === ID ? row.outstanding : []))
-  }
-  /** Serves a request in each tick until the service is reported, and returns how long that took. */
-  const serveUntilReport = (): number => {
-    const beganMs = w.nowMs
-    do w.request().end(completed(200))
-    while (tick().length === 0 && w.nowMs < beganMs + 10_000)
-    return w.nowMs - beganMs
-  }
-  while (w.nowMs < 4_000) serveUntilReport()
-  return { w, tick, serveUntilReport }
-}
-
-for (const [name, changes, gapMs] of [
-  ['min-instances', {}, 3_000],
-  ['kpa', { 'scaling-policy': 'kpa' }, 1_000],
-  ['a minimum of zero', { 'min-instances': 0 }, 1_000],
-  ['no minimum', { 'min-instances': undefined }, 1_000],
-] as const)
-  t.test(`among many services, one with brief requests and ${name} is reported every ${gapMs} ms`, async t => {
-    const { serveUntilReport } = crowdedWorld(t, changes)
-    t.strictSame([serveUntilReport(), serveUntilReport()], [gapMs, gapMs])
-  })
-
-t.test('among many services, an outdated version is reported every second', async t => {
-  const { w, serveUntilReport } = crowdedWorld(t)
-  w.assign({ a: 9 }, { isStale: true })
-  t.equal(serveUntilReport(), 1_000)
-})
-
-t.test('among many services, a long request and the first after a pause are reported within a second', async t => {
-  const { w, tick, serveUntilReport } = crowdedWorld(t)
-  for (let count = 0; count < 60; count++) tick()
-  t.equal(serveUntilReport(), 1_000)
-  w.request()
-  t.strictSame(Array.from({ length: 20 }, tick).flat(), [1])
-})
-
-for (const [name, act, reported] of [
-  ['a surge', w => [w.request(), w.request(), w.request()], [3]],
-  ['a failure', w => w.request().end(completed(500)), [0]],
-  ['the loss of its instance', w => w.assign({}), [0]],
-  ['a start without room', w => w.assign({ a: 9 }, { startTrouble: 'full' }), [0]],
-] as const satisfies readonly (readonly [string, (w: World) => unknown, readonly number[]])[])
-  t.test(`among many services, one whose report is delayed reports ${name} at once`, async t => {
-    const { w, tick } = crowdedWorld(t)
-    w.request().end(completed(200))
-    t.strictSame(tick(), [])
-    act(w)
-    t.strictSame(tick(), reported)
-  })

@@ -1,5 +1,3 @@
-import type { ServiceDefinition } from '@waiter/services'
-
 /** A load is steady while it is at most this multiple of the reported one, plus `STEADY_EXTRA` requests. */
 const STEADY_FACTOR = 1.25
 const STEADY_EXTRA = 2
@@ -8,7 +6,6 @@ const STEADY_SHARE_MIN = 0.5
 
 /** The figures of a service's last load report. */
 export interface ReportedLoad {
-  readonly atMs: number
   readonly load: number
   readonly waiting: number
   /** The requests that have failed, were refused or were given up, as a running total. */
@@ -19,13 +16,4 @@ export interface ReportedLoad {
 export function isNearReported(reported: ReportedLoad, load: number, problems: number): boolean {
   if (reported.waiting > 0 || reported.problems !== problems) return false
   return load >= reported.load * STEADY_SHARE_MIN && load <= reported.load * STEADY_FACTOR + STEADY_EXTRA
-}
-
-/**
- * Returns true if a service's policy may hear of its brief requests a few seconds late. Without `min-instances`, a
- * policy may stop the last instance after one silent second. `kpa` would take the requests of several seconds for a burst.
- */
-export function isPolicyPatient({ core, effective }: ServiceDefinition): boolean {
-  const hasMinimum = core['min-instances'] !== undefined && effective['min-instances'] > 0
-  return hasMinimum && effective['scaling-policy'] !== 'kpa'
 }

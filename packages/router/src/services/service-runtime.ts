@@ -19,7 +19,7 @@ import { InstanceLoads } from './instance-loads.ts'
 import { InstanceOutcomes } from './instance-outcomes.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
-import { isNearReported, isPolicyPatient, type ReportedLoad } from './reported-load.ts'
+import { isNearReported, type ReportedLoad } from './reported-load.ts'
 import { RequestResults } from './request-results.ts'
 import { RetryBudget } from './retry-budget.ts'
 import { ServiceSessions } from './service-sessions.ts'
@@ -96,7 +96,6 @@ export class ServiceRuntime implements SharedService {
   /** The answers with a status from 400 to 499. */
   clientErrors = 0
   #reported: ReportedLoad | undefined
-  #isPolicyPatient = false
   /** The number of outstanding requests integrated over time (requests × milliseconds), up to `#countedAtMs`. */
   #outstandingMs = 0
   #countedAtMs = 0
@@ -367,8 +366,6 @@ export class ServiceRuntime implements SharedService {
     const { waiting } = this.machine
     this.definition = definition
     this.summary = summary
-    // `min-instances` holds only for a current version.
-    this.#isPolicyPatient = !summary?.isStale && isPolicyPatient(definition)
     this.machine.configure({
       loadBalancing: definition.effective['load-balancing'],
       concurrencyLevel: definition.effective['concurrency-level'],
@@ -449,15 +446,10 @@ export class ServiceRuntime implements SharedService {
     return isNearReported(this.#reported, this.#load, this.#problems)
   }
 
-  get idleReportAtMs(): number {
-    if (!this.#isPolicyPatient || this.#load > 0 || this.#reported?.load !== 0) return Number.NEGATIVE_INFINITY
-    return this.#reported.atMs
-  }
-
   loadRow(lagMs = 0): ServiceLoadRow {
     const isFirst = this.#reported === undefined
+    this.#reported = { load: this.#load, waiting: this.machine.waiting, problems: this.#problems }
     const nowMs = this.#clock.nowMs()
-    this.#reported = { atMs: nowMs, load: this.#load, waiting: this.machine.waiting, problems: this.#problems }
     this.#addOutstanding(0, nowMs)
     return {
       serviceId: this.id,

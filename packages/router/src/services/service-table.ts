@@ -444,7 +444,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const before = [...runtime.leases.values()]
     const hadSlots = before.length > 0 || runtime.hasLenders
     runtime.hasLenders = service !== undefined && service.summary.healthy > 0 && Boolean(service.lenderIds?.length)
-    this.#due.noteAssignment(runtime, Boolean(service?.summary.startTrouble))
+    this.#due.noteStartTrouble(runtime, Boolean(service?.summary.startTrouble))
     runtime.sessions?.apply(service?.sessionInstances ?? [])
     runtime.apply(service?.definition ?? runtime.definition, service?.leases ?? [], service?.summary)
     for (const lease of before)
