@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- growth [-- --json] [--case token-write]`: does the cost of a unit of work grow with what there is? Measures
+ * `npm run bench -- growth [--json] [--case token-write]`: does the cost of a unit of work grow with what there is? Measures
  * every case at one and ten times the usual size. Method and figures: README.md. The last line of `--json` is the result.
  */
 import { readdirSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- history [-- --json] [--tokens 10000] [--active 500] [--seconds 30] [--settle 25]`: two leaders get the
+ * `npm run bench -- history [--json] [--tokens 10000] [--active 500] [--seconds 30] [--settle 25]`: two leaders get the
  * same reports, and only one of them keeps the history. Method: README.md. The last line of `--json` is the result.
  */
 import { fork } from 'node:child_process'

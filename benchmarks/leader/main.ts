@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- leader [-- --json] [--tokens] [--history] [--policy adaptive] [--services 10000] [--routers 100] [--active 500] [--churn 0.1] [--seconds 20] [--settle 30]`:
+ * `npm run bench -- leader [--json] [--tokens] [--history] [--policy adaptive] [--services 10000] [--routers 100] [--active 500] [--churn 0.1] [--seconds 20] [--settle 30]`:
  * one leader in a process of its own, with many services, and many routers that report every 250 ms over real gRPC streams.
  * Method: README.md. The last line of `--json` is the result.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- live-scaling [-- --policy adaptive] [--minutes 20] [--slots 1] [--nodes 1] [--seed 1]`: replays one trace
+ * `npm run bench -- live-scaling [--policy adaptive] [--minutes 20] [--slots 1] [--nodes 1] [--seed 1]`: replays one trace
  * against a real Waiter and in the simulator. Method: README.md. The last line is the result, as JSON.
  */
 import { parseArgs } from 'node:util'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- no-tuning [-- --case NAME] [--contestant NAME] [--nodes 1] [--kubernetes] [--held-out] [--search]
+ * `npm run bench -- no-tuning [--case NAME] [--contestant NAME] [--nodes 1] [--kubernetes] [--held-out] [--search]
  * [--seconds N] [--seed 1] [--trace] [--plot FILE] [--json]`: whether a service without settings answers as well as with
  * the best fixed ones. Method: README.md. Progress goes to stderr.
  */

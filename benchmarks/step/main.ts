@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- step [-- --json] [--policy adaptive] [--steps 40] [--clients 50] [--nodes 3]`: how soon the leader answers a burst. A service
+ * `npm run bench -- step [--json] [--policy adaptive] [--steps 40] [--clients 50] [--nodes 3]`: how soon the leader answers a burst. A service
  * with one client gets fifty at once; measured is the time from the first of them to the first command to the scheduler.
  * Method: README.md. The last line of `--json` is the result.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- turns [-- --json] [--start-ms 3000] [--swaps 10] [--seconds 90] [--nodes 1]`: how long requests wait
+ * `npm run bench -- turns [--json] [--start-ms 3000] [--swaps 10] [--seconds 90] [--nodes 1]`: how long requests wait
  * when the capacity holds only one of two services. Method: README.md. The last line of `--json` is the result.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- no-tuning [-- --kind NAME] [--seed 1] [--cases 16] [--host quiet] [--list]`: the goals of the benchmark `no-tuning`
+ * `npm run sim -- no-tuning [--kind NAME] [--seed 1] [--cases 16] [--host quiet] [--list]`: the goals of the benchmark `no-tuning`
  * in the simulator, for cases with random parameters. Method: ../README.md.
  */
 import { parseArgs } from 'node:util'

@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- cluster [-- --json] [--seeds 100] [--seed 1] [--policy NAME] [--mutants] [--mutant NAME]`: routers, leaders and schedulers under
+ * `npm run sim -- cluster [--json] [--seeds 100] [--seed 1] [--policy NAME] [--mutants] [--mutant NAME]`: routers, leaders and schedulers under
  * faults, in virtual time (README.md). `--mutants`: plants each of the bugs of mutants.ts and looks for it. The last line is
  * the result.
  */
