@@ -18,7 +18,8 @@ export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
   const code = (error as NodeJS.ErrnoException).code
   const hint =
     code === 'ECONNREFUSED'
-      ? 'Nobody listens there: start a Waiter with `waiter up`, or name another with --url, WAITER_URL or --cluster.'
+      ? 'Nobody listens there: start a Waiter with `waiter up`, or name another with --url, WAITER_URL or --cluster. ' +
+        'After `waiter setup`, add --config /etc/waiter/admin.json.'
       : code?.startsWith('ERR_TLS') || code?.includes('CERT') || code?.includes('SIGNED')
         ? 'Its certificate is not trusted: give the authority that signed it in NODE_EXTRA_CA_CERTS.'
         : 'Check the URL and whether a Waiter runs there.'
