@@ -91,7 +91,7 @@ export class Clients {
   }
 
   #connect(router: number): Connection | undefined {
-    if (this.#connections.size >= CONNECTIONS_MAX) return undefined
+    if (this.#connections.size >= CONNECTIONS_MAX && !this.#closeIdle()) return undefined
     const callback = (bytes: number): boolean => {
       this.#receive(connection, buffer.toString('latin1', 0, bytes))
       return true
@@ -113,6 +113,13 @@ export class Clients {
       else this.#end(current, router, 'closed')
     })
     return connection
+  }
+
+  /** Makes room for a connection, so that idle ones to other routers do not keep requests from a restarted router. */
+  #closeIdle(): boolean {
+    const connection = this.#idle.find(idle => idle.length > 0)?.shift()
+    connection?.socket.destroy()
+    return connection !== undefined && this.#connections.delete(connection)
   }
 
   #receive(connection: Connection, piece: string): void {
