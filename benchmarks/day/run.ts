@@ -74,7 +74,7 @@ let settledMib: number | undefined
 let deployments = 0
 const ticker = setInterval(() => {
   const now = { second: Math.round(clients.nowMs() / 1_000), instances: census.countRunning(), ...costs.sample() }
-  console.error(JSON.stringify({ ...now, ...recent.summarize() }))
+  console.error(JSON.stringify({ ...now, ...recent.summarize(), ...recent.failures }))
   recent = new Tally()
   if (clients.nowMs() >= SETTLED_MS) settledMib ??= costs.totalMib
   void disruptions.deploy(nameOf(busyToken), describeWrite(busyToken, ++deployments, population))
