@@ -34,6 +34,11 @@ export class DataRecords {
     void this.#mirror.run()
   }
 
+  /** Resolves when the records have been loaded once. That needs no leader. */
+  get ready(): Promise<void> {
+    return this.#mirror.ready
+  }
+
   stop(): void {
     this.#mirror.stop()
   }

@@ -54,7 +54,11 @@ export function openHostDisk(message: ControlStart, parts: DiskParts): DiskDuty 
     nodeId: message.nodeId,
     root,
     tokenOf: notes.tokenOf,
-    listDataTokens: () => new Map(dataRecords.all().map(({ name, token }) => [name, token])),
+    listDataTokens: async () => {
+      // A host that starts with a full disk measures it at once, and not again for a minute.
+      await dataRecords.ready
+      return new Map(dataRecords.all().map(({ name, token }) => [name, token]))
+    },
     freeHost: async isInUse => {
       await containers?.images.free()
       return await runner.free(isInUse)

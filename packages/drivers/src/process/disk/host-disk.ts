@@ -24,7 +24,7 @@ export interface HostDiskOptions extends Pick<HostDiskCalls, 'collect' | 'drop'>
   readonly root: string
   tokenOf(definition: ServiceDefinition): string | undefined
   /** Returns the token of each data directory, by the directory's name. */
-  listDataTokens(): ReadonlyMap<string, string>
+  listDataTokens(): Promise<ReadonlyMap<string, string>>
   /** Removes unused release directories, caches and images. @returns the releases that must stay */
   freeHost(isInUse: IsInUse): Promise<readonly string[]>
   /** Whether this node's copy of the store has a record of this host. */
@@ -65,7 +65,7 @@ export class HostDisk implements HostDiskCalls {
 
   async measure(): Promise<DiskReport> {
     const { root, listDataTokens } = this.#options
-    const places = [...(await listHostPlaces(root, listDataTokens())), ...this.#listInstancePlaces()]
+    const places = [...(await listHostPlaces(root, await listDataTokens())), ...this.#listInstancePlaces()]
     const { blocks, bfree, bsize } = await statfs(root)
     const users = await measureUsers(places, { root, usedBytes: (blocks - bfree) * bsize }, this.#scheduler.stopped)
     return { ...(await this.#describe()), users: users.slice(0, SHOWN_USERS_MAX) }
