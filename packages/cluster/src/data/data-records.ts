@@ -3,13 +3,13 @@ import type { Logger, Term } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
   type DataClaim,
-  dataKeyOf,
   type DataProblem,
   type DataRecord,
+  dataKeyOf,
   decideDataClaim,
   nameDataDirectory,
-  parseDataRecord,
   type PrivateIdentity,
+  parseDataRecord,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
