@@ -28,7 +28,7 @@ const RESTORE_ANSWERS = {
 }
 
 /**
- * Registers `/cluster/snapshot` and `/cluster/restore`, which export and import user data as a file, and
+ * Registers `/cluster/snapshot` and the two routes that restore, which export and import user data as a file, and
  * `/cluster/recover`, which needs no file.
  */
 export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
@@ -71,7 +71,7 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     ({ call, query: { force } }) => restore(call, parts, { force }),
   )
-  // It is a route of its own, because a router of an earlier release would ignore a parameter and restore everything.
+  // Restoring one token has its own route, because an older router would ignore a parameter and restore everything.
   endpoints.add(
     {
       method: 'post',

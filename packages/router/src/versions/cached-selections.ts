@@ -1,7 +1,7 @@
 /** When a result is added, those that no request has used for this long are dropped, up to twice as late. */
 const SWEEP_EVERY_MS = 120_000
 
-/** What the cache knows about a selection. */
+/** An entry has a selection, the place where requests find it, and the tokens whose change drops it. */
 export interface CacheEntry<Selection> {
   readonly selection: Selection
   /** The map and the name under which requests find the selection. */
