@@ -27,6 +27,11 @@ export class LogWriter {
     this.#options = options
   }
 
+  /** True while a write is pending that does not count as stalled yet. */
+  get isWritingInTime(): boolean {
+    return this.#sinceTick !== undefined && !this.#isStallTold
+  }
+
   /** Writes the state of a Ready, and resolves when it is durable. */
   async write(ready: Ready): Promise<void> {
     const { storage, metrics, tickMs, tell } = this.#options

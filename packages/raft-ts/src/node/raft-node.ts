@@ -39,8 +39,8 @@ const SPREAD_STEPS = 3
 
 /**
  * One member of a group. It owns the protocol, the disk, the network and the state machine, and drives them in the
- * order that `Ready` documents (rules D1–D8). It handles one `Ready` at a time, and sends nothing during the write, not
- * even heartbeats. So a leader with a stuck disk is replaced.
+ * order that `Ready` documents (rules D1–D8). It handles one `Ready` at a time, and sends nothing new during the
+ * write. A leader repeats its last heartbeats until the write has stalled, so one with a stuck disk is replaced.
  *
  * Proposals that arrive while the disk is busy are written together, with the next sync.
  */
@@ -64,6 +64,8 @@ export class RaftNode<R> implements AsyncDisposable {
   #role: Role = 'follower'
   #leader: NodeId = NONE
   #transfers: { readonly to: NodeId; readonly request: Request<void> }[] = []
+  /** The last heartbeats that this node has sent in its present role. */
+  #heartbeats: readonly Message[] = []
   #wake: (() => void) | undefined
   #isStopping = false
   /** Undefined while the ticks pause. */
@@ -302,6 +304,8 @@ export class RaftNode<R> implements AsyncDisposable {
     if (messages.length === 0) return
     const plain = messages.filter(message => message.type !== 'MsgSnap')
     this.#metrics.messagesSent += messages.length
+    const heartbeats = plain.filter(message => message.type === 'MsgHeartbeat')
+    if (heartbeats.length > 0) this.#heartbeats = heartbeats
     if (plain.length > 0) this.#transport.send(plain)
     for (const message of messages) if (message.type === 'MsgSnap') this.#supervise(this.#sendSnapshot(message))
   }
@@ -360,6 +364,9 @@ export class RaftNode<R> implements AsyncDisposable {
     this.#snapshots.tick()
     this.#reads.sweep()
     this.#writer.tick()
+    // In a busy process, even a quick write takes several long turns of the event loop. A repeated message is safe,
+    // because the network may duplicate it too.
+    if (this.#writer.isWritingInTime) this.#send(this.#heartbeats)
     this.#transfers = this.#transfers.filter(({ request }) => !request.isSettled)
     if (this.#options.ticker.mayPause !== true || this.#needsTicks()) return
     this.#stopTicks?.()
@@ -392,6 +399,7 @@ export class RaftNode<R> implements AsyncDisposable {
     if (leader !== this.#leader && leader !== NONE) this.#metrics.leaderChanges++
     this.#leader = leader
     this.#role = role
+    this.#heartbeats = []
     for (const { to, request } of this.#transfers) if (to === leader) request.resolve()
     this.#tell({ kind: 'leaderChanged', leader, role, term: this.#raw.status().hardState.term })
   }

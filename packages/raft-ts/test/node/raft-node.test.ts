@@ -189,6 +189,28 @@ t.test('a transfer to a dead node times out', async t => {
   await cluster.stopAll()
 })
 
+t.test('a leader repeats its heartbeats during a write, until that has stalled', async t => {
+  const cluster = await withLeader()
+  await cluster.tick(3)
+  const gate = Promise.withResolvers<void>()
+  cluster.member(1).disk.syncGate = gate.promise
+  const slow = cluster.node(1).propose(put('slow'), { timeoutMs: 600_000 })
+  await cluster.settle()
+  const countHeard = async (ticks: number) => {
+    const before = cluster.node(2).metrics.messagesReceived
+    await cluster.tick(ticks, [1])
+    return cluster.node(2).metrics.messagesReceived - before
+  }
+  t.equal(await countHeard(2), 2)
+  await countHeard(8)
+  t.strictSame([cluster.node(1).metrics.storageStalls, cluster.node(1).role], [1, 'leader'])
+  t.equal(await countHeard(2), 0)
+  cluster.member(1).disk.syncGate = undefined
+  gate.resolve()
+  await slow
+  await cluster.stopAll()
+})
+
 t.test('a leader whose disk hangs loses leadership, and says that its storage stalls', async t => {
   const cluster = await withLeader()
   const gate = Promise.withResolvers<void>()
