@@ -1,5 +1,6 @@
 import { type ClientDuplexStream, credentials } from '@grpc/grpc-js'
 import { silentLogger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import { onlyControl } from '@waiter/protocol'
 import { createTestLogger, eventually } from '@waiter/testkit'
 import { RouterAgent } from '../src/agent/router-agent.ts'
@@ -21,7 +22,14 @@ import {
 
 const hello = service('hello')
 
-function attach(t: Test, address: string, host: FakeHost, routerId = 'router-1', log = silentLogger): RouterAgent {
+function attach(
+  t: Test,
+  address: string,
+  host: FakeHost,
+  routerId = 'router-1',
+  log = silentLogger,
+  clock = systemClock,
+): RouterAgent {
   const agent = new RouterAgent({
     locator: onlyControl(address),
     clients,
@@ -31,6 +39,7 @@ function attach(t: Test, address: string, host: FakeHost, routerId = 'router-1',
     httpUrl: 'http://r',
     host,
     log,
+    clock,
   })
   t.teardown(() => agent.close())
   return agent
@@ -115,6 +124,35 @@ t.test('batches many changes into few reports', async t => {
   for (let count = 0; count < 1_000; count++) agent.noteLoadChange()
   await host.collectedAll.waitForCount(before + 2)
   t.equal(host.collectedAll.items.length, before + 2)
+})
+
+t.test('measures a long turn in which a start request has taken the place of the next report', async t => {
+  const { server } = await lead(t, { term: 1 })
+  const host = new FakeHost()
+  const lags: number[] = []
+  host.collectLoads = (_all, lagMs = 0) => {
+    lags.push(lagMs)
+    return []
+  }
+  let nowMs = 1_000
+  const timers = new Set<() => void>()
+  const schedule = (delayMs: number, task: () => void) => {
+    if (delayMs <= 50) timers.add(task)
+    return () => void timers.delete(task)
+  }
+  const agent = attach(t, server.address, host, 'r', silentLogger, { ...systemClock, nowMs: () => nowMs, schedule })
+  const needAndReport = () => {
+    const count = lags.length
+    agent.needService(hello, [])
+    return eventually(() => lags.length > count || undefined, 'the report')
+  }
+  await host.changes.waitFor(() => true)
+  agent.noteLoadChange()
+  nowMs += 150
+  await needAndReport()
+  for (const task of timers) task()
+  await needAndReport()
+  t.equal(lags.at(-1), 20, 'a quarter of 100 ms, less the tolerance')
 })
 
 t.test('resends start requests and then all loads when the leader returns', async t => {

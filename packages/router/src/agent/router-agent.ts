@@ -127,12 +127,9 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   noteLoadChange(): void {
     if (this.#isReportDue) return
     this.#isReportDue = true
-    const nowMs = this.clock.nowMs()
-    const waitMs = Math.max(0, this.#lastReportMs + REPORT_FLOOR_MS - nowMs)
-    const report = (): void => {
-      this.#uplink?.lag.note(this.clock.nowMs() - nowMs - waitMs)
-      this.#report()
-    }
+    const waitMs = Math.max(0, this.#lastReportMs + REPORT_FLOOR_MS - this.clock.nowMs())
+    const report = (): void => this.#report()
+    this.#uplink?.lag.probe(this.clock, waitMs)
     // Even a report that is due waits until the end of this event loop turn, so that a burst causes only one report.
     if (waitMs === 0) this.clock.soon(report)
     else this.#cancelReport = this.clock.schedule(waitMs, report)
