@@ -3,14 +3,16 @@ import { type Logger, silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import t from 'tap'
 import type { BorrowRequest } from '../../protocol/src/generated/waiter/v1/router.ts'
+import { LenderLine } from '../src/peers/lender-line.ts'
 import { SlotExchange } from '../src/peers/slot-exchange.ts'
 import type { RpcClients } from '../../protocol/src/rpc/clients.ts'
 
 /** A stream to a lender that keeps what was written. */
 class FakeStream extends EventEmitter {
-  readonly writableLength = 0
+  onSent?: () => void
   readonly sent: BorrowRequest[] = []
-  write(request: BorrowRequest): void {
+  write(request: BorrowRequest, onSent?: () => void): void {
+    this.onSent = onSent
     this.sent.push(request)
   }
   end(): void {}
@@ -116,4 +118,28 @@ t.test('refuses a live router that was declared dead, and logs that only once', 
   exchange.applyPeers({ isFull: false, peers: [{ routerId: 'other', address: 'there:1' }], dead: [] })
   ask('other')
   t.equal(ended, before + 3, 'it is back')
+})
+
+t.test('news wait for the message that is being sent, and a need replaces an unsent one', async t => {
+  const stream = new FakeStream()
+  const client = { borrow: () => stream, close: () => undefined }
+  const line = new LenderLine({ client, borrowerId: 'me', lenderId: 'other', heldGrantIds: [] } as never)
+  const send = (serviceId: string, grantId: number) =>
+    line.send({
+      needs: [{ serviceId, lastGrantId: grantId, waiting: [] }],
+      returns: [{ grantId, status: 'success', latencyMs: 1 }],
+    })
+  const takeSent = () =>
+    stream.sent.splice(0).map(({ needs, returns }) => ({
+      needs: needs.map(need => `${need.serviceId}${need.lastGrantId}`),
+      returns: returns.map(({ grantId }) => grantId),
+    }))
+  takeSent()
+  for (const [at, serviceId] of ['a', 'a', 'b', 'a'].entries()) send(serviceId, at + 1)
+  t.strictSame(takeSent(), [{ needs: ['a1'], returns: [1] }])
+  stream.onSent!()
+  t.strictSame(takeSent(), [{ needs: ['a4', 'b3'], returns: [2, 3, 4] }])
+  send('b', 5)
+  line.sayGoodbye()
+  t.strictSame(takeSent(), [{ needs: ['b5'], returns: [5] }], 'the goodbye takes the rest along')
 })

@@ -28,6 +28,7 @@ export {
   LENDERS_MAX,
   NEED_REQUESTS_MAX,
   type NeedingRequest,
+  queueKeyOf,
   type SharedService,
   type SlotGrant,
   type SlotNeed,

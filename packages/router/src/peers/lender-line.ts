@@ -1,12 +1,12 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js'
 import type { RouterId } from '@waiter/base'
 import type { BorrowRequest, BorrowResponse, RouterServiceClient } from '@waiter/protocol/messages'
-import type { BorrowerNews, SlotGrant } from '@waiter/slots'
+import { type BorrowerNews, queueKeyOf, type SlotGrant, type SlotNeed, type SlotReturn } from '@waiter/slots'
 import { fromNeed, fromReturn, toGrant } from './peer-wire.ts'
 
 /**
- * Limits the unsent messages to a router that lends slots. If more pile up, the connection to that router is treated as
- * lost.
+ * Limits the news that wait for one message to a router that lends slots. If more pile up, the connection to that router
+ * is treated as lost.
  */
 const BACKLOG_MAX = 10_000
 
@@ -22,11 +22,20 @@ export interface LenderLineOptions {
   readonly onLost: (error: Error | undefined) => void
 }
 
-/** Wraps one gRPC stream to a router that lends slots. */
+/**
+ * Wraps one gRPC stream to a router that lends slots. A message takes gRPC more than one turn of the event loop, so a
+ * busy router would queue ever more of them, and their slots would serve nobody. News therefore wait here while a
+ * message is being sent, and then leave together.
+ */
 export class LenderLine {
   readonly #client: RouterServiceClient
   readonly #stream: ClientDuplexStream<BorrowRequest, BorrowResponse>
   readonly #lost: (error?: Error) => void
+  /** The unsent needs by `queueKeyOf`. */
+  readonly #needs = new Map<string, SlotNeed>()
+  readonly #returns: SlotReturn[] = []
+  #backlog = 0
+  #isSending = false
   #isOver = false
 
   constructor(options: LenderLineOptions) {
@@ -53,23 +62,33 @@ export class LenderLine {
 
   send({ needs, returns }: BorrowerNews): void {
     if (this.#isOver) return
-    if (this.#stream.writableLength > BACKLOG_MAX) {
-      this.#lost(new Error('the lender does not take what it is sent'))
-      return
-    }
-    this.#stream.write({
-      hello: undefined,
-      needs: needs.map(fromNeed),
-      returns: returns.map(fromReturn),
-      goodbye: false,
+    for (const need of needs) this.#needs.set(queueKeyOf(need.serviceId, need.pinnedTo), need)
+    this.#returns.push(...returns)
+    if (++this.#backlog > BACKLOG_MAX) this.#lost(new Error('the lender does not take what it is sent'))
+    else this.#sendNext()
+  }
+
+  #sendNext(): void {
+    if (this.#isOver || this.#isSending || this.#backlog === 0) return
+    this.#isSending = true
+    this.#stream.write(this.#takeNews(), () => {
+      this.#isSending = false
+      this.#sendNext()
     })
+  }
+
+  #takeNews(): BorrowRequest {
+    const needs = Array.from(this.#needs.values(), fromNeed)
+    this.#needs.clear()
+    this.#backlog = 0
+    return { hello: undefined, needs, returns: this.#returns.splice(0).map(fromReturn), goodbye: false }
   }
 
   /** Tells the lender that no slots are in use or wanted, so that it may drop this borrower. */
   sayGoodbye(): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.#stream.write({ hello: undefined, needs: [], returns: [], goodbye: true })
+    this.#stream.write({ ...this.#takeNews(), goodbye: true })
     this.#stream.end()
     // The channel closes only after the stream has ended, so no message is lost.
     this.#client.close()

@@ -77,6 +77,8 @@ export class SlotExchange {
   readonly #lines: Map<RouterId, LenderLine> = new Map()
   readonly #borrowers: Map<RouterId, BorrowCall> = new Map()
   readonly #grants: Map<RouterId, SlotGrant[]> = new Map()
+  /** The streams on which a message with grants is being sent. */
+  readonly #sending = new WeakSet<BorrowCall>()
   readonly #retries: Map<RouterId, { readonly cancel: CancelTimer | undefined; readonly count: number }> = new Map()
   readonly #idleOnce: Set<RouterId> = new Set()
   readonly #clock: Clock
@@ -197,9 +199,7 @@ export class SlotExchange {
       if (this.#isClosed) return
       const news = this.#borrower.collect(lenderId => this.#open(lenderId))
       for (const [lenderId, message] of news) this.#lines.get(lenderId)?.send(message)
-      for (const [borrowerId, grants] of this.#grants)
-        this.#borrowers.get(borrowerId)?.write({ grants: grants.map(fromGrant) })
-      this.#grants.clear()
+      for (const borrowerId of this.#grants.keys()) this.#flushGrants(borrowerId)
     })
   }
 
@@ -266,6 +266,19 @@ export class SlotExchange {
     if (grants === undefined) this.#grants.set(borrowerId, [grant])
     else grants.push(grant)
     this.#scheduleFlush()
+  }
+
+  /** Sends a borrower's grants together, after the message that is being sent. */
+  #flushGrants(borrowerId: RouterId): void {
+    const call = this.#borrowers.get(borrowerId)
+    const grants = this.#grants.get(borrowerId)
+    if (this.#isClosed || call === undefined || grants === undefined || this.#sending.has(call)) return
+    this.#grants.delete(borrowerId)
+    this.#sending.add(call)
+    call.write({ grants: grants.map(fromGrant) }, () => {
+      this.#sending.delete(call)
+      this.#flushGrants(borrowerId)
+    })
   }
 
   #serve(call: BorrowCall): void {
