@@ -66,7 +66,7 @@ t.test('a router reports all traffic after a quiet period, and lasting traffic f
   w.assign({ a: 1 })
   t.equal(serveSteadily(w, 20), 20)
   serveSteadily(w, 20)
-  t.equal(serveSteadily(w, 201), 50)
+  t.equal(serveSteadily(w, 200), 50)
   w.pass(10_000)
   t.equal(serveSteadily(w, 20), 20)
 })

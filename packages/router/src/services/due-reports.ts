@@ -1,15 +1,15 @@
-/** A report of steady traffic uses up this much of the budget, and `SERVICE_MS` more for each of its services. */
+/** A report of steady traffic uses up `SERVICE_MS` of the budget for each of its services, and at least this much. */
 const REPORT_MS = 200
-const SERVICE_MS = 1
+const SERVICE_MS = 10
 const REPORT_MS_MAX = 1_000
 /** The budget that a quiet router saves up. */
 const SAVED_MS_MAX = 4_000
 
 /**
  * Decides which services belong in the next load report. A report costs the router and the leader as much as several
- * requests, and each service in it about as much as one. So steady traffic has a budget, which refills with time. After
- * a quiet period nothing is delayed. Lasting traffic is reported five times a second, and once a second if it is spread
- * over 800 services or more.
+ * requests, and so does each service in it, because the leader reviews it. So steady traffic has a budget, which refills
+ * with time. After a quiet period nothing is delayed. Lasting traffic is reported five times a second, and once a second
+ * if it is spread over 100 services or more.
  */
 export class DueReports<Service extends { readonly isSteady: boolean }> {
   readonly #changed = new Set<Service>()
@@ -55,7 +55,7 @@ export class DueReports<Service extends { readonly isSteady: boolean }> {
   /** Pays for a report of all traffic. Returns false if the budget is used up. */
   #spend(nowMs: number): boolean {
     if (this.#spentUntilMs - nowMs > SAVED_MS_MAX) return false
-    const costMs = Math.min(REPORT_MS_MAX, REPORT_MS + this.#withTraffic.size * SERVICE_MS)
+    const costMs = Math.min(REPORT_MS_MAX, Math.max(REPORT_MS, this.#withTraffic.size * SERVICE_MS))
     this.#spentUntilMs = Math.max(this.#spentUntilMs, nowMs) + costMs
     return true
   }
