@@ -169,8 +169,10 @@ export class Belief {
    */
   #follow(index: number, useful: number, crowding: number, evidence: Evidence): number {
     const { noise, drift, jumpChance, longest, width } = evidence
-    const [upper, span] = [longest + useful, width + crowding]
-    const [mean, variance] = [this.baseTimes[index]!, this.#variances[index]! + drift]
+    const upper = longest + useful
+    const span = width + crowding
+    const mean = this.baseTimes[index]!
+    const variance = this.#variances[index]! + drift
     const surprise = mean > upper ? upper - mean : Math.max(0, upper - span - mean)
     const exponent = surprise ** 2 / (2 * (variance + noise))
     const density = exponent > EXPONENT_MAX ? 0 : Math.exp(-exponent)
@@ -178,7 +180,8 @@ export class Belief {
     const fit = ifStayed + jumpChance * JUMP_DENSITY
     // The results with and without a jump are merged by their chances.
     const stayed = ifStayed / fit
-    const [moved, jumped] = [mean + (variance / (variance + noise)) * surprise, upper - span / 2]
+    const moved = mean + (variance / (variance + noise)) * surprise
+    const jumped = upper - span / 2
     const vagueness = noise + span ** 2 / 12
     this.baseTimes[index] = stayed * moved + (1 - stayed) * jumped
     this.#variances[index] =

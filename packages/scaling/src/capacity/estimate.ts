@@ -26,15 +26,11 @@ const HARM_MAX = 3
 const PRECISION = 0.04
 const NONE = Number.POSITIVE_INFINITY
 
-/** A likely shape with its base time. As in `Shape`, sizes and times are logarithms. */
-interface Candidate {
-  readonly chance: number
-  readonly workers: number
-  readonly shared: number
-  readonly loss: number
-  readonly base: number
-}
+/** The indexes of the likely shapes, and a size for each of them. All estimates share these two arrays. */
+const LIKELY = new Uint16Array(SHAPES.length)
+const SIZES = new Float64Array(SHAPES.length)
 
+/** A busy service gets several estimates a second, each over up to 2,000 shapes. So no shape gets an object here. */
 export class Estimate {
   readonly baseSeconds: number
   /** The requests that one instance works on at once. */
@@ -43,8 +39,11 @@ export class Estimate {
   readonly room: Range
   /** The instances that fill what they share. */
   readonly usefulInstances: Range
-  readonly #candidates: Candidate[] = []
-  readonly #chance: number
+  /** The indexes of the likely `SHAPES`. The next two arrays have their chances, and the logarithms of their base times. */
+  readonly #shapes: Uint16Array
+  readonly #chances: Float32Array
+  readonly #baseTimes: Float32Array
+  readonly #chance: number = 0
   readonly #instances: number
   readonly #level: number
   readonly #isTuned: boolean
@@ -52,27 +51,34 @@ export class Estimate {
 
   constructor(belief: Belief, { healthy, concurrencyLevel, control }: Observation) {
     const { chances, baseTimes } = belief
-    for (let index = 0; index < chances.length; index++) {
-      if (chances[index]! < CHANCE_MIN) continue
-      const { workers, shared, loss } = SHAPES[index]!
-      this.#candidates.push({ chance: chances[index]!, workers, shared, loss, base: baseTimes[index]! })
+    let count = 0
+    for (let index = 0; index < chances.length; index++) if (chances[index]! >= CHANCE_MIN) LIKELY[count++] = index
+    this.#shapes = LIKELY.slice(0, count)
+    this.#chances = new Float32Array(count)
+    this.#baseTimes = new Float32Array(count)
+    for (let at = 0; at < count; at++) {
+      this.#chances[at] = chances[LIKELY[at]!]!
+      this.#baseTimes[at] = baseTimes[LIKELY[at]!]!
+      this.#chance += this.#chances[at]!
     }
-    this.#chance = this.#sum(() => 1)
     this.#instances = Math.log(Math.max(1, healthy))
     this.#level = Math.log(concurrencyLevel)
     this.#isTuned = control === 'level'
     this.baseSeconds = belief.computeBaseSeconds()
-    this.workers = this.#rangeOf(({ workers }) => workers)
-    this.room = this.#rangeOf(({ workers, shared }) =>
-      Math.min(shared, this.#isTuned ? workers + this.#instances : NONE),
-    )
-    this.usefulInstances = this.#rangeOf(({ workers, shared }) => shared - Math.min(workers, this.#level))
+    for (let at = 0; at < count; at++) SIZES[at] = SHAPES[LIKELY[at]!]!.workers
+    this.workers = this.#rangeOfSizes()
+    for (let at = 0; at < count; at++) {
+      const { workers, shared } = SHAPES[LIKELY[at]!]!
+      SIZES[at] = Math.min(shared, this.#isTuned ? workers + this.#instances : NONE)
+    }
+    this.room = this.#rangeOfSizes()
+    this.usefulInstances = this.instancesFor(NONE)
   }
 
   /** The most pending requests at which one more is expected to do more good than harm. */
   get bestSlots(): number {
     if (this.#bestSlots !== undefined) return this.#bestSlots
-    const isWorthIt = (slots: number): boolean => this.#sum(candidate => this.#worthOfSlot(slots, candidate)) > 0
+    const isWorthIt = (slots: number): boolean => this.#worthOfSlot(slots) > 0
     let [low, high] = [0, this.#level + this.#instances]
     if (isWorthIt(high)) [low, high] = [NONE, NONE]
     while (high - low > PRECISION) {
@@ -87,36 +93,43 @@ export class Estimate {
   /** Returns the instances that can give so many answers a second, or that fill what they share. */
   instancesFor(rate: number): Range {
     const logRate = Math.log(rate)
-    return this.#rangeOf(
-      ({ workers, shared, base }) => Math.min(shared, logRate + base) - Math.min(workers, this.#level),
-    )
+    for (let at = 0; at < this.#shapes.length; at++) {
+      const { workers, shared } = SHAPES[this.#shapes[at]!]!
+      SIZES[at] = Math.min(shared, logRate + this.#baseTimes[at]!) - Math.min(workers, this.#level)
+    }
+    return this.#rangeOfSizes()
   }
 
-  #worthOfSlot(slots: number, { workers, shared, loss, base }: Candidate): number {
-    const running = Math.min(slots, workers + this.#instances)
-    const excess = Math.max(0, running - shared)
-    const inflation = (this.#isTuned ? slots - running : 0) + excess * (1 + loss)
-    if (inflation === 0) return 1
-    const [baseSeconds, seconds] = [Math.exp(base), Math.exp(base + inflation)]
-    const patience = Math.max(PATIENCE_SECONDS, PATIENCE_BASE_TIMES * baseSeconds)
-    const lateness = (2 * (seconds - baseSeconds) * seconds) / patience ** 2
-    return -Math.min(HARM_MAX, QUEUE_HARM + (excess > 0 ? LOSS_HARM * loss : 0) + lateness)
-  }
-
-  #sum(measure: (candidate: Candidate) => number): number {
+  #worthOfSlot(slots: number): number {
     let sum = 0
-    for (const candidate of this.#candidates) sum += candidate.chance * measure(candidate)
+    for (let at = 0; at < this.#shapes.length; at++) {
+      const { workers, shared, loss } = SHAPES[this.#shapes[at]!]!
+      const running = Math.min(slots, workers + this.#instances)
+      const excess = Math.max(0, running - shared)
+      const inflation = (this.#isTuned ? slots - running : 0) + excess * (1 + loss)
+      sum +=
+        this.#chances[at]! * (inflation === 0 ? 1 : -harmOf(this.#baseTimes[at]!, inflation, excess > 0 ? loss : 0))
+    }
     return sum
   }
 
-  #rangeOf(sizeOf: (candidate: Candidate) => number): Range {
+  #rangeOfSizes(): Range {
     HISTOGRAM.fill(0)
-    for (const candidate of this.#candidates) {
-      const step = Math.max(0, Math.round((sizeOf(candidate) * STEPS_PER_DOUBLING) / Math.LN2))
-      if (step < HISTOGRAM.length) HISTOGRAM[step]! += candidate.chance / this.#chance
+    for (let at = 0; at < this.#shapes.length; at++) {
+      const step = Math.max(0, Math.round((SIZES[at]! * STEPS_PER_DOUBLING) / Math.LN2))
+      if (step < HISTOGRAM.length) HISTOGRAM[step]! += this.#chances[at]! / this.#chance
     }
     return { low: findSize(CHANCES.low), middle: findSize(CHANCES.middle), high: findSize(CHANCES.high) }
   }
+}
+
+/** Returns the harm of a slot that only lengthens a queue. The base time and its inflation are logarithms. */
+function harmOf(base: number, inflation: number, loss: number): number {
+  const baseSeconds = Math.exp(base)
+  const seconds = Math.exp(base + inflation)
+  const patience = Math.max(PATIENCE_SECONDS, PATIENCE_BASE_TIMES * baseSeconds)
+  const lateness = (2 * (seconds - baseSeconds) * seconds) / (patience * patience)
+  return Math.min(HARM_MAX, QUEUE_HARM + LOSS_HARM * loss + lateness)
 }
 
 function findSize(chance: number): number {
