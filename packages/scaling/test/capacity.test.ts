@@ -484,3 +484,14 @@ t.test('H16 a calm service with instant answers has slots for a pause of the rou
   t.ok(slotsAfter(0.001) >= 100, '1,000 answers a second')
   t.equal(slotsAfter(0.05), 20, 'slower requests keep the usual limit')
 })
+
+t.test('H16 instant answers get those slots as soon as a backlog has gone', async t => {
+  const slotsAfter = (seconds: number) => {
+    const capacity = new ServiceCapacity(seenOf({ seconds: 0 }))
+    for (let step = 0; step < 20; step++) capacity.observe({ ...steady(1, seconds), waiting: 100 })
+    for (let step = 0; step < 5; step++) capacity.observe({ ...steady(1, seconds), waiting: 0 })
+    return capacity.slots
+  }
+  t.ok(slotsAfter(0.001) >= 100)
+  t.ok(slotsAfter(0.005) <= 20, 'slower ones may have a bottleneck')
+})

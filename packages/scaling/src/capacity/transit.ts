@@ -8,6 +8,8 @@ const LAGS = 8
 /** Instances whose requests are this short have slots for a delay of this length before any is measured. */
 const INSTANT_SECONDS = 0.02
 const SPARE_SECONDS = 0.1
+/** Answers that take less than this have waited at no bottleneck, whatever a backlog has made of the base time. */
+const UNQUEUED_SECONDS = 0.004
 /** The requests in transit are averaged over about this time. */
 const SMOOTHING_SECONDS = 0.5
 /** Each change of the slots makes new assignments, so they rise by this factor beyond the need, and fall at its square. */
@@ -26,8 +28,9 @@ export class Transit {
    *
    * @param isBacklogged true after a lasting queue, in which spare slots might flood a shared bottleneck
    */
-  observe({ work, seconds }: Observation, baseSeconds: number, isBacklogged: boolean): void {
-    const spare = baseSeconds < INSTANT_SECONDS && !isBacklogged ? SPARE_SECONDS * work.answers : 0
+  observe({ work, seconds, waiting }: Observation, baseSeconds: number, isBacklogged: boolean): void {
+    const isUnqueued = waiting === 0 && work.answerSeconds < UNQUEUED_SECONDS * work.answers
+    const spare = isUnqueued || (baseSeconds < INSTANT_SECONDS && !isBacklogged) ? SPARE_SECONDS * work.answers : 0
     const delays = Math.max(spare, LAGS * (work.lagSeconds ?? 0))
     // By Little's law, the sum of the delays in a second is the number of requests that are being delayed.
     const span = Math.max(seconds, SMOOTHING_SECONDS)
