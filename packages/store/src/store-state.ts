@@ -1,6 +1,6 @@
 import { assert } from '@waiter/base'
-import { compareKeys } from './compare-keys.ts'
 import type { Change, Key, Version, Versioned } from './key-value-store.ts'
+import { SortedEntries } from './sorted-entries.ts'
 import { createWatchHub, type WatchLimits } from './watch-hub.ts'
 
 /** A recorded write: any change that a watcher receives, except `synced`. */
@@ -37,28 +37,22 @@ export interface StoreStateOptions {
 /** Creates a state that holds `entries` at `version`. */
 export function createStoreState(options: StoreStateOptions = {}): StoreState {
   const entryByKey = new Map<Key, Versioned>()
-  /** A listing is a slice of this array, so it takes no look-up for each entry. */
-  let sorted: Versioned[] = []
+  let sorted = new SortedEntries()
   let version: Version = options.version ?? 0
   const hub = createWatchHub(options.watchLimits)
 
   const load = (entries: Iterable<Versioned>): void => {
     entryByKey.clear()
     for (const entry of entries) entryByKey.set(entry.key, entry)
-    sorted = [...entryByKey.values()].sort((left, right) => compareKeys(left.key, right.key))
+    sorted = new SortedEntries(entryByKey.values())
   }
-  const positionOf = (wanted: Key): number => countLeading(sorted, key => compareKeys(key, wanted) < 0)
-  const list = (prefix: Key): Versioned[] =>
-    sorted.slice(
-      positionOf(prefix),
-      countLeading(sorted, key => compareKeys(key, prefix) < 0 || key.startsWith(prefix)),
-    )
+  const list = (prefix: Key): Versioned[] => sorted.list(prefix)
   const put = (entry: Versioned): void => {
-    sorted.splice(positionOf(entry.key), entryByKey.has(entry.key) ? 1 : 0, entry)
+    sorted.put(entry)
     entryByKey.set(entry.key, entry)
   }
   const remove = (key: Key): void => {
-    if (entryByKey.delete(key)) sorted.splice(positionOf(key), 1)
+    if (entryByKey.delete(key)) sorted.delete(key)
   }
   load(options.entries ?? [])
   return {
@@ -83,16 +77,4 @@ export function createStoreState(options: StoreStateOptions = {}): StoreState {
       hub.watch({ prefix, signal, known, present: () => ({ entries: list(prefix), version }) }),
     endWatches: hub.end,
   }
-}
-
-/** Counts the entries whose keys pass the test, by a binary search. They must come before all others. */
-function countLeading(sorted: readonly Versioned[], test: (key: Key) => boolean): number {
-  let low = 0
-  let high = sorted.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (test(sorted[middle]!.key)) low = middle + 1
-    else high = middle
-  }
-  return low
 }
