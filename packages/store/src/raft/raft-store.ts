@@ -38,11 +38,12 @@ const RETRY_MS = 50
  */
 const WATCH_BARRIER_MS = 1_000
 
-/** The data is small and rarely changes, so snapshots are taken early to keep the replay at startup short. */
-const NODE_LIMITS: Partial<RaftNodeLimits> = {
-  snapshotEveryEntries: 20_000,
-  snapshotEveryBytes: 16 * 2 ** 20,
-  trailingEntries: 2_000,
+/**
+ * Snapshots are taken early, to keep the replay at startup short. Members take them after different numbers of entries,
+ * because a large snapshot keeps a core and the disk busy for seconds.
+ */
+function limitsOfNode(id: NodeId): Partial<RaftNodeLimits> {
+  return { snapshotEveryEntries: 20_000 - (id % 5) * 1_000, snapshotEveryBytes: 16 * 2 ** 20, trailingEntries: 2_000 }
 }
 
 export interface RaftStoreOptions
@@ -94,7 +95,7 @@ interface Submission {
 export async function openRaftStore(options: RaftStoreOptions): Promise<RaftStore> {
   const { forward, watchLimits, patienceMs, log, limits, ...rest } = options
   const machine = new ReplicatedMap(watchLimits === undefined ? {} : { watchLimits })
-  const node = await RaftNode.start({ ...rest, machine, limits: { ...NODE_LIMITS, ...limits } })
+  const node = await RaftNode.start({ ...rest, machine, limits: { ...limitsOfNode(options.id), ...limits } })
   return new Member({ node, machine, forward, patienceMs: patienceMs ?? PATIENCE_MS, log })
 }
 
