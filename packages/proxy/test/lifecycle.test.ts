@@ -62,6 +62,21 @@ t.test('a slow client gets the rest of its response, during a drain and beyond t
   }
 })
 
+t.test('a request that lies unread at the idle timeout is answered, but an empty line keeps no connection', async t => {
+  const harness = await createHarness(t, { clientIdleTimeoutMs: 1_000 })
+  const client = await harness.client()
+  await settled(() => harness.proxy.stats().clientConnections === 1)
+  client.write(get('/'))
+  harness.clock.advanceSync(1_300)
+  t.equal(harness.proxy.stats().requestsTotal, 1)
+  ;(await harness.nextExchange()).respond({ status: 200, headers: [], body: 'in time' })
+  await client.until(text => text.endsWith('in time'))
+  client.write('\r\n')
+  harness.clock.advanceSync(1_300)
+  harness.clock.advanceSync(200)
+  await client.ended()
+})
+
 t.test('a client that does not read is disconnected after the idle timeout', async t => {
   const harness = await createHarness(t, { clientIdleTimeoutMs: 1_000 })
   const client = await harness.client()

@@ -507,8 +507,13 @@ export class ClientConnection implements SocketListener {
       this.#timer.arm(this.context.limits.clientIdleTimeoutMs)
     } else if (this.#side !== null) {
       this.#onExchangeTimer()
-    } else if (this.body.isDiscarding || this.#scanner?.isInside !== true) {
+    } else if (this.body.isDiscarding) {
       this.destroy()
+    } else if (this.#scanner?.isInside !== true) {
+      // A request may have arrived while this process was busy. Closing the connection now would lose it. The timer is
+      // for empty lines, which begin no request.
+      this.#timer.arm(0)
+      if (pending > 0 || !this.#socket.readNow()) this.destroy()
     } else {
       this.refuse(408, 'the request head took too long', null)
     }

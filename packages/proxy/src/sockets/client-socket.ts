@@ -1,4 +1,4 @@
-import { fstatSync } from 'node:fs'
+import { fstatSync, readSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { withoutIpv4Mapping } from '@waiter/base'
@@ -32,6 +32,7 @@ export class ClientSocket {
   hasVanished = false
   readonly #socket: Socket
   readonly #writer: TextWriter
+  readonly #readBuffer: Buffer | null
   /** The current listener. `handOver` replaces it. */
   #listener: SocketListener
   #isPaused = false
@@ -44,6 +45,7 @@ export class ClientSocket {
     this.#listener = listener
     const socket = readBuffer === null ? accepted : withStaticReads(accepted, readBuffer, this)
     this.#socket = socket
+    this.#readBuffer = readBuffer
     this.#writer = new TextWriter(socket, () => this.#listener.onDrain())
     const address = socket.remoteAddress ?? ''
     this.remoteAddress = withoutIpv4Mapping(address)
@@ -65,6 +67,19 @@ export class ClientSocket {
   /** Passes the bytes of a read to the current listener. */
   onBytes(bytes: Buffer, length: number): void {
     this.#listener.onBytes(bytes, length)
+  }
+
+  /** Reads what has arrived since the event loop last looked. Returns false if there is nothing, or with TLS. */
+  readNow(): boolean {
+    if (this.#readBuffer === null || this.#isPaused) return false
+    let length = 0
+    try {
+      length = readSync(descriptorOf(this.#socket), this.#readBuffer)
+    } catch {
+      // Nothing has arrived (EAGAIN), or the connection has failed.
+    }
+    if (length > 0) this.onBytes(this.#readBuffer, length)
+    return length > 0
   }
 
   /** Passes the socket to another listener when the connection switches protocols. */
