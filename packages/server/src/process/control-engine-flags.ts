@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
+import { GROWTH_PERCENT } from './heap-growth.ts'
 
 /** The heap limit of a control process. A leader of 10,000 services keeps about 330 MB (benchmarks/leader/README.md). */
 export const OLD_SPACE_MB = 1_536
@@ -7,8 +8,6 @@ export const OLD_SPACE_MB = 1_536
  * large Kubernetes pod listing. The limit saves 60 MB.
  */
 const SEMI_SPACE_MB = 32
-/** How much the heap may grow between full collections, each of which takes 300 ms or more on a large leader. */
-const GROWTH_PERCENT = 100
 /**
  * Disables pretenuring. In a burst, queued messages survive a collection, so V8 would allocate all later ones in the
  * old generation and need a full collection every few seconds.

@@ -10,6 +10,7 @@ import type {
   StartMessage,
   StopMessage,
 } from './messages.ts'
+import { adaptHeapGrowth } from './heap-growth.ts'
 import { releaseMemoryWhenIdle } from './release-memory.ts'
 
 /** The running router or control node inside a child process. It is started once and stopped once. */
@@ -100,6 +101,7 @@ export function runChild<Start extends StartMessage>(
       started => {
         role = started
         releaseMemoryWhenIdle()
+        adaptHeapGrowth()
         const { address, secureAddress, publicAddress, raftAddress, peerAddress, sinceMs, routerId } = started
         send({ kind: 'ready', address, secureAddress, publicAddress, raftAddress, peerAddress, sinceMs, routerId })
       },

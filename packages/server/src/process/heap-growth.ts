@@ -1,0 +1,30 @@
+/** How much the heap may grow between full collections, each of which takes 300 ms or more on a large leader. */
+export const GROWTH_PERCENT = 100
+const CHECK_EVERY_MS = 30_000
+/** A smaller heap has little garbage, and must be free to grow in a burst. */
+const LARGE_HEAP_BYTES = 100 * 2 ** 20
+/** A process whose event loop is busier than this has no time for further collections. */
+const BUSY_SHARE = 0.7
+const CALM_GROWTH_PERCENT = 30
+
+/** Chooses by how many percent the heap of a control process may grow between two full collections. */
+export function chooseHeapGrowth(heapBytes: number, busyShare: number): number {
+  return heapBytes > LARGE_HEAP_BYTES && busyShare < BUSY_SHARE ? CALM_GROWTH_PERCENT : GROWTH_PERCENT
+}
+
+/**
+ * Collects a large heap sooner while the process has time for it. Otherwise a control process with many tokens, which is
+ * never idle and never busy, would fill as much memory again with garbage. An operator's own heap flags stay as they are.
+ */
+export function adaptHeapGrowth(): void {
+  if (!process.execArgv.includes(`--heap-growing-percent=${GROWTH_PERCENT}`)) return
+  let before = performance.eventLoopUtilization()
+  let percent = GROWTH_PERCENT
+  setInterval(() => {
+    const { utilization } = performance.eventLoopUtilization(before)
+    before = performance.eventLoopUtilization()
+    const chosen = chooseHeapGrowth(process.memoryUsage().heapUsed, utilization)
+    if (chosen !== percent) process.getBuiltinModule('node:v8').setFlagsFromString(`--heap-growing-percent=${chosen}`)
+    percent = chosen
+  }, CHECK_EVERY_MS).unref()
+}
