@@ -19,6 +19,8 @@ export interface Outcome extends Arrival {
   readonly waitMs: number
   /** Undefined after the status 200. */
   readonly failure: string | undefined
+  /** How long the connection had been idle before this request. */
+  readonly idleMs: number
 }
 
 interface Sent {
@@ -31,6 +33,7 @@ interface Connection {
   readonly socket: Socket
   readonly router: number
   received: string
+  answeredAtMs?: number
   current?: Sent | undefined
 }
 
@@ -110,7 +113,7 @@ export class Clients {
       if (isRefused) this.#downUntilMs[router] = this.nowMs() + DOWN_MS
       if (current === undefined) return
       if (isRefused && current.refusals < this.#ports.length) this.#send({ ...current, refusals: current.refusals + 1 })
-      else this.#end(current, router, 'closed')
+      else this.#end(current, router, 'closed', connection.answeredAtMs)
     })
     return connection
   }
@@ -130,14 +133,29 @@ export class Clients {
     connection.current = undefined
     connection.received = ''
     if (response.status === 200) this.#answeredAtMs.set(current.arrival.token, this.nowMs())
-    this.#end(current, router, response.status === 200 ? undefined : `status ${response.status}`)
+    this.#end(
+      current,
+      router,
+      response.status === 200 ? undefined : `status ${response.status}`,
+      connection.answeredAtMs,
+    )
+    connection.answeredAtMs = this.nowMs()
     if (response.closes) connection.socket.destroy()
     else this.#idle[router]!.push(connection)
   }
 
-  #end({ arrival, isAwake }: Sent, router: number, failure: string | undefined): void {
+  #end({ arrival, isAwake }: Sent, router: number, failure: string | undefined, idleSinceMs = arrival.atMs): void {
     const { atMs, token, kind } = arrival
     this.#open -= 1
-    this.#onOutcome({ atMs, token, kind, isAwake, router, failure, waitMs: this.nowMs() - atMs })
+    this.#onOutcome({
+      atMs,
+      token,
+      kind,
+      isAwake,
+      router,
+      failure,
+      waitMs: this.nowMs() - atMs,
+      idleMs: Math.max(0, atMs - idleSinceMs),
+    })
   }
 }

@@ -9,7 +9,7 @@ import { startWaiter } from '@waiter/testkit'
 import { assertIsolated } from '../../test/support/namespaces/keeper.ts'
 import { restoreEntries } from '../growth/stored-tokens.ts'
 import { startCensus } from '../no-tuning/census.ts'
-import { Clients } from './clients.ts'
+import { Clients, type Outcome } from './clients.ts'
 import { Disruptions } from './disruptions.ts'
 import { describeWrite, listEntries, nameOf } from './population.ts'
 import { ProcessCosts } from './process-costs.ts'
@@ -60,11 +60,13 @@ const tallies = {
   'open on the killed router': new Tally(),
 }
 let recent = new Tally()
+let firstFailure: Outcome | undefined
 let busyToken = 0
 const clients = new Clients(waiter.ports, outcome => {
   const isExcused = outcome.failure === 'closed' && disruptions.wasOpenOnKilledRouter(outcome)
   const state = outcome.isAwake ? 'awake' : 'asleep'
   tallies[isExcused ? 'open on the killed router' : outcome.kind === 'sudden' ? 'sudden' : state].add(outcome)
+  if (outcome.failure !== undefined && !isExcused) firstFailure ??= outcome
   if (outcome.isAwake) recent.add(outcome)
   if (outcome.kind === 'traced') busyToken = outcome.token
 })
@@ -74,7 +76,8 @@ let settledMib: number | undefined
 let deployments = 0
 const ticker = setInterval(() => {
   const now = { second: Math.round(clients.nowMs() / 1_000), instances: census.countRunning(), ...costs.sample() }
-  console.error(JSON.stringify({ ...now, ...recent.summarize(), ...recent.failures }))
+  console.error(JSON.stringify({ ...now, allMib: costs.totalMib, ...recent.summarize(), firstFailure }))
+  firstFailure = undefined
   recent = new Tally()
   if (clients.nowMs() >= SETTLED_MS) settledMib ??= costs.totalMib
   void disruptions.deploy(nameOf(busyToken), describeWrite(busyToken, ++deployments, population))
