@@ -94,7 +94,7 @@ async function askUntilTaken(calls: MembershipCalls, options: JoinOptions): Prom
     const failures: { seed: string; error: unknown }[] = []
     for (const seed of new Set(seeds())) {
       try {
-        return await calls.join(seed, request)
+        return requireAddresses(await calls.join(seed, request))
       } catch (error) {
         throwIfFinal(seed, error)
         failures.push({ seed, error })
@@ -104,6 +104,12 @@ async function askUntilTaken(calls: MembershipCalls, options: JoinOptions): Prom
     if (performance.now() > giveUpAtMs) throw unreachable(failures)
     await delay(RETRY_MS)
   }
+}
+
+/** A starting control node answers before it knows its own address. A router without any address would wait for ever. */
+function requireAddresses(response: JoinResponse): JoinResponse {
+  if (response.members.some(({ grpc }) => grpc !== '')) return response
+  throw new WaiterError('the control node is still starting', { code: 'WTR_CONTROL_UNREACHABLE' })
 }
 
 function throwIfFinal(seed: string, error: unknown): void {

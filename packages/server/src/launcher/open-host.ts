@@ -68,11 +68,13 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
     })
   let group: string | undefined
   const mayBootstrap = options.bootstrap === name && stored === undefined && controlIds.length > 0
+  // Routers cannot start without the address of a control node, so a host that has lost them waits for a seed.
+  const needsAddresses = options.join.length > 0 && stored?.members.length === 0 && known.others(hostId).length === 0
   if (mayBootstrap) {
     // Look for an existing cluster first. This host may only have lost its disk, and must not found a second cluster.
     group = await checkSeeds(() => ask(BOOTSTRAP_PATIENCE_MS), known, log)
     if (group === undefined) log.warn({ seeds: options.join }, 'no existing cluster was found; starting a new one')
-  } else if (isJoining) {
+  } else if (isJoining || needsAddresses) {
     const answer = await ask()
     group = answer.group
     known.begin(answer.members)
