@@ -119,6 +119,11 @@ spec:
             requests:
               cpu: 250m
               memory: 256Mi
+          # A router listens once it has read the store. A restart makes it ask for the control nodes' addresses again.
+          startupProbe:
+            tcpSocket: { port: http }
+            periodSeconds: 2
+            failureThreshold: 90
           # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
           readinessProbe:
             httpGet: { port: http, path: "/ready?unless-all=true" }

@@ -177,6 +177,14 @@ t.test('pods join as many control nodes as there are, and three if the value is 
   }
 })
 
+t.test('a router that never listens is restarted while Helm still waits', { skip }, async t => {
+  const objects = await render({})
+  const probeOf = (kind: string) => find(objects, kind, '').spec.template.spec.containers[0].startupProbe
+  const { tcpSocket, periodSeconds, failureThreshold } = probeOf('Deployment')
+  t.strictSame([tcpSocket, periodSeconds * failureThreshold], [{ port: 'http' }, 180])
+  t.equal(probeOf('StatefulSet'), undefined, 'a control node may take any time to read its log')
+})
+
 t.test('every way from outside leads to the public port, and DNS names to the first one', { skip }, async t => {
   const objects = await render({
     hosts: { api: ['waiter.example.com'] },

@@ -126,6 +126,13 @@ spec:
         {{- end }}
       resources:
         {{- toYaml $own.resources | nindent 8 }}
+      {{- if not $isControl }}
+      # A router listens once it has read the store. A restart makes it ask for the control nodes' addresses again.
+      startupProbe:
+        tcpSocket: { port: http }
+        periodSeconds: 2
+        failureThreshold: 90
+      {{- end }}
       # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
       readinessProbe:
         httpGet: { port: http, path: {{ ternary "/status" "/ready?unless-all=true" $isControl | quote }} }
