@@ -216,6 +216,10 @@ t.test('the status', async t => {
     [idle, 'one 0 Ready Idle: The next request starts it.'],
     [statusOf(standingOf(one, RUNNING)), 'one 2 Ready Serving: Version one serves.'],
     [statusOf(standingOf(one, starting), { present: idle }), 'one 0 Ready Starting: Version one is starting.'],
+    [
+      statusOf(standingOf(one, { ...starting, ...figures, facts: { ...facts, obstacle } }), { present: idle }),
+      `one 0 Ready Starting: Version one is starting. Why. ${advice}`,
+    ],
     [statusOf(standingOf(one, starting)), 'one 0 Reconciling Progressing: Version one is starting.'],
     [statusOf(standingOf(one, { state: 'failing' })), 'one 0 Stalled Failing: Version one fails. Why.'],
     [

@@ -159,10 +159,10 @@ function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
   }
   const isIdle = service === undefined || service.state === 'idle'
   if (isIdle && record['always-on'] !== true) return verdict('Ready', 'Idle', 'The next request starts it.')
+  const warning = trouble?.isUrgent ? ` ${withRemedy(trouble.reason)}` : ''
   // A cold start leaves `Ready` as it is, so that a service that scales to zero does not look unhealthy each time.
   if (wasReady && isReplaced && record['always-on'] !== true)
-    return verdict('Ready', 'Starting', `${name} is starting.`)
-  const warning = trouble?.isUrgent ? ` ${withRemedy(trouble.reason)}` : ''
+    return verdict('Ready', 'Starting', `${name} is starting.${warning}`)
   return verdict('Reconciling', 'Progressing', `${name} is starting.${warning}`)
 }
 
