@@ -1,8 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { findTokenKeyProblems } from '@waiter/services'
-import { embedReleaseLine } from '@waiter/services'
+import { embedReleaseLine, findTokenKeyProblems } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { type Plan, planDeployment } from '../src/deploy/plan.ts'
 import { composeProcfileCommand } from '../src/deploy/procfile.ts'
@@ -280,4 +279,18 @@ t.test('--init writes a file that describes the same service, and --dry-run list
   t.match(await run(['deploy', 'site', '--name', 'a b']), { code: 2, stderr: /--name: / })
   const missing = await run(['deploy', 'absent', '--json'])
   t.strictSame([missing.code, JSON.parse(missing.stdout).error.code], [2, 'WTR_USAGE'])
+})
+
+t.test('at a terminal, --name says how to keep the name, unless the folder has one', async t => {
+  const cli = createCommandLine('')
+  t.teardown(cli.remove)
+  writeFiles(cli.directory, { 'site/index.html': '' })
+  const deploy = async (name: string, options = {}) =>
+    (await cli.runHere(['deploy', 'site', '--dry-run', '--name', name], options)).stderr
+  const terminal = { columns: 80 }
+  t.match(await deploy('shop', terminal), /token is site\. .* write in site\/waiter-app\.yaml: token: shop$/m)
+  t.notMatch(await deploy('shop'), /--name/, 'piped output has no reminder')
+  t.notMatch(await deploy('site', terminal), /--name/)
+  cli.file('site/waiter-app.yaml', 'token: shop')
+  t.notMatch(await deploy('preview', terminal), /--name/)
 })

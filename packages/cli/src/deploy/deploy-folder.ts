@@ -5,6 +5,7 @@ import { checkDockerfile, describeDockerfileProblem, type Symptom } from '@waite
 import type { CommandContext } from '../context.ts'
 import { isMap, type JsonObject } from '../documents/json-document.ts'
 import { cliError, EXIT } from '../errors.ts'
+import type { Io } from '../io.ts'
 import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
 import { APP_FILE, renderAppFile } from './app-file.ts'
@@ -18,6 +19,7 @@ import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
 import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { warnOfSplitSessions } from './session-packages.ts'
+import { deriveTokenName } from './token-name.ts'
 import { withVolumes } from './volumes.ts'
 import { openTarget } from './write-version.ts'
 
@@ -49,6 +51,7 @@ export async function deployFolder(
     io.out(printable(`Wrote ${file}.`))
     return EXIT.ok
   }
+  if (io.isInteractive) remindOfName(io, token, folder, project)
   if (options.dryRun === true) {
     requireBuildable(project, project.file.keys, flagKeys)
     const files = [...project.chosen.files].sort()
@@ -82,6 +85,16 @@ export async function deployFolder(
     }
   }
   return await serve(target, { description, commit, prepare }, options, report)
+}
+
+/** Without this reminder, the next deployment would create a second token with the folder's name. */
+function remindOfName(io: Io, token: string, folder: string, { file, folderName, appFileName }: ReadProject): void {
+  const usual = deriveTokenName(folderName)
+  if (file.token !== undefined || token === usual) return
+  const path = join(folder, appFileName ?? APP_FILE)
+  io.err(
+    `${token}: Without --name, this folder's token is ${usual}. To keep the name, write in ${path}: token: ${token}`,
+  )
 }
 
 /** Refuses a Dockerfile before the upload. A missing value is left to the cluster, whose profiles may have it. */
