@@ -1,4 +1,4 @@
-/** Runs one-server/scenario.ts in namespaces of its own. Nothing that it writes or starts reaches this machine. */
+/** Runs each scenario of one-server/ in namespaces of its own. Nothing that it writes or starts reaches this machine. */
 import t from 'tap'
 import { SKIPS_LONG_TESTS } from './support/long-tests.ts'
 import { MAY_ISOLATE } from './support/other-user.ts'
@@ -12,7 +12,7 @@ for name in etc opt var; do
   mount -t overlay -o lowerdir=/$name,upperdir=/run/upper/$name,workdir=/run/work/$name waiter-test /$name
 done
 ip link set lo up
-"$0" test/one-server/scenario.ts
+"$0" "test/one-server/$1"
 exit`
 const NAMESPACES = ['--mount', '--net', '--pid', '--mount-proc', '--kill-child']
 
@@ -22,9 +22,13 @@ const skip =
   (MAY_ISOLATE ? missing('systemd-analyze', 'ip', 'sysctl', 'openssl') : 'needs root and namespaces')
 const env = { ...process.env, PATH: `${process.env.PATH}:/usr/sbin:/sbin` }
 t.setTimeout(timeout)
-await t.spawn(
-  'unshare',
-  [...NAMESPACES, 'sh', '-ec', ENTER, process.execPath],
-  { skip, timeout, env, buffered: false },
-  'one server',
-)
+for (const [file, name] of [
+  ['scenario.ts', 'one server'],
+  ['teams.ts', 'several teams'],
+] as const)
+  await t.spawn(
+    'unshare',
+    [...NAMESPACES, 'sh', '-ec', ENTER, process.execPath, file],
+    { skip, timeout, env, buffered: false },
+    name,
+  )
