@@ -48,7 +48,7 @@ export class RolloutRecords {
   readonly #options: RolloutRecordsOptions
   readonly #stored: Records<RolloutRecord>
   readonly #withdrawals: Records<WithdrawalRecord>
-  /** The records of the tokens that were updated in this term, or have a service. */
+  /** The records of the tokens that were updated in this term, or have a service that is awake. */
   readonly #entries = new Map<string, Entry>()
   /** The tokens whose records may have to be written. */
   readonly #unsaved: WorkQueue
@@ -147,7 +147,7 @@ export class RolloutRecords {
     this.#unsaved.mark(name)
   }
 
-  /** Frees the memory of a token that has no service any more. Its record is then found as a new leader would find it. */
+  /** Frees the memory of a token whose services sleep or are gone. Its record is then found as a new leader would find it. */
   release(name: string): void {
     this.#stored.pool.release(this.#stored.mirror.find(name))
     if (!this.#entries.has(name)) return

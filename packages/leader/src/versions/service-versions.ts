@@ -21,6 +21,7 @@ import { DeletedServices } from './deleted-services.ts'
 import { deleteUnlessServing, hasOnlyDeletedTokens } from './deleted-tokens.ts'
 import { RolloutReconciler } from './rollout-reconciler.ts'
 import { type ArchivedService, ServiceArchive } from './service-archive.ts'
+import { SleepingTokens } from './sleeping-tokens.ts'
 import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
@@ -50,6 +51,7 @@ export class ServiceVersions {
   readonly #archive: ServiceArchive
   readonly #deleted: DeletedServices
   readonly #knowledge: TokenKnowledge
+  readonly #sleeping: SleepingTokens
   readonly #statusPages: StatusPages
   readonly #superseded: SupersededVersions
   readonly #alwaysOn: AlwaysOnServices
@@ -66,6 +68,7 @@ export class ServiceVersions {
     this.#archive = new ServiceArchive(state)
     this.#deleted = new DeletedServices(state, this.#archive)
     this.#knowledge = new TokenKnowledge(state, token => this.#tokenChanged(token))
+    this.#sleeping = new SleepingTokens(state, this.#knowledge, this.#tracker)
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
       findLive: token => this.#knowledge.findLive(token),
@@ -237,6 +240,7 @@ export class ServiceVersions {
         this.#commands.need(latest.definition, latest.reference)
     }
     this.#superseded.review(service)
+    this.#sleeping.review(service)
     return nextMs
   }
 
@@ -250,6 +254,8 @@ export class ServiceVersions {
     this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
     for (const token of references.tokenNames)
       if ([...this.servicesOf(token)].length === 0) this.#knowledge.release(token)
+    // The locks and the statistics read the tokens once more after this.
+    this.#sleeping.releaseLater(service)
   }
 
   /** Restarts a deleted service with all its token references. */
