@@ -15,6 +15,7 @@ import {
 import type { ManagedService } from '../services/managed-service.ts'
 import { mayRunUnseen } from '../services/may-run-unseen.ts'
 import type { StartWait } from '../services/service-obstacles.ts'
+import { ServicesByToken } from '../services/services-by-token.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { JobWaits } from './job-waits.ts'
 import { drainLimitsOf, limitDrains, stopSurplus, stopVersion } from './lock-drain.ts'
@@ -51,7 +52,7 @@ export class InstanceLocks {
   readonly #tokens: LockTokens
   readonly #store: LockStore
   readonly #jobs: JobWaits
-  readonly #members = new Map<string, Set<ManagedService>>()
+  readonly #members = new ServicesByToken()
   readonly #names = new WeakMap<ManagedService, readonly string[]>()
   /** The services whose last scaling decision asked for more instances, with the count that they had then. */
   readonly #wanting = new WeakMap<ManagedService, number>()
@@ -98,7 +99,7 @@ export class InstanceLocks {
     const names = known.length > 0 ? known : (this.#absent.get(service.id) ?? known)
     for (const token of before) if (!names.includes(token)) this.#leave(service, token)
     this.#names.set(service, names)
-    for (const token of names) this.#members.set(token, (this.#members.get(token) ?? new Set()).add(service))
+    for (const token of names) this.#members.add(token, service)
   }
 
   forget(service: ManagedService): void {
@@ -174,7 +175,7 @@ export class InstanceLocks {
   explainHold(token: string): string | undefined {
     if (!this.#isReady) return NOT_LOADED.message
     this.#reconcile(token)
-    const services = [...(this.#members.get(token) ?? [])].filter(service => this.#isMember(service, token))
+    const services = [...this.#members.of(token)].filter(service => this.#isMember(service, token))
     const silent = this.#findSilentHosts(token, services, this.#store.find(token)).awaited.map(one => one.hostId)
     if (silent.length > 0) return describeObstacle(describeWait('silent-host', token, silent))
     if (!services.some(service => this.#admitted.has(service))) return undefined
@@ -185,7 +186,7 @@ export class InstanceLocks {
   #reconcile(token: string): void {
     if (!this.#isReady || this.#state.isStopped) return
     this.#dropReleasedHold(token)
-    const all = [...(this.#members.get(token) ?? [])]
+    const all = [...this.#members.of(token)]
     const stored = this.#store.find(token)
     const services = all.filter(service => this.#isMember(service, token))
     const mode = this.#modeOf(token)
@@ -241,7 +242,7 @@ export class InstanceLocks {
   /** Returns true if the token has a lock, or is about to get one. */
   #isInUse(token: string): boolean {
     if (this.#modeOf(token) !== 'none' || this.#store.find(token) !== undefined || this.#holds.has(token)) return true
-    for (const { definition } of this.#members.get(token) ?? []) if (isSingleInstance(definition.core)) return true
+    for (const { definition } of this.#members.of(token)) if (isSingleInstance(definition.core)) return true
     return false
   }
 
@@ -333,9 +334,7 @@ export class InstanceLocks {
 
   #leave(service: ManagedService, token: string): void {
     const wasInUse = this.#isInUse(token)
-    const members = this.#members.get(token)
-    members?.delete(service)
-    if (members?.size === 0) this.#members.delete(token)
+    this.#members.delete(token, service)
     this.#setWait(service, token, undefined)
     if (wasInUse) this.#reconcile(token)
   }

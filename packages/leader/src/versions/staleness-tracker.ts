@@ -1,6 +1,7 @@
 import type { Clocks, Millis } from '@waiter/base'
 import type { Staleness } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
+import { ServicesByToken } from '../services/services-by-token.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
 /**
@@ -15,18 +16,14 @@ const SUCCESSOR_EVERY_MS = 5_000
 
 /** Tracks which services each token refers to, and rechecks their staleness when it may have changed. */
 export class StalenessTracker {
-  readonly #servicesByToken = new Map<string, Set<ManagedService>>()
+  readonly #servicesByToken = new ServicesByToken()
   /** When each service's staleness must be rechecked. */
   readonly #dueAt = new Map<ManagedService, Millis>()
   /** When each service was superseded, both by its token's wall-clock time and by the leader's clock. */
   readonly #supersededAt = new Map<ManagedService, { readonly wallMs: Millis; readonly momentMs: Millis }>()
 
   add(service: ManagedService, nowMs: Millis): void {
-    for (const { token } of service.references.sourceTokens.flat()) {
-      const services = this.#servicesByToken.get(token) ?? new Set()
-      services.add(service)
-      this.#servicesByToken.set(token, services)
-    }
+    for (const { token } of service.references.sourceTokens.flat()) this.#servicesByToken.add(token, service)
     service.staleness = undefined
     this.#dueAt.set(service, nowMs + NEWS_DELAY_MS)
   }
@@ -34,20 +31,16 @@ export class StalenessTracker {
   forget(service: ManagedService): void {
     this.#dueAt.delete(service)
     this.#supersededAt.delete(service)
-    for (const { token } of service.references.sourceTokens.flat()) {
-      const services = this.#servicesByToken.get(token)
-      services?.delete(service)
-      if (services?.size === 0) this.#servicesByToken.delete(token)
-    }
+    for (const { token } of service.references.sourceTokens.flat()) this.#servicesByToken.delete(token, service)
   }
 
   servicesOf(token: string): Iterable<ManagedService> {
-    return this.#servicesByToken.get(token) ?? []
+    return this.#servicesByToken.of(token)
   }
 
   /** Handles a token change. @returns the services that must be reviewed */
   tokenChanged(token: string): readonly ManagedService[] {
-    const services = [...(this.#servicesByToken.get(token) ?? [])]
+    const services = [...this.servicesOf(token)]
     for (const service of services) if (!this.#dueAt.has(service)) this.#dueAt.set(service, 0)
     return services
   }
