@@ -1,6 +1,7 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { InstanceLoadRow, OutcomeRow, ServiceLoadRow, WorkRow } from '@waiter/protocol'
 import { Witness } from '@waiter/scaling'
+import { countUsedBuckets } from './short-histogram.ts'
 
 /** A row of a load report, without the service id and the time of the last request. */
 export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
@@ -66,13 +67,13 @@ export class RouterLoad implements LoadFigures {
     this.sessionWaiting = row.sessionWaiting ?? 0
     this.runningCall = row.runningCall ?? ''
     this.slowestSuccessMs = row.slowestSuccessMs ?? 0
-    this.work = row.work && Object.assign(this.work ?? {}, row.work)
+    this.work = row.work && Object.assign(this.work ?? createWork(), row.work)
     this.reportedAtMs = nowMs
     this.latencyCounts = copyInto(this.latencyCounts, row.latencyCounts)
     this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)
     this.#updateInstances(row.instances, known)
     this.hangs = row.outcomes?.some(isHanging) ? row.outcomes.filter(isHanging) : NONE
-    this.witness.add(row.outcomes ?? NONE, countFailuresInRow(row), nowMs)
+    this.witness.add(row.outcomes ?? NONE, countFailuresInRow(row), nowMs, known)
   }
 
   #updateInstances(reported: readonly InstanceLoadRow[], known: KnownInstances): void {
@@ -111,10 +112,11 @@ export function countFailuresInRow({ instances }: LoadFigures): number {
   return count
 }
 
-/** Returns a copy of a histogram, in the array of the earlier one if the length is the same. */
+/** Returns a short copy of a histogram, in the array of the earlier one if the length is the same. */
 function copyInto(earlier: number[], counts: readonly number[]): number[] {
-  if (counts.length !== earlier.length) return counts.slice()
-  for (let bucket = 0; bucket < counts.length; bucket++) earlier[bucket] = counts[bucket]!
+  const length = countUsedBuckets(counts)
+  if (length !== earlier.length) return counts.slice(0, length)
+  for (let bucket = 0; bucket < length; bucket++) earlier[bucket] = counts[bucket]!
   return earlier
 }
 
@@ -126,6 +128,10 @@ function isSameList(one: readonly number[], other: readonly number[]): boolean {
   if (one.length !== other.length) return false
   for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false
   return true
+}
+
+function createWork(): WorkRow {
+  return { pending: 0, pendingMs: 0, answers: 0, answerMs: 0, answerSquares: 0, lagMs: 0, left: 0, dropped: 0 }
 }
 
 function createEntry(): InstanceLoad {

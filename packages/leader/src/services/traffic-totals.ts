@@ -9,6 +9,7 @@ import {
   type TrafficFigures,
 } from '@waiter/services'
 import type { LoadFigures } from './router-load.ts'
+import { countUsedBuckets, withBuckets } from './short-histogram.ts'
 
 /**
  * The request totals are copied at this interval, and `SNAPSHOTS_MAX` copies are kept. The minute that they span is the
@@ -18,7 +19,8 @@ const SNAPSHOT_EVERY_MS = 5_000
 const SNAPSHOTS_MAX = 12
 const RECENT_REQUESTS_MIN = 50
 /** The empty histogram that all services share until their first latency is recorded. */
-const NO_LATENCIES = new Array<number>(LATENCY_BUCKETS).fill(0)
+const NO_LATENCIES: number[] = []
+const NO_FIGURES: TrafficFigures = { finished: 0, failed: 0, latencyCounts: NO_LATENCIES }
 
 const NO_FAILURES: FailureCounts = {}
 
@@ -47,7 +49,7 @@ export class TrafficTotals implements TrafficFigures {
   /** The object is replaced at each change, so snapshots can share it. */
   #failures = NO_FAILURES
   /** The histogram of delays. It is copied at the first change after a snapshot, so snapshots can share it. */
-  #delays: number[] = []
+  #delays = NO_LATENCIES
 
   /** The number of requests that failed or were rejected without reaching an instance. */
   get errors(): number {
@@ -67,9 +69,9 @@ export class TrafficTotals implements TrafficFigures {
     this.#refused += Math.max(0, (row.refused ?? 0) - (before?.refused ?? 0))
     if (row.failureCounts?.length) this.#absorbFailures(before?.failureCounts, row.failureCounts)
     if (row.delayCounts?.length) this.#absorbDelays(before?.delayCounts, row.delayCounts)
-    if (row.latencyCounts.length === 0) return
-    if (this.latencyCounts === NO_LATENCIES) this.latencyCounts = [...NO_LATENCIES]
-    for (let bucket = 0; bucket < LATENCY_BUCKETS; bucket++)
+    const used = Math.min(LATENCY_BUCKETS, countUsedBuckets(row.latencyCounts))
+    this.latencyCounts = withBuckets(this.latencyCounts, used)
+    for (let bucket = 0; bucket < used; bucket++)
       this.latencyCounts[bucket]! += Math.max(
         0,
         (row.latencyCounts[bucket] ?? 0) - (before?.latencyCounts[bucket] ?? 0),
@@ -88,9 +90,8 @@ export class TrafficTotals implements TrafficFigures {
       const added = counts[bucket]! - (before?.[bucket] ?? 0)
       if (added <= 0) continue
       const delays = this.#delays === this.#snapshots.at(-1)?.delays ? [...this.#delays] : this.#delays
-      while (delays.length <= bucket) delays.push(0)
-      delays[bucket]! += added
-      this.#delays = delays
+      this.#delays = withBuckets(delays, bucket + 1)
+      this.#delays[bucket]! += added
     }
   }
 
@@ -108,6 +109,7 @@ export class TrafficTotals implements TrafficFigures {
 
   copy(): TrafficFigures {
     const { finished, failed, latencyCounts } = this
+    if (finished + failed + latencyCounts.length === 0) return NO_FIGURES
     return { finished, failed, latencyCounts: latencyCounts === NO_LATENCIES ? latencyCounts : [...latencyCounts] }
   }
 

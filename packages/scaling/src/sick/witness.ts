@@ -13,11 +13,15 @@ export class Witness {
   /** When the router's failures in a row last grew. */
   accusedAtMs: Millis = Number.NEGATIVE_INFINITY
 
-  /** @param failuresInRow includes the failures of other routers on the slots that this one has lent them */
+  /**
+   * @param failuresInRow includes the failures of other routers on the slots that this one has lent them
+   * @param known the instances whose ids are in memory anyway, so that a report's copy need not be kept
+   */
   add(
     outcomes: readonly (Outcomes & { readonly instanceId: InstanceId })[],
     failuresInRow: number,
     nowMs: Millis,
+    known?: ReadonlyMap<InstanceId, { readonly instanceId: InstanceId }>,
   ): void {
     if (failuresInRow > this.#failuresInRow) this.accusedAtMs = nowMs
     this.#failuresInRow = failuresInRow
@@ -26,7 +30,7 @@ export class Witness {
       if (failed > 0 && (!hasAnswers || failuresInRow > 0)) {
         if (instanceId === this.#answeredBy) this.#answeredBy = undefined
       } else if (hasAnswers) {
-        this.#answeredBy = instanceId
+        if (instanceId !== this.#answeredBy) this.#answeredBy = known?.get(instanceId)?.instanceId ?? instanceId
         this.#answeredAtMs = nowMs
       }
     }
