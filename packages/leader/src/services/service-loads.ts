@@ -29,6 +29,8 @@ export class ServiceLoads {
   readonly work: WorkTotals = new WorkTotals()
   /** The routers that do not report their work, because they run a release before 0.4.0. */
   #unmeasured = 0
+  /** The routers that have hanging requests. Every review asks for those, and there are rarely any. */
+  #hanging = 0
   #lastSessionMs: BoundedMap<InstanceId, Millis> | undefined
   #failingRevision = 0
   #outstanding = 0
@@ -153,7 +155,9 @@ export class ServiceLoads {
     this.#lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.#lastRequestMs, row.lastRequestMs))
     const load = known ?? new RouterLoad()
     if (known === undefined) this.#rows.set(routerId, load)
+    if (load.hangs.length > 0) this.#hanging -= 1
     load.update(row, instances, nowMs)
+    if (load.hangs.length > 0) this.#hanging += 1
     for (const { instanceId, sessionIdleMs } of row.instances)
       if (sessionIdleMs !== undefined) this.#noteSession(instanceId, nowMs - sessionIdleMs)
     this.#noteFailing(routerId, countFailuresInRow(row) > 0)
@@ -169,6 +173,7 @@ export class ServiceLoads {
     const row = this.#rows.get(routerId)
     if (row === undefined) return
     this.#rows.delete(routerId)
+    if (row.hangs.length > 0) this.#hanging -= 1
     for (const { instanceId, sessionIdleMs } of row.instances)
       if (sessionIdleMs === 0) this.#noteSession(instanceId, nowMs)
     if (row.work === undefined) this.#unmeasured -= 1
@@ -197,6 +202,7 @@ export class ServiceLoads {
 
   /** Returns the hanging requests of all routers, by instance. */
   hangs(): ReadonlyMap<InstanceId, Hang> {
+    if (this.#hanging === 0) return NO_ENTRIES
     let all: ReadonlyMap<InstanceId, Hang> = NO_ENTRIES
     for (const { hangs, reportedAtMs } of this.#rows.values())
       for (const { instanceId, hanging, hangingMs, isOvertaken } of hangs) {
