@@ -173,7 +173,8 @@ export class ManagedService {
     const { id, core, ...known } = this.#definition
     const isSame = isSameDescription(effective, known.effective)
     if (isSame && statusPage === known.statusPage) return false
-    this.#definition = { id, core, effective, ...(statusPage && { statusPage }) }
+    // The known description was parsed from JSON, which makes it smaller than a computed one.
+    this.#definition = { id, core, effective: isSame ? known.effective : effective, ...(statusPage && { statusPage }) }
     this.#isBypass = isBypassService(effective)
     this.#queueLengthMax = effective['max-queue-length']
     this.#change()

@@ -228,8 +228,16 @@ export function fromSlotsRow(row: ServiceSlotsRow): proto.ServiceBelief {
   return { serviceId: row.serviceId, instances: row.instances.map(instance => ({ ...instance })) }
 }
 
+/** Parses a definition. Its two descriptions share their equal values, so that `cmd` and `env` are in memory once. */
 export function parseDefinition(json: string): ServiceDefinition {
-  return JSON.parse(json) as ServiceDefinition
+  const definition = JSON.parse(json) as ServiceDefinition
+  const effective = definition.effective as unknown as Record<string, unknown>
+  for (const [name, value] of Object.entries(definition.core)) {
+    const other = effective[name]
+    const isEqual = typeof value === 'object' ? JSON.stringify(value) === JSON.stringify(other) : value === other
+    if (isEqual) effective[name] = value
+  }
+  return definition
 }
 
 export function parseSourceTokens(json: string): SourceToken[] {
