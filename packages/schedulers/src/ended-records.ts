@@ -10,5 +10,6 @@ export function keepNewestEnded(ended: readonly InstanceRecord[]): readonly Inst
     ...ended.filter(record => record.state === 'failed').slice(-FAILED_RECORDS_MAX),
     ...ended.filter(record => record.state === 'killed').slice(-KILLED_RECORDS_MAX),
   ])
-  return ended.filter(record => kept.has(record))
+  // The copy drops the spare capacity that `filter` leaves.
+  return ended.filter(record => kept.has(record)).slice()
 }

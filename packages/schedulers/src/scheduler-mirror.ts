@@ -1,11 +1,11 @@
-import type { InstanceId, ServiceId } from '@waiter/base'
+import { type InstanceId, NO_ENTRIES, type ServiceId, withEntry, withoutEntry } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from './ended-records.ts'
 import type { EngineStatus, InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
 interface MirroredService extends Omit<ServiceRecord, 'instances'> {
   /** The running instances. */
-  readonly running: Map<InstanceId, InstanceRecord>
+  running: ReadonlyMap<InstanceId, InstanceRecord>
   /** The ended instances, oldest first. */
   ended: readonly InstanceRecord[]
   /** The number of running instances that are on standby. */
@@ -19,6 +19,7 @@ export class SchedulerMirror {
   readonly #services = new Map<ServiceId, MirroredService>()
   #cpus = 0
   #memMb = 0
+  #runningCount = 0
 
   /** The total resources that services request from this scheduler, without those of instances on standby. */
   get reserved(): { readonly cpus: number; readonly memMb: number } {
@@ -62,9 +63,7 @@ export class SchedulerMirror {
 
   /** The number of running instances across all services. */
   get runningCount(): number {
-    let count = 0
-    for (const { running } of this.#services.values()) count += running.size
-    return count
+    return this.#runningCount
   }
 
   running(id: ServiceId): readonly InstanceRecord[] {
@@ -84,6 +83,7 @@ export class SchedulerMirror {
         this.#services.clear()
         this.#cpus = 0
         this.#memMb = 0
+        this.#runningCount = 0
         for (const { instances, ...service } of event.services) {
           this.#setService(service)
           for (const instance of instances) this.#setInstance(instance)
@@ -106,6 +106,7 @@ export class SchedulerMirror {
     const service = this.#services.get(id)
     if (service === undefined) return
     this.#reserve(service, -1)
+    this.#runningCount -= service.running.size
     this.#services.delete(id)
   }
 
@@ -116,7 +117,7 @@ export class SchedulerMirror {
       ...state,
       definition,
       startTrouble: startTrouble ?? null,
-      running: former?.running ?? new Map(),
+      running: former?.running ?? NO_ENTRIES,
       ended: former?.ended ?? [],
       onStandby: former?.onStandby ?? 0,
     }
@@ -128,12 +129,13 @@ export class SchedulerMirror {
     const service = this.#services.get(record.serviceId)
     if (service === undefined) return
     this.#reserveStandby(service, service.running.get(record.instanceId), -1)
+    this.#runningCount += Number(record.endedAtMs === null) - Number(service.running.has(record.instanceId))
     if (record.endedAtMs === null) {
-      service.running.set(record.instanceId, record)
+      service.running = withEntry(service.running, record.instanceId, record)
       this.#reserveStandby(service, record, 1)
       return
     }
-    service.running.delete(record.instanceId)
+    service.running = withoutEntry(service.running, record.instanceId)
     const others = service.ended.filter(other => other.instanceId !== record.instanceId)
     service.ended = keepNewestEnded([...others, record])
   }
