@@ -66,11 +66,13 @@ export class InstanceCounters {
     const counted = this.#services.get(id)
     if (counted === undefined) return
     const isIdle = staleness === undefined && deletion?.isUnconditional !== true
-    counted.idleTokens = (isIdle ? references.tokenNames : []).flatMap(token => {
+    const idleTokens = (isIdle ? references.tokenNames : []).flatMap(token => {
       const writtenAtMs = this.#sources.findWrittenAt(token)
       return writtenAtMs === undefined ? [] : [[token, writtenAtMs] as const]
     })
-    if (counted.idleTokens.length === 0) this.#services.delete(id)
+    // The copy drops the spare capacity that `flatMap` leaves.
+    counted.idleTokens = idleTokens.slice()
+    if (idleTokens.length === 0) this.#services.delete(id)
     else this.#services.markSpare(id)
   }
 

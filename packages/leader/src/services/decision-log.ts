@@ -39,7 +39,7 @@ export class LoggedDecision {
 
 /** The recent scaling decisions of one service. */
 export class DecisionLog {
-  readonly #changes: LoggedDecision[] = []
+  #changes: readonly LoggedDecision[] = []
   #last: LoggedDecision | undefined
 
   /** The newest decision, even if it changed nothing. */
@@ -54,7 +54,8 @@ export class DecisionLog {
     const isRepeated = last !== undefined && last.to === decision.to && last.label === decision.label
     if (decision.from === decision.to || isRepeated) return
     decision.render()
-    if (this.#changes.push(decision) > DECISIONS_MAX) this.#changes.shift()
+    // `push` would reserve room for 17 decisions, and most services have two.
+    this.#changes = [...this.#changes, decision].slice(-DECISIONS_MAX)
   }
 
   /** The decisions that changed the number of instances, oldest first. */

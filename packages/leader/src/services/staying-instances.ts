@@ -33,7 +33,8 @@ export function findStaying(
   instances: ReadonlyMap<InstanceId, TrackedInstance>,
   removals: ReadonlyMap<InstanceId, Removal>,
 ): Staying {
-  const all = [...instances.values()].filter(record => !isEnded(record) && !removals.has(record.instanceId))
+  // The copy drops the spare capacity that `filter` leaves.
+  const all = [...instances.values()].filter(record => !isEnded(record) && !removals.has(record.instanceId)).slice()
   const lingering = removals.size === 0 ? NONE.lingering : findLingering(instances, removals)
   if (all.length === 0 && lingering.length === 0) return NONE
   const healthy = all.reduce((count, { state }) => count + (state === 'healthy' ? 1 : 0), 0)

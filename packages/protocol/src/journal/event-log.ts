@@ -15,16 +15,23 @@ export interface LoggedEvent {
 
 type Details = [kind: EventKind, instanceId: InstanceId | null, cause: string, gain: number]
 const DETAILS: Details['length'] = 4
+/** Up to this many events, the arrays are copied to grow, because `push` would reserve more room than they use. */
+const FEW_EVENTS = 16
 
 /**
  * The recent events of one service. They are stored in two flat arrays rather than as objects, which gives the garbage
  * collector two objects fewer per event.
  */
 export class EventLog {
-  readonly #times: Millis[] = []
-  readonly #details: Details[number][] = []
+  #times: Millis[] = []
+  #details: Details[number][] = []
 
   add({ atMs, kind, instanceId, cause, gain }: LoggedEvent): void {
+    if (this.#times.length < FEW_EVENTS) {
+      this.#times = this.#times.concat([atMs])
+      this.#details = this.#details.concat([kind, instanceId, cause, gain])
+      return
+    }
     this.#details.push(kind, instanceId, cause, gain)
     if (this.#times.push(atMs) <= EVENTS_MAX) return
     this.#times.shift()

@@ -72,7 +72,8 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     id: definition.id,
     version: definition.effective.version,
     user: definition.effective['run-as-user'],
-    sources: summary.sourceTokens.flat(),
+    // The leader keeps the statuses of stopped services, so the copy drops the spare capacity that `flat` leaves.
+    sources: summary.sourceTokens.flat().slice(),
     state,
     sinceMs: isErring ? facts.errorsSinceMs : facts.sinceMs,
     reason: trouble?.reason ?? describeUsual(),

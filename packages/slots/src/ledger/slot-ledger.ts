@@ -329,7 +329,7 @@ export class SlotLedger {
   get holderIds(): readonly RouterId[] {
     const holders: RouterId[] = []
     for (const lease of this.#sortedLeases()) if (lease.isHolder) holders.push(lease.routerId)
-    return holders.slice()
+    return holders.length === 0 ? NOBODY : holders.slice()
   }
 
   /** Returns the routers that have slots of one instance or are about to, sorted. */
