@@ -97,6 +97,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #adoptedIds = new Set<InstanceId>()
   readonly #observations = new Set<Promise<void> | undefined>()
   #services = new Map<ServiceId, ServiceState>()
+  /** The services that have an instance. Each probe of a start counts over them, and thousands of others may sleep. */
+  readonly #awake = new Set<ServiceState>()
   #cancelPeriodicChecks: CancelTimer = () => undefined
   #output: OutputCollector | undefined
   #isClosed = false
@@ -112,7 +114,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.endedFiles = new EndedFiles({ ...options, folder, isClosed: () => !this.#checkOwner() })
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
-    this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })
+    this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#awake) })
     this.#cpuShares = new CpuShares(options.clock, options.log)
     this.#containers = options.openContainers?.(this.#context, options, () => this.#hub.relist()) ?? null
     this.#launcher = new Launcher(this.#context, options, {
@@ -128,6 +130,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async open(): Promise<void> {
     const { services, adopted, lost, ended, doomed } = await adoptServices(this.#context, this.#containers)
     this.#services = services
+    for (const service of services.values()) if (service.running.size > 0) this.#awake.add(service)
     this.#context.cgroups?.services?.removeUnused()
     await this.#openOutput(adopted, lost)
     void this.endedFiles.add(ended)
@@ -387,8 +390,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       bootId: readBootId(),
       advertise: this.#options.network?.advertise,
       password: passwordFor,
-      startingCount: () => countStarting(this.#services.values()),
-      runningCount: () => countRunning(this.#services.values()),
+      startingCount: () => countStarting(this.#awake),
+      runningCount: () => countRunning(this.#awake),
       chance: () => prng.next(),
       isResting: ({ record }) => {
         const service = this.#services.get(record.serviceId)
@@ -521,6 +524,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       return
     }
     service.running.set(instance.record.instanceId, instance)
+    this.#awake.add(service)
     this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
     this.#hub.publish({ kind: 'instance', instance: instance.record })
     this.#context.usage.follow(instance, false)
@@ -564,6 +568,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     void this.endedFiles.add([{ definition: instance.setup.definition, record, sandbox: instance.setup.sandbox }])
     const service = this.#services.get(record.serviceId)
     if (!service?.running.delete(record.instanceId)) return
+    if (service.running.size === 0) this.#awake.delete(service)
     this.#publishService(service)
     this.#launcher.reconcile(service)
     if (service.running.size + service.pending === 0) this.#context.cgroups?.services?.removeUnused(record.serviceId)
