@@ -40,3 +40,16 @@ t.test('a token stays parsed while its service runs, but not after a read that f
   await w.pass(RELEASE_AFTER_MS)
   t.not(w.leader.tokens.findLive('shop'), late)
 })
+
+t.test('a sleeping service is reviewed if a snapshot restores only the rollout record of its token', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1')
+  await w.pass(11 * MINUTE)
+  await w.visit()
+  const record = JSON.stringify(w.leader.tokens.findRollout('shop'))
+  await w.pass(5 * MINUTE, RELEASE_AFTER_MS)
+  const parsed = w.leader.tokens.findLive('shop')
+  await w.store.compareAndSet('rollouts/shop', (await w.store.get('rollouts/shop'))?.version ?? 0, record)
+  await w.pass(2 * RELEASE_AFTER_MS, 1_000)
+  t.not(w.leader.tokens.findLive('shop'), parsed, 'only a review frees the token again')
+})

@@ -20,6 +20,7 @@ const TOKENS_AT_ONCE = 32
 
 export interface RolloutRecordsOptions {
   readonly findToken: (name: string) => TokenRecord | undefined
+  readonly hasService: (name: string) => boolean
   /** Called when a record has changed for another reason than a write of its token. */
   readonly onChange: (name: string) => void
 }
@@ -69,7 +70,8 @@ export class RolloutRecords {
       const pool = new RecordPool<Stored>(LEADER_POOL)
       const onChange = (name: string, before: LazyRecord<Stored> | undefined): void => {
         pool.release(before)
-        if (this.#entries.has(name) && !writer.isWriting(name)) onForeignChange(name)
+        const isFollowed = this.#entries.has(name) || (mirror.isSynced && options.hasService(name))
+        if (isFollowed && !writer.isWriting(name)) onForeignChange(name)
       }
       const mirror = new StoreMirror({
         store,

@@ -67,7 +67,11 @@ export class ServiceVersions {
     this.#commands = commands
     this.#archive = new ServiceArchive(state)
     this.#deleted = new DeletedServices(state, this.#archive)
-    this.#knowledge = new TokenKnowledge(state, token => this.#tokenChanged(token))
+    this.#knowledge = new TokenKnowledge(
+      state,
+      token => this.#tokenChanged(token),
+      token => this.#hasService(token),
+    )
     this.#sleeping = new SleepingTokens(state, this.#knowledge, this.#tracker)
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
@@ -252,8 +256,7 @@ export class ServiceVersions {
     this.#lastWrites.set(service, kept === undefined ? this.#deleted.add(service) : this.#archive.put(service.id, kept))
     const { references } = service
     this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
-    for (const token of references.tokenNames)
-      if ([...this.servicesOf(token)].length === 0) this.#knowledge.release(token)
+    for (const token of references.tokenNames) if (!this.#hasService(token)) this.#knowledge.release(token)
     // The locks and the statistics read the tokens once more after this.
     this.#sleeping.releaseLater(service)
   }
@@ -265,6 +268,10 @@ export class ServiceVersions {
     const raw = [{ token: RAW_SERVICE_ID_PREFIX + id, version: '' }]
     const sources = references.length === 0 ? [raw] : references.map(reference => reference.sources)
     for (const tokens of sources) this.#commands.need(definition, tokens)
+  }
+
+  #hasService(token: string): boolean {
+    return [...this.servicesOf(token)].length > 0
   }
 
   /** Takes the stored record of a service that the scheduler does not list. */

@@ -48,7 +48,7 @@ export class TokenKnowledge {
   readonly ready: Promise<void>
 
   /** @param onChange called when a token or its rollout record has changed */
-  constructor(state: LeaderState, onChange: (token: string) => void) {
+  constructor(state: LeaderState, onChange: (token: string) => void, hasService: (token: string) => boolean) {
     this.#state = state
     this.#onChange = onChange
     this.#tokens = new StoreMirror<SkimmedToken>({
@@ -66,7 +66,7 @@ export class TokenKnowledge {
       },
       log: state.log,
     })
-    this.#rollouts = new RolloutRecords(state, { findToken: name => this.#find(name), onChange })
+    this.#rollouts = new RolloutRecords(state, { findToken: name => this.#find(name), hasService, onChange })
     this.ready = Promise.all([this.#tokens.ready, this.#rollouts.loaded()]).then(() => {
       this.#isLoaded = true
       const unfinished = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_PER_TURN })
