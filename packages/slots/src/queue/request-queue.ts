@@ -27,7 +27,8 @@ let lastTicket = 0
 export class RequestQueue {
   /** The lanes, highest priority first. Empty lanes are dropped. */
   readonly #lanes: QueueLane[] = []
-  readonly #deadlines: DeadlineHeap = new DeadlineHeap(this)
+  /** An empty queue has no heap, because its stale entries would keep finished requests in memory. */
+  #deadlines: DeadlineHeap | undefined
   /** The number of local requests. */
   length = 0
   /** The number of requests that wait at other routers. */
@@ -36,7 +37,7 @@ export class RequestQueue {
 
   /** A lower bound of the earliest deadline; `Infinity` when the queue is empty. */
   get earliestDeadlineMs(): number {
-    return this.isEmpty ? Number.POSITIVE_INFINITY : this.#deadlines.earliestMs
+    return this.#deadlines?.earliestMs ?? Number.POSITIVE_INFINITY
   }
 
   get isEmpty(): boolean {
@@ -48,7 +49,6 @@ export class RequestQueue {
     const flow = lane.flowOf(place.flow)
     this.#enter(request, place, flow, false)
     flow.own.insertAfter(flow.own.tail, request)
-    this.#deadlines.push(request)
     lane.settle(flow)
     this.length += 1
   }
@@ -61,7 +61,6 @@ export class RequestQueue {
     let previous = flow.foreign.tail
     while (previous !== undefined && previous.link.sinceMs > place.sinceMs) previous = previous.link.previous
     flow.foreign.insertAfter(previous, request)
-    this.#deadlines.push(request)
     lane.settle(flow)
     this.foreignLength += 1
   }
@@ -105,7 +104,8 @@ export class RequestQueue {
     if (lane.flows.length === 0) this.#lanes.splice(index, 1)
     link.queue = undefined
     link.flow = undefined
-    this.#deadlines.forgetOne(this.length + this.foreignLength)
+    if (this.isEmpty) this.#deadlines = undefined
+    else this.#deadlines?.forgetOne(this.length + this.foreignLength)
     return true
   }
 
@@ -146,12 +146,12 @@ export class RequestQueue {
    * Returns the requests past their deadline, earliest first. They stay in the queue, but each is returned only once.
    */
   due(nowMs: number): readonly QueuedRequest[] {
-    return this.#deadlines.popDue(nowMs)
+    return this.#deadlines?.popDue(nowMs) ?? []
   }
 
   /** Brings `earliestDeadlineMs` up to date. */
   settleDeadlines(): void {
-    this.#deadlines.dropStale()
+    this.#deadlines?.dropStale()
   }
 
   #serve(
@@ -165,7 +165,8 @@ export class RequestQueue {
     return request
   }
 
-  #enter({ link }: QueuedRequest, place: Place, flow: QueueFlow, isForeign: boolean): void {
+  #enter(request: QueuedRequest, place: Place, flow: QueueFlow, isForeign: boolean): void {
+    const { link } = request
     assert(link.queue === undefined, 'a request stands in one queue only')
     link.queue = this
     link.ticket = ++lastTicket
@@ -174,6 +175,8 @@ export class RequestQueue {
     link.sinceMs = place.sinceMs
     link.flow = flow
     link.isForeign = isForeign
+    this.#deadlines ??= new DeadlineHeap(this)
+    this.#deadlines.push(request)
   }
 
   #laneOf(priority: number): QueueLane {
