@@ -4,6 +4,7 @@ import type { Picker } from './picker.ts'
 const BITS_PER_WORD = 32
 const WORD_SHIFT = 5
 const BIT_MASK = 31
+const NONE: readonly never[] = []
 
 /**
  * Picks the instance with the lowest rank that has a free slot. Ranks order the instances oldest first or youngest
@@ -15,19 +16,23 @@ const BIT_MASK = 31
  * whenever an instance fills up or frees a slot.
  */
 export class RankPicker implements Picker {
-  #levels: Uint32Array[] = [new Uint32Array(1)]
-  #entries: readonly InstanceEntry[] = []
+  /** The root of the tree. Up to 32 instances need nothing else. */
+  #root = 0
+  /** The levels below the root, lowest first. */
+  #levels: readonly Uint32Array[] = NONE
+  #entries: readonly InstanceEntry[] = NONE
 
   reset(entries: readonly InstanceEntry[]): void {
     const byRank: InstanceEntry[] = new Array(entries.length)
     for (const entry of entries) byRank[entry.rank] = entry
     this.#entries = byRank
-    this.#levels = []
+    this.#root = 0
+    this.#levels = NONE
     let count = entries.length
-    do {
-      count = Math.max(1, Math.ceil(count / BITS_PER_WORD))
-      this.#levels.push(new Uint32Array(count))
-    } while (count > 1)
+    while (count > BITS_PER_WORD) {
+      count = Math.ceil(count / BITS_PER_WORD)
+      this.#levels = [...this.#levels, new Uint32Array(count)]
+    }
   }
 
   add(entry: InstanceEntry): void {
@@ -39,6 +44,7 @@ export class RankPicker implements Picker {
       if (before !== 0) return
       index = word
     }
+    this.#root |= 1 << index
   }
 
   remove(entry: InstanceEntry): void {
@@ -49,18 +55,20 @@ export class RankPicker implements Picker {
       if (words[word] !== 0) return
       index = word
     }
+    this.#root &= ~(1 << index)
   }
 
   touch(): void {}
 
   pick(): InstanceEntry | undefined {
-    let index = 0
-    for (let level = this.#levels.length - 1; level >= 0; level--) {
-      const word = this.#levels[level]![index]!
-      if (word === 0) return undefined
-      const lowestBit = BIT_MASK - Math.clz32(word & -word)
-      index = (index << WORD_SHIFT) | lowestBit
-    }
+    if (this.#root === 0) return undefined
+    let index = lowestBitOf(this.#root)
+    for (let level = this.#levels.length - 1; level >= 0; level--)
+      index = (index << WORD_SHIFT) | lowestBitOf(this.#levels[level]![index]!)
     return this.#entries[index]
   }
+}
+
+function lowestBitOf(word: number): number {
+  return BIT_MASK - Math.clz32(word & -word)
 }

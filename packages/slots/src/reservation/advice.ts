@@ -1,4 +1,4 @@
-import type { InstanceId, Millis } from '@waiter/base'
+import { type InstanceId, type Millis, NO_ENTRIES, NO_MEMBERS, withMember, withoutMember } from '@waiter/base'
 import type { InstanceEntry } from './instance-entry.ts'
 
 /** Another router's report that it has ejected an instance. */
@@ -17,9 +17,9 @@ const REPORTERS_MIN = 2
 /** Tracks other routers' ejections of one service's instances, and their effect on this router (rules V1–V5). */
 export class Advice {
   readonly #maxMs: number
-  #reports: ReadonlyMap<InstanceId, readonly EjectionReport[]> = new Map()
+  #reports: ReadonlyMap<InstanceId, readonly EjectionReport[]> = NO_ENTRIES
   /** The instances that another router currently reports as failing. */
-  readonly doubted: Set<InstanceEntry> = new Set()
+  doubted: ReadonlySet<InstanceEntry> = NO_MEMBERS
 
   /** @param maxMs the maximum lifetime of an ejection report, whatever period it asks for */
   constructor(maxMs: number) {
@@ -36,7 +36,7 @@ export class Advice {
       if (list === undefined) byInstance.set(report.instanceId, [report])
       else list.push(report)
     }
-    this.#reports = byInstance
+    this.#reports = byInstance.size === 0 ? NO_ENTRIES : byInstance
   }
 
   concerns(instanceId: InstanceId): boolean {
@@ -55,8 +55,12 @@ export class Advice {
     const others = entry.consecutiveFailures > 0 ? REPORTERS_MIN - 1 : REPORTERS_MIN
     entry.doubtedUntilMs = ends[0] ?? 0
     entry.advisedUntilMs = ends[others - 1] ?? 0
-    if (entry.isDoubted) this.doubted.add(entry)
-    else this.doubted.delete(entry)
+    if (entry.isDoubted) this.doubted = withMember(this.doubted, entry)
+    else this.forget(entry)
+  }
+
+  forget(entry: InstanceEntry): void {
+    this.doubted = withoutMember(this.doubted, entry)
   }
 
   /** When the next active report ends. */

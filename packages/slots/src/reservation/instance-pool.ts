@@ -1,4 +1,13 @@
-import type { InstanceId, Prng } from '@waiter/base'
+import {
+  type InstanceId,
+  NO_ENTRIES,
+  NO_MEMBERS,
+  type Prng,
+  withEntry,
+  withMember,
+  withoutEntry,
+  withoutMember,
+} from '@waiter/base'
 import { type LoadBalancing, slotsForNewSessions } from '@waiter/services'
 import { compareByPreference, createPicker, type Picker } from '../balancing/picker.ts'
 import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
@@ -28,9 +37,9 @@ export interface InstancePoolOptions {
  * Invariant: the pickers list exactly the entries with `freeSlots > 0`, and `slotsAvailable` is their sum.
  */
 export class InstancePool {
-  readonly #entries: Map<InstanceId, InstanceEntry> = new Map()
-  readonly #ejected: Set<InstanceEntry> = new Set()
-  readonly #suspects: Set<InstanceEntry> = new Set()
+  #entries: ReadonlyMap<InstanceId, InstanceEntry> = NO_ENTRIES
+  #ejected: ReadonlySet<InstanceEntry> = NO_MEMBERS
+  #suspects: ReadonlySet<InstanceEntry> = NO_MEMBERS
   readonly #ejection: EjectionConfig
   #concurrencyLevel: number
   readonly #prng: Prng
@@ -108,7 +117,7 @@ export class InstancePool {
       if (assigned.has(entry.instanceId)) continue
       if (!entry.isRetired && entry.inUse === 0) idle.push(entry.instanceId)
       entry.isRetired = true
-      this.#suspects.delete(entry)
+      this.#suspects = withoutMember(this.#suspects, entry)
       this.#forgetIfDone(entry)
     }
     if (this.#ejected.size > 0) this.suspicionVersion++
@@ -219,7 +228,7 @@ export class InstancePool {
       entry = new InstanceEntry(instance.instanceId)
       entry.assign({ ...instance, slots: 0 })
       entry.isRetired = true
-      this.#entries.set(instance.instanceId, entry)
+      this.#entries = withEntry(this.#entries, instance.instanceId, entry)
     }
     const before = entry.freeSlots
     entry.hasAdopted = true
@@ -244,14 +253,15 @@ export class InstancePool {
     entry.refusalCount = 0
     if (entry.suspectedUntilMs > 0) this.suspicionVersion++
     entry.suspectedUntilMs = 0
-    this.#suspects.delete(entry)
+    this.#suspects = withoutMember(this.#suspects, entry)
     this.#settle(entry)
   }
 
   /** Counts a failure and ejects the instance, unless the failure is part of the incident that already ejected it. */
   recordFailure(entry: InstanceEntry, kind: EjectionKind, nowMs: number): void {
     entry.consecutiveFailures++
-    if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures && !entry.isRetired) this.#suspects.add(entry)
+    if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures && !entry.isRetired)
+      this.#suspects = withMember(this.#suspects, entry)
     if (entry.isDoubted) this.#reweigh(entry, nowMs)
     if (kind === 'definite') {
       if (entry.definiteUntilMs > 0) return
@@ -316,7 +326,7 @@ export class InstancePool {
     let entry = this.#entries.get(instance.instanceId)
     if (entry === undefined) {
       entry = new InstanceEntry(instance.instanceId)
-      this.#entries.set(instance.instanceId, entry)
+      this.#entries = withEntry(this.#entries, instance.instanceId, entry)
     }
     entry.assign(instance)
     if (instance.isTested === true) {
@@ -325,7 +335,8 @@ export class InstancePool {
       if (entry.consecutiveFailures > 0) entry.suspectedUntilMs = 0
     }
     this.#setSlots(entry, Math.min(entry.slots, this.#concurrencyLevel))
-    if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures) this.#suspects.add(entry)
+    if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures)
+      this.#suspects = withMember(this.#suspects, entry)
     // There is no need to update the pickers, because the caller rebuilds them.
     if (this.#advice.concerns(entry.instanceId)) this.#advice.weigh(entry, nowMs)
   }
@@ -333,8 +344,8 @@ export class InstancePool {
   /** Drops a retired instance once it has no requests and is not ejected. */
   #forgetIfDone(entry: InstanceEntry): void {
     if (!entry.isRetired || entry.inUse > 0 || entry.isEjected) return
-    this.#entries.delete(entry.instanceId)
-    this.#advice.doubted.delete(entry)
+    this.#entries = withoutEntry(this.#entries, entry.instanceId)
+    this.#advice.forget(entry)
   }
 
   #clearDueEjections(nowMs: number): readonly InstanceEntry[] {
@@ -352,8 +363,8 @@ export class InstancePool {
   /** Updates all derived state after this entry's ejections have changed. */
   #settle(entry: InstanceEntry): void {
     const wasSound = entry.isAssigned && !this.#ejected.has(entry)
-    if (entry.isEjected) this.#ejected.add(entry)
-    else this.#ejected.delete(entry)
+    if (entry.isEjected) this.#ejected = withMember(this.#ejected, entry)
+    else this.#ejected = withoutMember(this.#ejected, entry)
     const { isSound } = entry
     this.#soundCount += Number(isSound) - Number(wasSound)
     this.#setUsable(entry, isSound || (entry === this.#floor && entry.definiteUntilMs === 0))
@@ -415,8 +426,8 @@ export class InstancePool {
     this.slotsAvailable = 0
     for (const entry of this.#entries.values()) {
       entry.isUsable = false
-      if (entry.isEjected) this.#ejected.add(entry)
-      else this.#ejected.delete(entry)
+      if (entry.isEjected) this.#ejected = withMember(this.#ejected, entry)
+      else this.#ejected = withoutMember(this.#ejected, entry)
       this.#forgetIfDone(entry)
     }
     for (const entry of assigned) {
