@@ -8,31 +8,45 @@ const BUCKETS = (31 - SUBBUCKETS_LOG2) * SUBBUCKETS + SUBBUCKETS
 export const QUANTILES = ['0.0', '0.25', '0.5', '0.75', '0.95', '0.99', '0.999', '1.0'] as const
 
 /**
- * A histogram of integers (microseconds, bytes) with logarithmic buckets. Recording takes a few instructions and does
- * not allocate, except for the buckets (1 KiB) on the first value.
+ * A histogram of integers (microseconds, bytes) with logarithmic buckets. It keeps only the buckets from its
+ * smallest value to its largest, so recording allocates only when that range grows.
  */
 export class LogHistogram {
   count = 0
   sum = 0
   #min = VALUE_MAX
   #max = 0
-  #buckets: Uint32Array | undefined
+  /** The counts, beginning with that of the bucket `#first`. */
+  #buckets: number[] | undefined
+  #first = 0
 
   record(value: number): void {
     const whole = value < 0 ? 0 : value > VALUE_MAX ? VALUE_MAX : Math.trunc(value)
-    this.#buckets ??= new Uint32Array(BUCKETS)
-    const index = bucketOf(whole)
-    this.#buckets[index] = (this.#buckets[index] ?? 0) + 1
+    if (whole < this.#min || whole > this.#max) this.#widen(whole)
+    this.#buckets![bucketOf(whole) - this.#first]! += 1
     this.count += 1
     this.sum += whole
-    if (whole < this.#min) this.#min = whole
-    if (whole > this.#max) this.#max = whole
+  }
+
+  #widen(value: number): void {
+    this.#min = Math.min(this.#min, value)
+    this.#max = Math.max(this.#max, value)
+    const first = bucketOf(this.#min)
+    const length = bucketOf(this.#max) - first + 1
+    if (length === this.#buckets?.length) return
+    const buckets = new Array<number>(length)
+    for (let at = 0; at < length; at++) buckets[at] = this.#countIn(first + at)
+    this.#buckets = buckets
+    this.#first = first
+  }
+
+  #countIn(bucket: number): number {
+    return bucket < this.#first ? 0 : (this.#buckets?.[bucket - this.#first] ?? 0)
   }
 
   /** Returns the value of each quantile, or undefined if the histogram is empty. */
   quantiles(): Readonly<Record<(typeof QUANTILES)[number], number>> | undefined {
-    const buckets = this.#buckets
-    if (buckets === undefined) return undefined
+    if (this.count === 0) return undefined
     const found: Partial<Record<(typeof QUANTILES)[number], number>> = {}
     let seen = 0
     let index = -1
@@ -40,7 +54,7 @@ export class LogHistogram {
       const wanted = Math.max(1, Math.ceil(Number(name) * this.count))
       while (seen < wanted && index < BUCKETS - 1) {
         index += 1
-        seen += buckets[index] ?? 0
+        seen += this.#countIn(index)
       }
       found[name] = Math.min(this.#max, Math.max(this.#min, upperBoundOf(index)))
     }
@@ -53,7 +67,7 @@ export class LogHistogram {
   countBelowPowerOfTwo(exponent: number): number {
     const end = bucketOf(2 ** exponent)
     let count = 0
-    for (let index = 0; index < end; index++) count += this.#buckets?.[index] ?? 0
+    for (let index = this.#first; index < end; index++) count += this.#countIn(index)
     return count
   }
 }

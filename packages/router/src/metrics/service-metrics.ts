@@ -1,3 +1,4 @@
+import { NO_ENTRIES, withEntry } from '@waiter/base'
 import { LogHistogram } from './log-histogram.ts'
 import { Meter } from './meter.ts'
 
@@ -14,8 +15,7 @@ export type ErrorReason = 'suspended' | 'queue-length' | 'deployment-error'
 /** One router's metrics for one service, in addition to its request counts. All are cheap to update. */
 export class ServiceMetrics {
   readonly requestRate: Meter
-  readonly statuses: Map<number, number> = new Map()
-  readonly errors: Map<ErrorReason, Meter> = new Map()
+  errors: ReadonlyMap<ErrorReason, Meter> = NO_ENTRIES
   /** The time from the request head to the end of the response (µs). */
   readonly process: LogHistogram = new LogHistogram()
   /** The time from the request head to getting a slot (µs). */
@@ -23,9 +23,19 @@ export class ServiceMetrics {
   /** The time from getting a slot to the response head (µs). */
   readonly backendResponse: LogHistogram = new LogHistogram()
   queueTimeouts = 0
+  /** Most responses of a service have the same status, so the first one is counted without a map. */
+  #firstStatus: number | undefined
+  #firstStatusCount = 0
+  #otherStatuses: ReadonlyMap<number, number> = NO_ENTRIES
 
   constructor(nowMs: number) {
     this.requestRate = new Meter(nowMs)
+  }
+
+  /** The number of responses by status, in the order in which the statuses first occurred. */
+  get statuses(): ReadonlyMap<number, number> {
+    if (this.#firstStatus === undefined) return NO_ENTRIES
+    return new Map([[this.#firstStatus, this.#firstStatusCount], ...this.#otherStatuses])
   }
 
   onRequest(nowMs: number): void {
@@ -45,16 +55,21 @@ export class ServiceMetrics {
   }
 
   onStatus(status: number): void {
-    const count = this.statuses.get(status)
-    if (count === undefined && this.statuses.size >= STATUSES_MAX) return
-    this.statuses.set(status, (count ?? 0) + 1)
+    this.#firstStatus ??= status
+    if (status === this.#firstStatus) {
+      this.#firstStatusCount += 1
+      return
+    }
+    const count = this.#otherStatuses.get(status)
+    if (count === undefined && 1 + this.#otherStatuses.size >= STATUSES_MAX) return
+    this.#otherStatuses = withEntry(this.#otherStatuses, status, (count ?? 0) + 1)
   }
 
   onError(reason: ErrorReason, nowMs: number): void {
     let meter = this.errors.get(reason)
     if (meter === undefined) {
       meter = new Meter(nowMs)
-      this.errors.set(reason, meter)
+      this.errors = withEntry(this.errors, reason, meter)
     }
     meter.mark(nowMs)
   }
