@@ -1,3 +1,5 @@
+import { NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
+
 /** The value that represents an unlimited timeout in load reports: 30 days. */
 const SILENCE_MS_MAX = 30 * 86_400_000
 /**
@@ -11,16 +13,16 @@ const UNUSED_MAX = 16
  * nothing.
  */
 export class AllowedSilences {
-  readonly #counts = new Map<number, number>()
+  #counts: ReadonlyMap<number, number> = NO_ENTRIES
 
   add(silenceMs: number): void {
-    this.#counts.set(silenceMs, (this.#counts.get(silenceMs) ?? 0) + 1)
+    this.#counts = withEntry(this.#counts, silenceMs, (this.#counts.get(silenceMs) ?? 0) + 1)
   }
 
   remove(silenceMs: number): void {
     const count = (this.#counts.get(silenceMs) ?? 1) - 1
-    if (count === 0 && this.#counts.size > UNUSED_MAX) this.#counts.delete(silenceMs)
-    else this.#counts.set(silenceMs, count)
+    if (count === 0 && this.#counts.size > UNUSED_MAX) this.#counts = withoutEntry(this.#counts, silenceMs)
+    else this.#counts = withEntry(this.#counts, silenceMs, count)
   }
 
   /** The longest timeout of any open request, or 0 if there is none. */

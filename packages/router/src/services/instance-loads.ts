@@ -1,4 +1,4 @@
-import type { InstanceId } from '@waiter/base'
+import { type InstanceId, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
 import type { InstanceLoadRow } from '@waiter/protocol'
 import type { ReservationMachine } from '@waiter/slots'
 import { AsyncHolds } from './async-holds.ts'
@@ -11,7 +11,7 @@ const PROGRESS_COUNTS_MS = 60_000
 export class InstanceLoads {
   #asyncHolds: AsyncHolds | undefined
   /** When each instance last sent or received part of a long body, including on borrowed slots. */
-  readonly #progress = new Map<InstanceId, number>()
+  #progress: ReadonlyMap<InstanceId, number> = NO_ENTRIES
 
   /** Counts the start (1) or the end (-1) of an asynchronous request. */
   countAsync(instanceId: InstanceId, change: 1 | -1, nowMs: number): void {
@@ -20,15 +20,18 @@ export class InstanceLoads {
   }
 
   noteProgress(instanceId: InstanceId, nowMs: number): void {
-    this.#progress.set(instanceId, nowMs)
+    this.#progress = withEntry(this.#progress, instanceId, nowMs)
   }
 
   /** Returns a row for each instance about which there is something to say. */
   read(machine: ReservationMachine, sessions: ServiceSessions | undefined, nowMs: number): InstanceLoadRow[] {
+    const suspectIds = machine.suspectInstances()
+    const isIdle = machine.slotsInUse === 0 && suspectIds.length === 0 && this.#progress.size === 0
+    if (isIdle && this.#asyncHolds === undefined && sessions === undefined) return []
     const inUse = machine.inUseByInstance()
-    const suspects = new Set(machine.suspectInstances())
+    const suspects = new Set(suspectIds)
     for (const [instanceId, atMs] of this.#progress)
-      if (nowMs - atMs > PROGRESS_COUNTS_MS) this.#progress.delete(instanceId)
+      if (nowMs - atMs > PROGRESS_COUNTS_MS) this.#progress = withoutEntry(this.#progress, instanceId)
     const asyncMs = this.#asyncHolds?.remainingMs(nowMs)
     const sessionIdleMs = sessions?.idleMs(nowMs)
     const mentioned = new Set([...inUse.keys(), ...suspects, ...this.#progress.keys(), ...(asyncMs?.keys() ?? [])])

@@ -1,4 +1,4 @@
-import type { InstanceId } from '@waiter/base'
+import { type InstanceId, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
 import type { OutcomeRow } from '@waiter/protocol'
 import type { RequestHead } from '@waiter/proxy'
 import { RecentMaximum } from './recent-maximum.ts'
@@ -15,6 +15,7 @@ const HANGING_WITH_BODY_MIN = 5
 const UNUSED_MS = 10_000
 
 class Tally {
+  readonly instanceId: InstanceId
   answered = 0
   failed = 0
   otherAnswers = 0
@@ -24,6 +25,10 @@ class Tally {
   readonly targets: string[] = new Array<string>(TARGETS_MAX).fill('')
   isOvertaken = false
   usedAtMs = 0
+
+  constructor(instanceId: InstanceId) {
+    this.instanceId = instanceId
+  }
 }
 
 /**
@@ -31,7 +36,9 @@ class Tally {
  * instances. It allocates nothing for a request.
  */
 export class InstanceOutcomes {
-  readonly #tallies = new Map<InstanceId, Tally>()
+  #tallies: ReadonlyMap<InstanceId, Tally> = NO_ENTRIES
+  /** The tally that was used last, which spares most requests the map. */
+  #last: Tally | undefined
   readonly #slowestHead: RecentMaximum
   /** The tallies that had hanging requests in the last report. */
   #hanging: Tally[] | undefined
@@ -92,7 +99,7 @@ export class InstanceOutcomes {
       const hanging = nowMs - sinceMs >= patienceMs ? waiting : 0
       const hasResults = answered + failed + otherAnswers > 0
       if (hasResults || waiting > 0) tally.usedAtMs = nowMs
-      else if (nowMs - tally.usedAtMs > UNUSED_MS) this.#tallies.delete(instanceId)
+      else if (nowMs - tally.usedAtMs > UNUSED_MS) this.#forget(tally)
       if (!hasResults && hanging === 0) continue
       if (hanging > 0) this.#hanging = [...(this.#hanging ?? []), tally]
       const hangingMs = hanging > 0 ? Math.round(nowMs - sinceMs) : 0
@@ -103,12 +110,25 @@ export class InstanceOutcomes {
     return rows
   }
 
+  /** Drops the tallies that have nothing to report. */
+  trim(): void {
+    for (const tally of this.#tallies.values())
+      if (tally.answered + tally.failed + tally.otherAnswers + tally.waiting === 0) this.#forget(tally)
+  }
+
+  #forget({ instanceId }: Tally): void {
+    this.#tallies = withoutEntry(this.#tallies, instanceId)
+    this.#last = undefined
+  }
+
   #tallyOf(instanceId: InstanceId): Tally {
-    const known = this.#tallies.get(instanceId)
-    if (known !== undefined) return known
-    const tally = new Tally()
-    this.#tallies.set(instanceId, tally)
-    return tally
+    if (this.#last !== undefined && this.#last.instanceId === instanceId) return this.#last
+    this.#last = this.#tallies.get(instanceId)
+    if (this.#last === undefined) {
+      this.#last = new Tally(instanceId)
+      this.#tallies = withEntry(this.#tallies, instanceId, this.#last)
+    }
+    return this.#last
   }
 }
 

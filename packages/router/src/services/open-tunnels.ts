@@ -1,4 +1,4 @@
-import type { Clock, InstanceId } from '@waiter/base'
+import { type Clock, type InstanceId, NO_ENTRIES, NO_MEMBERS, withEntry, withoutEntry } from '@waiter/base'
 
 /** How long an event stream may continue after the notice to close it, because it may be a response that ends soon. */
 const STREAM_END_MS = 3_000
@@ -24,12 +24,12 @@ export function closableStream(clock: Pick<Clock, 'schedule'>, abort: () => void
  * themselves, so they are closed before their instance stops. The number of open connections bounds the size.
  */
 export class OpenTunnels {
-  readonly #byInstance = new Map<InstanceId, Set<OpenTunnel>>()
-  #closing: ReadonlySet<InstanceId> = new Set()
+  #byInstance: ReadonlyMap<InstanceId, Set<OpenTunnel>> = NO_ENTRIES
+  #closing: ReadonlySet<InstanceId> = NO_MEMBERS
 
   add(instanceId: InstanceId, tunnel: OpenTunnel): void {
     const tunnels = this.#byInstance.get(instanceId) ?? new Set()
-    this.#byInstance.set(instanceId, tunnels)
+    this.#byInstance = withEntry(this.#byInstance, instanceId, tunnels)
     tunnels.add(tunnel)
     // This tunnel was opened after the instance's other tunnels were closed.
     if (this.#closing.has(instanceId)) tunnel.closeTunnel()
@@ -37,12 +37,12 @@ export class OpenTunnels {
 
   delete(instanceId: InstanceId, tunnel: OpenTunnel): void {
     const tunnels = this.#byInstance.get(instanceId)
-    if (tunnels?.delete(tunnel) && tunnels.size === 0) this.#byInstance.delete(instanceId)
+    if (tunnels?.delete(tunnel) && tunnels.size === 0) this.#byInstance = withoutEntry(this.#byInstance, instanceId)
   }
 
   /** Closes the tunnels of instances that are about to stop. It is safe to call repeatedly. */
   closeOn(instanceIds: readonly InstanceId[]): void {
-    this.#closing = new Set(instanceIds)
+    this.#closing = instanceIds.length === 0 ? NO_MEMBERS : new Set(instanceIds)
     for (const instanceId of instanceIds)
       for (const tunnel of [...(this.#byInstance.get(instanceId) ?? [])]) tunnel.closeTunnel()
   }

@@ -5,8 +5,9 @@ type ResultsRow = Pick<ServiceLoadRow, 'finished' | 'failed' | 'failureCounts' |
 
 /** Counts how one service's requests have ended on this router, and how long they took. All counts are running totals. */
 export class RequestResults {
-  readonly #latencyCounts = new Array<number>(LATENCY_BUCKETS).fill(0)
-  readonly #delayCounts: number[] = []
+  /** Both lists end with the highest bucket that has a count. */
+  #latencyCounts: number[] | undefined
+  #delayCounts: number[] | undefined
   #failureCounts: number[] | undefined
   #finished = 0
   #failed = 0
@@ -18,13 +19,11 @@ export class RequestResults {
   record(isFailed: boolean, tookMs: number): void {
     this.#finished += 1
     if (isFailed) this.#failed += 1
-    this.#latencyCounts[latencyBucket(tookMs)]! += 1
+    this.#latencyCounts = withCount(this.#latencyCounts, latencyBucket(tookMs))
   }
 
   recordDelay(delayMs: number): void {
-    const bucket = latencyBucket(delayMs)
-    while (this.#delayCounts.length <= bucket) this.#delayCounts.push(0)
-    this.#delayCounts[bucket]! += 1
+    this.#delayCounts = withCount(this.#delayCounts, latencyBucket(delayMs))
   }
 
   noteFailure(kind: FailureKind): void {
@@ -37,8 +36,21 @@ export class RequestResults {
       finished: this.#finished,
       failed: this.#failed,
       ...(this.#failureCounts && { failureCounts: [...this.#failureCounts] }),
-      latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
-      ...(this.#delayCounts.length > 0 && { delayCounts: [...this.#delayCounts] }),
+      latencyCounts: this.#latencyCounts === undefined ? [] : padded(this.#latencyCounts, LATENCY_BUCKETS),
+      ...(this.#delayCounts && { delayCounts: [...this.#delayCounts] }),
     }
   }
+}
+
+/** Adds one to a bucket. A list that is too short is replaced, because `push` would reserve room for 16 more. */
+function withCount(counts: number[] | undefined, bucket: number): number[] {
+  const longEnough = counts !== undefined && bucket < counts.length ? counts : padded(counts ?? [], bucket + 1)
+  longEnough[bucket]! += 1
+  return longEnough
+}
+
+function padded(counts: readonly number[], length: number): number[] {
+  const copy = new Array<number>(length)
+  for (let at = 0; at < length; at++) copy[at] = at < counts.length ? counts[at]! : 0
+  return copy
 }

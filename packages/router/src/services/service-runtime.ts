@@ -1,4 +1,4 @@
-import type { Clock, InstanceId, ServiceId } from '@waiter/base'
+import { type Clock, type InstanceId, NO_ENTRIES, type ServiceId, withEntry } from '@waiter/base'
 import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
 import type { FailureKind, ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import {
@@ -105,10 +105,12 @@ export class ServiceRuntime implements SharedService {
   /** The scheduled calls that run on instances. `ScheduledCalls` limits their number. */
   #calls: string[] | undefined
   readonly #slowestSuccess: RecentMaximum
-  readonly leases: Map<InstanceId, InstanceLease> = new Map()
-  readonly metrics: ServiceMetrics
-  readonly retries: RetryBudget
-  readonly work: WorkMeter = new WorkMeter()
+  leases: ReadonlyMap<InstanceId, InstanceLease> = NO_ENTRIES
+  readonly #openedAtMs: number
+  /** These three are created on first use, because a router gets no request for many of the services that it knows. */
+  #metrics: ServiceMetrics | undefined
+  #retries: RetryBudget | undefined
+  #work: WorkMeter | undefined
   readonly outcomes: InstanceOutcomes
   readonly allowedSilences: AllowedSilences = new AllowedSilences()
   readonly tunnels: OpenTunnels = new OpenTunnels()
@@ -136,7 +138,7 @@ export class ServiceRuntime implements SharedService {
   unreported: UnreportedRequests | undefined
   readonly #listener: RuntimeListener
   readonly #clock: Clock
-  readonly #timer: WakeTimer
+  #timer: WakeTimer | undefined
   #hadWaiters = false
   #suspicionVersion = 0
   #refusal: ServiceFailure | undefined
@@ -146,11 +148,9 @@ export class ServiceRuntime implements SharedService {
     this.definition = definition
     this.#listener = options.listener
     this.#clock = options.clock
-    this.#timer = new WakeTimer(options.clock, () => this.#expire())
-    this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, options.clock.nowMs())
-    this.metrics = new ServiceMetrics(options.clock.nowMs())
-    this.outcomes = new InstanceOutcomes(options.clock.nowMs())
-    this.retries = new RetryBudget(options.clock.nowMs())
+    this.#openedAtMs = options.clock.nowMs()
+    this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, this.#openedAtMs)
+    this.outcomes = new InstanceOutcomes(this.#openedAtMs)
     this.sessions = definition.effective.affinity === undefined ? undefined : new ServiceSessions()
     this.machine = new ReservationMachine({
       hasSessions: this.sessions !== undefined,
@@ -160,6 +160,21 @@ export class ServiceRuntime implements SharedService {
       maxQueueLength: definition.effective['max-queue-length'],
       prng: options.random,
     })
+  }
+
+  get metrics(): ServiceMetrics {
+    this.#metrics ??= new ServiceMetrics(this.#openedAtMs)
+    return this.#metrics
+  }
+
+  get retries(): RetryBudget {
+    this.#retries ??= new RetryBudget(this.#openedAtMs)
+    return this.#retries
+  }
+
+  get work(): WorkMeter {
+    this.#work ??= new WorkMeter()
+    return this.#work
   }
 
   /** Counts an incoming request. */
@@ -371,13 +386,24 @@ export class ServiceRuntime implements SharedService {
       concurrencyLevel: definition.effective['concurrency-level'],
       maxQueueLength: definition.effective['max-queue-length'],
     })
-    this.leases.clear()
-    for (const lease of leases) this.leases.set(lease.instanceId, lease)
+    this.leases = NO_ENTRIES
+    for (const lease of leases) this.leases = withEntry(this.leases, lease.instanceId, lease)
     this.machine.update(leases, this.#clock.nowMs())
     if (this.#refusal !== undefined) this.machine.fail(this.#refusal)
     else if (!summary?.problem) this.machine.clearFailure()
     this.#tellOfGrants(waiting)
     this.armTimer()
+    if (leases.length === 0 && !this.hasLenders && !this.isInUse) this.#trim()
+  }
+
+  /** Frees what only requests need, because a service may stay known for long without an instance. */
+  #trim(): void {
+    this.requestLines = undefined
+    this.credentials = undefined
+    this.outcomes.trim()
+    if (this.machine.wakeAtMs !== Number.POSITIVE_INFINITY) return
+    this.#timer?.dispose()
+    this.#timer = undefined
   }
 
   /**
@@ -437,7 +463,7 @@ export class ServiceRuntime implements SharedService {
   }
 
   get #problems(): number {
-    return this.#results.failed + this.refused + this.work.left
+    return this.#results.failed + this.refused + (this.#work?.left ?? 0)
   }
 
   /** True if the next load report can wait: no request waits, has failed or was given up, and the load is near the reported one. */
@@ -460,7 +486,7 @@ export class ServiceRuntime implements SharedService {
       lastRequestMs: this.lastRequestMs,
       ...this.#results.read(),
       refused: this.refused,
-      work: this.work.read(nowMs, lagMs),
+      work: (this.#work ?? new WorkMeter()).read(nowMs, lagMs),
       outcomes: this.outcomes.take(nowMs),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),
@@ -490,6 +516,8 @@ export class ServiceRuntime implements SharedService {
       this.#suspicionVersion = suspicionVersion
       this.#listener.onSuspicions(this)
     }
+    if (wakeAtMs === Number.POSITIVE_INFINITY) return
+    this.#timer ??= new WakeTimer(this.#clock, this.#expire.bind(this))
     this.#timer.wakeBy(wakeAtMs)
   }
 
@@ -501,6 +529,6 @@ export class ServiceRuntime implements SharedService {
   }
 
   dispose(): void {
-    this.#timer.dispose()
+    this.#timer?.dispose()
   }
 }
