@@ -183,3 +183,12 @@ t.test('serves the newest first only while a leader says so', async t => {
   table.leaderLost()
   t.equal(runtime.machine.isNewestFirst, false)
 })
+
+t.test('a late event of a dropped runtime leaves its successor in the table', async t => {
+  const { table, runtime } = createWaitingTable()
+  table.applyAssignment({ isFull: false, upserts: [], removals: [ID] })
+  const successor = table.open(definition)
+  runtime.touch()
+  t.equal(table.get(ID), successor)
+  t.strictSame([runtime.isDisposed, successor.isDisposed], [true, false])
+})

@@ -106,7 +106,14 @@ export class AccessLog {
       field('service-profile', effective.profile)
     const json =
       (this.#isShort ? '' : details) + field('token', token === '' ? undefined : token) + field('no-wake', noWake)
-    return { json: ready(json), redacted, backendProto: effective['backend-proto'], instances: new Map() }
+    return {
+      json: ready(json),
+      redacted: redacted.size === this.#omitted.size ? this.#omitted : redacted,
+      backendProto: effective['backend-proto'],
+      instances: new Map(),
+      lastInstanceId: '',
+      lastInstanceJson: NOTHING,
+    }
   }
 
   /** Captures the logged fields of a backend's response head. */

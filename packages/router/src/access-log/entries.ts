@@ -10,6 +10,9 @@ export interface ServiceLogPart {
   readonly backendProto: string
   /** Caches the rendered fields of each instance by id. It is cleared when it grows too large. */
   readonly instances: Map<string, Piece>
+  /** The entry of `instances` that was used last, which spares most requests the map. */
+  lastInstanceId: string
+  lastInstanceJson: Piece
 }
 
 /** The instance to which a request was sent. */

@@ -80,7 +80,13 @@ export class RepeatedFields {
   }
 
   /** Returns the fields of an instance. The service keeps them. */
-  instanceOf({ instances, backendProto }: ServiceLogPart, { instanceId, host, port }: LoggedInstance): Piece {
+  instanceOf(service: ServiceLogPart, instance: LoggedInstance): Piece {
+    if (service.lastInstanceId !== instance.instanceId) service.lastInstanceJson = this.#findInstance(service, instance)
+    service.lastInstanceId = instance.instanceId
+    return service.lastInstanceJson
+  }
+
+  #findInstance({ instances, backendProto }: ServiceLogPart, { instanceId, host, port }: LoggedInstance): Piece {
     const known = instances.get(instanceId)
     if (known !== undefined) return known
     const draft = this.#draft

@@ -3,7 +3,6 @@ import type { Logger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type { Exchange } from '@waiter/proxy'
 import {
-  computeRequestTimeouts,
   type Descriptor,
   type Entitlements,
   mayInspect,
@@ -39,8 +38,8 @@ import type { Selection } from '../versions/descriptor-cache.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { classifyRequest } from './classify.ts'
 import { NoWakeRequests } from './no-wake-requests.ts'
-import { type Plan, timeoutsOf } from './request-plan.ts'
-import { namesUnknownToken, type ServiceFinder } from './service-finder.ts'
+import { createPlan, type Plan, timeoutsOf } from './request-plan.ts'
+import type { ServiceFinder } from './service-finder.ts'
 import { SessionRouter } from './session-router.ts'
 import {
   beginsLikeJson,
@@ -53,7 +52,6 @@ import {
 } from './shared-paths.ts'
 import { WaitingRequests } from './waiting-requests.ts'
 
-const NO_HEADERS: WaiterHeaders = new Map()
 type Admitted = Extract<Admission, { kind: 'admitted' }>
 
 /** Handles requests to Waiter's own API. */
@@ -207,7 +205,7 @@ export class Pipeline {
   #serveByService(exchange: Exchange, context: RequestContext, given: WaiterHeaders | undefined): void {
     const waiterHeaders = given && this.#options.foreignPages.withoutOwnToken(exchange, given)
     const selection = this.#options.finder.selectKnown(exchange, waiterHeaders)
-    if (namesUnknownToken(selection)) void this.#admitUnknown(exchange, context, waiterHeaders)
+    if (selection.namesUnknownToken) void this.#admitUnknown(exchange, context, waiterHeaders)
     else this.#admit({ exchange, context, headers: waiterHeaders, selection })
   }
 
@@ -347,7 +345,9 @@ export class Pipeline {
     const { exchange, context, headers } = request
     const { descriptor, fallbackFrom, identity, answerHeaders, requestTarget } = admission
     const plan = this.#planOf(descriptor)
-    const runtime = this.#options.table.open(descriptor.definition)
+    if (plan.runtime === undefined || plan.runtime.isDisposed)
+      plan.runtime = this.#options.table.open(descriptor.definition)
+    const { runtime } = plan
     if (runtime.suspension !== undefined) {
       const parts = { exchange, runtime, descriptor, logPart: plan.logPart }
       this.#answerSuspended(parts, { ...context, identity, answerHeaders }, runtime.suspension)
@@ -422,10 +422,7 @@ export class Pipeline {
   #planOf(descriptor: Descriptor): Plan {
     const known = this.#plans.get(descriptor)
     if (known !== undefined) return known
-    const plan = {
-      timeouts: computeRequestTimeouts({ headers: NO_HEADERS, timeouts: descriptor.timeouts }),
-      logPart: this.#options.accessLog?.servicePart(descriptor),
-    }
+    const plan = createPlan(descriptor, this.#options.accessLog?.servicePart(descriptor))
     this.#plans.set(descriptor, plan)
     return plan
   }

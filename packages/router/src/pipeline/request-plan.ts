@@ -1,9 +1,12 @@
+import { BoundedMap } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import { computeRequestTimeouts, type Descriptor, type RequestTimeouts, type WaiterHeaders } from '@waiter/services'
 import type { ServiceLogPart } from '../access-log/entries.ts'
 import { isGrpcRequest } from '../errors/grpc.ts'
+import type { ServiceRuntime } from '../services/service-runtime.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()
+const SHARED_TIMEOUTS_MAX = 100
 const TIMEOUT_HEADERS = [
   'timeout',
   'queue-timeout',
@@ -20,6 +23,19 @@ export interface Plan {
   /** The timeouts of requests that set none in their headers. */
   readonly timeouts: RequestTimeouts
   readonly logPart: ServiceLogPart | undefined
+  /** The runtime that the last request used. A look-up would compare the long service id character by character. */
+  runtime: ServiceRuntime | undefined
+}
+
+const sharedTimeouts = new BoundedMap<string, RequestTimeouts>(SHARED_TIMEOUTS_MAX)
+
+/** Creates a plan. Those with equal timeouts share one object, which then stays in the CPU's cache. */
+export function createPlan(descriptor: Descriptor, logPart: ServiceLogPart | undefined): Plan {
+  const key = JSON.stringify(descriptor.timeouts)
+  const timeouts =
+    sharedTimeouts.get(key) ?? computeRequestTimeouts({ headers: NO_HEADERS, timeouts: descriptor.timeouts })
+  sharedTimeouts.set(key, timeouts)
+  return { timeouts, logPart, runtime: undefined }
 }
 
 /** Returns the plan's timeouts, unless the request's headers override them. */

@@ -63,7 +63,7 @@ export class ServiceFinder {
     const { log } = this.#options
     const { head } = exchange
     const selection = this.selectKnown(exchange, headers, pinger)
-    if (!namesUnknownToken(selection)) return selection
+    if (!selection.namesUnknownToken) return selection
     const names = headers?.get('token') ?? namesOf(head).join(',')
     try {
       const isByHost = selection.discovery.ok
@@ -147,10 +147,4 @@ export class ServiceFinder {
 function namesOf({ authority, host }: RequestHead): readonly string[] {
   const written = withoutPort(authority)
   return [...new Set([written, ...hostReadings(written), ...hostReadings(host)])]
-}
-
-/** Returns true if this router knows no token for the request. The store may have one. */
-export function namesUnknownToken({ discovery }: Selection): boolean {
-  if (!discovery.ok) return discovery.error.kind === 'token-not-found'
-  return discovery.value.source === 'host' && discovery.value.records.length === 0
 }

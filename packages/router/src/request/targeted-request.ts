@@ -12,7 +12,7 @@ import type { ProxiedRequestParts } from './request-environment.ts'
  * request is its own `ForwardTarget`, refilled for each slot, which saves one allocation.
  */
 export abstract class TargetedRequest extends LoggedRequest implements Omit<ForwardTarget, 'onOutcome'> {
-  readonly protocol: BackendProtocol = this.parts.runtime.definition.effective['backend-proto']
+  readonly protocol: BackendProtocol = this.parts.runtime.backendProto
   host = ''
   port = 0
   extraRequestHead = ''

@@ -1,5 +1,6 @@
 import { type Clock, type InstanceId, NO_ENTRIES, type ServiceId, withEntry } from '@waiter/base'
 import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
+import type { BackendProtocol } from '@waiter/proxy'
 import type { FailureKind, ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import {
   type BorrowedInstance,
@@ -117,6 +118,8 @@ export class ServiceRuntime implements SharedService {
   /** Set while the service is suspended: its requests are refused. */
   suspension: SuspensionRecord | undefined
   definition: ServiceDefinition
+  /** A copy from the definition, which a request then need not read. */
+  backendProto: BackendProtocol
   sourceTokens: readonly SourceToken[] = []
   summary: ServiceSummary | undefined
   lastRequestMs = 0
@@ -132,6 +135,8 @@ export class ServiceRuntime implements SharedService {
   neededAtMs: number = Number.NEGATIVE_INFINITY
   /** True once the leader has removed the service. The runtime is dropped when its last request ends. */
   isRemoved = false
+  /** True once the table has dropped this runtime. A later request for the service needs a new one. */
+  isDisposed = false
   /** True if other routers have slots of this service. */
   hasLenders = false
   /** Undefined until the service gets a `no-wake` request. */
@@ -146,6 +151,7 @@ export class ServiceRuntime implements SharedService {
   constructor(definition: ServiceDefinition, options: RuntimeOptions) {
     this.id = definition.id
     this.definition = definition
+    this.backendProto = definition.effective['backend-proto']
     this.#listener = options.listener
     this.#clock = options.clock
     this.#openedAtMs = options.clock.nowMs()
@@ -380,6 +386,7 @@ export class ServiceRuntime implements SharedService {
   apply(definition: ServiceDefinition, leases: readonly InstanceLease[], summary: ServiceSummary | undefined): void {
     const { waiting } = this.machine
     this.definition = definition
+    this.backendProto = definition.effective['backend-proto']
     this.summary = summary
     this.machine.configure({
       loadBalancing: definition.effective['load-balancing'],
@@ -529,6 +536,7 @@ export class ServiceRuntime implements SharedService {
   }
 
   dispose(): void {
+    this.isDisposed = true
     this.#timer?.dispose()
   }
 }

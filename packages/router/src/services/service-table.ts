@@ -464,7 +464,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   #forgetIfIdle(runtime: ServiceRuntime): boolean {
     if (runtime.isInUse) return false
-    this.#runtimes.delete(runtime.id)
+    // A late event of a dropped runtime must not remove its successor.
+    if (this.#runtimes.get(runtime.id) === runtime) this.#runtimes.delete(runtime.id)
     this.#due.forget(runtime)
     this.#forgetReduced(runtime)
     // Send a final load report, because the leader may have restarted the service since removing it, and may still

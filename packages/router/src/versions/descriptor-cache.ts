@@ -240,6 +240,8 @@ export class Selection {
   readonly isPlain: boolean
   /** True if only the requests that `InternalGate` admits may use this selection. */
   readonly isInternal: boolean
+  /** True if this router knows no token for the request. The store may have one. */
+  readonly namesUnknownToken: boolean
   /** Undefined unless the tokens have `no-wake` rules. */
   readonly matchNoWake: NoWakeMatcher | undefined
   readonly #resolve: Resolve
@@ -254,6 +256,9 @@ export class Selection {
     this.isInternal = isInternal
     this.#resolve = resolve
     this.matchNoWake = discovery.ok ? compileNoWake(discovery.value.metadata['no-wake']) : undefined
+    this.namesUnknownToken = discovery.ok
+      ? discovery.value.source === 'host' && discovery.value.records.length === 0
+      : discovery.error.kind === 'token-not-found'
     this.isPlain =
       discovery.ok &&
       discovery.value.maintenance === undefined &&
