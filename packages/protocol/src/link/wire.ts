@@ -46,7 +46,8 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
   const definition = definitionJson === '' ? known.get(serviceId) : parseDefinition(definitionJson)
   if (definition === undefined)
     throw new WaiterError(`an assignment of ${serviceId} without its definition`, { code: 'WTR_PROTOCOL' })
-  known.set(serviceId, definition)
+  // The message's id is an equal string, which the map would keep as a second copy.
+  known.set(definition.id, definition)
   return {
     definition,
     leases: message.instances.map(toLease),
