@@ -3,10 +3,10 @@ import { systemClock } from '@waiter/base/node'
 import type { InstanceLease, ServiceSummary } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
 import { DEFAULT_EJECTION, QueuedRequest } from '@waiter/slots'
-import type { SlotExchange } from '../src/peers/slot-exchange.ts'
 import t from 'tap'
-import { ServiceTable } from '../src/services/service-table.ts'
+import type { SlotExchange } from '../src/peers/slot-exchange.ts'
 import { ReferenceRecorder } from '../src/services/reference-recorder.ts'
+import { ServiceTable } from '../src/services/service-table.ts'
 
 class WaitingRequest extends QueuedRequest {
   isServed = false
@@ -191,4 +191,15 @@ t.test('a late event of a dropped runtime leaves its successor in the table', as
   runtime.touch()
   t.equal(table.get(ID), successor)
   t.strictSame([runtime.isDisposed, successor.isDisposed], [true, false])
+})
+
+t.test('lists a service as busy whenever it has an outstanding request', async t => {
+  const { table, runtime } = createWaitingTable()
+  const listIds = () => table.listBusy().map(({ id }) => id)
+  for (const begin of [() => runtime.accept(), () => runtime.takeOverAsync()]) {
+    t.strictSame(listIds(), [])
+    begin()
+    t.strictSame([listIds(), listIds()], [[ID], [ID]])
+    runtime.finish()
+  }
 })

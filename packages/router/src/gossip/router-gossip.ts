@@ -34,6 +34,7 @@ export interface RouterGossipOptions {
   readonly settings: RouterGossipSettings
   /** The services of this router. */
   readonly table: {
+    listBusy(): readonly ServiceRuntime[]
     values(): Iterable<ServiceRuntime>
     get(id: ServiceId): ServiceRuntime | undefined
   }
@@ -206,7 +207,7 @@ export class RouterGossip {
     for (const serviceId of this.#shared.keys())
       if (table.get(serviceId) === undefined) this.#share(member, serviceId, [])
     const loads = new Set<ServiceId>()
-    for (const { serviceId, ...load } of chooseLoads(loadsOf(table.values()), settings.loadServicesMax))
+    for (const { serviceId, ...load } of chooseLoads(table.listBusy().map(loadOf), settings.loadServicesMax))
       if (member.set(LOAD_PREFIX + serviceId, renderLoad(load))) loads.add(serviceId)
     for (const serviceId of this.#loads) if (!loads.has(serviceId)) member.delete(LOAD_PREFIX + serviceId)
     this.#loads = loads
@@ -220,7 +221,6 @@ export function aboutOf(member: GossipMember | undefined, id: MemberId): AboutRo
   return parseAbout(member?.entries(id, ABOUT_KEY)[0]?.value)
 }
 
-function* loadsOf(runtimes: Iterable<ServiceRuntime>) {
-  for (const { id: serviceId, counts, machine } of runtimes)
-    if (counts.outstanding > 0) yield { serviceId, outstanding: counts.outstanding, waiting: machine.waiting }
+function loadOf({ id, counts, machine }: ServiceRuntime) {
+  return { serviceId: id, outstanding: counts.outstanding, waiting: machine.waiting }
 }

@@ -32,6 +32,7 @@ import { WorkMeter } from './work-meter.ts'
 const SLOWEST_KEPT_MS = 3_600_000
 /** The leader tolerates an unresponsive instance for this multiple of the slowest reported request duration. */
 const SLOWEST_FACTOR = 2
+const NO_TOKENS: readonly SourceToken[] = []
 
 /** The events that a runtime sends to its table. */
 export interface RuntimeListener {
@@ -120,7 +121,7 @@ export class ServiceRuntime implements SharedService {
   definition: ServiceDefinition
   /** A copy from the definition, which a request then need not read. */
   backendProto: BackendProtocol
-  sourceTokens: readonly SourceToken[] = []
+  sourceTokens: readonly SourceToken[] = NO_TOKENS
   summary: ServiceSummary | undefined
   lastRequestMs = 0
   /** When the last client request arrived, by the monotonic clock. */
@@ -137,6 +138,8 @@ export class ServiceRuntime implements SharedService {
   isRemoved = false
   /** True once the table has dropped this runtime. A later request for the service needs a new one. */
   isDisposed = false
+  /** True while the table has it among the services that may be busy. This spares a request the look-up there. */
+  mayBeBusy = false
   /** True if other routers have slots of this service. */
   hasLenders = false
   /** Undefined until the service gets a `no-wake` request. */

@@ -83,6 +83,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
    * requests for them.
    */
   readonly #finalLoads = new Map<ServiceId, ServiceLoadRow>()
+  /** The services that have had an outstanding request since the last call of `listBusy`. */
+  readonly #maybeBusy = new Set<ServiceRuntime>()
   readonly #assignmentListeners = new Set<() => void>()
   /** The services with requests on instances whose slots were revoked or reduced. */
   readonly #reduced = new Set<ServiceRuntime>()
@@ -141,6 +143,21 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   values(): IterableIterator<ServiceRuntime> {
     return this.#runtimes.values()
+  }
+
+  /** Lists the services with outstanding requests, without visiting the sleeping ones. */
+  listBusy(): readonly ServiceRuntime[] {
+    for (const runtime of this.#maybeBusy) {
+      runtime.mayBeBusy = runtime.counts.outstanding > 0
+      if (!runtime.mayBeBusy) this.#maybeBusy.delete(runtime)
+    }
+    return [...this.#maybeBusy]
+  }
+
+  #noteIfBusy(runtime: ServiceRuntime): void {
+    if (runtime.mayBeBusy || runtime.counts.outstanding === 0 || runtime.isDisposed) return
+    runtime.mayBeBusy = true
+    this.#maybeBusy.add(runtime)
   }
 
   get size(): number {
@@ -218,12 +235,14 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   onTraffic(runtime: ServiceRuntime): void {
     if (runtime.isRemoved && this.#forgetIfIdle(runtime)) return
+    this.#noteIfBusy(runtime)
     this.#due.noteTraffic(runtime)
     this.#link?.noteLoadChange()
   }
 
   onLoadChange(runtime: ServiceRuntime): void {
     if (runtime.isRemoved && this.#forgetIfIdle(runtime)) return
+    this.#noteIfBusy(runtime)
     this.#due.noteChange(runtime)
     this.#link?.noteLoadChange()
   }
@@ -467,6 +486,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // A late event of a dropped runtime must not remove its successor.
     if (this.#runtimes.get(runtime.id) === runtime) this.#runtimes.delete(runtime.id)
     this.#due.forget(runtime)
+    this.#maybeBusy.delete(runtime)
     this.#forgetReduced(runtime)
     // Send a final load report, because the leader may have restarted the service since removing it, and may still
     // count this router's requests.
