@@ -10,6 +10,8 @@ const PATIENCE_MS = 60_000
 const DOWN_MS = 1_000
 /** A service counts as awake if it has answered within this time before a request is sent. */
 const AWAKE_MS = 5_000
+/** Routers close a connection after 60 s without a request. A busy generator sees the last answer somewhat later. */
+const EXPIRING_MS = 59_000
 const buffer = Buffer.alloc(16_384)
 
 export interface Outcome extends Arrival {
@@ -19,8 +21,6 @@ export interface Outcome extends Arrival {
   readonly waitMs: number
   /** Undefined after the status 200. */
   readonly failure: string | undefined
-  /** How long the connection had been idle before this request. */
-  readonly idleMs: number
 }
 
 interface Sent {
@@ -112,8 +112,9 @@ export class Clients {
       if (idle.includes(connection)) idle.splice(idle.indexOf(connection), 1)
       if (isRefused) this.#downUntilMs[router] = this.nowMs() + DOWN_MS
       if (current === undefined) return
+      const idleMs = current.arrival.atMs - (connection.answeredAtMs ?? Infinity)
       if (isRefused && current.refusals < this.#ports.length) this.#send({ ...current, refusals: current.refusals + 1 })
-      else this.#end(current, router, 'closed', connection.answeredAtMs)
+      else this.#end(current, router, idleMs > EXPIRING_MS ? 'closed at the idle timeout' : 'closed')
     })
     return connection
   }
@@ -132,30 +133,16 @@ export class Clients {
     if (current === undefined || response === undefined) return
     connection.current = undefined
     connection.received = ''
-    if (response.status === 200) this.#answeredAtMs.set(current.arrival.token, this.nowMs())
-    this.#end(
-      current,
-      router,
-      response.status === 200 ? undefined : `status ${response.status}`,
-      connection.answeredAtMs,
-    )
     connection.answeredAtMs = this.nowMs()
+    if (response.status === 200) this.#answeredAtMs.set(current.arrival.token, this.nowMs())
+    this.#end(current, router, response.status === 200 ? undefined : `status ${response.status}`)
     if (response.closes) connection.socket.destroy()
     else this.#idle[router]!.push(connection)
   }
 
-  #end({ arrival, isAwake }: Sent, router: number, failure: string | undefined, idleSinceMs = arrival.atMs): void {
+  #end({ arrival, isAwake }: Sent, router: number, failure: string | undefined): void {
     const { atMs, token, kind } = arrival
     this.#open -= 1
-    this.#onOutcome({
-      atMs,
-      token,
-      kind,
-      isAwake,
-      router,
-      failure,
-      waitMs: this.nowMs() - atMs,
-      idleMs: Math.max(0, atMs - idleSinceMs),
-    })
+    this.#onOutcome({ atMs, token, kind, isAwake, router, failure, waitMs: this.nowMs() - atMs })
   }
 }
