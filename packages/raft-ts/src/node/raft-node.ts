@@ -64,7 +64,7 @@ export class RaftNode<R> implements AsyncDisposable {
   #role: Role = 'follower'
   #leader: NodeId = NONE
   #transfers: { readonly to: NodeId; readonly request: Request<void> }[] = []
-  /** The last heartbeats that this node has sent in its present role. */
+  /** The last heartbeats that this node has sent, as long as it leads. */
   #heartbeats: readonly Message[] = []
   #wake: (() => void) | undefined
   #isStopping = false
@@ -305,7 +305,7 @@ export class RaftNode<R> implements AsyncDisposable {
     const plain = messages.filter(message => message.type !== 'MsgSnap')
     this.#metrics.messagesSent += messages.length
     const heartbeats = plain.filter(message => message.type === 'MsgHeartbeat')
-    if (heartbeats.length > 0) this.#heartbeats = heartbeats
+    if (heartbeats.length > 0 && this.#role === 'leader') this.#heartbeats = heartbeats
     if (plain.length > 0) this.#transport.send(plain)
     for (const message of messages) if (message.type === 'MsgSnap') this.#supervise(this.#sendSnapshot(message))
   }

@@ -233,6 +233,16 @@ t.test('a leader whose disk hangs loses leadership, and says that its storage st
   // The followers had it all the while: it is committed by the next leader.
   t.match(await stuck.catch(error => error), { index: 3 })
   t.equal(cluster.member(2).machine.get('stuck')?.value, 'value of stuck')
+
+  const next = Promise.withResolvers<void>()
+  cluster.member(1).disk.syncGate = next.promise
+  await cluster.leader!.propose(put('slow again'))
+  await cluster.settle()
+  const { messagesSent } = cluster.node(1).metrics
+  await cluster.tick(2, [1])
+  t.equal(cluster.node(1).metrics.messagesSent, messagesSent, 'as a follower, it repeats no heartbeat of its term')
+  cluster.member(1).disk.syncGate = undefined
+  next.resolve()
   await cluster.stopAll()
 })
 
