@@ -1,6 +1,6 @@
-import { WaiterError } from '@waiter/base'
+import { silentLogger, WaiterError } from '@waiter/base'
 import t from 'tap'
-import { unreachable } from '../src/host/join-group.ts'
+import { joinGroup, unreachable } from '../src/host/join-group.ts'
 
 /** The errors that gRPC reports for such seeds. */
 const grpc = (details: string): WaiterError =>
@@ -40,4 +40,12 @@ t.test('errors from nodes are reported unchanged, and no advice is repeated', as
   ])
   t.match(message, /a:1: WTR_NODE_REFUSED: clocks are more than 60 s apart; b:1: nothing listens there; c:1: nothing/)
   t.equal(message.split('A control node of the cluster').length, 2)
+})
+
+t.test('a control node that is still starting proves that a cluster exists, but gives no address', async t => {
+  const calls = { join: async () => ({ group: 'g', members: [{ grpc: '' }] }), close: () => undefined }
+  const access = { connect: async () => calls } as never
+  const options = { seeds: () => ['s:1'], access, nodes: [], log: silentLogger, patienceMs: 0 }
+  t.equal((await joinGroup(options)).group, 'g')
+  await t.rejects(joinGroup({ ...options, needsAddresses: true }), { code: 'WTR_SEED_UNREACHABLE' })
 })

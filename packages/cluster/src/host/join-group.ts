@@ -41,6 +41,8 @@ interface JoinOptionsFor<Nodes> {
   readonly nodes: Nodes
   readonly log: Logger
   readonly patienceMs?: number
+  /** If true, an answer counts only with the address of a control node. Any answer proves that a cluster exists. */
+  readonly needsAddresses?: boolean
 }
 
 /**
@@ -94,7 +96,8 @@ async function askUntilTaken(calls: MembershipCalls, options: JoinOptions): Prom
     const failures: { seed: string; error: unknown }[] = []
     for (const seed of new Set(seeds())) {
       try {
-        return requireAddresses(await calls.join(seed, request))
+        const response = await calls.join(seed, request)
+        return options.needsAddresses ? requireAddresses(response) : response
       } catch (error) {
         throwIfFinal(seed, error)
         failures.push({ seed, error })

@@ -64,7 +64,7 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
       access,
       nodes: [],
       log,
-      ...(patienceMs === undefined ? {} : { patienceMs }),
+      ...(patienceMs === undefined ? { needsAddresses: true } : { patienceMs }),
     })
   let group: string | undefined
   const mayBootstrap = options.bootstrap === name && stored === undefined && controlIds.length > 0
