@@ -126,7 +126,7 @@ export class TokenKnowledge {
     return this.#isLoaded ? this.#rollouts.find(name) : undefined
   }
 
-  /** Drops what was parsed or computed for a token that has no service any more. */
+  /** Drops what was parsed or computed for a token whose services sleep or are gone. */
   release(name: string): void {
     this.#pool.release(this.#tokens.find(name)?.record)
     this.#rollouts.release(name)

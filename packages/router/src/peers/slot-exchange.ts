@@ -65,7 +65,7 @@ type BorrowCall = ServerDuplexStream<BorrowRequest, BorrowResponse>
 
 /**
  * Lends and borrows slots over gRPC, with one stream per borrower and lender. A stream opens on demand and closes when
- * idle. Messages are batched until the end of the event loop turn. `SlotLender` and `SlotBorrower` make the decisions.
+ * idle. News are batched, at least for a turn of the event loop. `SlotLender` and `SlotBorrower` make the decisions.
  */
 export class SlotExchange {
   readonly #options: SlotExchangeOptions
@@ -190,7 +190,7 @@ export class SlotExchange {
 
   // -- borrowing ----------------------------------------------------------------------------------------------------
 
-  /** Flushes at the end of the event loop turn, so that each peer gets one message per turn. */
+  /** Flushes at the end of the event loop turn, so that each peer gets at most one message per turn. */
   #scheduleFlush(): void {
     if (this.#isFlushDue) return
     this.#isFlushDue = true

@@ -14,7 +14,7 @@ export function chooseHeapGrowth(heapBytes: number, busyShare: number): number {
 
 /**
  * Collects a large heap sooner while the process has time for it. Otherwise a control process with many tokens, which is
- * never idle and never busy, would fill as much memory again with garbage. An operator's own heap flags stay as they are.
+ * never idle and never busy, would fill as much memory again with garbage. Another `--heap-growing-percent`, or none, stays.
  */
 export function adaptHeapGrowth(): void {
   if (!process.execArgv.includes(`--heap-growing-percent=${GROWTH_PERCENT}`)) return
