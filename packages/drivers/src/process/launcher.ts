@@ -64,6 +64,11 @@ export class Launcher {
     })
   }
 
+  /** The number of instances that have not become healthy yet. */
+  get startingCount(): number {
+    return this.#unfinished.size
+  }
+
   /** Resolves when the launches that are in progress at the time of the call have ended. */
   settled(): Promise<unknown> {
     return Promise.all(this.#launches)

@@ -46,7 +46,6 @@ import {
   applyFailure,
   countActive,
   countRunning,
-  countStarting,
   createServiceState,
   describeRequest,
   describeService,
@@ -97,8 +96,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #adoptedIds = new Set<InstanceId>()
   readonly #observations = new Set<Promise<void> | undefined>()
   #services = new Map<ServiceId, ServiceState>()
-  /** The services that have an instance. Each probe of a start counts over them, and thousands of others may sleep. */
-  readonly #awake = new Set<ServiceState>()
   #cancelPeriodicChecks: CancelTimer = () => undefined
   #output: OutputCollector | undefined
   #isClosed = false
@@ -114,7 +111,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.endedFiles = new EndedFiles({ ...options, folder, isClosed: () => !this.#checkOwner() })
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
-    this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#awake) })
+    this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })
     this.#cpuShares = new CpuShares(options.clock, options.log)
     this.#containers = options.openContainers?.(this.#context, options, () => this.#hub.relist()) ?? null
     this.#launcher = new Launcher(this.#context, options, {
@@ -130,7 +127,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async open(): Promise<void> {
     const { services, adopted, lost, ended, doomed } = await adoptServices(this.#context, this.#containers)
     this.#services = services
-    for (const service of services.values()) if (service.running.size > 0) this.#awake.add(service)
     this.#context.cgroups?.services?.removeUnused()
     await this.#openOutput(adopted, lost)
     void this.endedFiles.add(ended)
@@ -390,8 +386,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       bootId: readBootId(),
       advertise: this.#options.network?.advertise,
       password: passwordFor,
-      startingCount: () => countStarting(this.#awake),
-      runningCount: () => countRunning(this.#awake),
+      startingCount: () => this.#launcher.startingCount,
+      runningCount: () => countRunning(this.#services.values()),
       chance: () => prng.next(),
       isResting: ({ record }) => {
         const service = this.#services.get(record.serviceId)
@@ -524,7 +520,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       return
     }
     service.running.set(instance.record.instanceId, instance)
-    this.#awake.add(service)
     this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
     this.#hub.publish({ kind: 'instance', instance: instance.record })
     this.#context.usage.follow(instance, false)
@@ -568,7 +563,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     void this.endedFiles.add([{ definition: instance.setup.definition, record, sandbox: instance.setup.sandbox }])
     const service = this.#services.get(record.serviceId)
     if (!service?.running.delete(record.instanceId)) return
-    if (service.running.size === 0) this.#awake.delete(service)
     this.#publishService(service)
     this.#launcher.reconcile(service)
     if (service.running.size + service.pending === 0) this.#context.cgroups?.services?.removeUnused(record.serviceId)

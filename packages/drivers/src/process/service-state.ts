@@ -104,15 +104,6 @@ export function countRunning(services: Iterable<ServiceState>): number {
   return count
 }
 
-/** Counts the instances of all services that have not become healthy yet. */
-export function countStarting(services: Iterable<ServiceState>): number {
-  let count = 0
-  for (const { running } of services) {
-    for (const { record } of running.values()) if (record.state === 'starting') count += 1
-  }
-  return count
-}
-
 /** Sums `mem` over the instances of all services that have not become healthy yet. */
 export function sumStartingMemMb(services: Iterable<ServiceState>): number {
   let memMb = 0
