@@ -201,7 +201,9 @@ function spawnWaiter(
   const text = { stdout: '', stderr: '' }
   for (const name of ['stdout', 'stderr'] as const) {
     child[name].setEncoding('utf8').on('data', (piece: string) => {
-      text[name] = (text[name] + piece).slice(-LOG_CHARS_MAX)
+      text[name] += piece
+      // Cutting copies the whole text, which would hold up a load generator if it happened for each line.
+      if (text[name].length > 2 * LOG_CHARS_MAX) text[name] = text[name].slice(-LOG_CHARS_MAX)
     })
   }
   const exited = new Promise<number | string>((resolve, reject) => {
