@@ -89,3 +89,17 @@ t.test('a long transfer frees its buffers every two mebibytes', async t => {
   for (let piece = 0; piece < 5; piece++) sweep(2 ** 20)
   t.equal(collections, 2)
 })
+
+t.test('a snapshot frees its buffers while it is written, and keeps texts of every length', async t => {
+  const map = new ReplicatedMap()
+  const values = Array.from({ length: 90 }, (_, at) => `${'a'.repeat(at)}${'é😀'.repeat(at * 300)}`)
+  for (const [at, value] of values.entries())
+    map.apply(at + 1, encodeCommand({ kind: 'write', session: 0, sequence: 0, firstPending: 0, key: `k${at}`, value }))
+  let collections = 0
+  t.intercept(globalThis, 'gc', { value: () => collections++ })
+  const pieces = [...map.capture()]
+  t.equal(collections, 3)
+  const restored = new ReplicatedMap()
+  await restored.restore(pieces)
+  t.ok(values.every((value, at) => restored.state.get(`k${at}`).value === value))
+})

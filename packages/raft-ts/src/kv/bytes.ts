@@ -1,12 +1,17 @@
 import { assert } from '@waiter/base'
 
 // These globals exist in every JavaScript runtime. They are declared here because pure packages have no platform types.
-declare const TextEncoder: new () => { encode(text: string): Uint8Array }
+declare const TextEncoder: new () => {
+  encode(text: string): Uint8Array
+  encodeInto(text: string, target: Uint8Array): { readonly read: number; readonly written: number }
+}
 declare const TextDecoder: new (label: string, options: { fatal: boolean }) => { decode(bytes: Uint8Array): string }
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 const INITIAL_BYTES = 128
+/** Short texts are encoded here, so that each does not need a buffer of its own. */
+const scratch = new Uint8Array(32 * 1024)
 
 /** Encodes text as UTF-8. */
 export function encodeText(text: string): Uint8Array {
@@ -54,7 +59,8 @@ export class ByteWriter {
 
   /** Writes the length in bytes, then the text as UTF-8. */
   text(text: string): this {
-    return this.bytes(encoder.encode(text))
+    const { read, written } = encoder.encodeInto(text, scratch)
+    return this.bytes(read === text.length ? scratch.subarray(0, written) : encoder.encode(text))
   }
 
   /** Returns the bytes written so far. */
@@ -62,6 +68,15 @@ export class ByteWriter {
     // A completely full buffer can be returned without a copy: a later write would move to a new, larger buffer, and so
     // cannot alter the returned bytes.
     return this.#length === this.#buffer.length ? this.#buffer : this.#buffer.slice(0, this.#length)
+  }
+
+  /** Returns a copy of the bytes written so far, and starts again in the same buffer. */
+  take(): Uint8Array {
+    const bytes = this.#buffer.slice(0, this.#length)
+    this.#length = 0
+    // `finish` may have handed out a full buffer.
+    if (bytes.length === this.#buffer.length) this.#buffer = new Uint8Array(bytes.length)
+    return bytes
   }
 
   #reserve(bytes: number): void {

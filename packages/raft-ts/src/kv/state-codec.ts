@@ -1,6 +1,6 @@
 import { assert } from '@waiter/base'
 import type { LogIndex } from '../types.ts'
-import { ByteReader, BytesCutOff, ByteWriter, encodeText, MalformedBytes } from './bytes.ts'
+import { ByteReader, BytesCutOff, type ByteWriter, encodeText, MalformedBytes } from './bytes.ts'
 import type { KeyValueEntry } from './key-value-machine.ts'
 import type { SessionTable } from './session-table.ts'
 
@@ -16,27 +16,23 @@ const PIECE_BYTES = 256 * 1024
 /**
  * A value longer than this is emitted as a snapshot piece of its own, which avoids copying it into the shared buffer.
  */
-const OWN_PIECE_BYTES = 64 * 1024
+const OWN_PIECE_CHARS = 64 * 1024
 
-/** Yields the already encoded head, then the entries and sessions. Entries are encoded lazily. */
+/** Yields the head that `writer` holds, then the entries and sessions. Entries are encoded lazily. */
 export function* encodeEntries(
-  head: ByteWriter,
+  writer: ByteWriter,
   entries: readonly KeyValueEntry[],
   sessions: Uint8Array,
 ): Generator<Uint8Array> {
-  let writer = head
   for (const { key, value, version } of entries) {
-    const bytes = encodeText(value)
-    writer.text(key).varint(bytes.length)
-    if (bytes.length >= OWN_PIECE_BYTES) {
-      yield writer.finish()
+    writer.text(key)
+    if (value.length >= OWN_PIECE_CHARS) {
+      const bytes = encodeText(value)
+      yield writer.varint(bytes.length).take()
       yield bytes
-      writer = new ByteWriter()
-    } else writer.raw(bytes)
+    } else writer.text(value)
     writer.varint(version)
-    if (writer.length < PIECE_BYTES) continue
-    yield writer.finish()
-    writer = new ByteWriter()
+    if (writer.length >= PIECE_BYTES) yield writer.take()
   }
   yield writer.raw(sessions).finish()
 }

@@ -27,8 +27,12 @@ export class ReplicatedMap extends KeyValueStateMachine {
     return applied?.result ?? { kind: 'nothing' }
   }
 
+  override capture(): Iterable<Uint8Array> {
+    return sweepWritten(super.capture())
+  }
+
   override async restore(content: AsyncIterable<Uint8Array>): Promise<void> {
-    await super.restore(swept(content))
+    await super.restore(sweepRead(content))
     this.state.replace(this.map.list(''), this.map.version)
   }
 
@@ -41,7 +45,16 @@ export class ReplicatedMap extends KeyValueStateMachine {
   }
 }
 
-async function* swept(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+/** Dead buffers would make V8 collect the whole heap again and again, and a large leader would miss its heartbeats. */
+function* sweepWritten(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
+  const sweep = createBufferSweeper()
+  for (const piece of pieces) {
+    yield piece
+    sweep(piece.length)
+  }
+}
+
+async function* sweepRead(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const sweep = createBufferSweeper()
   for await (const piece of pieces) {
     yield piece
