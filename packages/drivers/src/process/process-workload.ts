@@ -166,7 +166,7 @@ export class ProcessWorkload implements Workload {
   }
 
   detach(): void {
-    this.#child?.unref()
+    this.#child?.detach()
   }
 
   #onExit(exit: Exit): void {

@@ -82,7 +82,7 @@ export class ForkServer {
       case 'started': {
         const { id, pid, startTicks } = report
         const exited = new Promise<Exit | null>(resolve => this.#exits.set(id, resolve))
-        take(this.#starts, id)?.resolve({ pid, startTicks, exited, unref: () => undefined })
+        take(this.#starts, id)?.resolve({ pid, startTicks, exited, detach: () => undefined })
         return
       }
       case 'failed':

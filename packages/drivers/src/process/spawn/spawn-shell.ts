@@ -43,8 +43,8 @@ export interface Child {
    * Resolves with the exit status, or with null if the fork server has exited. The process may then still be running.
    */
   readonly exited: Promise<Exit | null>
-  /** Allows Waiter to exit while the child process is still running. */
-  unref(): void
+  /** Lets the process run on unwatched. It then keeps neither Waiter running, nor the caller's objects in memory. */
+  detach(): void
 }
 
 /** Reports a problem that does not prevent the start. */
@@ -66,8 +66,13 @@ export async function spawnShell(wanted: ShellSpawn, warn: Warn): Promise<Child>
     // Node reaps a child only in a later event loop iteration, so `/proc/PID/stat` exists even if the child has exited.
     startTicks: readStat(pid)?.startTicks ?? 0,
     exited: new Promise(resolve => child.once('exit', (code, signal) => resolve({ code, signal }))),
-    unref: () => child.unref(),
+    detach: () => detach(child),
   }
+}
+
+function detach(child: ChildProcess): void {
+  child.removeAllListeners('exit').removeAllListeners('error')
+  child.on('error', () => undefined).unref()
 }
 
 function spawnWithFiles(wanted: ShellSpawn): ChildProcess {
