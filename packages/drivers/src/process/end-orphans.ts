@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { Cgroup } from './cgroup.ts'
 import { removeWhenEmpty } from './cgroups.ts'
@@ -9,6 +11,7 @@ import { stopTree } from './stop-tree.ts'
 
 /** The timeout for stopping orphans, including SIGKILL. After it, startup continues anyway. */
 const ORPHANS_MS_MAX = 5000
+const CGROUPS_PER_TURN = 1000
 
 /**
  * Kills the orphans of an earlier Waiter and removes their cgroups. Orphans are leftover processes of ended instances,
@@ -19,7 +22,10 @@ export async function endOrphans(
   adopted: readonly Instance[],
   others: readonly StoredInstance[],
 ): Promise<void> {
+  const cgroups = await findCgroups(context, adopted, others)
   const snapshot = await context.members.scan()
+  // The instances of a scheduler that has taken over meanwhile would look like orphans.
+  if (context.isClosed()) return
   const kept = adopted.flatMap(({ workload }) => (workload instanceof ProcessWorkload ? [workload.tree] : []))
   const lost = others.filter(stored => !stored.hasEnded && stored.bootId === context.bootId).map(describeTree(context))
   const members = context.members.sort(snapshot, [...kept, ...lost])
@@ -33,7 +39,6 @@ export async function endOrphans(
     if (accounted.has(sandbox) || trees.has(sandbox) || owned.has(processKey(entry))) continue
     if (!entry.isZombie && entry.pid !== process.pid) trees.set(sandbox, describeStrays(sandbox))
   }
-  const cgroups = findCgroups(context, adopted, others)
   for (const cgroup of cgroups) {
     if (cgroup.listPids().length > 0) trees.set(cgroup.path, { ...describeStrays(cgroup.path), cgroup })
   }
@@ -63,12 +68,16 @@ function describeStrays(sandbox: string): ProcessTree {
 }
 
 /** Finds the cgroups that belong to no adopted instance, wherever this or an earlier Waiter created them. */
-function findCgroups(
+async function findCgroups(
   context: InstanceContext,
   adopted: readonly Instance[],
   others: readonly StoredInstance[],
-): readonly Cgroup[] {
-  const paths = new Set([...(context.cgroups?.list() ?? []), ...others.flatMap(({ cgroup }) => cgroup ?? [])])
+): Promise<readonly Cgroup[]> {
+  const paths = new Set(context.cgroups?.list())
+  for (const [count, { cgroup }] of others.entries()) {
+    if (count > 0 && count % CGROUPS_PER_TURN === 0) await nextTurn()
+    if (cgroup !== undefined && existsSync(cgroup)) paths.add(cgroup)
+  }
   for (const { workload } of adopted) paths.delete(workload.stored.cgroup ?? '')
   return [...paths].flatMap(path => Cgroup.find(path) ?? [])
 }

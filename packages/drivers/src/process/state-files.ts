@@ -153,12 +153,13 @@ export class StateFiles {
 
   readInstances(id: ServiceId): StoredInstance[] {
     const found: StoredInstance[] = []
-    for (const name of readdirSync(this.serviceDir(id))) {
+    const names = readdirSync(this.serviceDir(id))
+    for (const name of names) {
       if (!name.endsWith('.json') || name === 'service.json') continue
       const stored = this.#read(join(this.serviceDir(id), name), parseStoredInstance)
       if (stored === null) continue
       if (stored.record.serviceId === id && `${stored.record.instanceId}.json` === name) {
-        this.sandboxes.recall(id, stored.record.instanceId)
+        if (names.includes(stored.record.instanceId)) this.sandboxes.recall(id, stored.record.instanceId)
         found.push(stored)
       } else this.#moveAside(join(this.serviceDir(id), name), 'it names another instance')
     }
