@@ -31,6 +31,8 @@ interface Mirrored<T> {
   readonly version: Version
   /** The checksum of the stored text. A restored store may reuse a version for different text. */
   readonly checksum: number
+  /** The bucket of the key in the last digests, if they have included it. */
+  bucket: number | undefined
 }
 
 /**
@@ -139,7 +141,7 @@ export class StoreMirror<T> {
       return undefined
     }
     const value = parse(stored.value, version, stored)
-    this.#entries.set(name, { value, version, checksum: checksumOf(stored) })
+    this.#entries.set(name, { value, version, checksum: checksumOf(stored), bucket: known?.bucket })
     onChange?.(name, known?.value, value)
     return value
   }
@@ -147,7 +149,7 @@ export class StoreMirror<T> {
   async #follow(onSynced: () => void): Promise<void> {
     const { store, prefix } = this.#options
     const seen = new Set<string>()
-    const { sums, namesByBucket } = await this.#digest()
+    const sums = await this.#digest()
     const highestBefore = this.#highestVersion
     let isListing = true
     let isContradicted = false
@@ -168,9 +170,7 @@ export class StoreMirror<T> {
           break
         case 'synced':
           isListing = false
-          for (const [bucket, names] of namesByBucket.splice(0).entries())
-            if (change.unchanged?.[bucket]) for (const name of names) seen.add(name)
-          this.#forgetUnseen(seen, change.version)
+          this.#forgetUnseen(seen, change.version, change.unchanged)
           if (this.#isSynced && (isContradicted || change.version < highestBefore)) await this.#relist(change.version)
           this.#watched(change.version)
           seen.clear()
@@ -184,21 +184,22 @@ export class StoreMirror<T> {
   }
 
   /** Describes the cached entries, so that a new watch need not send them again. */
-  async #digest(): Promise<{ readonly sums: readonly number[]; readonly namesByBucket: string[][] }> {
+  async #digest(): Promise<readonly number[]> {
     const digests = Digests.forEntries(this.#entries.size)
-    const namesByBucket = digests.sums.map((): string[] => [])
     let count = 0
-    for (const [name, { version, checksum }] of this.#entries) {
-      namesByBucket[digests.add(this.#options.prefix + name, version, checksum)]!.push(name)
+    for (const [name, entry] of this.#entries) {
+      entry.bucket = digests.add(this.#options.prefix + name, entry.version, entry.checksum)
       if (++count % ENTRIES_PER_TURN === 0) await nextTurn()
     }
-    return { sums: digests.sums, namesByBucket }
+    return digests.sums
   }
 
   /** Removes the entries that are missing from a fresh listing, because they have been deleted. */
-  #forgetUnseen(seen: ReadonlySet<string>, version: Version): void {
-    for (const [name, entry] of this.#entries)
-      if (!seen.has(name) && entry.version <= version) this.#set(name, undefined, version)
+  #forgetUnseen(seen: ReadonlySet<string>, version: Version, unchanged: readonly boolean[] = []): void {
+    for (const [name, entry] of this.#entries) {
+      const isPresent = (entry.bucket !== undefined && unchanged[entry.bucket]) || seen.has(name)
+      if (!isPresent && entry.version <= version) this.#set(name, undefined, version)
+    }
   }
 
   #has(name: string, entry: Versioned): boolean {
