@@ -67,6 +67,8 @@ export function exponentialMs(random: Prng, meanMs: number): number {
   return Math.max(1, Math.round(-Math.log(1 - random.next()) * meanMs))
 }
 
+const EXTRA_TICKS = [0, 4, 8].map(ticks => () => ticks)
+
 /** Draws the profile of a seed. Swarm testing: most seeds lack most faults, which finds more than all of them at once. */
 export function drawProfile(seed: number, without: ReadonlySet<FaultKind> = new Set()): Profile {
   const random = forkPrng(seed, 'profile')
@@ -97,7 +99,11 @@ export function drawProfile(seed: number, without: ReadonlySet<FaultKind> = new 
     settings: {
       electionTicks: 10,
       ...(forkPrng(seed, 'profile backoff').next() < 0.25 && {
-        electionBackoff: { electionTicksMax: 20, longTermTicks: 100 },
+        electionBackoff: {
+          electionTicksMax: 20,
+          longTermTicks: 100,
+          extraTicks: EXTRA_TICKS[seed % EXTRA_TICKS.length]!,
+        },
       }),
       heartbeatTicks: pick([1, 2, 3]),
       preVote: guard < 0.88,

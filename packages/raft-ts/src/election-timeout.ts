@@ -16,16 +16,20 @@ export class ElectionTimeout {
     return this.#ticks
   }
 
-  /** Counts a tick with a leader. Returns true if that has shortened the timeout. */
+  /** Counts a tick with a leader. Returns true if that has changed the timeout. */
   tickWithLeader(): boolean {
     this.#ledTicks++
-    return this.#ledTicks === this.#settings.electionBackoff?.longTermTicks && this.#normalize()
+    const { electionTicks, electionBackoff: backoff } = this.#settings
+    if (backoff === undefined) return false
+    const extraTicks = Math.max(0, Math.floor(backoff.extraTicks?.() || 0))
+    const least = Math.min(electionTicks + extraTicks, backoff.electionTicksMax)
+    return this.#set(this.#ledTicks < backoff.longTermTicks ? Math.max(this.#ticks, least) : least)
   }
 
   /** Takes note that the leader's process has exited. Returns true if that has shortened the timeout. */
   noteExit(): boolean {
     this.excuseTerm()
-    return this.#normalize()
+    return this.#set(this.#settings.electionTicks)
   }
 
   /** Takes note that the term ends for a reason that a longer timeout would not have prevented. */
@@ -40,9 +44,9 @@ export class ElectionTimeout {
     this.#ledTicks = 0
   }
 
-  #normalize(): boolean {
-    const wasLonger = this.#ticks > this.#settings.electionTicks
-    this.#ticks = this.#settings.electionTicks
-    return wasLonger
+  #set(ticks: number): boolean {
+    const isChanged = ticks !== this.#ticks
+    this.#ticks = ticks
+    return isChanged
   }
 }

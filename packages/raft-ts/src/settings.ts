@@ -17,7 +17,12 @@ export interface RaftOptions {
    * Doubles the election timeout after each term that was shorter than `longTermTicks`, up to `electionTicksMax` (rule
    * E12). By default the timeout is fixed.
    */
-  readonly electionBackoff?: { readonly electionTicksMax: number; readonly longTermTicks: number }
+  readonly electionBackoff?: {
+    readonly electionTicksMax: number
+    readonly longTermTicks: number
+    /** Returns how many ticks longer a leader may be silent at present, because replacing it would cost much (rule E13). */
+    readonly extraTicks?: () => number
+  }
   /** Ticks between heartbeats. */
   readonly heartbeatTicks?: number
   /** Runs a pre-vote before each election, so that a rejoining node does not disrupt the leader (rule E4). */

@@ -98,6 +98,24 @@ t.test('E12 a transfer of leadership causes no back-off', async t => {
   t.ok(IDS.every(id => cluster.node(id).status.randomizedElectionTicks < 6))
 })
 
+t.test('E13 a leader that is costly to replace may pause longer, up to the limit, unless it has exited', async t => {
+  let extra = 1_000
+  const patient = { ...PLAIN, electionBackoff: { ...BACKING_OFF.electionBackoff, extraTicks: () => extra } }
+  for (let seed = 1; seed <= 20; seed++) t.equal(countElectionsOnFullHost(patient, seed), 0)
+  const cluster = open(patient)
+  const drawn = (): number => Math.max(...IDS.map(id => cluster.node(id).status.randomizedElectionTicks))
+  run(cluster, LONG_TERM_TICKS)
+  t.ok(drawn() >= 12 && drawn() < 24)
+  cluster.isolate(1)
+  for (const id of [2, 3]) cluster.node(id).raw.reportGone(1)
+  cluster.settle()
+  t.equal(leaderOf(cluster), 2)
+  cluster.heal()
+  extra = 0
+  run(cluster, 2 * LONG_TERM_TICKS)
+  t.ok(drawn() < 6)
+})
+
 t.test('E12 a back-off below the normal timeout, or together with leases, is refused', async t => {
   for (const wrong of [
     { electionBackoff: { electionTicksMax: 2, longTermTicks: 10 } },

@@ -36,7 +36,12 @@ const TICK_MS = 200
  * down within 4.8 s, well before it would declare other hosts dead.
  */
 const ELECTION_BACKOFF = { electionTicksMax: 12, longTermTicks: 150 }
-const RAFT = { electionTicks: 3, heartbeatTicks: 1, electionBackoff: ELECTION_BACKOFF }
+/**
+ * A leader of many tokens and services pauses longer, above all while it takes over, and each takeover delays cold starts
+ * by seconds. So the pause that is tolerated also grows by a tick for this many records in the store (raft-ts, E13).
+ */
+const RECORDS_PER_TICK = 2_000
+const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
 const KEY_BYTES = 32
 /** How often this node looks whether its wall clock was set. */
 const CLOCK_LOOK_MS = 2_000
@@ -143,12 +148,14 @@ export class RaftMember implements MemberNode {
     const isEmpty = storage.snapshot === undefined && storage.reader.lastIndex() === 0
     const isFounding = isEmpty && raft.firstMembers.includes(raft.id)
     const book = new AddressBook()
-    const store = await openRaftStore({
+    let store: RaftStore | undefined
+    const extraTicks = (): number => (store?.size ?? 0) / RECORDS_PER_TICK
+    store = await openRaftStore({
       id: raft.id,
       storage,
       transport,
       ...(isFounding ? { bootstrap: raft.firstMembers, bootstrapTerm: raft.firstTerm } : {}),
-      raft: RAFT,
+      raft: { ...RAFT, electionBackoff: { ...ELECTION_BACKOFF, extraTicks } },
       ticker: createIntervalTicker(TICK_MS),
       forward: async (leader, command, timeoutMs) => {
         const address = book.get(leader)?.grpc

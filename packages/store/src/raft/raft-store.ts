@@ -61,6 +61,8 @@ export interface RaftStoreOptions
 /** One member's handle on the replicated store. It also exposes the member's Raft node. */
 export interface RaftStore extends KeyValueStore, WriteSessions {
   readonly node: RaftNode<KeyValueResult>
+  /** The number of entries in this node's copy of the store. */
+  readonly size: number
   /** Reads a value from this node's copy of the store. That needs no leader, but the value may be outdated. */
   peek(key: Key): string | undefined
   /** Lists the entries under a prefix in the same way. */
@@ -124,6 +126,10 @@ class Member implements RaftStore {
     await this.#barrier(this.#parts.patienceMs)
     const entry = this.#parts.machine.state.get(key)
     return entry && unpackEntry(entry)
+  }
+
+  get size(): number {
+    return this.#parts.machine.state.size()
   }
 
   peek(key: Key): string | undefined {
