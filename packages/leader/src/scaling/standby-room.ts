@@ -5,7 +5,7 @@ import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 import { placeOf } from './idle-neighbours.ts'
 import type { ShareAccount } from './share-account.ts'
-import { countPlaced, noRoomOf } from './share-inputs.ts'
+import { countClaimed, countPlaced, noRoomOf } from './share-inputs.ts'
 import type { StandbyKeeper } from './standby-keeper.ts'
 
 /** The time that a platform gets to use the room of stopped instances, before further ones stop. */
@@ -30,8 +30,12 @@ export function takeCapacityFromStandby(
   // Instances that are stopping already will free their room, and the services for which they stop will take it.
   for (const account of accounts.values()) {
     const { service, wanted } = account
+    // An instance that has ended is counted until its service's next decision.
+    const hasEnded = usage.countOf(account) > 0 && countClaimed(service) === 0
     const isChanging =
-      wanted === 0 ? standby.isMakingRoom(service) : service.obstacles.shortage?.cause === 'standby-gives-way'
+      wanted === 0
+        ? hasEnded || standby.isMakingRoom(service)
+        : service.obstacles.shortage?.cause === 'standby-gives-way'
     if (isChanging && account !== taker) assume(account, wanted)
   }
   const ranked = standby.rank().flatMap(service => accounts.get(service) ?? [])
