@@ -156,3 +156,29 @@ t.test('a lasting backlog marks the leader as overloaded until one second after 
     t.notOk(queue.isStrained)
   }
 })
+
+t.test('dormant services yield to others, and one that wakes does not wait behind them', async t => {
+  const [clock, reviewed, awake] = [new VirtualClock(), [], new Set([1_000])]
+  const queue = new ReviewQueue(
+    clock,
+    service => reviewed.push(service) && Infinity,
+    service => !awake.has(service),
+  )
+  for (let service = 0; service <= 1_000; service++) queue.touch(service)
+  awake.add(999)
+  queue.touch(999)
+  await clock.settle()
+  t.strictSame(reviewed.slice(0, 3), [1_000, 999, 0])
+  t.equal(reviewed.length, 1_001)
+})
+
+t.test('no review runs during a hold, and none is lost', async t => {
+  const { clock, queue, reviewed } = world()
+  await queue.holdDuring(async () => {
+    queue.touch('a')
+    queue.touchBy('b', clock.nowMs() + 10)
+    await clock.advance(20)
+  })
+  await clock.settle()
+  t.strictSame(reviewed, ['a@20', 'b@20'])
+})

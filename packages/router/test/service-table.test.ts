@@ -203,3 +203,21 @@ t.test('lists a service as busy whenever it has an outstanding request', async t
     runtime.finish()
   }
 })
+
+t.test('a new leader hears nothing of an unused service without instances, and may send it later', async t => {
+  const { table, wait } = createWaitingTable()
+  wait()
+  const asleep = { ...summary, requested: 0, unhealthy: 0 }
+  const upserts = [ID, 'kept', 'gone'].map(id => ({ definition: { ...definition, id }, leases: [], summary: asleep }))
+  table.applyAssignment({ isFull: true, upserts, removals: [] })
+  for (const rows of [table.collectSlots(), table.collectLoads(true)])
+    t.strictSame(
+      rows.map(({ serviceId }) => serviceId),
+      [ID],
+    )
+  table.applyAssignment({ isFull: true, upserts: [], removals: [], deferred: ['kept'] })
+  t.strictSame(
+    ['kept', 'gone'].map(id => table.statusOf(id).exists),
+    [true, false],
+  )
+})

@@ -1,15 +1,16 @@
-import type { ServiceId } from '@waiter/base'
 import type { InstanceRecord, SchedulerEvent, ServiceRecord } from '@waiter/schedulers'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { ServiceLifecycle } from './service-lifecycle.ts'
 
 /** The delay before a broken scheduler watch is reopened. */
 const WATCH_RETRY_MS = 1_000
+const SERVICES_PER_TURN = 250
 
 /** Watches the scheduler for running instances and requested instance counts. */
 export class SchedulerFeed {
   readonly #state: LeaderState
   readonly #lifecycle: ServiceLifecycle
+  #isListed = false
 
   constructor(state: LeaderState, lifecycle: ServiceLifecycle) {
     this.#state = state
@@ -18,10 +19,13 @@ export class SchedulerFeed {
 
   /** Watches until the signal aborts, and reopens the watch when it breaks. */
   async run(signal: AbortSignal): Promise<void> {
-    const { scheduler, log, clock } = this.#state
+    const { scheduler, log, clock, reviews } = this.#state
     while (!signal.aborted) {
       try {
-        for await (const event of scheduler.watch(signal)) this.#onEvent(event)
+        for await (const event of scheduler.watch(signal))
+          if (event.kind === 'listing' && !this.#isListed)
+            await reviews.holdDuring(() => this.#onFirstListing(event.services))
+          else this.#onEvent(event)
       } catch (error) {
         log.error({ err: error, scheduler: scheduler.name }, 'scheduler watch lost; scaling is paused')
       }
@@ -48,29 +52,48 @@ export class SchedulerFeed {
     }
   }
 
-  #onListing(listing: readonly ServiceRecord[]): void {
-    const { clock, log } = this.#state
-    const hasAdopted = listing.some(({ definition }) => !this.#state.services.has(definition.id))
-    const listed = new Set<ServiceId>()
-    for (const { definition, ...state } of listing) {
-      listed.add(definition.id)
-      const known = this.#state.services.get(definition.id)
-      const service = known ?? this.#lifecycle.adoptRunning(definition)
-      service.isCreated = true
-      if (JSON.stringify(service.definition) !== JSON.stringify(definition)) this.#lifecycle.update(service)
-      service.setRequested(state)
-      service.listInstances(state.instances, clock)
-      if (known === undefined) this.#state.recorder?.adopt(service)
-      else this.#state.recorder?.noteInstances(service)
-      for (const instance of state.instances) this.#lifecycle.observe(service, instance)
-      service.dropObsoleteRemovals()
-      this.#lifecycle.autoscaler.adopt(service)
-      this.#state.touch(service)
+  /**
+   * Adopts thousands of services over several turns of the event loop, so that the new leader's heartbeats go on. Nothing
+   * is reviewed until all are known.
+   */
+  async #onFirstListing(listing: readonly ServiceRecord[]): Promise<void> {
+    for (const [count, record] of listing.entries()) {
+      if (count > 0 && count % SERVICES_PER_TURN === 0) await this.#state.nextTurn()
+      if (this.#state.isStopped) return
+      this.#onListedService(record)
     }
+    this.#isListed = true
+    this.#endListing(listing, true)
+  }
+
+  #onListing(listing: readonly ServiceRecord[]): void {
+    const hasAdopted = listing.some(({ definition }) => !this.#state.services.has(definition.id))
+    for (const record of listing) this.#onListedService(record)
+    this.#endListing(listing, hasAdopted)
+  }
+
+  #onListedService({ definition, ...state }: ServiceRecord): void {
+    const known = this.#state.services.get(definition.id)
+    const service = known ?? this.#lifecycle.adoptRunning(definition)
+    service.isCreated = true
+    if (service.definition !== definition && JSON.stringify(service.definition) !== JSON.stringify(definition))
+      this.#lifecycle.update(service)
+    service.setRequested(state)
+    service.listInstances(state.instances, this.#state.clock)
+    if (known === undefined) this.#state.recorder?.adopt(service)
+    else this.#state.recorder?.noteInstances(service)
+    for (const instance of state.instances) this.#lifecycle.observe(service, instance)
+    service.dropObsoleteRemovals()
+    this.#lifecycle.autoscaler.adopt(service)
+    this.#state.touch(service)
+  }
+
+  #endListing(listing: readonly ServiceRecord[], hasAdopted: boolean): void {
+    const listed = new Set(listing.map(({ definition }) => definition.id))
     // A service that is being created may not be listed yet.
     for (const service of this.#state.services.values())
       if (!listed.has(service.id) && (service.isCreated || !service.isScaling)) this.#lifecycle.forget(service)
-    log.info({ services: listing.length }, 'synced the running services from the scheduler')
+    this.#state.log.info({ services: listing.length }, 'synced the running services from the scheduler')
     this.#lifecycle.onListed(hasAdopted)
   }
 

@@ -16,6 +16,7 @@ import type { Subscriptions } from '../routers/subscriptions.ts'
 import { Autoscaler } from '../scaling/autoscaler.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
 import { SecretsKeeper } from '../secrets/secrets-keeper.ts'
+import { isDormant } from '../services/is-dormant.ts'
 import { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
@@ -358,6 +359,7 @@ export class ServiceLifecycle implements ServiceCommands {
     )
     this.#versions.holds.review(service)
     this.status.reviewed(service, nowMs)
+    service.wasDormant = isDormant(service, this.#state.clock)
     return nextMs
   }
 }

@@ -80,6 +80,14 @@ export class RouterLifecycle implements SessionSource {
     return { leases, version: assignment?.version ?? 0, subscriber }
   }
 
+  mayDefer(serviceId: ServiceId): boolean {
+    const service = this.#state.services.get(serviceId)
+    // A router asks for the sessions of a service when a full assignment lists it.
+    return (
+      service !== undefined && service.definition.effective.affinity === undefined && this.#state.isDormant(service)
+    )
+  }
+
   get routerCount(): number {
     return this.#state.sessions.size
   }

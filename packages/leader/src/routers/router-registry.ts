@@ -30,6 +30,8 @@ export interface RouterIntroduction extends RegisteredRouter {
   readonly relatedRouterIds?: readonly RouterId[]
   /** True if the router accepts assignments that are split into several messages. */
   readonly joinsPieces?: boolean
+  /** True if the router accepts dormant services after its full assignment. */
+  readonly keepsDeferred?: boolean
   readonly beliefs: readonly ServiceSlotsRow[]
 }
 

@@ -59,7 +59,8 @@ export class Subscriptions {
       })
       this.#leaveOutIfDraining(service, routerId)
       this.#state.touch(service)
-      session.markDirty(service.id)
+      if (reported === undefined) session.defer(service.id)
+      else session.markDirty(service.id)
     }
     this.#stopExpecting(routerId)
   }

@@ -69,6 +69,8 @@ export class ManagedService {
    * It is -1 while no load report has queued a review.
    */
   reviewsLoadAbove = -1
+  /** Whether the service was dormant at its last review. It is true before the first one. */
+  wasDormant = true
   /** `hashText` of the id. */
   readonly hash: number
   readonly ledger: SlotLedger

@@ -14,6 +14,7 @@ import type { Fence, InstanceRef, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { EVERYBODY_MAX } from '@waiter/slots'
 import type { HistoryRecorder } from '../history/history-recorder.ts'
+import { isDormant } from '../services/is-dormant.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { hasOwnRequests } from '../services/router-load.ts'
 import { InstanceWatchers } from './instance-watchers.ts'
@@ -84,7 +85,7 @@ export class LeaderState {
     this.log = options.log
     this.startedAtMs = options.clock.nowMs()
     this.settledAtMs = this.startedAtMs + options.settings.settleMs
-    this.reviews = new ReviewQueue(options.clock, review)
+    this.reviews = new ReviewQueue(options.clock, review, service => this.isDormant(service))
     this.watchers = new InstanceWatchers(this.services, task => options.clock.soon(task))
   }
 
@@ -95,6 +96,11 @@ export class LeaderState {
   /** Aborts when the leader stops. Any number of calls may listen to it. */
   get signal(): AbortSignal {
     return AbortSignal.any([this.#stopped.signal])
+  }
+
+  /** The review after the last instance's end frees room for others, so a service counts as dormant only after that. */
+  isDormant(service: ManagedService): boolean {
+    return service.wasDormant && isDormant(service, this.clock)
   }
 
   /** Queues the service for a review at the end of this turn of the event loop. */
@@ -153,6 +159,10 @@ export class LeaderState {
   /** Opens a work queue that ends with the term. */
   openQueue<Key = string>(options: Omit<WorkQueueOptions<Key>, 'clock' | 'signal'>): WorkQueue<Key> {
     return new WorkQueue({ ...options, clock: this.clock, signal: this.signal })
+  }
+
+  nextTurn(): Promise<void> {
+    return new Promise(resolve => this.clock.soon(resolve))
   }
 
   /** Runs a task after a delay, unless the leader has stopped by then. */

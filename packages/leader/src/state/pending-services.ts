@@ -51,7 +51,7 @@ export class PendingServices {
     }
   }
 
-  noteSent(serviceId: ServiceId): void {
+  remove(serviceId: ServiceId): void {
     this.#due = withoutMember(this.#due, serviceId)
   }
 }

@@ -15,8 +15,19 @@ const LONG_TURN = { reviews: 2_048, ms: 200 }
 const OVERLOAD_AFTER_MS = 1_000
 /** Once a backlog has lasted `afterMs`, the leader postpones non-urgent work for `forMs`. */
 const STRAIN = { afterMs: 100, forMs: 1_000 }
-/** The weighted round-robin order of the three review queues, which ensures that none starves. */
-const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urgent', 'touched', 'overdue'] as const
+/** The weighted round-robin order of the review queues, which ensures that none starves. */
+const ROTA = [
+  'urgent',
+  'urgent',
+  'urgent',
+  'touched',
+  'urgent',
+  'touched',
+  'urgent',
+  'touched',
+  'overdue',
+  'dormant',
+] as const
 
 /**
  * Schedules service reviews with a single timer. Changed services are reviewed once at the end of the event loop turn,
@@ -25,9 +36,12 @@ const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urg
 export class ReviewQueue<Service> {
   readonly #clock: Clock
   readonly #review: (service: Service, nowMs: Millis) => Millis
+  readonly #isDormant: (service: Service) => boolean
   #urgent = new Set<Service>()
   #touched = new Set<Service>()
   #overdue = new Set<Service>()
+  /** Dormant services that are touched or overdue. However many they are, they are no overload. */
+  #dormant = new Set<Service>()
   readonly #due = new DueQueue<Service>()
   #cancelWake: () => void = () => undefined
   #wakeAtMs: Millis = Number.POSITIVE_INFINITY
@@ -37,10 +51,16 @@ export class ReviewQueue<Service> {
   #strainedUntilMs: Millis = Number.NEGATIVE_INFINITY
   #rotaAt = 0
   #isReviewDue = false
+  #isHeld = false
   #isStopped = false
 
   /** @param review reviews a service, and returns when its next review is due */
-  constructor(clock: Clock, review: (service: Service, nowMs: Millis) => Millis) {
+  constructor(
+    clock: Clock,
+    review: (service: Service, nowMs: Millis) => Millis,
+    isDormant: (service: Service) => boolean = () => false,
+  ) {
+    this.#isDormant = isDormant
     this.#clock = clock
     this.#review = review
   }
@@ -52,14 +72,15 @@ export class ReviewQueue<Service> {
 
   /** Queues a review because the service has changed. */
   touch(service: Service): void {
-    this.#touched.add(service)
+    this.#enqueue(service, this.#touched)
     this.#reviewSoon()
   }
 
   /** Queues a review with high priority, because requests may be waiting for the change. */
   touchFirst(service: Service): void {
     this.#urgent.add(service)
-    this.touch(service)
+    this.#touched.add(service)
+    this.#reviewSoon()
   }
 
   /**
@@ -67,7 +88,7 @@ export class ReviewQueue<Service> {
    */
   touchBy(service: Service, atMs: Millis, nowMs: Millis = this.#clock.nowMs()): void {
     if (atMs <= nowMs) {
-      this.#overdue.add(service)
+      this.#enqueue(service, this.#overdue)
       this.#reviewSoon()
       return
     }
@@ -78,23 +99,47 @@ export class ReviewQueue<Service> {
 
   /** Reviews a service immediately if it is marked as changed. */
   reviewNow(service: Service): void {
-    if (this.#isStopped || !this.#touched.has(service)) return
+    if (this.#isStopped || !(this.#touched.has(service) || this.#dormant.has(service))) return
     this.#reviewOne(service, this.#clock.nowMs())
     this.#armWake()
   }
 
   /** Cancels the reviews of a deleted service. */
   forget(service: Service): void {
-    this.#urgent.delete(service)
-    this.#touched.delete(service)
-    this.#overdue.delete(service)
+    this.#dequeue(service)
     this.#due.delete(service)
+  }
+
+  /** Lets queued reviews wait until `work` has ended. */
+  async holdDuring(work: () => Promise<void>): Promise<void> {
+    this.#isHeld = true
+    try {
+      await work()
+    } finally {
+      this.#isHeld = false
+      this.#reviewSoon()
+    }
   }
 
   /** Stops all reviews, including those that are already queued. */
   stop(): void {
     this.#isStopped = true
     this.#cancelWake()
+  }
+
+  #enqueue(service: Service, queue: Set<Service>): void {
+    if (!this.#isDormant(service) || this.#urgent.has(service)) queue.add(service)
+    else {
+      queue.delete(service)
+      this.#dormant.add(service)
+    }
+  }
+
+  #dequeue(service: Service): void {
+    this.#urgent.delete(service)
+    this.#touched.delete(service)
+    this.#overdue.delete(service)
+    this.#dormant.delete(service)
   }
 
   #reviewSoon(): void {
@@ -107,9 +152,9 @@ export class ReviewQueue<Service> {
   }
 
   #reviewAll(): void {
-    if (this.#isStopped) return
+    if (this.#isStopped || this.#isHeld) return
     const startMs = this.#clock.nowMs()
-    for (const service of this.#due.takeDue(startMs)) this.#overdue.add(service)
+    for (const service of this.#due.takeDue(startMs)) this.#enqueue(service, this.#overdue)
     if (startMs >= this.#behindSinceMs + STRAIN.afterMs) this.#strainedUntilMs = startMs + STRAIN.forMs
     const isOverloaded = startMs >= this.#behindSinceMs + OVERLOAD_AFTER_MS
     const owedMs = isOverloaded ? Math.min(LONG_TURN.ms, startMs - this.#lastTurnEndMs) : 0
@@ -117,14 +162,15 @@ export class ReviewQueue<Service> {
     let nowMs = startMs
     // Services that change during this loop wait for the next turn. Services that are deleted during it are skipped.
     for (const service of this.#listNext(owedMs > TURN.ms ? LONG_TURN.reviews : TURN.reviews)) {
-      if (this.#touched.has(service) || this.#overdue.has(service)) this.#reviewOne(service, nowMs)
+      if (this.#touched.has(service) || this.#overdue.has(service) || this.#dormant.has(service))
+        this.#reviewOne(service, nowMs)
       nowMs = this.#clock.nowMs()
       if (nowMs >= endMs) break
     }
     const isDone = this.#touched.size + this.#overdue.size === 0
     this.#lastTurnEndMs = nowMs
     this.#behindSinceMs = isDone ? Number.POSITIVE_INFINITY : Math.min(this.#behindSinceMs, nowMs)
-    if (isDone) this.#startAfresh()
+    if (isDone && this.#dormant.size === 0) this.#startAfresh()
     else this.#reviewSoon()
     this.#armWake()
   }
@@ -138,6 +184,7 @@ export class ReviewQueue<Service> {
     this.#urgent = new Set()
     this.#touched = new Set()
     this.#overdue = new Set()
+    this.#dormant = new Set()
   }
 
   /** Yields the services to review in this event loop turn, in order. */
@@ -147,8 +194,9 @@ export class ReviewQueue<Service> {
       .filter(service => !this.#urgent.has(service))
       .reverse()
     const overdue = firstOf(this.#overdue, count).reverse()
-    const queues = { urgent, touched, overdue }
-    for (let left = Math.min(count, urgent.length + touched.length + overdue.length); left > 0; ) {
+    const dormant = firstOf(this.#dormant, count).reverse()
+    const queues = { urgent, touched, overdue, dormant }
+    for (let left = Math.min(count, urgent.length + touched.length + overdue.length + dormant.length); left > 0; ) {
       const service = queues[ROTA[this.#rotaAt]!].pop()
       this.#rotaAt = (this.#rotaAt + 1) % ROTA.length
       if (service === undefined) continue
@@ -158,9 +206,7 @@ export class ReviewQueue<Service> {
   }
 
   #reviewOne(service: Service, nowMs: Millis): void {
-    this.#urgent.delete(service)
-    this.#touched.delete(service)
-    this.#overdue.delete(service)
+    this.#dequeue(service)
     this.#due.set(service, this.#review(service, nowMs))
   }
 

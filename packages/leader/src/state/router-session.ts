@@ -28,6 +28,8 @@ export interface SessionSource {
     serviceId: ServiceId,
     routerId: RouterId,
   ): { readonly leases: ServiceLeases; readonly version: number; readonly subscriber: Subscriber } | undefined
+  /** Returns true if a router without requests for the service can do without its state for some seconds. */
+  mayDefer(serviceId: ServiceId): boolean
   /** True if the leader is overloaded, so that non-urgent updates should wait. */
   readonly isStrained: boolean
   readonly routerCount: number
@@ -62,8 +64,18 @@ const STRAINED_PERIODS = 8
  */
 const POSTPONED_PER_PERIOD = 2_000
 
+/** Each assignment takes this many deferred services along. More would delay the next urgent one. */
+const DEFERRED_PER_MESSAGE = 32
+
 const NO_INSTANCES: InstanceRef[] = []
-const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
+const NO_ROUTERS = {
+  full: false,
+  peers: [],
+  deadRouterIds: [],
+  awaitedRouterIds: [],
+  namesAllRouters: false,
+  deferredServiceIds: [],
+}
 
 /**
  * The leader's session with one attached router. Changed services are sent in batches, at most once per event loop
@@ -91,8 +103,11 @@ export class RouterSession {
   readonly #source: SessionSource
   readonly #term: Term
   readonly #joinsPieces: boolean
+  readonly #keepsDeferred: boolean
   readonly #turns: Clock
   readonly #pending = new PendingServices()
+  /** The dormant services that this session has not sent yet. */
+  readonly #deferred = new Set<ServiceId>()
   /** The new and dead peers that have not been announced yet, and the stream version that announced each death. */
   readonly #freshPeers = new Set<RouterId>()
   readonly #deadPeers = new Set<RouterId>()
@@ -100,6 +115,8 @@ export class RouterSession {
   readonly #unreachable = new Map<InstanceId, InstanceRef>()
   #streamVersion = 0
   #isFull = true
+  /** True between the parts of a split assignment. */
+  #isSplit = false
   #isFlushDue = false
   #isReleaseDue = false
   #isBlocked = false
@@ -115,6 +132,7 @@ export class RouterSession {
     readonly gossipAddress: string
     /** True if the router accepts assignments that are split into several messages. */
     readonly joinsPieces?: boolean
+    readonly keepsDeferred?: boolean
     readonly stream: SessionStream
     readonly source: SessionSource
     readonly term: Term
@@ -136,24 +154,40 @@ export class RouterSession {
     this.#term = options.term
     this.#isIntroduced = options.isUnregistered !== true
     this.#joinsPieces = options.joinsPieces ?? false
+    this.#keepsDeferred = options.keepsDeferred ?? false
     this.#turns = options.turns
   }
 
   /** Queues the service for the next assignment. */
   markDirty(serviceId: ServiceId): void {
+    if (this.#deferred.has(serviceId) && this.#source.mayDefer(serviceId)) return
+    this.#deferred.delete(serviceId)
     this.#pending.add(serviceId)
     this.#scheduleFlush()
   }
 
+  /**
+   * Queues a service for a router that has just attached, and holds nothing of it. While the service is dormant, it may
+   * follow the full assignment, so that thousands of them do not keep the router from getting slots.
+   */
+  defer(serviceId: ServiceId): void {
+    if (!this.#keepsDeferred || !this.#source.mayDefer(serviceId)) this.markDirty(serviceId)
+    else {
+      this.#pending.remove(serviceId)
+      this.#deferred.add(serviceId)
+    }
+  }
+
   /** Queues the service like `markDirty`, but allows the update to be delayed. */
   postpone(serviceId: ServiceId, change: PostponedChange): void {
+    if (this.#deferred.has(serviceId)) return
     this.#pending.postpone(serviceId, change)
     if (!this.#isReleaseDue) this.#releaseLater(1)
   }
 
-  /** Sends a postponed routing change now, because the router has a request for the service. */
+  /** Sends a deferred service or a postponed routing change now, because the router has a request for the service. */
   catchUp(serviceId: ServiceId): void {
-    if (this.#pending.isRoutingPostponed(serviceId)) this.markDirty(serviceId)
+    if (this.#deferred.delete(serviceId) || this.#pending.isRoutingPostponed(serviceId)) this.markDirty(serviceId)
   }
 
   #releaseLater(period: number): void {
@@ -263,15 +297,17 @@ export class RouterSession {
 
   get #hasNews(): boolean {
     const count = this.#pending.due.size + this.#freshPeers.size + this.#deadPeers.size + this.#unreachable.size
-    return this.#isFull || count > 0
+    return this.#isFull || count + this.#deferred.size > 0
   }
 
   #flush(): void {
     if (this.#isClosed || !this.#hasNews) return
     this.#streamVersion += 1
+    if (!this.#isSplit) this.#releaseDeferred()
     const services = this.#takeServices()
     // The router applies a split assignment when its last part arrives. Routers without that feature apply each part.
     const moreFollows = this.#joinsPieces && this.#pending.due.size > 0
+    this.#isSplit = moreFollows
     const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
     const unreachable = moreFollows ? NO_INSTANCES : this.#takeUnreachable()
     const value = { term: this.#term, version: this.#streamVersion, ...services, ...routers, unreachable, moreFollows }
@@ -286,12 +322,21 @@ export class RouterSession {
     })
   }
 
+  #releaseDeferred(): void {
+    let left = DEFERRED_PER_MESSAGE
+    for (const serviceId of this.#deferred) {
+      if (left-- === 0) return
+      this.#deferred.delete(serviceId)
+      this.#pending.add(serviceId)
+    }
+  }
+
   /** Takes as many due services as fit into one message. */
   #takeServices(): Pick<Assignment, 'upserts' | 'removals'> {
     const removals: ServiceId[] = []
     const take = (serviceId: ServiceId): ServiceAssignment | undefined => {
       const found = this.#source.leasesFor(serviceId, this.routerId)
-      this.#pending.noteSent(serviceId)
+      this.#pending.remove(serviceId)
       if (found === undefined) {
         removals.push(serviceId)
         return undefined
@@ -312,7 +357,7 @@ export class RouterSession {
     return instances
   }
 
-  /** Takes the pending updates about other routers. */
+  /** Takes the pending updates about other routers, and the marks of a full assignment. */
   #takeRouters(): Omit<Assignment, 'term' | 'version' | 'upserts' | 'removals' | 'unreachable' | 'moreFollows'> {
     const isFull = this.#isFull
     if (!isFull && this.#freshPeers.size + this.#deadPeers.size === 0) return NO_ROUTERS
@@ -332,6 +377,7 @@ export class RouterSession {
       deadRouterIds,
       awaitedRouterIds: isFull && !isAlone ? [...this.#source.awaitedRouterIds] : [],
       namesAllRouters: isFull,
+      deferredServiceIds: isFull ? [...this.#deferred] : [],
     }
   }
 }

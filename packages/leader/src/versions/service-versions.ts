@@ -31,6 +31,8 @@ import { TokenKnowledge } from './token-knowledge.ts'
 
 /** The retry delay after the stored service records could not be read. */
 const RESTORE_RETRY_MS = 1_000
+/** How many tokens of dormant services a new leader reads in one turn of the event loop. */
+const TOKENS_PER_TURN = 100
 
 /**
  * Tracks services as versions of tokens: which tokens refer to them, whether they are stale, and which version replaces
@@ -111,8 +113,11 @@ export class ServiceVersions {
   /** Watches tokens and rollout records until `stop` is called. */
   async run(): Promise<void> {
     void this.#knowledge.ready.then(() => {
-      const tokens = [...this.#state.services.values()].flatMap(({ references }) => references.tokenNames)
-      for (const token of new Set(tokens)) this.#tokenChanged(token)
+      const later = this.#state.openQueue({ work: token => this.#tokenChanged(token), atOnce: TOKENS_PER_TURN })
+      for (const service of [...this.#state.services.values()])
+        for (const token of service.references.tokenNames)
+          if (this.#state.isDormant(service)) later.mark(token)
+          else this.#tokenChanged(token)
       this.rollouts.resume()
     })
     void Promise.all([this.#knowledge.ready, this.#statusPages.ready]).then(() => this.#statusPages.pruneAll())

@@ -62,7 +62,7 @@ export class TokenKnowledge {
         if (this.#isLoaded) this.#rollouts.written(token, before && (() => readLazy(before.record)))
         this.#pool.release(before?.record)
         if (this.#isLoaded && this.findLive(token) === undefined) state.recorder?.noteDeletion(token)
-        onChange(token)
+        if (this.#tokens.isSynced || hasService(token)) onChange(token)
       },
       log: state.log,
     })
@@ -113,7 +113,9 @@ export class TokenKnowledge {
   }
 
   findMentioning(mention: Mention): string[] {
-    return [...this.#tokens.entries()].filter(([, token]) => token.mentions(mention)).map(([name]) => name)
+    const names: string[] = []
+    for (const [name, token] of this.#tokens.entries()) if (token.mentions(mention)) names.push(name)
+    return names
   }
 
   /** Returns true if any of these tokens is known to have been deleted. */

@@ -68,6 +68,8 @@ export class ModelRouter {
   /** Routers that it hears by gossip. */
   readonly hears = new Set<string>()
   relatedRouterIds: readonly string[] = []
+  /** False for a router of 0.3.0 or earlier. */
+  keepsDeferred = true
   isAlive = true
   session: RouterSession | undefined
   /** Tells the leader that it must wait before it writes again. */
@@ -103,7 +105,10 @@ export class ModelRouter {
     this.outbox.length = 0
     this.#version = 0
     this.#drain = undefined
-    const beliefs = [...this.services].map(([serviceId, { leases, inUse }]) => ({
+    const awake = [...this.services].filter(
+      ([, one]) => one.leases.size + one.inUse.size + one.waiting + one.lenders.length > 0,
+    )
+    const beliefs = awake.map(([serviceId, { leases, inUse }]) => ({
       serviceId,
       instances: [...new Set([...leases.keys(), ...inUse.keys()])].map(instanceId => ({
         instanceId,
@@ -123,7 +128,10 @@ export class ModelRouter {
     }
     let session: RouterSession | undefined
     const introduction = { routerId: this.id, nodeId, worker, httpUrl: `http://${this.id}`, peerAddress: this.id }
-    session = this.#leader.attach({ ...introduction, relatedRouterIds: this.relatedRouterIds, beliefs }, stream)
+    session = this.#leader.attach(
+      { ...introduction, keepsDeferred: this.keepsDeferred, relatedRouterIds: this.relatedRouterIds, beliefs },
+      stream,
+    )
     this.session = session
   }
 
@@ -208,7 +216,9 @@ export class ModelRouter {
       for (const upsert of upserts) this.isNewestFirst.set(upsert.serviceId, upsert.isNewestFirst)
       for (const upsert of upserts) this.#told(upsert).lenders = upsert.lenderIds
       for (const upsert of upserts) this.#apply(this.#told(upsert), upsert.instances)
-      const gone = full ? [...this.services.keys()].filter(id => !listed.has(id)) : removals
+      const gone = full
+        ? [...this.services.keys()].filter(id => !listed.has(id) && !message.value.deferredServiceIds.includes(id))
+        : removals
       for (const id of gone) this.#remove(id)
       this.#acknowledge([...listed])
     }

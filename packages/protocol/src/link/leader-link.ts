@@ -144,6 +144,8 @@ export interface AssignmentChange {
   readonly isFull: boolean
   readonly upserts: readonly ServiceLeases[]
   readonly removals: readonly ServiceId[]
+  /** Services without instances that a full assignment leaves as they are. Later assignments list them. */
+  readonly deferred?: readonly ServiceId[]
   readonly peers?: PeerChange
   /** The unreachable instances, whose running requests must be aborted. */
   readonly unreachable?: readonly InstanceRef[]

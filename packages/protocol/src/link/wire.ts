@@ -31,6 +31,7 @@ export function toAssignmentChange(
     isFull: message.full,
     upserts: message.upserts.map(service => toServiceLeases(service, known)),
     removals: message.removals,
+    ...(message.deferredServiceIds.length > 0 && { deferred: message.deferredServiceIds }),
     ...(message.unreachable.length > 0 && { unreachable: message.unreachable }),
     peers: {
       isFull: message.full,

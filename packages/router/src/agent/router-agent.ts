@@ -212,7 +212,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     const beliefs = this.#options.host.collectSlots().map(fromSlotsRow)
     const relatedRouterIds = [...this.#options.host.collectRelated()]
     const where = { nodeId, worker, hostId, startId, httpUrl, peerAddress, gossipAddress }
-    const value = { routerId, ...where, relatedRouterIds, joinsPieces: true, beliefs }
+    const value = { routerId, ...where, relatedRouterIds, joinsPieces: true, keepsDeferred: true, beliefs }
     stream.write({ message: { $case: 'hello', value } })
   }
 

@@ -64,7 +64,7 @@ export class RouterUplink {
     if (!this.#isClosed) this.#stream.write({ message }, onSent)
   }
 
-  /** Sends a load report. The first one lists all services, and later ones list only those that have changed. */
+  /** Sends a load report. The first one lists all services that were used, and later ones list only those that have changed. */
   report(): void {
     this.#isReportDue = this.#isReporting
     if (this.#isReporting || this.#isClosed) return

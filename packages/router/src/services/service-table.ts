@@ -288,13 +288,13 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     }
     for (const id of change.removals) this.#remove(this.#runtimes.get(id))
     const removed = new Set(change.removals)
-    if (change.isFull)
+    if (change.isFull) {
+      const deferred = new Set(change.deferred)
       for (const runtime of this.#runtimes.values())
-        if (!listed.has(runtime.id)) {
+        if (!listed.has(runtime.id) && !deferred.has(runtime.id)) {
           this.#remove(runtime)
           removed.add(runtime.id)
         }
-    if (change.isFull) {
       this.#applyPeers(change)
       for (const runtime of this.#reduced) this.#doubted.add(runtime)
     }
@@ -387,7 +387,9 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // The last load reports of removed services go first, so that if a service was recreated, its newer report
     // overrides the old one.
     const rows = [...this.#finalLoads.values()]
-    if (all) for (const runtime of this.#runtimes.values()) this.#due.noteChange(runtime)
+    if (all)
+      for (const runtime of this.#runtimes.values())
+        if (runtime.counts.total > 0 || !isDormant(runtime)) this.#due.noteChange(runtime)
     for (const runtime of this.#due.take(this.#clock.nowMs())) {
       rows.push(runtime.loadRow(lagMs))
       if (runtime.isInUse) this.#reportedInUse.add(runtime)
@@ -420,7 +422,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   collectSlots(): readonly ServiceSlotsRow[] {
     // Report borrowed slots as our own, because their lenders may never attach to this leader.
     this.#exchange?.adoptAll()
-    return [...this.#runtimes.values()].map(runtime => ({
+    const awake = [...this.#runtimes.values()].filter(runtime => !isDormant(runtime))
+    return awake.map(runtime => ({
       serviceId: runtime.id,
       instances: runtime.machine
         .instanceStates()
@@ -497,6 +500,11 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     runtime.dispose()
     return true
   }
+}
+
+/** Checks whether a service has neither instances nor requests, so that a new leader need not hear of it. */
+function isDormant({ summary, leases, isInUse }: ServiceRuntime): boolean {
+  return summary?.requested === 0 && summary.healthy === 0 && leases.size === 0 && !isInUse
 }
 
 /** Checks whether an instance has more requests than assigned slots, because it was removed or its share shrank. */

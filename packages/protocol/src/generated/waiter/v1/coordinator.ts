@@ -149,6 +149,8 @@ export interface RouterHello {
   gossipAddress: string;
   /** It understands `Assignment.more_follows`. */
   joinsPieces: boolean;
+  /** It understands `Assignment.deferred_service_ids`. */
+  keepsDeferred: boolean;
 }
 
 export interface ServiceBelief {
@@ -360,6 +362,8 @@ export interface Assignment {
   moreFollows: boolean;
   /** Instances that nobody can reach. The router ends the requests that run there. Routers of 0.2.0 and earlier ignore it. */
   unreachable: UnreachableInstance[];
+  /** With `full`: services without instances that are not listed, but follow in later messages. The router keeps them. */
+  deferredServiceIds: string[];
 }
 
 export interface UnreachableInstance {
@@ -1633,6 +1637,7 @@ function createBaseRouterHello(): RouterHello {
     startId: "",
     gossipAddress: "",
     joinsPieces: false,
+    keepsDeferred: false,
   };
 }
 
@@ -1670,6 +1675,9 @@ export const RouterHello: MessageFns<RouterHello> = {
     }
     if (message.joinsPieces !== false) {
       writer.uint32(248).bool(message.joinsPieces);
+    }
+    if (message.keepsDeferred !== false) {
+      writer.uint32(256).bool(message.keepsDeferred);
     }
     return writer;
   },
@@ -1773,6 +1781,14 @@ export const RouterHello: MessageFns<RouterHello> = {
             }
 
             message.joinsPieces = reader.bool();
+            continue;
+          }
+          case 32: {
+            if (tag !== 256) {
+              break;
+            }
+
+            message.keepsDeferred = reader.bool();
             continue;
           }
         }
@@ -3243,6 +3259,7 @@ function createBaseAssignment(): Assignment {
     namesAllRouters: false,
     moreFollows: false,
     unreachable: [],
+    deferredServiceIds: [],
   };
 }
 
@@ -3280,6 +3297,9 @@ export const Assignment: MessageFns<Assignment> = {
     }
     for (const v of message.unreachable) {
       UnreachableInstance.encode(v!, writer.uint32(122).fork()).join();
+    }
+    for (const v of message.deferredServiceIds) {
+      writer.uint32(130).string(v!);
     }
     return writer;
   },
@@ -3383,6 +3403,14 @@ export const Assignment: MessageFns<Assignment> = {
             }
 
             message.unreachable.push(UnreachableInstance.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.deferredServiceIds.push(reader.string());
             continue;
           }
         }
