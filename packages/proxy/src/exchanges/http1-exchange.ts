@@ -253,7 +253,9 @@ function piecesOf(client: ClientConnection, isChunked: boolean, isBodyless: bool
     writePiece: bytes => {
       if (isChunked) client.writeChunk(bytes)
       else client.writeBytes(bytes)
-      return client.writableLength === 0
+      if (client.writableLength === 0) return true
+      client.socket.watchDrain()
+      return false
     },
     endPieces: () => {
       if (isChunked && !isBodyless) client.writeText('0\r\n\r\n')

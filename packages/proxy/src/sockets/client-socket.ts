@@ -158,6 +158,11 @@ export class ClientSocket {
     this.#socket.uncork()
   }
 
+  /** Calls the listener's `onDrain` once the queued data has been sent, however little it is. */
+  watchDrain(): void {
+    this.#writer.watchDrain()
+  }
+
   pause(): void {
     if (this.#isPaused) return
     this.#isPaused = true

@@ -77,7 +77,7 @@ export class TextWriter {
     if (sent === text.length) return
     this.#socket.write(text.slice(sent), 'latin1')
     // A TLS write is always pending at first, so watching it would double the writes.
-    if (this.#isPlain && this.length > 0) this.#watchDrain()
+    if (this.#isPlain && this.length > 0) this.watchDrain()
   }
 
   /**
@@ -135,15 +135,15 @@ export class TextWriter {
 
   /**
    * Detects with an empty write when the socket's buffer has been sent. Node's `drain` event is not enough, because it
-   * fires only after Node's own high-water mark was reached, and `writeBufferBytesMax` may be lower.
+   * fires only after Node's own high-water mark was reached, and a writer may wait at a lower mark.
    */
-  #watchDrain(): void {
+  watchDrain(): void {
     if (this.#isWatching || !this.#socket.writable) return
     this.#isWatching = true
     this.#socket.write('', 'latin1', error => {
       this.#isWatching = false
       if (error || this.#socket.destroyed) return
-      if (this.length > 0) this.#watchDrain()
+      if (this.length > 0) this.watchDrain()
       else this.#onDrain()
     })
   }

@@ -69,6 +69,21 @@ t.test('a request over TLS is served and marked as secure', async t => {
   t.notOk((await harness.nextExchange()).isSecure, 'the other port is not')
 })
 
+for (const version of ['1.1', '1.0'])
+  t.test(`a streamed response of HTTP/${version} goes on after each small piece`, async t => {
+    const { harness, port } = await createTlsHarness(t)
+    const client = new RawPeer(await shakeHands(t, port))
+    client.write(`GET / HTTP/${version}\r\nHost: a\r\n\r\n`)
+    const writer = (await harness.nextExchange()).respondStream({ status: 200, headers: [] })
+    const pieces = ['first', 'second', 'third']
+    writer.onDrain = () => {
+      while (pieces.length > 0) if (!writer.write(pieces.shift()!)) return
+      writer.end()
+    }
+    writer.onDrain()
+    t.match(await client.until(version === '1.1' ? 'third\r\n0\r\n\r\n' : 'third'), /first.*second.*third/s)
+  })
+
 t.test('long bodies pass both ways, with back-pressure', async t => {
   const { harness, port } = await createTlsHarness(t, { writeBufferBytesMax: 64 * 1024 })
   const size = 24 * 1024 * 1024
