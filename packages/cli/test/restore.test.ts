@@ -39,3 +39,22 @@ for (const [story, script, code] of [
     t.match(await command.runHere(['cluster', 'restore', file]), { code, ...output })
     t.strictSame(calls, steps)
   })
+
+t.test('waiter cluster restore --token says that the object of a token must be applied again', async t => {
+  const records = {
+    'slow.default': { owner: 'namespace default', 'kubernetes-object': 'uid' },
+    shop: { owner: 'alice' },
+  }
+  const entries = Object.entries(records).map(([token, record]) =>
+    Buffer.from(renderSnapshotEntry({ key: STORE_PREFIXES.tokens + token, value: JSON.stringify(record) })),
+  )
+  const header = { cluster: 'waiter', release: '0.4.0', created: '2026-01-01T00:00:00.000Z', entries: entries.length }
+  const command = await mockApi(t, (request, response) => {
+    request.resume().on('end', () => response.end(JSON.stringify({ written: 1, removed: 0, pieces: 1 })))
+  })
+  const backup = Buffer.concat(await Array.fromAsync(frameSnapshot(header, entries)))
+  const file = join(command.directory, command.file('backup', backup))
+  const restore = (token: string) => command.runHere(['cluster', 'restore', file, '--token', token])
+  t.match(await restore('slow.default'), { code: 0, stdout: /belongs to the WaiterToken default\/slow.*kubectl apply/ })
+  t.match(await restore('shop'), { code: 0, stdout: /is as it was at 2026/ })
+})

@@ -2,11 +2,11 @@ import { dirname, join } from 'node:path'
 import { countOf, WaiterError } from '@waiter/base'
 import { FileReplacement } from '@waiter/base/node'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
-import { describeObstacle, describeUnreadable } from '@waiter/services'
+import { describeObject, describeObstacle, describeUnreadable } from '@waiter/services'
 import { SnapshotReader } from '@waiter/store/port'
 import type { CommandContext } from '../context.ts'
 import { withRetries } from '../deploy/retry.ts'
-import { type Backup, checkBackup, noteReleases, readPart } from '../documents/backup-file.ts'
+import { type Backup, checkBackup, findSavedObject, noteReleases, readPart } from '../documents/backup-file.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { numberOf } from '../http/waiter-api.ts'
@@ -77,7 +77,7 @@ export async function restoreSnapshot(
     token === undefined
       ? `${numberOf(restored, 'written')} entries of cluster ${header.cluster} as of ${header.created} are in ` +
         `${labelOf(api.cluster)}${removed === 0 ? '' : `; ${removed} others were removed`}${how}.`
-      : `The token ${token} in ${labelOf(api.cluster)} is as it was at ${header.created}. No other token was changed.`
+      : `The token ${token} in ${labelOf(api.cluster)} ${await describeRestoredToken(backup, token)} No other token was changed.`
   context.io.out(printable(result))
   if (uploaded.size > 0) context.io.out(printable(`Restored the code of ${countOf(uploaded.size, 'release')}.`))
   const tokens = restored['tokens-without-release']
@@ -87,6 +87,14 @@ export async function restoreSnapshot(
   for (const [token, names] of Object.entries(unreadable))
     context.io.err(describeObstacle(describeUnreadable(token, names)))
   return EXIT.ok
+}
+
+async function describeRestoredToken(backup: Backup, token: string): Promise<string> {
+  const object = await findSavedObject(backup, token)
+  return object === undefined
+    ? `is as it was at ${backup.header.created}.`
+    : `belongs to the ${describeObject(object)}, so Waiter changes or deletes it again to match that object. ` +
+        'To bring the token back, apply the earlier object with kubectl apply.'
 }
 
 /**

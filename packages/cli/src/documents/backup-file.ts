@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import { createReadStream, type ReadStream } from 'node:fs'
 import { WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, toReleaseId } from '@waiter/releases'
-import { STORE_PREFIXES } from '@waiter/services'
+import { type ObjectName, objectOfToken, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { type SnapshotEntry, type SnapshotHeader, SnapshotReader } from '@waiter/store/port'
 
 const PIECE_BYTES = 256 * 1024
@@ -67,6 +67,16 @@ export async function checkBackup(path: string): Promise<Backup> {
     archives.set(id, part)
     at = part.start + part.bytes
   }
+}
+
+/** Returns the Kubernetes object that managed a token when the backup was taken, if there was one. */
+export async function findSavedObject({ snapshot }: Backup, token: string): Promise<ObjectName | undefined> {
+  const reader = new SnapshotReader()
+  for await (const piece of readPart(snapshot)) {
+    const entry = reader.push(piece).find(({ key }) => key === STORE_PREFIXES.tokens + token)
+    if (entry !== undefined) return objectOfToken(token, JSON.parse(entry.value) as TokenRecord)
+  }
+  return undefined
 }
 
 /** Streams only this range, so that only verified bytes are uploaded even if the file grows afterwards. */
