@@ -101,8 +101,9 @@ t.test('each incident has its cause, remedy and command', async t => {
     [{ ...STANDING, capacity: { growth: FLAT }, obstacle: MEMORY }, 'memory', /killed/, /Raise mem/, update('mem 256')],
     [{ ...LEAVING, capacity: { growth: FLAT }, autoTune: 'possible' }, 'bottleneck', /40 lost their client/, /set auto-tune/, update('auto-tune true')],
     [{ ...LEAVING, autoTune: 'possible' }, 'concurrency-level', /come faster/, /If more instances help.*set auto-tune/, update('auto-tune true')],
+    [{ ...LEAVING, autoTune: 'on', running: 0 }, 'concurrency-level', /\(1\) gives/, /raise concurrency-level/, update('concurrency-level 2')],
     [{ ...LEAVING, autoTune: 'on' }, 'concurrency-level', /\(1\) gives/, /raise concurrency-level/, update('concurrency-level 2')],
-    [{ ...LEAVING, autoTune: 'on', settings: { 'concurrency-level': 80 } }, 'concurrency-level', /auto-tune chooses/, /^If more instances help[^.]*\.$/, null],
+    [{ ...LEAVING, autoTune: 'on', settings: { 'concurrency-level': 80 } }, 'concurrency-level', /auto-tune chooses.*up to concurrency-level \(80\)/, /^If more instances help[^.]*\.$/, null],
     [SPLIT, 'split-sessions', /over 2 instances.* 14 requests/, /affinity/, update('max-instances 1')],
     [{ ...SPLIT, settings: { 'min-instances': 2 } }, 'split-sessions', /Socket\.IO/, /affinity/, null],
   ]

@@ -83,12 +83,13 @@ export function explainFullInstances(patient: Patient, queueing: Queueing): Trou
 
 /** Returns true if Waiter itself gives instances fewer requests than `concurrency-level`, so that raising it is useless. */
 function isLevelLearned({ running, healthy, facts }: Patient): boolean {
-  return facts.autoTune === 'on' && running < healthy * facts.settings['concurrency-level']
+  const level = facts.settings['concurrency-level']
+  return facts.autoTune === 'on' && level > 1 && running < healthy * level
 }
 
 function describeSlots(patient: Patient): string {
   return isLevelLearned(patient)
-    ? 'auto-tune chooses how many requests an instance gets at a time'
+    ? `auto-tune chooses how many requests an instance gets at a time, up to ${quote(patient, 'concurrency-level')}`
     : describeLevel(patient)
 }
 
