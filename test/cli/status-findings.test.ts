@@ -41,3 +41,36 @@ t.test('the delay includes a cold start', async t => {
   const delayMs = await eventually(async () => (await statusOf('cold'))['p99-delay-ms'], 'the delay to be reported')
   t.ok(delayMs >= START_SECS * 1_000)
 })
+
+t.test('a terminal says that a token with only secrets has nothing deployed', async t => {
+  const cli = createCommandLine(waiter.url)
+  t.teardown(() => cli.remove())
+  t.equal((await cli.runHere(['secrets', 'set', 'early', 'KEY', '--create'], { stdin: 'value' })).code, 0)
+  const row = await eventually(
+    async () => /^early .*/ms.exec((await cli.runHere(['status'], { columns: 100 })).stdout)?.[0],
+    'the token to be listed',
+  )
+  t.match(row, 'Nothing is deployed yet.')
+})
+
+t.test('explain shows what visitors wait in a queue, and in a pipe on standard error', async t => {
+  const cli = createCommandLine(waiter.url)
+  const visitors = new AbortController()
+  t.teardown(() => {
+    visitors.abort()
+    cli.remove()
+  })
+  const server = `require('node:http').createServer((q, s) => q.url === '/hold' || s.end()).listen(process.env.PORT0)`
+  const service = describeService(`exec '${process.execPath}' -e "${server}"`)
+  await postToken(waiter, 'queue', { ...service, 'concurrency-level': 1, 'max-instances': 1 })
+  const headers = { 'x-waiter-token': 'queue' }
+  await waiter.request({ headers })
+  const hold = () => fetch(`${waiter.url}/hold`, { headers, signal: visitors.signal })
+  void Promise.allSettled([hold(), hold()])
+  const piped = await eventually(async () => {
+    const run = await cli.runHere(['explain', 'queue'])
+    return run.stderr.includes('waiter: visitors waited') ? run : undefined
+  }, 'the delay to be shown')
+  t.notMatch(piped.stdout, /^Delay/m)
+  t.match((await cli.runHere(['explain', 'queue'], { columns: 100 })).stdout, /^Delay +visitors waited/m)
+})

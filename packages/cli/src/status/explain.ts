@@ -52,6 +52,10 @@ export async function explain(
   else {
     const lists = renderLists(io, explanation, options.entries)
     io.out([...renderSummary(io, explanation), ...renderSuggestions(context, suggestions), ...lists].join('\n'))
+    // Piped output keeps its lines, but its median would hide a queue from somebody who reads it.
+    const delay = describeDelay(explanation.status)
+    if (io.columns === undefined && delay !== null && explanation.status['waiting-requests'] > 0)
+      io.err(`waiter: ${delay}`)
   }
   return EXIT.ok
 }

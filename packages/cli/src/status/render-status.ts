@@ -110,18 +110,22 @@ function renderCell(ms: number | null): string {
   return ms === null ? '-' : renderMs(ms).replace(' ', '')
 }
 
-/** A token without a version may only hold secrets for its first deployment. Piped output keeps the released text. */
-function remedyOf(row: ShownRow, { columns }: Screen): ShownRow['remedy'] {
-  const isUndeployed = row.cause === 'invalid-token' && row['wanted-version'] === null
-  return isUndeployed && columns !== undefined
-    ? `${row.remedy} Or run waiter deploy in the application's folder, which sets them.`
-    : row.remedy
+/** A token without a command and a version may only hold secrets. Piped output keeps the released text. */
+function verdictOf(row: ShownRow, { columns }: Screen): Pick<ShownRow, 'reason' | 'remedy' | 'command'> {
+  const isUndeployed =
+    row.cause === 'invalid-token' && row['wanted-version'] === null && /\bcmd must be/.test(row.reason)
+  if (!isUndeployed || columns === undefined) return row
+  return {
+    reason: 'Nothing is deployed yet.',
+    remedy: "Run waiter deploy in the application's folder, or give the token a cmd or an image.",
+    command: null,
+  }
 }
 
 function detailsOf(row: ShownRow, width: number, screen: Screen): readonly string[] {
-  const { url, command } = row
-  const remedy = remedyOf(row, screen)
-  const reason = leadOf(row, screen) + row.reason
+  const { url } = row
+  const { reason: why, remedy, command } = verdictOf(row, screen)
+  const reason = leadOf(row, screen) + why
   const address = url === null ? [] : [clip(GAP + url, width)]
   if (!row['needs-attention'] && !row.cause) {
     const both = [...address, GAP + reason]
