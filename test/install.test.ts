@@ -27,3 +27,21 @@ for (const [story, works, calls, status] of [
     t.equal(readFileSync(join(cwd, 'calls'), 'utf8'), calls)
   })
 }
+
+const ON_OLD_NODE = `
+import { pinnedNode } from './scripts/lib/install.mjs'
+Object.defineProperty(process.versions, 'node', { value: '20.0.0' })
+Object.defineProperties(process, { platform: { value: 'linux' }, arch: { value: process.argv[2] } })
+pinnedNode()
+`
+
+t.test('an old Node tells a package that npm left out from one that does not exist', async t => {
+  const cwd = t.testdir({
+    'package.json': JSON.stringify({ optionalDependencies: { 'node-linux-known': '24.0.0' } }),
+    'main.mjs': ON_OLD_NODE,
+    scripts: { lib: { 'install.mjs': readFileSync('scripts/lib/install.mjs') } },
+  })
+  const run = (arch: string) => spawnSync(process.execPath, ['main.mjs', arch], { cwd, encoding: 'utf8' })
+  t.match(run('known'), { status: 1, stderr: /npm did not install the optional package node-linux-known/ })
+  t.match(run('other'), { status: 1, stderr: /no pinned Node is packaged for linux-other/ })
+})
