@@ -4,13 +4,21 @@ import { freePort } from '@waiter/testkit'
 import t from 'tap'
 import { createHosts } from './support/several-hosts.ts'
 
-/** A control process opens its port for probes after that for other nodes, and only then learns its own address. */
+/**
+ * A control process opens its port for probes after that for other nodes, and only then learns its own address. This
+ * keeps the port closed until a router has had an answer, and asks again.
+ */
 const delayProbes = (port: number): string => `
 const { Server } = require('node:net')
 const { listen } = Server.prototype
+const askedAgain = Promise.withResolvers()
+let joins = 0
+require('node:diagnostics_channel').subscribe('http2.server.stream.start', ({ headers }) => {
+  if (headers[':path'].endsWith('/Join') && ++joins === 2) askedAgain.resolve()
+})
 Server.prototype.listen = function (...args) {
   if (args[0]?.port !== ${port} || !process.argv[1].includes('control-main')) return listen.apply(this, args)
-  setTimeout(() => listen.apply(this, args), 4_000)
+  askedAgain.promise.then(() => listen.apply(this, args))
   return this
 }`
 
