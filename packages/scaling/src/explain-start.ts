@@ -186,8 +186,6 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   if (endedAtMs !== null && !flags.includes('never-passed-health-checks')) return undefined
   const check = lastCheckOf(instance, definition)
   const otherPorts = findings?.otherPorts ?? []
-  // Servers such as Gunicorn listen before they have loaded the application, so a healthy start has time-outs too.
-  if (check.problem === 'timeout' && endedAtMs === null) return { ...explainCheck(check, definition), advice: '' }
   if (check.problem !== 'refused') return explainCheck(check, definition)
   // With a separate health check port, the service port is probed only after the health check has responded. So a
   // refusal on the service port means that the health check page works.

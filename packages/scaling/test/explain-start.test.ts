@@ -283,14 +283,6 @@ const ROWS: readonly Row[] = [
     isCertain: false,
   },
   {
-    story: 'listens while it still loads',
-    flags: ['has-connected', 'timeout-exception'],
-    instance: { endedAtMs: null },
-    text: 'GET /status on port 10169 was not answered in time.',
-    advice: /^$/,
-    isCertain: false,
-  },
-  {
     story: 'hangs up',
     flags: CONNECTED,
     text: 'GET /status on port 10169 got no answer: the service closed the connection.',
