@@ -41,6 +41,8 @@ const ELECTION_BACKOFF = { electionTicksMax: 12, longTermTicks: 150 }
  * by seconds. So the pause that is tolerated also grows by a tick for this many records in the store (raft-ts, E13).
  */
 const RECORDS_PER_TICK = 2_000
+/** A leader that hangs is then replaced within 2.6 s, which is before calls to the store give up. */
+const EXTRA_TICKS_MAX = 4
 const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
 const KEY_BYTES = 32
 /** How often this node looks whether its wall clock was set. */
@@ -149,7 +151,9 @@ export class RaftMember implements MemberNode {
     const isFounding = isEmpty && raft.firstMembers.includes(raft.id)
     const book = new AddressBook()
     let store: RaftStore | undefined
-    const extraTicks = (): number => (store?.size ?? 0) / RECORDS_PER_TICK
+    // A leader keeps its short timeout, by which it notices silent members.
+    const extraTicks = (): number =>
+      store?.node.role === 'follower' ? Math.min(EXTRA_TICKS_MAX, store.size / RECORDS_PER_TICK) : 0
     store = await openRaftStore({
       id: raft.id,
       storage,

@@ -20,7 +20,7 @@ import { type ProposeOutcome, proposeHere } from './propose.ts'
 import { ReplicatedMap } from './replicated-map.ts'
 import { WriteSession } from './write-session.ts'
 
-/** How long a call waits for a leader. It covers several elections, and is below the caller's own timeout. */
+/** How long a call waits for a leader. It covers an election, and is below the caller's own timeout. */
 const PATIENCE_MS = 3_000
 /** The timeout of one attempt. A leader that has lost its quorum does not respond. */
 const ATTEMPT_MS = 1_000
