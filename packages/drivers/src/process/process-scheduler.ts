@@ -126,6 +126,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   /** Adopts existing instances and starts scheduling. Called once, by {@link createProcessScheduler}. */
   async open(): Promise<void> {
     const { services, adopted, lost, ended, doomed } = await adoptServices(this.#context, this.#containers)
+    if (this.#isClosed) return
     this.#services = services
     this.#context.cgroups?.services?.removeUnused()
     await this.#openOutput(adopted, lost)
@@ -249,8 +250,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async delete(id: ServiceId, fence: Fence, reason = 'Service deleted'): Promise<void> {
     this.#begin(fence)
     const service = this.#services.get(id)
-    if (service === undefined) return
-    await this.#delete(service, reason, computeStopGraceMs(service.definition.effective))
+    if (service !== undefined) await this.#delete(service, reason, computeStopGraceMs(service.definition.effective))
     this.#assertOpen()
   }
 
