@@ -215,9 +215,14 @@ t.test('a new leader hears nothing of an unused service without instances, and m
       rows.map(({ serviceId }) => serviceId),
       [ID],
     )
-  table.applyAssignment({ isFull: true, upserts: [], removals: [], deferred: ['kept'] })
+  table.applyAssignment({ isFull: true, upserts: [], removals: [], deferred: ['kept', 'new'] })
   t.strictSame(
     ['kept', 'gone'].map(id => table.statusOf(id).exists),
     [true, false],
   )
+  t.ok(table.statusOf('new').exists && table.follow('new'))
+  table.applyAssignment({ isFull: false, upserts: [], removals: ['new'] })
+  t.notOk(table.statusOf('new').exists)
+  table.get('kept').counts.total = 1
+  t.equal(table.collectSlots().length, 2, 'a service with counters keeps its subscription')
 })

@@ -59,7 +59,7 @@ export class Subscriptions {
       })
       this.#leaveOutIfDraining(service, routerId)
       this.#state.touch(service)
-      if (reported === undefined) session.defer(service.id)
+      if (!reported?.length) session.defer(service.id)
       else session.markDirty(service.id)
     }
     this.#stopExpecting(routerId)

@@ -114,10 +114,10 @@ export class ServiceVersions {
   async run(): Promise<void> {
     void this.#knowledge.ready.then(() => {
       const later = this.#state.openQueue({ work: token => this.#tokenChanged(token), atOnce: TOKENS_PER_TURN })
-      for (const service of [...this.#state.services.values()])
-        for (const token of service.references.tokenNames)
-          if (this.#state.isDormant(service)) later.mark(token)
-          else this.#tokenChanged(token)
+      const tokens = [...this.#state.services.values()].flatMap(({ references }) => references.tokenNames)
+      for (const token of new Set(tokens))
+        if ([...this.servicesOf(token)].every(service => this.#state.isDormant(service))) later.mark(token)
+        else this.#tokenChanged(token)
       this.rollouts.resume()
     })
     void Promise.all([this.#knowledge.ready, this.#statusPages.ready]).then(() => this.#statusPages.pruneAll())

@@ -106,7 +106,7 @@ export class ModelRouter {
     this.#version = 0
     this.#drain = undefined
     const awake = [...this.services].filter(
-      ([, one]) => one.leases.size + one.inUse.size + one.waiting + one.lenders.length > 0,
+      ([, one]) => one.leases.size + one.inUse.size + one.total + one.lenders.length > 0,
     )
     const beliefs = awake.map(([serviceId, { leases, inUse }]) => ({
       serviceId,

@@ -94,7 +94,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
    */
   readonly #doubted = new Set<ServiceRuntime>()
   readonly #announcedAtMs = new BoundedMap<ServiceId, number>(ANNOUNCED_MAX)
-  #isInformed = false
+  /** The services that the last full assignment has deferred, until they arrive. Undefined before the first one. */
+  #deferred: Set<ServiceId> | undefined
   #exchange: SlotExchange | undefined
   #gossip: TableGossip | undefined
   readonly #followedAtMs = new BoundedMap<ServiceId, number>(ANNOUNCED_MAX)
@@ -203,7 +204,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** True once the first full assignment has arrived. */
   get isInformed(): boolean {
-    return this.#isInformed
+    return this.#deferred !== undefined
   }
 
   /** Announces a service to the leader, so that it can start before its first request. */
@@ -221,7 +222,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
    */
   follow(id: ServiceId): boolean {
     const nowMs = this.#clock.nowMs()
-    if (this.statusOf(id).exists) return false
+    if (this.statusOf(id).exists && !this.#deferred?.has(id)) return false
     if (nowMs < (this.#followedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) + NEED_REPEAT_MS) return false
     this.#followedAtMs.set(id, nowMs)
     this.#link?.followService(id)
@@ -270,7 +271,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   applyAssignment(change: AssignmentChange): void {
-    this.#isInformed ||= change.isFull
+    this.#noteDeferred(change)
     // Apply the list of dead routers first, so that the slots lent to them can serve this router's requests. With a
     // full assignment, apply the list afterwards, because the assignment may take those slots away.
     if (!change.isFull) this.#applyPeers(change)
@@ -289,9 +290,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     for (const id of change.removals) this.#remove(this.#runtimes.get(id))
     const removed = new Set(change.removals)
     if (change.isFull) {
-      const deferred = new Set(change.deferred)
       for (const runtime of this.#runtimes.values())
-        if (!listed.has(runtime.id) && !deferred.has(runtime.id)) {
+        if (!listed.has(runtime.id) && !this.#deferred?.has(runtime.id)) {
           this.#remove(runtime)
           removed.add(runtime.id)
         }
@@ -312,6 +312,12 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // Abort requests only after the new slots are applied, so that their retries get other instances.
     if (change.unreachable?.length) this.#endRequestsOn(change.unreachable)
     for (const listener of [...this.#assignmentListeners]) listener()
+  }
+
+  #noteDeferred({ isFull, deferred, upserts, removals }: AssignmentChange): void {
+    if (isFull) this.#deferred = new Set(deferred)
+    for (const { definition } of upserts) this.#deferred?.delete(definition.id)
+    for (const id of removals) this.#deferred?.delete(id)
   }
 
   #endRequestsOn(unreachable: NonNullable<AssignmentChange['unreachable']>): void {
@@ -350,6 +356,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** Returns whether the leader knows the service, and whether any of its instances is healthy. */
   statusOf(id: ServiceId): { readonly exists: boolean; readonly isHealthy: boolean } {
+    if (this.#deferred?.has(id)) return { exists: true, isHealthy: false }
     const runtime = this.#runtimes.get(id)
     const exists = runtime?.summary !== undefined && !runtime.isRemoved
     return { exists, isHealthy: exists && (runtime.summary?.healthy ?? 0) > 0 }
@@ -387,9 +394,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // The last load reports of removed services go first, so that if a service was recreated, its newer report
     // overrides the old one.
     const rows = [...this.#finalLoads.values()]
-    if (all)
-      for (const runtime of this.#runtimes.values())
-        if (runtime.counts.total > 0 || !isDormant(runtime)) this.#due.noteChange(runtime)
+    if (all) for (const runtime of this.#runtimes.values()) if (!isUnused(runtime)) this.#due.noteChange(runtime)
     for (const runtime of this.#due.take(this.#clock.nowMs())) {
       rows.push(runtime.loadRow(lagMs))
       if (runtime.isInUse) this.#reportedInUse.add(runtime)
@@ -422,8 +427,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   collectSlots(): readonly ServiceSlotsRow[] {
     // Report borrowed slots as our own, because their lenders may never attach to this leader.
     this.#exchange?.adoptAll()
-    const awake = [...this.#runtimes.values()].filter(runtime => !isDormant(runtime))
-    return awake.map(runtime => ({
+    const used = [...this.#runtimes.values()].filter(runtime => !isUnused(runtime))
+    return used.map(runtime => ({
       serviceId: runtime.id,
       instances: runtime.machine
         .instanceStates()
@@ -502,9 +507,9 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 }
 
-/** Checks whether a service has neither instances nor requests, so that a new leader need not hear of it. */
-function isDormant({ summary, leases, isInUse }: ServiceRuntime): boolean {
-  return summary?.requested === 0 && summary.healthy === 0 && leases.size === 0 && !isInUse
+/** Checks whether a service has no instance and has had no request here, so that a new leader need not hear of it. */
+function isUnused({ summary, leases, isInUse, counts }: ServiceRuntime): boolean {
+  return summary?.requested === 0 && summary.healthy === 0 && leases.size === 0 && counts.total === 0 && !isInUse
 }
 
 /** Checks whether an instance has more requests than assigned slots, because it was removed or its share shrank. */
