@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { startWaiter } from '@waiter/testkit'
+import { seeLeader } from '../../test/support/control-nodes.ts'
 import { assertIsolated } from '../../test/support/namespaces/keeper.ts'
 import { restoreEntries } from '../growth/stored-tokens.ts'
 import { startCensus } from '../no-tuning/census.ts'
@@ -52,6 +53,8 @@ const first = stack.use(await startWaiter({ ...where, config }))
 await restoreEntries(first, listEntries(population))
 await first.stop()
 const waiter = stack.use(await startWaiter(where))
+const readTerm = async (): Promise<number> => (await seeLeader(waiter, waiter.port)).term
+const firstTerm = await readTerm()
 
 const tallies = {
   awake: new Tally(),
@@ -109,6 +112,7 @@ console.log(
     instanceSeconds: Math.round(instanceSeconds),
     alwaysOnSeconds: tokens * seconds,
     deployments,
+    terms: [firstTerm, await readTerm()],
     failures: [...Object.values(tallies).map(({ failures }) => failures), ...disruptions.failed],
     goals,
   }),
