@@ -166,7 +166,7 @@ t.test('a healthy service gets a plain sentence', async t => {
   t.match(describe({ ...crowd, settings: slots }), /over a second.* lower concurrency-level \(10\)/)
   t.equal(describe({ ...crowd, settings: { ...slots, 'max-instances': 2 } }), '2 instances for 20 requests.')
   t.match(describe({ ...crowd, settings: slots, autoTune: 'possible' }), /over a second.* set auto-tune/)
-  t.equal(describe({ ...crowd, settings: slots, autoTune: 'on' }), '2 instances for 20 requests.')
+  t.match(describe({ ...crowd, settings: slots, autoTune: 'on' }), /over a second.* auto-tune will give/)
   t.equal(describe({ running: 20, settings: slots }), '2 instances for 20 requests.')
   t.equal(
     describe({ running: 0, settings: { 'min-instances': 2 } }),

@@ -38,7 +38,8 @@ function isCrowded({ healthy, running, recent }: ServiceCondition): boolean {
 
 function adviseOnCrowd(service: ServiceCondition): string | false {
   const { autoTune, capacity, settings } = service.facts
-  if (autoTune !== undefined) return autoTune === 'possible' && 'set auto-tune, so that Waiter finds how many to send'
+  if (autoTune === 'on') return 'auto-tune will give each instance fewer at a time'
+  if (autoTune === 'possible') return 'set auto-tune, so that Waiter finds how many to send'
   const mayGrow = service.healthy < settings['max-instances'] && settings['single-instance'] !== true
   if (!mayGrow || limitOfCapacity(capacity) !== undefined) return false
   return `lower ${quote(service, 'concurrency-level')}, so that more instances start`
