@@ -29,7 +29,11 @@ t.test('lists control nodes and transfers leadership', async t => {
     const after = JSON.parse((await run(['cluster', 'members', '--json'])).stdout).clusters[waiter.url]
     return after.leader === heir || undefined
   }, `${heir} to be listed as the leader`)
-  t.match(await run(['cluster', 'transfer-leader', 'node-9']), { code: 1, stderr: /node-9 is no voting control node/ })
+  const refused = await eventually(async () => {
+    const result = await run(['cluster', 'transfer-leader', 'node-9'])
+    return result.stderr.includes('does not lead') ? undefined : result
+  }, 'a leader to answer')
+  t.match(refused, { code: 1, stderr: /node-9 is no voting control node/ })
   t.match(await run(['cluster', 'transfer-leader']), { code: 2, stderr: /missing required argument 'node'/ })
   t.match(await run(['cluster', 'nonsense']), { code: 2 })
 })
