@@ -151,7 +151,7 @@ export class RaftMember implements MemberNode {
     const isFounding = isEmpty && raft.firstMembers.includes(raft.id)
     const book = new AddressBook()
     let store: RaftStore | undefined
-    // A leader keeps its short timeout, by which it notices silent members.
+    // A leader adds nothing, because it notices silent members by this timeout.
     const extraTicks = (): number =>
       store?.node.role === 'follower' ? Math.min(EXTRA_TICKS_MAX, store.size / RECORDS_PER_TICK) : 0
     store = await openRaftStore({

@@ -82,7 +82,7 @@ export class RouterLifecycle implements SessionSource {
 
   mayDefer(serviceId: ServiceId): boolean {
     const service = this.#state.services.get(serviceId)
-    // A router asks for the sessions of a service when a full assignment lists it.
+    // A router asks for the sessions of a service only when a full assignment lists it, or it is new there.
     return (
       service !== undefined && service.definition.effective.affinity === undefined && this.#state.isDormant(service)
     )
