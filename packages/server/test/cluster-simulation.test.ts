@@ -28,6 +28,12 @@ t.test('a router that was declared dead returns under the next leader', async t 
     t.strictSame((await simulate({ seed, faults: ['late-return'] })).violation, undefined, `seed ${seed}`)
 })
 
+t.test('dormant services wake and are collected, although new leaders send them last', async t => {
+  const { violation, deferred } = await simulate({ seed: 1, sleepers: 200, faults: ['leader-crash', 'broken-stream'] })
+  t.strictSame(violation, undefined)
+  t.ok(deferred > 0, `${deferred} were deferred`)
+})
+
 for (const mutant of MUTANTS) {
   t.test(`planted and found by "${mutant.shownBy}": ${mutant.story}`, async t => {
     const seen: unknown[] = []

@@ -1,5 +1,6 @@
 import { type Clocks, type InstanceId, type Prng, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type { Fence, InstanceRecord, KillResult, Scheduler, SchedulerEvent } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
 import { MemoryMachine, type MemoryService } from '@waiter/testkit/memory-scheduler'
 import { SilentHosts } from './silent-hosts.ts'
 import type { SimProcess, SimTime } from './sim-time.ts'
@@ -88,6 +89,10 @@ export class SimScheduler {
     const repair = this.silentHosts.silence(hit.map(({ record }) => record))
     for (const { runs } of hit) for (const run of [...runs]) run.hang()
     return repair
+  }
+
+  addDormant(definition: ServiceDefinition): void {
+    this.#machine.create(definition, 0)
   }
 
   get services(): ReadonlyMap<ServiceId, MemoryService> {

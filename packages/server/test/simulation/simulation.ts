@@ -14,6 +14,8 @@ export interface SimulationOptions {
   readonly faults?: readonly FaultKind[] | undefined
   /** Default: `waiter`. */
   readonly policy?: PolicyName | undefined
+  /** The number of further services that are mostly dormant. By default, every tenth seed has some. */
+  readonly sleepers?: number
   readonly log?: Logger
   /** Have a digest of everything that happens, to compare two runs. */
   readonly hasDigest?: boolean
@@ -30,6 +32,7 @@ export interface SimulationResult {
   readonly leaderSessions: number
   readonly stops: number
   readonly givenUpAlive: number
+  readonly deferred: number
   /** Of every event, every message and every grant, in order. */
   readonly digest?: string
   readonly violation: Finding | undefined
@@ -46,6 +49,8 @@ const PROBE_MS_MAX = 10_000
 const COLLECTION_MS_MAX = 90_000
 const ROUTERS_MIN = 3
 const ROUTERS_MAX = 8
+/** A router gets several assignments before it has heard of so many dormant services. */
+const SLEEPERS = 200
 
 /** Runs one seed: a phase of load and faults, then everything is repaired, served, and in the end collected. */
 export async function simulate({
@@ -53,6 +58,7 @@ export async function simulate({
   mutant,
   faults: chosen = mutant?.faults,
   policy,
+  sleepers = seed % 10 === 0 && mutant === undefined ? SLEEPERS : 0,
   log,
   hasDigest = false,
 }: SimulationOptions): Promise<SimulationResult> {
@@ -61,7 +67,7 @@ export async function simulate({
   const drawn = FAULT_KINDS.filter(() => draw.below(2) === 0)
   const faults = chosen ?? drawn
   const pauseMs = 200 + draw.below(2_500)
-  const world = new World({ seed, routers, mutant, policy, ...(log === undefined ? {} : { log }) })
+  const world = new World({ seed, routers, sleepers, mutant, policy, ...(log === undefined ? {} : { log }) })
   const injector = new SlotFaults(world, faults, pauseMs)
   const { time, checks } = world
   const hash = createHash('sha256')
@@ -86,7 +92,7 @@ export async function simulate({
     else checks.fail('crash', error instanceof Error ? (error.stack ?? error.message) : String(error))
   }
   const { accepts: requests, leaderSessions, stops, givenUpAlive, violation } = checks
-  const counts = { requests, leaderSessions, stops, givenUpAlive }
+  const counts = { requests, leaderSessions, stops, givenUpAlive, deferred: world.deferred }
   const { events, nowMs: virtualMs } = time
   const digest = hasDigest ? { digest: hash.digest('hex') } : {}
   return { seed, routers, faults, injected: injector.injected, events, virtualMs, ...counts, ...digest, violation }

@@ -22,10 +22,20 @@ export class Workload {
 
   start(): void {
     for (const definition of this.#world.definitions) this.#change(definition)
+    if (this.#world.sleepers.length > 0) this.#wakeSleeper()
   }
 
   stop(): void {
     this.#isOver = true
+  }
+
+  #wakeSleeper(): void {
+    const world = this.#world
+    world.time.after(1 + this.#random.below(2 * GAP_MS.steady), () => {
+      if (this.#isOver) return
+      world.pick(world.livingRouters())?.request(world.pick(world.sleepers), this.#tookMs(), this.#patienceMs())
+      this.#wakeSleeper()
+    })
   }
 
   #change(definition: World['definitions'][number]): void {

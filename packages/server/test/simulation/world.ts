@@ -16,6 +16,7 @@ import type { SimProcess } from './sim-time.ts'
 export interface WorldOptions {
   readonly seed: number
   readonly routers: number
+  readonly sleepers: number
   readonly mutant: Mutant | undefined
   readonly policy?: PolicyName | undefined
   readonly log?: Logger
@@ -29,11 +30,15 @@ export class World extends SimCluster<SimRouter> {
   readonly definitions: readonly ServiceDefinition[]
   /** The services that only one leaving client has asked for. */
   readonly visited: ServiceDefinition[] = []
+  /** The services that begin without an instance, and get a request now and then. */
+  readonly sleepers: readonly ServiceDefinition[]
+  /** How often a full assignment has left a service for later. */
+  deferred = 0
   leavePerMille = 0
   reportLossPerMille = 0
   #requestsEnded = 0
 
-  constructor({ seed, routers, mutant, policy, log = silentLogger }: WorldOptions) {
+  constructor({ seed, routers, sleepers, mutant, policy, log = silentLogger }: WorldOptions) {
     super(seed, log)
     const scaling = policy === undefined ? {} : { 'scaling-policy': policy }
     this.definitions = [
@@ -43,6 +48,10 @@ export class World extends SimCluster<SimRouter> {
     ]
     this.mutant = mutant
     this.scheduler = new SimScheduler(this.time, this.host('s'), this.random)
+    this.sleepers = Array.from({ length: sleepers }, (_, index) =>
+      define(`sleeper-${index}`, { ...scaling, 'min-instances': 0 }),
+    )
+    for (const definition of this.sleepers) this.scheduler.addDormant(definition)
     this.checks = new Checks(this)
     this.scheduler.ignoresFences = mutant?.ignoresFences === true
     if (mutant?.schedulerSays !== undefined) this.scheduler.tamper = mutant.schedulerSays
@@ -127,6 +136,7 @@ export class World extends SimCluster<SimRouter> {
     stream.clientEnd.on('data', (response: AttachResponse) => {
       if (response.message?.$case !== 'assignment') return
       stream.arrivedVersion = response.message.value.version
+      this.deferred += response.message.value.deferredServiceIds.length
     })
     if (leaderSays !== undefined)
       stream.tamperDown = message => leaderSays(message as AttachResponse, forged => stream.forgeUp(forged))
