@@ -6,11 +6,10 @@ import t from 'tap'
 import { Belief } from '../src/capacity/belief.ts'
 import { Ceiling } from '../src/capacity/ceiling.ts'
 import { Estimate } from '../src/capacity/estimate.ts'
-import { Growth } from '../src/capacity/growth.ts'
-import { limitGrowth } from '../src/capacity/growth-limit.ts'
 import { LevelTrial } from '../src/capacity/level-trial.ts'
 import { Sampler } from '../src/capacity/sampler.ts'
 import { FIRST_CHANCES } from '../src/capacity/shapes.ts'
+import { NO_WORK, seenOf } from './observations.ts'
 import { SPEC } from './simulate.ts'
 
 type Sketch = Partial<Omit<Scenario, 'application'>> & Pick<Scenario, 'load'> & { application?: Partial<Application> }
@@ -43,13 +42,6 @@ function run(sketch: Sketch, spec: Partial<ScaleSpec> = {}, isAutoTuned = true, 
     rate: (from: number, to: number) => timely(from, to) / (to - from),
     share: (from: number, to: number) => timely(from, to) / between(from, to).length,
   }
-}
-
-const NO_WORK = { arrivals: 0, answers: 0, answerSeconds: 0, answerSquares: 0, left: 0, dropped: 0, pendingSeconds: 0 }
-
-function seenOf(changes: Partial<Observation>): Observation {
-  const counts = { pending: 0, streams: 0, waiting: 0, healthy: 1, requested: 1 }
-  return { seconds: 0.1, work: NO_WORK, concurrencyLevel: 250, control: 'level', ...counts, ...changes }
 }
 
 /** A tenth of a second in which `pending` requests of `seconds` each run, and others wait. */
@@ -342,39 +334,6 @@ t.test("H13 a moment's queue stops no instance, so steady load does not start an
   )
 })
 
-t.test('H13 a service grows beyond what its arrivals need only while requests wait', async t => {
-  const estimate = { baseSeconds: 0.05, instancesFor: () => ({ low: 4, high: 4 }), room: {}, usefulInstances: {} }
-  const facts = {
-    estimate,
-    arrivals: {},
-    growth: new Growth(8),
-    pulse: {},
-    level: 1,
-    filled: 2,
-    sinceBacklogSeconds: 60,
-  }
-  const limitOf = (healthy, waiting) =>
-    limitGrowth({ ...facts, seen: seenOf({ healthy, requested: healthy, waiting }) })
-  t.strictSame(limitOf(5, 0), { atMost: 6, cause: 'enough' })
-  t.strictSame(limitOf(8, 0), { atMost: 8, cause: 'enough' })
-  t.equal(limitOf(8, 1).cause, 'step')
-})
-
-t.test('H7 with auto-tune, a first start allows fewer instances, and clients that leave justify none', async t => {
-  const facts = { arrivals: { steady: 0, lasting: 0 }, requestSeconds: 0, growth: new Growth(1), pulse: {}, level: 1 }
-  const afterThreeSeconds = control =>
-    limitGrowth({ ...facts, coldSeconds: 3, seen: seenOf({ control, healthy: 0, waiting: 999 }) }).atMost
-  t.strictSame(['level', 'ceiling'].map(afterThreeSeconds), [4, 16])
-  const instancesFor = rate => ({ low: rate / 10, high: rate / 10 })
-  const estimate = { instancesFor, room: { high: 4 }, usefulInstances: {} }
-  const busy = { ...facts, estimate, arrivals: { lasting: 60 }, growth: new Growth(4) }
-  const seen = seenOf({ healthy: 4, requested: 4, waiting: 160 })
-  t.strictSame(
-    [0, 40].map(left => limitGrowth({ ...busy, seen, pulse: { left } }).atMost),
-    [12, 8],
-  )
-})
-
 t.test('H15 twice the slots are tried until requests become slower', async t => {
   const trial = new LevelTrial()
   const review = (time: number, level: number, more = {}) => {
@@ -405,16 +364,6 @@ t.test('H15 a long queue ends the trials, and brief requests get none', async t 
   t.strictSame([review(), review(), review(), trial.isRunning], [false, false, false, false])
   const { states } = run({ application: { workers: 1, waitSeconds: 0.05 }, load: [{ seconds: 60, rate: 50 }] })
   t.ok(states.every(({ at, level }) => at < 15 || level <= 2))
-})
-
-t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {
-  const seen = seenOf({ control: 'ceiling', concurrencyLevel: 1, pending: 1, waiting: 600 })
-  const arrivals = { steady: 0, lasting: 300, peak: 300 }
-  const times = { requestSeconds: 0.05, coldSeconds: 0.3, sinceBacklogSeconds: 0, now: 1 }
-  const limit = limitGrowth({ seen, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 })
-  t.equal(limit.atMost, Math.ceil(1.3 * 300 * 0.05))
-  const held = { ...seen, requested: 4, held: 2 }
-  t.equal(limitGrowth({ seen: held, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 }).atMost, 16)
 })
 
 t.test('any observations leave a service at least one slot and one instance', async t => {

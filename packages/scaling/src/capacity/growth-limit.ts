@@ -84,9 +84,10 @@ function limitByAnswers(facts: GrowthFacts): GrowthLimit | undefined {
   if (Number.isFinite(growth.cap)) return { atMost: growth.cap + forStreams, cause: 'no-gain' }
   if (waitsForSlots(facts)) return { atMost: Math.max(1, requested), cause: 'more-slots' }
   const enough = countEnough(facts) + forStreams
-  // Starts that are under way end when the queue has gone, unless something else justifies them.
   const step = Math.min(growth.target, countForStep(facts), countForHosts(seen))
-  const atMost = Math.max(waiting > 0 ? requested : healthy, step + forStreams)
+  // Starts that are under way end when no request waits in a router or an instance, unless a step justifies them.
+  const hasQueue = waiting > 0 || pending > healthy * level
+  const atMost = Math.max(hasQueue ? requested : healthy, step + forStreams)
   if (enough < atMost) return { atMost: enough, cause: 'enough' }
   if (healthy > 0) return { atMost, cause: 'step' }
   return { atMost: Math.max(atMost, countForStart(facts)), cause: 'first-start' }
