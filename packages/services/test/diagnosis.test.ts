@@ -166,7 +166,11 @@ t.test('a healthy service gets a plain sentence', async t => {
   t.match(describe({ ...crowd, settings: slots }), /over a second.* lower concurrency-level \(10\)/)
   t.equal(describe({ ...crowd, settings: { ...slots, 'max-instances': 2 } }), '2 instances for 20 requests.')
   t.match(describe({ ...crowd, settings: slots, autoTune: 'possible' }), /over a second.* set auto-tune/)
-  t.match(describe({ ...crowd, settings: slots, autoTune: 'on' }), /over a second.* auto-tune will give/)
+  const tuned = { settings: slots, autoTune: 'on' }
+  t.match(describe({ ...crowd, ...tuned, running: 3 }), /queue inside the application.* or lower concurrency-level/)
+  t.match(describe({ ...crowd, ...tuned, settings: { ...slots, 'max-instances': 2 } }), /auto-tune will give/)
+  t.equal(describe({ ...crowd, ...tuned, running: 2 }), '2 instances for 2 requests.')
+  t.equal(describe({ settings: slots, waiting: 1 }), '2 instances for 3 requests.')
   t.equal(describe({ running: 20, settings: slots }), '2 instances for 20 requests.')
   t.equal(
     describe({ running: 0, settings: { 'min-instances': 2 } }),

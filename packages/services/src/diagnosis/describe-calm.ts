@@ -3,8 +3,7 @@ import { limitOfCapacity } from './capacity-finding.ts'
 import type { ServiceCondition } from './facts.ts'
 import { describeHeldStarts, quote, sentences } from './trouble.ts'
 
-/** From this many requests on each instance, with a median of this length, the requests may be waiting inside it. */
-const CROWD_MIN = 4
+/** Requests that share an instance, and have a longer median than this, may be waiting inside it. */
 const SLOW_MS = 1_000
 
 export interface CalmService extends ServiceCondition {
@@ -22,25 +21,30 @@ export function describeCalm(service: CalmService): string {
   const lead = load > 0 ? `${instances} for ${countOf(load, 'request')}` : `${instances}, and no request is running`
   if (wanted > healthy) return sentences(`${lead}; scaling up to ${wanted}.`, describeHeldStarts(service))
   const remedy = isCrowded(service) && adviseOnCrowd(service)
-  if (remedy) return `${lead}, and most take over a second. If requests slow each other down, ${remedy}.`
+  if (remedy) return `${lead}, and most take over a second. They may queue inside the application. If so, ${remedy}.`
   const needed = Math.ceil(load / facts.settings['concurrency-level'])
   if (healthy <= needed || hold !== undefined) return sentences(`${lead}.`, hold)
   if (healthy <= facts.settings['min-instances'])
     return healthy > 1 ? `${lead}; ${quote(service, 'min-instances')} keeps them.` : `${lead}.`
   if (isScalingDown && (healthy > 1 || wanted === 0)) return `${lead}; scaling down.`
-  return healthy > 1 ? `${lead}; spare ones stop if the load stays low.` : `${lead}.`
+  // With `auto-tune`, one request may fill an instance, whatever `concurrency-level` says.
+  const hasSpare = healthy > 1 && waiting === 0 && (facts.autoTune !== 'on' || healthy > load)
+  return hasSpare ? `${lead}; spare ones stop if the load stays low.` : `${lead}.`
 }
 
 /** Slow requests may be intended, so a crowd is not a finding. */
 function isCrowded({ healthy, running, recent }: ServiceCondition): boolean {
-  return running >= CROWD_MIN * healthy && (recent?.medianMs ?? 0) > SLOW_MS
+  return running > healthy && (recent?.medianMs ?? 0) > SLOW_MS
 }
 
 function adviseOnCrowd(service: ServiceCondition): string | false {
   const { autoTune, capacity, settings } = service.facts
-  if (autoTune === 'on') return 'auto-tune will give each instance fewer at a time'
-  if (autoTune === 'possible') return 'set auto-tune, so that Waiter finds how many to send'
   const mayGrow = service.healthy < settings['max-instances'] && settings['single-instance'] !== true
-  if (!mayGrow || limitOfCapacity(capacity) !== undefined) return false
-  return `lower ${quote(service, 'concurrency-level')}, so that more instances start`
+  const lower = mayGrow && limitOfCapacity(capacity) === undefined && `lower ${quote(service, 'concurrency-level')}`
+  if (autoTune === 'on')
+    return lower
+      ? `wait for auto-tune to find that out, or ${lower}`
+      : 'auto-tune will give each instance fewer at a time'
+  if (autoTune === 'possible') return 'set auto-tune, so that Waiter finds how many to send'
+  return lower && `${lower}, so that more instances start`
 }
