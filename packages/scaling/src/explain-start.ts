@@ -334,7 +334,8 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
     case 'timeout':
       return {
         text: `${request} was not answered in time.`,
-        advice: `Make the health check answer faster, or raise ${grace}.`,
+        // Servers such as Gunicorn listen before they have loaded the application.
+        advice: `That is usual while an application loads. If it lasts, make the health check answer faster, or raise ${grace}.`,
         isCertain: false,
       }
     case 'tls-error':

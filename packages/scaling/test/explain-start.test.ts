@@ -279,7 +279,7 @@ const ROWS: readonly Row[] = [
     story: 'hangs',
     flags: [...CONNECTED, 'timeout-exception'],
     text: 'GET /status on port 10169 was not answered in time.',
-    advice: /answer faster/,
+    advice: /usual while an application loads.* answer faster/,
     isCertain: false,
   },
   {

@@ -40,7 +40,7 @@ export function stopVersion(state: LeaderState, service: ManagedService, limits:
   const nowMs = state.clock.nowMs()
   state.log.info({ serviceId: service.id }, 'stopping a version so that another one can start')
   service.deletion = {
-    reason: 'Another version waits for this one to end.',
+    reason: 'It had to make way for another version or a task (single-instance).',
     closeStreamsAtMs: nowMs + limits.streamsMs,
     drainUntilMs: nowMs + limits.requestsMs,
     isRevocable: false,
