@@ -17,14 +17,12 @@ exit`
 const NAMESPACES = ['--mount', '--net', '--pid', '--mount-proc', '--kill-child']
 
 const timeout = 1_800_000
-const skip =
-  SKIPS_LONG_TESTS ||
-  (MAY_ISOLATE ? missing('systemd-analyze', 'ip', 'sysctl', 'openssl') : 'needs root and namespaces')
+const lack = MAY_ISOLATE ? missing('systemd-analyze', 'ip', 'sysctl', 'openssl') : 'needs root and namespaces'
 const env = { ...process.env, PATH: `${process.env.PATH}:/usr/sbin:/sbin` }
 t.setTimeout(timeout)
-for (const [file, name] of [
-  ['scenario.ts', 'one server'],
-  ['teams.ts', 'several teams'],
+for (const [file, name, skip] of [
+  ['scenario.ts', 'one server', SKIPS_LONG_TESTS || lack],
+  ['teams.ts', 'several teams', lack],
 ] as const)
   await t.spawn(
     'unshare',

@@ -1,4 +1,4 @@
-/** Copies the commands of "Several teams" in docs/operations/one-server.md. Only ../one-server.test.ts may start it. */
+/** Copies the commands of "Several teams" and "Backups" in one-server.md. Only ../one-server.test.ts may start it. */
 import assert from 'node:assert'
 import { execFile } from 'node:child_process'
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -15,8 +15,14 @@ const NAMES = ['waiter', ...TEAMS].map(name => `${name}.example.com`)
 const CERTIFICATE = '/etc/waiter/tls/site.pem'
 const PRELUDE = `sudo() { "$@"; }; waiter() { '${process.execPath}' '${resolve('packages/cli/bin/waiter.mjs')}' "$@"; }`
 
-const section = /## Several teams.*?\n## /s.exec(readFileSync('docs/operations/one-server.md', 'utf8'))?.[0] ?? ''
-const [setup = '', settings = '', deploy = ''] = [...section.matchAll(/```\w+\n(.*?)```/gs)].map(([, text]) => text)
+function readBlocks(heading: string): string[] {
+  const section = readFileSync('docs/operations/one-server.md', 'utf8')
+    .split('\n## ')
+    .find(text => text.startsWith(heading))
+  return [...section.matchAll(/```\w+\n(.*?)```/gs)].map(([, text]) => text)
+}
+
+const [setup, settings, deploy] = readBlocks('Several teams')
 
 /** Runs commands in a user's home directory, which is also the folder of that user's site. */
 async function runAs(user: string, commands: string): Promise<string> {
@@ -55,4 +61,26 @@ t.test('two teams get keys, and deploy their sites over HTTPS', { timeout }, asy
 
   await runAs('root', "sed -i '/user: blue/d' /etc/waiter/waiter.yaml; systemctl reload waiter")
   await t.rejects(runAs('blue', 'waiter show blue-site'), { stderr: /401|log ?in/i })
+})
+
+t.test('a new server gets back an application with its secret and its data', { timeout }, async t => {
+  const [backUp, , restore] = readBlocks('Backups')
+  const home = '/run/home/red'
+  const cmd = 'echo $WORD >> $WAITER_DATA/index.html; exec python3 -m http.server -d $WAITER_DATA $PORT'
+  writeFileSync(`${home}/waiter-app.yaml`, JSON.stringify({ cmd, 'data-directory': true }))
+  await runAs(
+    'red',
+    'printf hush | waiter secrets set shop WORD --create; waiter deploy --name shop --host red.example.com --public',
+  )
+  await runAs(
+    'root',
+    `systemctl start waiter-backup.service\n${backUp}mkdir saved; cp -r --parents /etc/waiter /var/backups/waiter saved`,
+  )
+  await runAs(
+    'root',
+    'waiter setup --undo --yes; rm -r /etc/waiter /var/{lib,backups}/waiter; waiter setup --accounts --yes',
+  )
+  await runAs('root', restore.replace('FILE', '*'))
+  t.equal(await runAs('red', 'curl -fsS https://red.example.com/'), 'hush\nhush\n', 'each server has added a line')
+  t.match(await runAs('red', 'waiter status'), /shop +running/)
 })
