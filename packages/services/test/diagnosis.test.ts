@@ -116,7 +116,11 @@ t.test('each incident has its cause, remedy and command', async t => {
 
 t.test('where more does not help, nothing advises more', async t => {
   const full = faultOfObstacle({ cause: 'hosts-full', message: 'No memory.', advice: 'To allow more, lower mem.' })
-  const crowd = { running: 20, recent: { requests: 99, errors: 0, refused: 0, medianMs: 4_900 } }
+  const crowd = {
+    running: 20,
+    settings: { 'concurrency-level': 10 },
+    recent: { requests: 99, errors: 0, refused: 0, medianMs: 4_900 },
+  }
   const situations: readonly Changes[] = [
     STANDING,
     LATE,
@@ -166,6 +170,7 @@ t.test('a healthy service gets a plain sentence', async t => {
   t.match(describe({ ...crowd, settings: slots }), /over a second.* lower concurrency-level \(10\)/)
   t.equal(describe({ ...crowd, settings: { ...slots, 'max-instances': 2 } }), '2 instances for 20 requests.')
   t.match(describe({ ...crowd, settings: slots, autoTune: 'possible' }), /over a second.* set auto-tune/)
+  t.equal(describe({ ...crowd, running: 3 }), '2 instances for 3 requests.', 'a level of 1 cannot be lowered')
   const tuned = { settings: slots, autoTune: 'on' }
   t.match(describe({ ...crowd, ...tuned, running: 3 }), /queue inside the application.* or lower concurrency-level/)
   t.match(describe({ ...crowd, ...tuned, settings: { ...slots, 'max-instances': 2 } }), /auto-tune will give/)

@@ -21,7 +21,11 @@ export function describeCalm(service: CalmService): string {
   const lead = load > 0 ? `${instances} for ${countOf(load, 'request')}` : `${instances}, and no request is running`
   if (wanted > healthy) return sentences(`${lead}; scaling up to ${wanted}.`, describeHeldStarts(service))
   const remedy = isCrowded(service) && adviseOnCrowd(service)
-  if (remedy) return `${lead}, and most take over a second. They may queue inside the application. If so, ${remedy}.`
+  if (remedy)
+    return sentences(
+      `${lead}, and most take over a second. They may queue inside the application. If so, ${remedy}.`,
+      hold,
+    )
   const needed = Math.ceil(load / facts.settings['concurrency-level'])
   if (healthy <= needed || hold !== undefined) return sentences(`${lead}.`, hold)
   if (healthy <= facts.settings['min-instances'])
@@ -33,8 +37,9 @@ export function describeCalm(service: CalmService): string {
 }
 
 /** Slow requests may be intended, so a crowd is not a finding. */
-function isCrowded({ healthy, running, recent }: ServiceCondition): boolean {
-  return running > healthy && (recent?.medianMs ?? 0) > SLOW_MS
+function isCrowded({ healthy, running, recent, facts }: ServiceCondition): boolean {
+  // The running requests include those of instances that are stopping.
+  return facts.settings['concurrency-level'] > 1 && running > healthy && (recent?.medianMs ?? 0) > SLOW_MS
 }
 
 function adviseOnCrowd(service: ServiceCondition): string | false {
