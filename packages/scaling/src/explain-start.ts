@@ -186,6 +186,11 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   if (endedAtMs !== null && !flags.includes('never-passed-health-checks')) return undefined
   const check = lastCheckOf(instance, definition)
   const otherPorts = findings?.otherPorts ?? []
+  // Servers such as Gunicorn listen before they have loaded the application, so a healthy start has time-outs too.
+  if (check.problem === 'timeout' && endedAtMs === null) {
+    const advice = 'That is usual while an application loads. If it lasts, make the health check answer faster.'
+    return { ...explainCheck(check, definition), advice }
+  }
   if (check.problem !== 'refused') return explainCheck(check, definition)
   // With a separate health check port, the service port is probed only after the health check has responded. So a
   // refusal on the service port means that the health check page works.
@@ -334,8 +339,7 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
     case 'timeout':
       return {
         text: `${request} was not answered in time.`,
-        // Servers such as Gunicorn listen before they have loaded the application.
-        advice: `That is usual while an application loads. If it lasts, make the health check answer faster, or raise ${grace}.`,
+        advice: `Make the health check answer faster, or raise ${grace}.`,
         isCertain: false,
       }
     case 'tls-error':

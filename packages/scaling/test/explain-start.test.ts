@@ -279,7 +279,15 @@ const ROWS: readonly Row[] = [
     story: 'hangs',
     flags: [...CONNECTED, 'timeout-exception'],
     text: 'GET /status on port 10169 was not answered in time.',
-    advice: /usual while an application loads.* answer faster/,
+    advice: /answer faster/,
+    isCertain: false,
+  },
+  {
+    story: 'listens while it still loads',
+    flags: ['has-connected', 'timeout-exception'],
+    instance: { endedAtMs: null },
+    text: 'GET /status on port 10169 was not answered in time.',
+    advice: /^That is usual/,
     isCertain: false,
   },
   {
