@@ -72,10 +72,7 @@ t.test('a new server gets back an application with its secret and its data', { t
     'red',
     'printf hush | waiter secrets set shop WORD --create; waiter deploy --name shop --host red.example.com --public',
   )
-  await runAs(
-    'root',
-    `systemctl start waiter-backup.service\n${backUp}mkdir saved; cp -r --parents /etc/waiter /var/backups/waiter saved`,
-  )
+  await runAs('root', `${backUp}mkdir saved; cp -r --parents /etc/waiter /var/backups/waiter saved`)
   await runAs(
     'root',
     'waiter setup --undo --yes; rm -r /etc/waiter /var/{lib,backups}/waiter; waiter setup --accounts --yes',
