@@ -127,17 +127,30 @@ t.test('a service gets all its slots while a router of 0.3.0 reports on it', asy
   await requireLimited(t, w)
 })
 
-t.test('a new version under load begins with the size and the limit of the one that it replaces', async t => {
-  const w = await overload(t, TUNED)
+/** Begins the rollout of a version whose instances do not become healthy yet. */
+async function update(w: BottleneckWorld, changes: ServiceDescription) {
   const stored = (await w.store.get('tokens/app'))!
   const previous = JSON.parse(stored.value)
   const latest = { ...previous, version: '2', 'last-update-time': w.clock.wallMs(), previous }
   await w.store.compareAndSet('tokens/app', stored.version, JSON.stringify(latest))
-  const [definition, version] = [service('next', TUNED), tokenEtag(latest)]
+  const [definition, version] = [service('next', changes), tokenEtag(latest)]
   const rollout = { predecessorId: w.clients.definition.id, share: 1, withdrawIfBad: true, token: 'app', version }
   w.scheduler.isHealthyAtOnce = false
   w.leader.succeed({ ...rollout, definition, sourceTokens: [{ token: 'app', version }] })
   await w.load(2_000)
+  return definition
+}
+
+t.test('a version with a lower level gets no instances for the slots that auto-tune has not given', async t => {
+  const w = await overload(t, TUNED)
+  const definition = await update(w, { ...TUNED, 'concurrency-level': 1 })
+  const [{ wanted }] = w.view(definition.id).summary.successions
+  t.ok(wanted >= w.count() && wanted <= 2 * w.slots(), `${wanted} instances after ${w.count()} with ${w.slots()} slots`)
+})
+
+t.test('a new version under load begins with the size and the limit of the one that it replaces', async t => {
+  const w = await overload(t, TUNED)
+  const definition = await update(w, TUNED)
   t.ok(w.count(definition) < CLIENTS / LEVEL, 'the queue alone would call for more instances')
   for (const { instanceId } of w.scheduler.running(definition.id)) w.scheduler.setState(instanceId, 'healthy')
   await w.load(500)

@@ -17,7 +17,9 @@ export interface SuccessorSizeInput {
 /** Returns how many instances a new version needs to serve the old version's current load (rules N1 to N3). */
 export function computeSuccessorSize({ predecessor, successor, share }: SuccessorSizeInput): number {
   const { spec } = predecessor
-  const requests = Math.max(predecessor.outstanding, (predecessor.target * spec.concurrencyLevel) / spec.scaleFactor)
+  // Free slots are no load. One instance with 250 of them must not become 250 instances with one.
+  const slots = Math.min(spec.concurrencyLevel, successor.concurrencyLevel)
+  const requests = Math.max(predecessor.outstanding, (predecessor.target * slots) / spec.scaleFactor)
   const wanted = Math.ceil((requests * share * successor.scaleFactor) / successor.concurrencyLevel - 1e-9)
   return Math.max(successor.minInstances, Math.min(successor.maxInstances, wanted))
 }

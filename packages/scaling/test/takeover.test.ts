@@ -28,6 +28,16 @@ for (const [rule, story, old, successor, share, want] of [
   })
 }
 
+t.test('N1 a lower level adds instances for requests, and none for free slots', async t => {
+  const sizeOf = (target, outstanding) =>
+    computeSuccessorSize({
+      predecessor: { target, outstanding, spec: spec({ concurrencyLevel: 250 }) },
+      successor: spec({ concurrencyLevel: 1 }),
+      share: 1,
+    })
+  t.strictSame([sizeOf(1, 0), sizeOf(1, 5), sizeOf(5, 2), sizeOf(2, 40)], [1, 5, 5, 40])
+})
+
 t.test('N1 the new version gets exactly enough instances for the load', async t => {
   const input = fc.record({
     target: fc.double({ min: 0, max: 300, noNaN: true }),
@@ -37,7 +47,7 @@ t.test('N1 the new version gets exactly enough instances for the load', async t 
   })
   fc.assert(
     fc.property(input, ({ target, outstanding, oldLevel, newLevel }) => {
-      const load = Math.max(outstanding, target * oldLevel)
+      const load = Math.max(outstanding, target * Math.min(oldLevel, newLevel))
       const size = computeSuccessorSize({
         predecessor: { target, outstanding, spec: spec({ concurrencyLevel: oldLevel }) },
         successor: spec({ concurrencyLevel: newLevel, maxInstances: 1e6 }),

@@ -99,8 +99,7 @@ export class Succession {
         // A queue that more instances could not shorten calls for none.
         outstanding: Math.min(
           predecessor.usage().outstanding,
-          (predecessor.capacity?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) *
-            predecessor.definition.effective['concurrency-level'],
+          (predecessor.capacity?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) * predecessor.level,
         ),
         spec: scaleSpecOf(predecessor.definition.effective, { isStale: false }),
       },
