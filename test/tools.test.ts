@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import t from 'tap'
 import { TOOLS } from '../scripts/lib/tools.mjs'
 
@@ -21,4 +22,14 @@ t.test('a tool gets its options, and an unknown name is refused', async t => {
 t.test('benchmarks/README.md names every benchmark', async t => {
   const page = readFileSync('benchmarks/README.md', 'utf8')
   for (const name of Object.keys(TOOLS.bench)) t.match(page, `\`bench -- ${name}\``)
+})
+
+t.test('the check of numbered rules refuses two rules with one id', async t => {
+  const sample = {
+    'SPEC.md': '- **A1** One rule.\n- **A1** Another.\n',
+    test: { 'a.test.ts': "t.test('A1 one rule')" },
+  }
+  const options = { cwd: t.testdir({ packages: { sample } }), encoding: 'utf8' } as const
+  const result = spawnSync(process.execPath, [resolve('scripts/check-spec-coverage.ts')], options)
+  t.match(result, { status: 1, stderr: /A1 is the id of more than one rule/ })
 })

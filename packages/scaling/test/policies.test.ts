@@ -392,34 +392,46 @@ const courseOf = (driver: Pick<PolicyDriver<unknown>, 'changes'>) =>
   driver.changes.map(({ at, to }) => `${Math.round(at)}s:${to}`).join(' ')
 
 for (const [title, run, expected] of [
-  ['K1 the target is 70 % of the concurrency level', () => kpa().hold(70, 200), '0s:1 2s:10'],
-  ['K1 a lower target counts', () => kpa({ target: 5, targetUtilizationPercentage: 100 }).hold(70, 9), '0s:1 2s:14'],
-  ['K1 a higher target does not', () => kpa({ target: 50 }).hold(70, 9), '0s:1 2s:10'],
-  ['K1 rps counts arrivals', () => kpa({ metric: 'rps', target: 10 }).hold(70, 9), '0s:1 2s:5'],
-  ['K2 a small rise follows the stable window', () => kpa().hold(70, 100).hold(84, 99), '0s:1 2s:10 102s:11 132s:12'],
+  ['KP1 the target is 70 % of the concurrency level', () => kpa().hold(70, 200), '0s:1 2s:10'],
+  ['KP1 a lower target counts', () => kpa({ target: 5, targetUtilizationPercentage: 100 }).hold(70, 9), '0s:1 2s:14'],
+  ['KP1 a higher target does not', () => kpa({ target: 50 }).hold(70, 9), '0s:1 2s:10'],
+  ['KP1 rps counts arrivals', () => kpa({ metric: 'rps', target: 10 }).hold(70, 9), '0s:1 2s:5'],
+  ['KP2 a small rise follows the stable window', () => kpa().hold(70, 100).hold(84, 99), '0s:1 2s:10 102s:11 132s:12'],
   // The weights of 2, 4 and 6 seconds add up to 0.36, 0.59 and 0.74.
   [
-    'K2 weights favour recent seconds',
+    'KP2 weights favour recent seconds',
     () => kpa({ aggregation: 'weighted-exponential', panicWindowPercentage: 100 }).hold(70, 6),
     '0s:1 2s:4 4s:6 6s:8',
   ],
-  ['K3 a large rise follows the panic window', () => kpa().hold(7, 100).hold(70, 20), '0s:1 102s:4 104s:7 106s:10'],
-  ['K3 panic holds its peak for a window', () => kpa().hold(70, 2).hold(0, 62), '0s:1 2s:10 64s:5'],
-  ['K4 a tick at most halves the instances', () => kpa().hold(70, 2).hold(0, 99), '0s:1 2s:10 64s:5 66s:2 68s:1 70s:0'],
-  ['K4 the scale-up rate limits growth', () => kpa({ maxScaleUpRate: 3 }).hold(70, 9), '0s:1 2s:3 4s:9 6s:10'],
-  ['K5 the delay keeps the maximum', () => kpa({ scaleDownDelaySecs: 30 }).hold(70, 2).hold(0, 99), '0s:1 2s:10 92s:5'],
-  ['K6 the last instance stops when the window is empty', () => kpa().hold(1, 10).hold(0, 200), '0s:1 70s:0'],
-  ['K6 retention keeps it longer', () => kpa({ scaleToZeroRetentionSecs: 30 }).hold(1, 10).hold(0, 200), '0s:1 100s:0'],
+  ['KP3 a large rise follows the panic window', () => kpa().hold(7, 100).hold(70, 20), '0s:1 102s:4 104s:7 106s:10'],
+  ['KP3 panic holds its peak for a window', () => kpa().hold(70, 2).hold(0, 62), '0s:1 2s:10 64s:5'],
   [
-    'K6 the window starts again after zero',
+    'KP4 a tick at most halves the instances',
+    () => kpa().hold(70, 2).hold(0, 99),
+    '0s:1 2s:10 64s:5 66s:2 68s:1 70s:0',
+  ],
+  ['KP4 the scale-up rate limits growth', () => kpa({ maxScaleUpRate: 3 }).hold(70, 9), '0s:1 2s:3 4s:9 6s:10'],
+  [
+    'KP5 the delay keeps the maximum',
+    () => kpa({ scaleDownDelaySecs: 30 }).hold(70, 2).hold(0, 99),
+    '0s:1 2s:10 92s:5',
+  ],
+  ['KP6 the last instance stops when the window is empty', () => kpa().hold(1, 10).hold(0, 200), '0s:1 70s:0'],
+  [
+    'KP6 retention keeps it longer',
+    () => kpa({ scaleToZeroRetentionSecs: 30 }).hold(1, 10).hold(0, 200),
+    '0s:1 100s:0',
+  ],
+  [
+    'KP6 the window starts again after zero',
     () => kpa({ panicThresholdPercentage: 1_000 }).hold(1, 10).hold(0, 91).hold(21, 9),
     '0s:1 70s:0 101s:1 103s:3',
   ],
-  ['K7 the initial scale holds until it is reached', () => kpa({ initialScale: 4 }).hold(1, 9), '0s:4 2s:2 4s:1'],
-  ['K7 the activation scale holds while there is load', () => kpa({ activationScale: 3 }).hold(1, 99), '0s:1 2s:3'],
-  ['K8 a new leader starts in panic mode', () => Object.assign(kpa(), { instances: 8 }).hold(1, 62), '62s:4'],
+  ['KP7 the initial scale holds until it is reached', () => kpa({ initialScale: 4 }).hold(1, 9), '0s:4 2s:2 4s:1'],
+  ['KP7 the activation scale holds while there is load', () => kpa({ activationScale: 3 }).hold(1, 99), '0s:1 2s:3'],
+  ['KP8 a new leader starts in panic mode', () => Object.assign(kpa(), { instances: 8 }).hold(1, 62), '62s:4'],
   [
-    'K9 an idle service can panic again when it has shrunk',
+    'KP9 an idle service can panic again when it has shrunk',
     () => kpa().hold(8, 2).hold(0, 57.7).hold(213, 0.5).hold(0, 7),
     '0s:1 2s:2 62s:3 64s:1 66s:2',
   ],
@@ -429,7 +441,7 @@ for (const [title, run, expected] of [
   })
 
 void t.test(
-  'K6 the instance stays for a window, although the leader sets a minimum only during the request',
+  'KP6 the instance stays for a window, although the leader sets a minimum only during the request',
   async t => {
     for (const isStartedAhead of [false, true]) {
       const driver = kpa().hold(1, 10).hold(0, 90)
@@ -442,7 +454,7 @@ void t.test(
   },
 )
 
-always('K9 skipped ticks change nothing', kpaPolicy, (driver, load, history) => {
+always('KP9 skipped ticks change nothing', kpaPolicy, (driver, load, history) => {
   const eager = replay(kpaPolicy, history).hold(load, 0.5).hold(0, 150, 0.4)
   const { changes } = driver.hold(load, 0.5).hold(0, 150)
   return (

@@ -303,7 +303,7 @@ t.test('L5 keeping a login alive', async t => {
     t.equal(decideKeepAlive({ offset, done }, NOW, expires).kind, kind, `offset ${offset}, done ${done}`)
 })
 
-t.test('J1 redirects to https', async t => {
+t.test('BS1 redirects to https', async t => {
   const rows: [method: string, query: string | null, port: number | undefined, status: number, location: string][] = [
     ['GET', null, undefined, 301, 'https://app.example/a'],
     ['HEAD', 'b=c', undefined, 301, 'https://app.example/a?b=c'],
@@ -314,7 +314,7 @@ t.test('J1 redirects to https', async t => {
     t.strictSame(redirectToHttps({ method, host: 'app.example', path: '/a', query, port }), { status, location })
 })
 
-t.test('J2 validates the bypass parameter of the interstitial page', async t => {
+t.test('BS2 validates the bypass parameter of the interstitial page', async t => {
   const bypass = 'x-waiter-bypass-interstitial='
   const rows: [query: string | null, isBypassed: boolean, rest: string | null][] = [
     [null, false, null],
@@ -337,7 +337,7 @@ t.test('J2 validates the bypass parameter of the interstitial page', async t => 
     t.strictSame(readInterstitialQuery(withBypass(query, NOW), NOW + 9_999), { isBypassed: true, rest: query || null })
 })
 
-t.test('J3 decides which requests get the interstitial page', async t => {
+t.test('BS3 decides which requests get the interstitial page', async t => {
   const browser = { interstitialSecs: 5, isOnTheFly: false, accept: 'text/html,*/*' }
   t.equal(wantsInterstitial(browser), true)
   t.equal(wantsInterstitial({ ...browser, interstitialSecs: 0 }), false)

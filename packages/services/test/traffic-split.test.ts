@@ -11,7 +11,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { complete, posted, postRefused } from './fixtures.ts'
 
-t.test('K1 validates traffic-split', async t => {
+t.test('TS1 validates traffic-split', async t => {
   for (const split of [
     { percent: 0 },
     { percent: 100, sticky: 'cookie' },
@@ -42,7 +42,7 @@ t.test('K1 validates traffic-split', async t => {
   })
 })
 
-t.test('K2 keys are distributed evenly (chi-squared over 100 bins)', async t => {
+t.test('TS2 keys are distributed evenly (chi-squared over 100 bins)', async t => {
   const PARTS = 100
   const KEYS = 100_000
   // 99 degrees of freedom: larger than this once in 10,000 times.
@@ -57,7 +57,7 @@ t.test('K2 keys are distributed evenly (chi-squared over 100 bins)', async t => 
   }
 })
 
-t.test('K2 any run of requests without a sticky key is split close to the requested ratio', async t => {
+t.test('TS2 any run of requests without a sticky key is split close to the requested ratio', async t => {
   const input = fc.record({
     percent: fc.integer({ min: 0, max: 100 }),
     from: fc.integer({ min: 0, max: 2 ** 32 }),
@@ -76,7 +76,7 @@ t.test('K2 any run of requests without a sticky key is split close to the reques
   t.end()
 })
 
-t.test('K3 a key always gets the same version, and raising the percentage moves no key back', async t => {
+t.test('TS3 a key always gets the same version, and raising the percentage moves no key back', async t => {
   const input = fc.record({
     token: fc.string(),
     key: fc.string(),
@@ -97,7 +97,7 @@ t.test('K3 a key always gets the same version, and raising the percentage moves 
   t.ok(isForNewest(SPLIT_BUCKETS - 1, { percent: 100 }))
 })
 
-t.test('K4 reads and names the split cookie', async t => {
+t.test('TS4 reads and names the split cookie', async t => {
   const name = splitCookieName('app')
   t.ok(name.startsWith(SPLIT_COOKIE_PREFIX))
   t.not(name, splitCookieName('app2'))

@@ -1,4 +1,4 @@
-/** The algorithm of the Knative Pod Autoscaler (rules K1 to K9). Routers play the part of its activator. */
+/** The algorithm of the Knative Pod Autoscaler (rules KP1 to KP9). Routers play the part of its activator. */
 import { countOf } from '@waiter/base'
 import type { KpaSettings, PolicyInput, ScaleDecision, ScalingPolicy } from '../scaling-policy.ts'
 import { clamp, conclude, decideWithinBounds } from './decision.ts'
