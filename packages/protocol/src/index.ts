@@ -7,6 +7,9 @@
  * - `rpc/`: authenticated gRPC, and the store as a remote service.
  * - `generated/`: the messages of `proto/`.
  */
+
+export { type ReadClock, watchClocks } from './clocks/clock-watch.ts'
+export { describeClocks, findBetterLeaders } from './clocks/judge-clocks.ts'
 export {
   AnnounceRequest,
   AnnounceResponse,
@@ -71,6 +74,15 @@ export type {
 export type { CallSuspect, LeaderQuestions } from './link/leader-questions.ts'
 export type { PeerChange } from './link/peer-change.ts'
 export {
+  addRouteNews,
+  createRouteNews,
+  LIMITED_ROUTES_MAX,
+  OTHER_ROUTE,
+  type RouteNews,
+  type RouteOrders,
+  type RouteRow,
+} from './link/route-rows.ts'
+export {
   fromInstancesChange,
   fromLoadRow,
   fromNeed,
@@ -89,7 +101,6 @@ export {
   toUse,
 } from './link/wire.ts'
 export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
-export { serveTasks, TaskClients } from './rpc/task-calls.ts'
 export { type BuildCall, callBuild, openRunningBuilds, type RunningBuilds, serveBuilds } from './rpc/build-calls.ts'
 export {
   type ClientCall,
@@ -102,8 +113,6 @@ export {
 export { channelOptions } from './rpc/channel-options.ts'
 export { ClientPool } from './rpc/client-pool.ts'
 export { createRpcClients, type RpcClients } from './rpc/clients.ts'
-export { type ReadClock, watchClocks } from './clocks/clock-watch.ts'
-export { describeClocks, findBetterLeaders } from './clocks/judge-clocks.ts'
 export { createClockReader } from './rpc/clock-reader.ts'
 export { type ClusterCalls, createClusterCalls } from './rpc/cluster-client.ts'
 export {
@@ -118,6 +127,7 @@ export { ControlDirectory } from './rpc/control-directory.ts'
 export { type ControlLocator, leaderChange, onlyControl } from './rpc/control-locator.ts'
 export type { FailureReason, InstanceCounts, StandbyCounts, StartReason } from './rpc/control-measures.ts'
 export { CoordinatorServiceService } from './rpc/coordinator-service.ts'
+export { DiskClients, serveDisk } from './rpc/disk-calls.ts'
 export {
   HistoryClients,
   type HistoryFolder,
@@ -134,5 +144,5 @@ export { type ClusterReleases, createReleaseHandlers, type HeldReleases } from '
 export { createRemoteStore } from './rpc/remote-store.ts'
 export { type RpcServer, type RpcService, startRpcServer } from './rpc/rpc-server.ts'
 export { serveStream } from './rpc/serve-stream.ts'
+export { serveTasks, TaskClients } from './rpc/task-calls.ts'
 export { TurnLimit } from './rpc/turn-limit.ts'
-export { DiskClients, serveDisk } from './rpc/disk-calls.ts'

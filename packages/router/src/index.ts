@@ -6,7 +6,7 @@
  *   `schedules/`: makes scheduled calls.
  * - `gates/`: the admission checks. `request/`: forwards a request on a slot.
  * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: reports of other routers.
- * - `services/`: the state of each service.
+ * - `services/`: the state of each service. `routes/`: sorts its requests by route and client, and measures the routes.
  * - `agent/`: reports load to the leader and applies its assignments. `peers/`: lends slots to other routers.
  * - `errors/`: Waiter's own responses.
  * - `access-log/`, `client/` (the context of a request), `metrics/`, `questions/` (to other routers), `tokens/`.
@@ -58,6 +58,7 @@ export { createApiUrlBuilder, createWaiterHostTest, withServiceAddresses } from 
 export { askRouters, type GoalState, type Questions, type UsageRow } from './questions/questions.ts'
 export { instanceHeaders, outcomeHeaders } from './request/backend-debug-headers.ts'
 export { BackendFields, WITHOUT_CLIENT } from './request/backend-fields.ts'
+export { ClientAddresses } from './request/client-address.ts'
 export { createPeerTest, FORWARDED_FIELDS, ForwardedFields } from './request/forwarded-fields.ts'
 export { SESSION_COOKIE_CHARS_MAX, SessionCookies } from './request/session-cookies.ts'
 export type { SpanEnd, Tracer } from './request/tracer.ts'

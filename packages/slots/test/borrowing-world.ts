@@ -2,6 +2,7 @@ import { createPrng, type Prng } from '@waiter/base'
 import {
   type BorrowedInstance,
   BorrowedSlot,
+  type ClientShare,
   DEFAULT_EJECTION,
   ExpectedRouters,
   QueuedRequest,
@@ -66,6 +67,7 @@ export class Request extends QueuedRequest {
     const { world, router } = this
     this.answers += 1
     this.slot = slot
+    this.share?.addInFlight(1)
     world.onStart(slot.instanceId)
     router.running.add(this)
     router.begun += 1
@@ -85,6 +87,7 @@ export class Request extends QueuedRequest {
     this.endedAtMs = world.nowMs
     world.onEnd(slot.instanceId)
     router.running.delete(this)
+    this.share?.addInFlight(-1)
     router.release(slot, status)
   }
 }
@@ -156,9 +159,10 @@ export class ModelRouter implements SharedService {
     this.borrower = new SlotBorrower({ ...shared, onNews: () => world.after(0, () => this.#flush()) })
   }
 
-  accept(serviceMs: number, flow: number): Request {
+  accept(serviceMs: number, flow: number, share?: ClientShare): Request {
     this.isAskedFor = true
     const request = new Request(this.#world, this, serviceMs, flow)
+    request.share = share
     const slot = this.machine.reserve(this.#world.nowMs)
     if (slot !== undefined) request.granted(slot)
     else this.machine.enqueue(request, Number.POSITIVE_INFINITY, 0, request.arrivedAtMs, flow)

@@ -9,6 +9,7 @@ import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
 import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { NO_NEWS, updateQueueOrder } from '../services/queue-order.ts'
+import { updateRouteOrders } from '../services/route-orders.ts'
 import { GOODBYE_MS } from '../services/service-ending.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
@@ -118,6 +119,7 @@ export class ServiceReviewer {
   review(service: ManagedService, nowMs: number): number {
     this.#stays.beginReview(service)
     const nextMs = this.#reconcile(service, nowMs)
+    for (const routerId of updateRouteOrders(service)) this.#state.sessions.get(routerId)?.markDirty(service.id)
     return Math.min(nextMs, this.#stays.endReview(service), this.#reviewQueueOrder(service, nowMs))
   }
 

@@ -14,6 +14,7 @@ export function observeCapacity(
 ): void {
   const { loads, scaler, definition } = service
   const work = loads.work.take(traffic?.arrivals ?? 0, nowMs)
+  const routes = loads.takeRoutes(nowMs)
   const control = controlOf(service)
   const isUsed = service.capacity !== undefined || control === 'level' || loads.outstanding + work.answers > 0
   if (scaler.policyName !== 'adaptive' || traffic === undefined || !loads.isWorkKnown || !isUsed) {
@@ -26,6 +27,7 @@ export function observeCapacity(
   const seen: Observation = {
     seconds: service.capacity === undefined ? 0 : scaler.secondsSinceDecision(nowMs),
     work,
+    routes,
     pending,
     streams: Math.max(0, loads.outstanding - loads.waiting - pending),
     waiting: loads.waiting,

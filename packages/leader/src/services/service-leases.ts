@@ -12,7 +12,7 @@ const NO_INSTANCES: readonly InstanceId[] = []
 /** Builds one router's assignment for a service. */
 export function leasesOf(
   service: ManagedService,
-  { routerId, lenderIds = [] }: Subscriber,
+  { routerId, lenderIds = [], routeOrders }: Subscriber,
   assigned: readonly AssignedInstance[],
 ): ServiceLeases {
   const leases: InstanceLease[] = []
@@ -39,7 +39,16 @@ export function leasesOf(
   const summary = awaitsVerdict(service) ? { ...summarizeService(service), problem: null } : summarizeService(service)
   const { definition } = service
   const { isNewestFirst } = service.queueOrder
-  const common = { definition, leases, summary, waitingElsewhere, isNewestFirst, closingInstanceIds, lenderIds }
+  const common = {
+    definition,
+    leases,
+    summary,
+    waitingElsewhere,
+    isNewestFirst,
+    closingInstanceIds,
+    lenderIds,
+    routeOrders,
+  }
   if (definition.effective.affinity === undefined) return common
   return { ...common, sessionInstances: listSessionInstances(service, routerId) }
 }

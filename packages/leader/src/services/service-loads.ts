@@ -8,11 +8,13 @@ import {
   withEntry,
 } from '@waiter/base'
 import type { ServiceLoadRow } from '@waiter/protocol'
-import type { Hang } from '@waiter/scaling'
+import type { Hang, RouteWork } from '@waiter/scaling'
+import { RouteTotals } from './route-totals.ts'
 import { countFailuresInRow, type KnownInstances, type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 import { WorkTotals } from './work-totals.ts'
 
+const NO_ROUTES: never[] = []
 const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
 /** Twice the highest `max-instances`. Instances that have ended are the first to be dropped. */
 const SESSION_TIMES_MAX = 4_000
@@ -29,6 +31,10 @@ export class ServiceLoads {
   readonly work: WorkTotals = new WorkTotals()
   /** The routers that do not report their work, because they run a release before 0.4.0. */
   #unmeasured = 0
+  /** The routers that report no routes, because they run a release before 0.5.0. */
+  #unsorted = 0
+  /** Undefined while no route has requests or news. */
+  #routes: RouteTotals | undefined
   /** The routers that have hanging requests. Every review asks for those, and there are rarely any. */
   #hanging = 0
   #lastSessionMs: BoundedMap<InstanceId, Millis> | undefined
@@ -42,6 +48,11 @@ export class ServiceLoads {
   /** True if `work` covers all requests. */
   get isWorkKnown(): boolean {
     return this.#unmeasured === 0
+  }
+
+  /** True if all routers sort their requests into routes, and obey a limit on routes. */
+  get areRoutesKnown(): boolean {
+    return this.#unsorted === 0
   }
 
   get outstanding(): number {
@@ -147,6 +158,9 @@ export class ServiceLoads {
     else this.#meter.add(known, row, elapsedMs)
     if (row.work !== undefined) this.work.add(known?.work, row.work, row.isFirst === true, elapsedMs, nowMs)
     this.#unmeasured += Number(row.work === undefined) - Number(known !== undefined && known.work === undefined)
+    this.#unsorted += Number(row.knowsRoutes !== true) - Number(known?.knowsRoutes === false)
+    if (row.routes?.length) this.#routes ??= new RouteTotals()
+    this.#routes?.set(routerId, row.routes ?? NO_ROUTES, nowMs)
     this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
     if (this.#waiting === 0) this.#waitingSinceMs = nowMs
     this.#waiting += row.waiting - (known?.waiting ?? 0)
@@ -168,6 +182,18 @@ export class ServiceLoads {
     return this.#meter.take(this, nowMs)
   }
 
+  /** Returns the routes that have requests, or news since the last call. */
+  takeRoutes(nowMs: Millis): readonly RouteWork[] {
+    const routes = this.#routes?.take(nowMs) ?? NO_ROUTES
+    if (this.#routes?.isEmpty) this.#routes = undefined
+    return routes
+  }
+
+  /** Returns the requests that are in flight or wait on these routes, for each router that has any. */
+  demandOn(routes: readonly string[]): ReadonlyMap<RouterId, number> {
+    return this.#routes?.demandOn(routes) ?? NO_ENTRIES
+  }
+
   /** Removes a router's load when it stops following the service. Its requests count as ended. */
   drop(routerId: RouterId, nowMs: Millis): void {
     const row = this.#rows.get(routerId)
@@ -178,6 +204,8 @@ export class ServiceLoads {
       if (sessionIdleMs === 0) this.#noteSession(instanceId, nowMs)
     if (row.work === undefined) this.#unmeasured -= 1
     else this.work.drop(row.work, nowMs)
+    if (!row.knowsRoutes) this.#unsorted -= 1
+    this.#routes?.drop(routerId, nowMs)
     this.#outstanding -= row.outstanding
     this.#waiting -= row.waiting
     this.#noteFailing(routerId, false)

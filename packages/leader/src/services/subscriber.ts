@@ -1,4 +1,5 @@
 import type { Millis, RouterId } from '@waiter/base'
+import type { RouteOrders } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
 
 interface SentVersion {
@@ -15,6 +16,8 @@ export class Subscriber {
   interestedAtMs: Millis
   /** The routers from which this router may borrow slots. Undefined until they have been chosen. */
   lenderIds: readonly RouterId[] | undefined
+  /** Only `updateRouteOrders` changes them. */
+  routeOrders: RouteOrders | undefined
   /** Identifies the router's connection to which the definition and versions below were sent. */
   #session: symbol | undefined
   #definition: ServiceDefinition | undefined

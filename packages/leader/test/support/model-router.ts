@@ -1,11 +1,11 @@
 import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
-import type { ServiceLoadRow, ServiceUseRow } from '@waiter/protocol'
+import type { RouteOrders, ServiceLoadRow, ServiceUseRow } from '@waiter/protocol'
 import { type ServiceDefinition, type TokenRecord, tokenEtag } from '@waiter/services'
 import type { AssignedInstance, AttachResponse } from '../../../protocol/src/generated/waiter/v1/coordinator.ts'
 import type { Leader } from '../../src/leader/leader.ts'
 import type { RouterSession } from '../../src/state/router-session.ts'
 
-const NO_TRAFFIC = { finished: 0, failed: 0, latencyCounts: [] }
+const NO_TRAFFIC = { finished: 0, failed: 0, latencyCounts: [], knowsRoutes: true }
 
 /** The token through which model routers reach services, whatever they are. */
 export const TOKEN = 'a-token'
@@ -32,7 +32,7 @@ interface ModelService {
   total: number
   lastRequestMs: number
   /** What came of its requests, as the test wants it. */
-  traffic: Pick<ServiceLoadRow, 'finished' | 'failed' | 'latencyCounts' | 'work'>
+  traffic: Pick<ServiceLoadRow, 'finished' | 'failed' | 'latencyCounts' | 'work' | 'routes' | 'knowsRoutes'>
 }
 
 /**
@@ -51,6 +51,7 @@ export class ModelRouter {
   /** What the leader said last of requests that wait at other routers. */
   readonly waitingElsewhere = new Map<ServiceId, number>()
   readonly isNewestFirst = new Map<ServiceId, boolean>()
+  readonly routeOrders = new Map<ServiceId, RouteOrders | undefined>()
   /** Instances that the leader said are stopped in a moment. */
   readonly closing = new Map<ServiceId, readonly InstanceId[]>()
   /** Why the leader said that no further instance can be started; empty: nothing of that. */
@@ -214,6 +215,7 @@ export class ModelRouter {
       for (const upsert of upserts) this.startTroubles.set(upsert.serviceId, upsert.summary?.startTrouble ?? '')
       for (const upsert of upserts) this.waitingElsewhere.set(upsert.serviceId, upsert.waitingElsewhere)
       for (const upsert of upserts) this.isNewestFirst.set(upsert.serviceId, upsert.isNewestFirst)
+      for (const upsert of upserts) this.routeOrders.set(upsert.serviceId, upsert.routeOrders)
       for (const upsert of upserts) this.#told(upsert).lenders = upsert.lenderIds
       for (const upsert of upserts) this.#apply(this.#told(upsert), upsert.instances)
       const gone = full

@@ -3,6 +3,7 @@ import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { SessionUpdate } from '../generated/waiter/v1/coordinator.ts'
 import type { PeerChange } from './peer-change.ts'
+import type { RouteOrders, RouteRow } from './route-rows.ts'
 
 /** A token through which a service was reached, with the token version that was read. */
 export interface SourceToken {
@@ -130,6 +131,7 @@ export interface ServiceLeases {
   readonly waitingElsewhere?: number
   /** True while clients are giving up, so that the newest requests are served first. */
   readonly isNewestFirst?: boolean
+  readonly routeOrders?: RouteOrders | undefined
   /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   readonly closingInstanceIds?: readonly InstanceId[]
   /** The other routers that lend slots of this service. */
@@ -191,6 +193,10 @@ export interface ServiceLoadRow {
   readonly work?: WorkRow | undefined
   /** The instances at which requests have ended since the last report, or hang. */
   readonly outcomes?: readonly OutcomeRow[]
+  /** True if the router sorts requests into routes under pressure. Routers of releases before 0.5.0 do not. */
+  readonly knowsRoutes?: boolean
+  /** The routes that have requests, or news since the last report. */
+  readonly routes?: readonly RouteRow[]
 }
 
 /** How one router's requests have ended at an instance since its last report, also on borrowed slots. */
@@ -225,7 +231,10 @@ export interface WorkRow {
   readonly answerSquares: number
   /** The sum of the router's event loop lags at those answers. Each lag has made an answer's time longer. */
   readonly lagMs: number
-  /** The requests whose client gave up before a response head, in the queue or at an instance. */
+  /**
+   * The requests whose client gave up before a response head, in the queue or at an instance. With `auto-tune`, a head
+   * counts only once a byte of the body has followed.
+   */
   readonly left: number
   /** Those of `left` that an instance had. */
   readonly dropped: number

@@ -55,6 +55,7 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
     summary: toSummary(message.summary),
     waitingElsewhere: message.waitingElsewhere,
     ...(message.isNewestFirst && { isNewestFirst: true }),
+    ...(message.routeOrders && { routeOrders: message.routeOrders }),
     closingInstanceIds: message.closingInstanceIds,
     lenderIds: message.lenderIds,
     ...(message.sessionInstances.length > 0 && { sessionInstances: message.sessionInstances }),
@@ -102,6 +103,10 @@ export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): pro
     summary: fromSummary(service.summary),
     waitingElsewhere: service.waitingElsewhere ?? 0,
     isNewestFirst: service.isNewestFirst === true,
+    routeOrders: service.routeOrders && {
+      ...service.routeOrders,
+      limitedRoutes: [...service.routeOrders.limitedRoutes],
+    },
     closingInstanceIds: [...(service.closingInstanceIds ?? [])],
     lenderIds: [...(service.lenderIds ?? [])],
     sessionInstances: (service.sessionInstances ?? []).map(one => ({ ...one, lenderIds: [...one.lenderIds] })),
@@ -177,6 +182,8 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
     outstandingMs: row.outstandingMs ?? 0,
     work: row.work,
     outcomes: [...(row.outcomes ?? [])],
+    knowsRoutes: row.knowsRoutes ?? false,
+    routes: [...(row.routes ?? [])],
   }
 }
 

@@ -107,6 +107,10 @@ export interface ForwardTarget {
    * which may set it.
    */
   readonly replacedLocation?: string | undefined
+  /** Called when the last byte of a request body has gone to the backend. */
+  onRequestSent?(): void
+  /** Called before the first byte of the response body goes to the client. */
+  onResponseBody?(): void
   /** Called with the response's trailers, if it has any and both protocols carry them, before they go to the client. */
   onResponseTrailers?(get: HeaderGetter): void
   /** Called exactly once per `forward()`. */
@@ -117,8 +121,9 @@ export interface ForwardTarget {
    * immediately, and the application cannot know how long the backend stays busy.
    *
    * @param status the status of a response head that an HTTP/1.1 backend sent after the outcome, if it sent one
+   * @param hasAnswered true if such a backend went on to send a part of the body, or to end its response
    */
-  onBackendFree?(status?: number): void
+  onBackendFree?(status?: number, hasAnswered?: boolean): void
 }
 
 /** A response that the proxy generates itself. */

@@ -9,7 +9,7 @@ export interface AbandonedRequestOptions {
   /** The longest wait for the backend to finish. */
   readonly timeoutMs: number
   /** Called when the backend has finished the request, or on timeout, with the status of a late response head. */
-  readonly onFree: (status?: number) => void
+  readonly onFree: (status?: number, hasAnswered?: boolean) => void
 }
 
 /**
@@ -70,7 +70,7 @@ export class AbandonedRequest implements UpstreamHandler {
   }
 
   onEnd(): void {
-    this.#finish()
+    this.#finish(true)
   }
 
   onTimeout(): void {
@@ -78,15 +78,15 @@ export class AbandonedRequest implements UpstreamHandler {
   }
 
   onBroken(): void {
-    this.#options.onFree(this.#lateStatus)
+    this.#options.onFree(this.#lateStatus, this.#answerBytes > 0)
   }
 
   onConnected(): void {}
   onTunnelBytes(): void {}
   onDrain(): void {}
 
-  #finish(): void {
+  #finish(hasEnded = false): void {
     this.#connection.destroy()
-    this.#options.onFree(this.#lateStatus)
+    this.#options.onFree(this.#lateStatus, hasEnded || this.#answerBytes > 0)
   }
 }

@@ -117,7 +117,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
     this.#detach()?.destroy()
   }
 
-  abandon(isAnswering: boolean, timeoutMs: number, onFree: (status?: number) => void): boolean {
+  abandon(isAnswering: boolean, timeoutMs: number, onFree: (status?: number, hasAnswered?: boolean) => void): boolean {
     // The head may be buffered until the body starts. If nothing has been written yet, the backend is not working on
     // this request, so there is nothing to wait for.
     if (this.#writes === 0) return false

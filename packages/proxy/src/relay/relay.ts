@@ -75,6 +75,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
    */
   #isRepeated: boolean
   #hasSent = false
+  #hasResponseBody = false
   #lastPendingBytes = 0
   /** The timer wheel's tick from which the interval until the next `onProgress` call is measured. */
   #untoldSinceTick: number
@@ -173,7 +174,10 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
 
   onRequestEnd(trailers: readonly HeaderField[] | null): void {
     if (this.#tunnel !== null) this.#tunnel.halfClose('client')
-    else if (!this.#isOver()) this.#upstream.sendEnd(trailers)
+    else if (!this.#isOver()) {
+      this.#target.onRequestSent?.()
+      this.#upstream.sendEnd(trailers)
+    }
   }
 
   onRequestMalformed(detail: string): void {
@@ -243,6 +247,10 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   }
 
   onBody(bytes: Buffer, start: number, end: number): void {
+    if (!this.#hasResponseBody && this.#stage === Stage.STREAMING && end > start) {
+      this.#hasResponseBody = true
+      this.#target.onResponseBody?.()
+    }
     if (this.#stage === Stage.STREAMING) this.#client.writeBody(bytes, start, end)
     else this.#tunnel?.passToClient(bytes, start, end)
   }
@@ -494,7 +502,9 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     const isBusy =
       isAtWork &&
       target.onBackendFree !== undefined &&
-      this.#upstream.abandon(isAnswering, this.#abandonedTimeoutMs(), status => target.onBackendFree?.(status))
+      this.#upstream.abandon(isAnswering, this.#abandonedTimeoutMs(), (status, hasAnswered) =>
+        target.onBackendFree?.(status, hasAnswered),
+      )
     this.#report(isBusy ? { ...outcome, isBackendBusy: true } : outcome, isExchangeOver)
   }
 

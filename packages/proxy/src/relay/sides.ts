@@ -136,7 +136,7 @@ export interface RelayUpstream {
    * cannot be detected, or the backend has nothing to do. Otherwise `onFree` is called once, at the latest after
    * `timeoutMs`.
    */
-  abandon(isAnswering: boolean, timeoutMs: number, onFree: (status?: number) => void): boolean
+  abandon(isAnswering: boolean, timeoutMs: number, onFree: (status?: number, hasAnswered?: boolean) => void): boolean
   writeTunnel(bytes: Buffer, start: number, end: number): void
   endTunnel(): void
   finishTunnel(isClean: boolean): void

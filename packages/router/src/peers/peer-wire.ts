@@ -20,7 +20,7 @@ export function fromNeed(need: SlotNeed): proto.SlotNeed {
   return {
     ...need,
     pinnedTo: need.pinnedTo ?? '',
-    waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })),
+    waiting: need.waiting.map(waiter => ({ ...waiter, standing: waiter.standing, leftMs: fromLeft(waiter.leftMs) })),
   }
 }
 
@@ -32,13 +32,18 @@ export function toNeed(message: proto.SlotNeed): SlotNeed {
   return {
     ...message,
     pinnedTo: message.pinnedTo || undefined,
-    waiting: message.waiting.map(({ ageMs, priority, flow, leftMs }) => ({
-      ageMs: Number.isFinite(ageMs) ? Math.max(0, ageMs) : 0,
+    waiting: message.waiting.map(({ ageMs, priority, flow, leftMs, standing }) => ({
+      ageMs: toAge(ageMs),
       priority,
       flow,
       leftMs: leftMs > 0 ? leftMs : Number.POSITIVE_INFINITY,
+      ...(standing && { standing: { ...standing, turnAgeMs: toAge(standing.turnAgeMs) } }),
     })),
   }
+}
+
+function toAge(ageMs: number): number {
+  return Number.isFinite(ageMs) ? Math.max(0, ageMs) : 0
 }
 
 /**

@@ -25,6 +25,7 @@ import { type CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
 import type { ForeignPages } from '../gates/foreign-pages.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
 import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
+import type { ClientAddresses } from '../request/client-address.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
 import type { RequestSession } from '../request/request-session.ts'
@@ -69,6 +70,7 @@ export interface PipelineOptions {
   readonly authentication: Pick<RequestAuthentication, 'identityProvider' | 'onlyPrincipal'>
   readonly entitlements: Entitlements
   readonly clientFacts: ClientFacts
+  readonly clientAddresses: ClientAddresses
   readonly foreignPages: ForeignPages
   readonly cors: CorsGate
   readonly backendFields: BackendFields
@@ -130,6 +132,11 @@ export class Pipeline {
       accessLog: options.accessLog,
       responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),
       requestLinesOf: request => options.backendFields.linesOf(request),
+      // With a single user, everybody is logged in as that user.
+      clientOf: ({ identity, exchange }) =>
+        identity === undefined || options.authentication.onlyPrincipal !== null
+          ? options.clientAddresses.of(exchange)
+          : identity.principal,
       asyncRequests: options.asyncRequests,
       needService: (runtime, descriptor) => {
         this.waiting.add(runtime)

@@ -57,6 +57,10 @@ export class RoutedSession implements RequestSession {
     this.#countOn(instanceId)
   }
 
+  get key(): string | undefined {
+    return this.#sought.key
+  }
+
   takeSlot(request: QueuedRequest, slot: Slot): string | undefined {
     if (this.instanceId !== undefined) {
       // A borrowed slot shortens the queue without a call to the runtime.

@@ -5,6 +5,7 @@ import type { FailureKind } from '@waiter/services'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
 import { isBusyStatus } from '../errors/grpc.ts'
+import { isRefusal, type RouteTicket } from '../routes/route-ticket.ts'
 import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import {
   isBrokenOff,
@@ -60,6 +61,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   #isOver = false
   /** True while an instance has the request and has sent no response head. */
   #isPending = false
+  /** Set if the request has been sorted into a route. */
+  #ticket: RouteTicket | undefined
+  #hasResponseBody = false
   /** True if the instance is still working although no client waits for its response. */
   #isAbandoned = false
   /** The slot to release and the outcome to count once the instance finishes an abandoned request. */
@@ -90,10 +94,23 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
       const leftMs = Math.max(0, totalTimeoutMs - (nowMs - exchange.arrivedAtMs))
       this.#cancelTotalTimer = this.environment.schedule(leftMs, this.#onTotalTimeout.bind(this))
     }
-    const { machine } = runtime
-    const slot = this.pinnedTo === undefined ? machine.reserve(nowMs) : machine.reservePinned(this.pinnedTo, nowMs)
+    if (this.load.routes?.observeArrival(runtime.counts.outstanding, nowMs)) this.#sort(nowMs)
+    const slot = this.#reserve(nowMs)
     if (slot === undefined) this.#wait(this.parts.load === undefined ? 0 : NO_WAKE_PRIORITY)
     else this.#forward(slot, nowMs)
+  }
+
+  #reserve(nowMs: number): Slot | undefined {
+    const { machine } = this.parts.runtime
+    if (this.pinnedTo !== undefined) return machine.reservePinned(this.pinnedTo, nowMs)
+    return machine.holds(this) ? undefined : machine.reserve(nowMs)
+  }
+
+  #sort(nowMs: number): void {
+    const { parts } = this
+    const sessionKey = this.pinnedTo === undefined ? parts.session?.key : undefined
+    this.#ticket = this.load.routes?.sort(parts.exchange.head, this.environment.clientOf(parts), sessionKey, nowMs)
+    this.share = this.#ticket?.client
   }
 
   granted(slot: Slot): void {
@@ -109,6 +126,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     this.#isPending = true
     this.load.work?.begin(nowMs)
+    this.#ticket?.send(slot.instanceId, nowMs)
     if (!this.#isApart) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
     exchange.forward(this)
   }
@@ -135,7 +153,17 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const { work } = this.load
     if (work === undefined) return
     work.left += 1
-    if (this.#isPending) work.dropped += 1
+    if (this.#isPending || this.answeredAtMs !== NEVER) work.dropped += 1
+    if (this.#ticket === undefined) return
+    const waitedMs = this.environment.nowMs() - this.parts.exchange.arrivedAtMs
+    this.#ticket.onLeft(waitedMs)
+    this.parts.runtime.machine.noteLeft(waitedMs)
+  }
+
+  /** True if the client has only a head so far. Only `auto-tune` takes that for no answer. */
+  get #hasOnlyHead(): boolean {
+    if (this.#isPending || this.#hasResponseBody || this.answeredAtMs === NEVER) return false
+    return this.load.routes !== undefined && this.#asyncWork === undefined && this.#lasting?.isTunnel !== true
   }
 
   failed(failure: QueueFailure): void {
@@ -161,6 +189,11 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
 
   #wait(priority: number): void {
     const { runtime, descriptor } = this.parts
+    if (this.load.routes !== undefined) {
+      const nowMs = this.environment.nowMs()
+      this.load.routes.press(nowMs)
+      if (this.#ticket === undefined) this.#sort(nowMs)
+    }
     const flow = flowOf(descriptor.tokens.map(({ token }) => token))
     const refusal = runtime.machine.enqueue(this, this.#deadlineMs, priority, this.parts.exchange.arrivedAtMs, flow)
     if (refusal !== undefined) {
@@ -174,6 +207,27 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     // If the instances are taken away, the router asks for the service again, and must then name the request's tokens.
     else runtime.sourceTokens = descriptor.reference
     if (priority === RETRY_PRIORITY) this.environment.onRequeued(this)
+  }
+
+  onRequestSent(): void {
+    this.#ticket?.onUploaded(this.environment.nowMs())
+  }
+
+  onResponseBody(): void {
+    this.#hasResponseBody = true
+    if (!this.#ticket?.isAnsweredByBody) return
+    this.#ticket.judge(this.environment.nowMs())
+    this.parts.runtime.noteEarlyAnswer()
+  }
+
+  /** Tells the ticket of the head. The work of an upgraded connection or of a 202 response is not its route's. */
+  #noteHead(ticket: RouteTicket, status: number): void {
+    ticket.onHead(status, this.#lasting?.isTunnel === false)
+    if (status !== SWITCHING_PROTOCOLS && this.#asyncWork === undefined) return
+    ticket.judge(this.answeredAtMs)
+    ticket.close(this.answeredAtMs)
+    this.#ticket = undefined
+    this.parts.runtime.noteEarlyAnswer()
   }
 
   onResponseTrailers(get: HeaderGetter): void {
@@ -212,6 +266,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(get('content-type'))) this.#openStream()
     if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.#countOutcome(status >= 500)
+    if (this.#ticket !== undefined) this.#noteHead(this.#ticket, status)
     this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
     const { accessLog } = this.environment
     if (accessLog === undefined) return
@@ -268,7 +323,8 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   }
 
   /** Frees the slot and counts the request as ended, once the instance has finished an abandoned request. */
-  onBackendFree(status?: number): void {
+  onBackendFree(status?: number, hasAnswered = false): void {
+    this.#ticket?.onBackendFree(status, hasAnswered, this.environment.nowMs())
     if (this.#isPending) {
       this.#endPending(status)
       // An instance that answers too late is slow, but it does not hang.
@@ -286,8 +342,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   onOutcome(outcome: Outcome): void {
     const slot = this.#slot
     if (outcome.kind !== 'completed' && outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
+    if (outcome.kind === 'client-gone' && (this.#isPending || this.#hasOnlyHead)) this.#countLeft()
+    this.#ticket?.onOutcome(outcome, this.grpcStatus, this.environment.nowMs())
     if (this.#isPending) {
-      if (outcome.kind === 'client-gone') this.#countLeft()
       const isFault = outcome.kind === 'failed-before-response' || outcome.kind === 'response-timeout'
       if (isFault || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS) this.#countOutcome(true)
       if (!this.#isAbandoned) this.#endPending(undefined)
@@ -343,6 +400,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.record(undefined, undefined, nowMs)
     this.parts.runtime.metrics.onStatus(status)
     if (status >= 400 && status < 500) this.#countClientError(status)
+    if (isRefusal(status, this.grpcStatus)) this.load.routes?.press(nowMs)
     // A gRPC backend reports UNAVAILABLE in a trailer, which counts like status 503.
     const isFailed = status >= 500 || this.#isBusy
     if (tunnelEnd === undefined) this.#tally(isFailed ? 'status' : undefined, nowMs)
@@ -396,6 +454,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const { runtime } = this.parts
     this.#slot = undefined
     runtime.release(slot, 'instance-error')
+    this.#ticket?.close(this.environment.nowMs())
     this.#tally(outcome.reason === 'request-stalled' ? 'stream-timeout' : 'broken')
     const isKnown = (): boolean => !isBrokenOff(outcome) || Boolean(runtime.summary?.recentFailure)
     afterFailureNews(this.environment, isKnown, () =>
@@ -432,6 +491,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
       this.#slot = undefined
       this.#endWithError(slot, 'generic-error', error)
     } else {
+      if (this.#hasOnlyHead) this.#countLeft()
       this.#problem = 'total-timeout'
       exchange.abort()
     }
@@ -442,6 +502,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.#isOver || !this.#stopWaiting()) return undefined
     this.#close()
     this.#endAllowedSilence()
+    this.#ticket?.close(this.environment.nowMs())
     this.load.finish()
     return this.parts
   }
@@ -529,6 +590,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
 
   #count(count: CountName, nowMs?: number): void {
     this.#endAllowedSilence()
+    this.#ticket?.close(nowMs ?? this.environment.nowMs())
     this.load.counts[count] += 1
     this.load.finish(nowMs)
   }

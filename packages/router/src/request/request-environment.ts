@@ -26,6 +26,8 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
    * like.
    */
   requestLinesOf(request: OutgoingParts): string
+  /** Names the client with which a request takes turns: its user, or else its address. */
+  clientOf(parts: ProxiedRequestParts): string
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
   needService(runtime: ServiceRuntime, descriptor: Descriptor): void

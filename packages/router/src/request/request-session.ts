@@ -8,6 +8,8 @@ export interface RequestSession {
   readonly instanceId: InstanceId | undefined
   /** True if the session had its instance before this request. */
   readonly isEstablished: boolean
+  /** Identifies a session that a header of the request names. */
+  readonly key?: string | undefined
   /**
    * Called with each slot that the request gets. Returns the lines to add to the response. Returns undefined if the
    * session keeps the slot for now; it then grants it again, or releases it and fails or restarts the request.

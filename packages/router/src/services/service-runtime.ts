@@ -1,5 +1,5 @@
 import { type Clock, type InstanceId, NO_ENTRIES, type ServiceId, withEntry } from '@waiter/base'
-import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
+import type { InstanceLease, RouteOrders, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
 import type { BackendProtocol } from '@waiter/proxy'
 import type { FailureKind, ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import {
@@ -15,6 +15,7 @@ import {
   type Slot,
 } from '@waiter/slots'
 import { ServiceMetrics } from '../metrics/service-metrics.ts'
+import { isTuned, ServiceRoutes } from '../routes/service-routes.ts'
 import { AllowedSilences } from './allowed-silences.ts'
 import { InstanceLoads } from './instance-loads.ts'
 import { InstanceOutcomes } from './instance-outcomes.ts'
@@ -113,6 +114,8 @@ export class ServiceRuntime implements SharedService {
   #metrics: ServiceMetrics | undefined
   #retries: RetryBudget | undefined
   #work: WorkMeter | undefined
+  /** Undefined unless the service has `auto-tune` and the policy `adaptive`. */
+  routes: ServiceRoutes | undefined
   readonly outcomes: InstanceOutcomes
   readonly allowedSilences: AllowedSilences = new AllowedSilences()
   readonly tunnels: OpenTunnels = new OpenTunnels()
@@ -161,6 +164,7 @@ export class ServiceRuntime implements SharedService {
     this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, this.#openedAtMs)
     this.outcomes = new InstanceOutcomes(this.#openedAtMs)
     this.sessions = definition.effective.affinity === undefined ? undefined : new ServiceSessions()
+    this.routes = isTuned(definition.effective, undefined) ? new ServiceRoutes() : undefined
     this.machine = new ReservationMachine({
       hasSessions: this.sessions !== undefined,
       loadBalancing: definition.effective['load-balancing'],
@@ -306,6 +310,8 @@ export class ServiceRuntime implements SharedService {
   /** Releases a slot to the next queued request, or returns it to the router that lent it. */
   release(slot: Slot, status: ReleaseStatus, nowMs: number = this.#clock.nowMs(), latencyMs = -1): void {
     if (slot instanceof BorrowedSlot) {
+      // A held request must pass first, so that it can reuse the slot.
+      this.#serveHeld()
       this.#listener.onBorrowedRelease(slot, status, latencyMs)
       this.armTimer()
     } else this.#releaseOwn(slot, status, nowMs, latencyMs)
@@ -386,7 +392,12 @@ export class ServiceRuntime implements SharedService {
   }
 
   /** Applies the leader's assignment: the instances, their slots, and whether the service can start at all. */
-  apply(definition: ServiceDefinition, leases: readonly InstanceLease[], summary: ServiceSummary | undefined): void {
+  apply(
+    definition: ServiceDefinition,
+    leases: readonly InstanceLease[],
+    summary: ServiceSummary | undefined,
+    orders?: RouteOrders,
+  ): void {
     const { waiting } = this.machine
     this.definition = definition
     this.backendProto = definition.effective['backend-proto']
@@ -398,7 +409,9 @@ export class ServiceRuntime implements SharedService {
     })
     this.leases = NO_ENTRIES
     for (const lease of leases) this.leases = withEntry(this.leases, lease.instanceId, lease)
-    this.machine.update(leases, this.#clock.nowMs())
+    const nowMs = this.#clock.nowMs()
+    this.routes = isTuned(definition.effective, orders) ? (this.routes ?? new ServiceRoutes()) : undefined
+    this.machine.update(leases, nowMs, this.routes?.follow(orders, nowMs))
     if (this.#refusal !== undefined) this.machine.fail(this.#refusal)
     else if (!summary?.problem) this.machine.clearFailure()
     this.#tellOfGrants(waiting)
@@ -411,6 +424,7 @@ export class ServiceRuntime implements SharedService {
     this.requestLines = undefined
     this.credentials = undefined
     this.outcomes.trim()
+    this.routes?.trim(this.#clock.nowMs())
     if (this.machine.wakeAtMs !== Number.POSITIVE_INFINITY) return
     this.#timer?.dispose()
     this.#timer = undefined
@@ -432,6 +446,29 @@ export class ServiceRuntime implements SharedService {
     if (isNewestFirst === this.machine.isNewestFirst) return
     this.machine.isNewestFirst = isNewestFirst
     this.#listener.onQueueChange(this)
+  }
+
+  /** Ends the limit on routes. Call it when there is no leader, because nobody else would end it. */
+  endRouteLimit(): void {
+    if (this.routes === undefined) return
+    const { waiting } = this.machine
+    const nowMs = this.#clock.nowMs()
+    this.machine.limitRoutes(this.routes.follow(undefined, nowMs), nowMs)
+    this.#tellOfGrants(waiting)
+    this.armTimer()
+  }
+
+  /** Reports an answer whose request stays open, such as a stream. Its route may have room for a held request now. */
+  noteEarlyAnswer(): void {
+    this.#listener.onTraffic(this)
+    if (this.machine.held > 0) this.armTimer()
+  }
+
+  #serveHeld(): void {
+    if (this.machine.held === 0) return
+    const { waiting } = this.machine
+    this.machine.serveHeld(this.#clock.nowMs())
+    this.#tellOfGrants(waiting)
   }
 
   /** Reports that queued requests got slots. Otherwise the leader would consider their instances idle and stop one. */
@@ -482,11 +519,17 @@ export class ServiceRuntime implements SharedService {
     return isNearReported(this.#reported, this.#load, this.#problems)
   }
 
+  /** Discards the news of routes that a former leader has missed, because the next one would take them for recent. */
+  forgetRouteNews(): void {
+    if (this.#reported !== undefined) this.routes?.take(this.#clock.nowMs())
+  }
+
   loadRow(lagMs = 0): ServiceLoadRow {
     const isFirst = this.#reported === undefined
     this.#reported = { load: this.#load, waiting: this.machine.waiting, problems: this.#problems }
     const nowMs = this.#clock.nowMs()
     this.#addOutstanding(0, nowMs)
+    if (this.routes !== undefined) this.routes.lagMs = lagMs
     return {
       serviceId: this.id,
       outstanding: this.#load,
@@ -498,6 +541,8 @@ export class ServiceRuntime implements SharedService {
       refused: this.refused,
       work: (this.#work ?? new WorkMeter()).read(nowMs, lagMs),
       outcomes: this.outcomes.take(nowMs),
+      knowsRoutes: true,
+      ...(this.routes !== undefined && { routes: this.routes.take(nowMs) }),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),
       ...(this.#calls?.[0] !== undefined && { runningCall: this.#calls[0] }),
@@ -516,6 +561,7 @@ export class ServiceRuntime implements SharedService {
    * wake-up (a deadline, or the end of an ejection).
    */
   armTimer(): void {
+    this.#serveHeld()
     if (this.machine.pinned !== undefined) this.#notePinnedWaiting(this.machine.pinned.length)
     if (this.machine.waiting > 0 || this.#hadWaiters) {
       this.#hadWaiters = this.machine.waiting > 0

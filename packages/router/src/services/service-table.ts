@@ -386,6 +386,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       runtime.machine.noteWaitingElsewhere(0)
       runtime.machine.endTest()
       runtime.serveNewestFirst(false)
+      runtime.endRouteLimit()
       if (this.#reduced.has(runtime) && !this.#doubted.has(runtime)) runtime.keepInUse()
     }
   }
@@ -396,6 +397,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const rows = [...this.#finalLoads.values()]
     if (all) for (const runtime of this.#runtimes.values()) if (!isUnused(runtime)) this.#due.noteChange(runtime)
     for (const runtime of this.#due.take(this.#clock.nowMs())) {
+      if (all) runtime.forgetRouteNews()
       rows.push(runtime.loadRow(lagMs))
       if (runtime.isInUse) this.#reportedInUse.add(runtime)
       else this.#reportedInUse.delete(runtime)
@@ -473,7 +475,12 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     runtime.hasLenders = service !== undefined && service.summary.healthy > 0 && Boolean(service.lenderIds?.length)
     this.#due.noteStartTrouble(runtime, Boolean(service?.summary.startTrouble))
     runtime.sessions?.apply(service?.sessionInstances ?? [])
-    runtime.apply(service?.definition ?? runtime.definition, service?.leases ?? [], service?.summary)
+    runtime.apply(
+      service?.definition ?? runtime.definition,
+      service?.leases ?? [],
+      service?.summary,
+      service?.routeOrders,
+    )
     for (const lease of before)
       if (!runtime.leases.has(lease.instanceId)) this.#options.onInstanceRetired(lease.host, lease.port)
     if (isReduced(runtime)) this.#reduced.add(runtime)

@@ -1,5 +1,6 @@
 import type { FailureKind } from '@waiter/services'
 import type { QueuedRequest } from '@waiter/slots'
+import type { ServiceRoutes } from '../routes/service-routes.ts'
 import type { InstanceOutcomes } from './instance-outcomes.ts'
 import type { WorkMeter } from './work-meter.ts'
 
@@ -7,6 +8,7 @@ import type { WorkMeter } from './work-meter.ts'
 export interface RequestLoad {
   readonly counts: Record<'successful' | 'client-error' | 'generic-error' | 'instance-error', number>
   readonly work?: WorkMeter
+  readonly routes?: ServiceRoutes | undefined
   readonly outcomes?: InstanceOutcomes
   refused: number
   clientErrors: number

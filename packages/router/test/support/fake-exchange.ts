@@ -85,7 +85,9 @@ export class FakeExchange {
       onResponseHead: (status, get, fieldCount) => target.onResponseHead?.(status, get, fieldCount),
       onProgress: () => target.onProgress?.(),
       onResponseTrailers: get => target.onResponseTrailers?.(get),
-      onBackendFree: status => target.onBackendFree?.(status),
+      onRequestSent: () => target.onRequestSent?.(),
+      onResponseBody: () => target.onResponseBody?.(),
+      onBackendFree: (status, hasAnswered) => target.onBackendFree?.(status, hasAnswered),
     })
   }
 

@@ -1,6 +1,6 @@
 import { createPrng, silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import type { InstanceLease, ServiceSummary } from '@waiter/protocol'
+import type { InstanceLease, RouteOrders, ServiceSummary } from '@waiter/protocol'
 import { type Outcome, renderHeader } from '@waiter/proxy'
 import type { Descriptor } from '@waiter/services'
 import { DEFAULT_EJECTION, type StatusCheck } from '@waiter/slots'
@@ -108,6 +108,7 @@ export class World {
       apiUrlOf: () => 'http://localhost',
       schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
       asyncRequests: this.asyncRequests,
+      clientOf: ({ exchange }) => exchange.head.get('x-client') ?? '',
       responseLinesOf: () => 'via: 1.1 router-1\r\n',
       requestLinesOf: () => 'authorization: Basic x\r\n',
       needService: (runtime, descriptor) => this.table.need(runtime, descriptor.tokens),
@@ -143,7 +144,11 @@ export class World {
   }
 
   /** The leader assigns instances `a`, `b` …, each with so many slots. */
-  assign(slots: Readonly<Record<string, number>>, changes: Partial<ServiceSummary> = {}): void {
+  assign(
+    slots: Readonly<Record<string, number>>,
+    changes: Partial<ServiceSummary> = {},
+    routeOrders?: RouteOrders,
+  ): void {
     const leases = Object.entries(slots).map(
       ([name, count], index): InstanceLease => ({
         instanceId: `${ID}.${name}`,
@@ -158,7 +163,7 @@ export class World {
     )
     this.table.applyAssignment({
       isFull: false,
-      upserts: [{ definition: this.runtime.definition, leases, summary: { ...summary, ...changes } }],
+      upserts: [{ definition: this.runtime.definition, leases, summary: { ...summary, ...changes }, routeOrders }],
       removals: [],
     })
   }
@@ -171,10 +176,14 @@ export class World {
       allowedSilenceMs?: number
       grpcTimeoutMs?: number
       path?: string
+      client?: string
       tracer?: Tracer
     } = {},
   ): FakeExchange {
-    const head = headOf({ path: options.path ?? '/', headers: { host: 'app.example.com' } })
+    const head = headOf({
+      path: options.path ?? '/',
+      headers: { host: 'app.example.com', ...(options.client && { 'x-client': options.client }) },
+    })
     const fake = new FakeExchange({ head, arrivedAtMs: this.nowMs })
     const parts: ProxiedRequestParts = {
       exchange: fake.exchange,

@@ -62,6 +62,8 @@ export class ServiceCapacity {
   /** The slots of one instance with which the scaling policy should plan, if they are fewer than that. */
   level: number = NONE
   growthLimit: GrowthLimit | undefined
+  /** These routes together may have so many requests in flight in the cluster. */
+  routeLimit: { readonly routes: readonly string[]; readonly inFlight: number } | undefined
   /** The next observation is due after this time, or when an input changes. */
   nextSeconds: number = NONE
   readonly #sampler = new Sampler()

@@ -12,6 +12,7 @@ import {
   type ApiServer,
   type AsyncRequests,
   BackendFields,
+  ClientAddresses,
   CONSENT_CHARS_MAX,
   Consents,
   CorsGate,
@@ -63,6 +64,7 @@ interface Gates {
 export interface RequestParts extends Gates {
   readonly descriptors: DescriptorCache
   readonly internalGate: InternalGate
+  readonly clientAddresses: ClientAddresses
   readonly finder: ServiceFinder
   readonly backendFields: BackendFields
   readonly ownAnswers: OwnAnswers
@@ -92,6 +94,7 @@ export function createRequestParts(options: RouterOptions, state: RouterState): 
     ...gates,
     descriptors,
     internalGate,
+    clientAddresses: new ClientAddresses(isTrustedPeer),
     finder: new ServiceFinder({ descriptors, internalGate, tokens, descriptions, store, log }),
     backendFields: new BackendFields({
       routerId,
@@ -175,6 +178,7 @@ export function createPipeline(
     admission: parts.admission,
     authentication: parts.authentication,
     clientFacts: parts.clientFacts,
+    clientAddresses: parts.clientAddresses,
     foreignPages: parts.foreignPages,
     cors: parts.cors,
     backendFields: parts.backendFields,

@@ -1,4 +1,5 @@
 import type { InstanceId, Millis, RouterId, ServiceId } from '@waiter/base'
+import type { Standing } from '../queue/standing.ts'
 import type { ReservationMachine } from '../reservation/reservation-machine.ts'
 import type { ReleaseStatus, Slot } from '../slot.ts'
 
@@ -35,6 +36,8 @@ export interface NeedingRequest {
   readonly flow: number
   /** The time left until the request's queue timeout, or `Infinity` if it has none. */
   readonly leftMs: number
+  /** Absent unless the request takes turns by route and client. Routers of releases before 0.5.0 send none. */
+  readonly standing?: (Omit<Standing, 'turnSinceMs'> & { readonly turnAgeMs: number }) | undefined
 }
 
 /** A slot, lent for one request. */

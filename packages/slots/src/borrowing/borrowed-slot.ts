@@ -20,6 +20,7 @@ export class BorrowedSlot implements Slot {
   readonly isRetired = false
   /** The slot may be reused for requests that began to wait before this time. */
   readonly keepBeforeMs: number
+  readonly borrowedAtMs: number
   /**
    * Set once the lending router may have stopped counting this request, for example after a disconnect: the local slot
    * that counts the request as well (see `ReservationMachine.adopt`).
@@ -42,6 +43,7 @@ export class BorrowedSlot implements Slot {
     this.startedAtMs = instance.startedAtMs
     this.isExpired = instance.expired === true
     this.pinnedTo = grant.isPinned ? instance.instanceId : undefined
+    this.borrowedAtMs = nowMs
     this.keepBeforeMs = nowMs - grant.keepAgeMs
   }
 }

@@ -1,12 +1,14 @@
 import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
 import { AGE_SLACK_MS } from '../queue/queue-flow.ts'
 import type { QueuedRequest } from '../queue/queued-request.ts'
+import { type Standing, standingOf } from '../queue/standing.ts'
 import type { ReleaseStatus } from '../slot.ts'
 import {
   type BorrowedUse,
   type FindService,
   KEEPS_MAX,
   NEED_REQUESTS_MAX,
+  type NeedingRequest,
   queueKeyOf,
   type SharedService,
   type SlotGrant,
@@ -39,9 +41,15 @@ interface Lender {
   /** The id of the last grant received on the current stream. */
   lastGrantId: number
   readonly held: Map<number, BorrowedSlot>
-  /** The ids (queue tickets) of the waiting requests that were reported to the lender, by `queueKeyOf`. */
-  readonly sent: Map<string, number[]>
+  /** The waiting requests that were reported to the lender, by `queueKeyOf`. */
+  readonly sent: Map<string, Listed[]>
   returns: SlotReturn[]
+}
+
+/** A waiting request as it stood when the lenders were updated. */
+interface Listed {
+  readonly ticket: number
+  readonly standing: Standing | undefined
 }
 
 /** The next requests of one queue, and the routers that may have slots for them. */
@@ -54,7 +62,7 @@ interface Wanted {
 
 const NO_REQUESTS: readonly QueuedRequest[] = []
 const NOBODY: readonly RouterId[] = []
-const NOTHING: readonly number[] = []
+const NOTHING: readonly Listed[] = []
 
 /**
  * If a lending router already knows about this many of the requests at the head of the local queue, it is not sent an
@@ -66,6 +74,8 @@ const KNOWN_ENOUGH = 2
  * lending such slots until they also learn that the instance is unreachable.
  */
 const REFUSED_MS = 3_000
+/** While routes and clients take turns, a slot is reused only for this long, because a lighter one may wait elsewhere. */
+const SORTED_KEEP_MS = 100
 
 /**
  * Borrows slots of other routers for requests that wait here (rules P1, P7 to P12). A slot goes to the request that is
@@ -216,7 +226,7 @@ export class SlotBorrower {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined) return true
     if (lender.held.size > 0 || lender.returns.length > 0) return false
-    for (const tickets of lender.sent.values()) if (tickets.length > 0) return false
+    for (const listed of lender.sent.values()) if (listed.length > 0) return false
     return true
   }
 
@@ -266,16 +276,21 @@ export class SlotBorrower {
   ): void {
     const service = this.#options.find(serviceId)
     const borrows = service !== undefined && !service.machine.isSelfSufficient(nowMs)
-    const requests = borrows ? service.machine.nextRequests(NEED_REQUESTS_MAX) : NO_REQUESTS
+    const requests = borrows ? service.machine.nextRequests(NEED_REQUESTS_MAX, nowMs) : NO_REQUESTS
     const lenderIds = this.#lendersByService.get(serviceId) ?? NOBODY
+    const order = { isNewestFirst: service?.machine.isNewestFirst === true, nowMs }
     const tellAll = (wanted: Wanted): void => {
+      const listed = wanted.requests.map((request, at, all) => ({
+        ticket: request.link.ticket,
+        standing: request.link.line && standingOf(request, all.slice(0, at), order),
+      }))
       for (const lender of this.#lenders.values())
-        if (!wanted.lenderIds.includes(lender.id)) this.#tell(lender, wanted, NO_REQUESTS, nowMs, news)
+        if (!wanted.lenderIds.includes(lender.id)) this.#tell(lender, wanted, NOTHING, nowMs, news)
       for (const lenderId of wanted.lenderIds) {
         const known = this.#lenders.get(lenderId)
         if (!known?.isConnected && !(service?.isAskedFor && open(lenderId))) continue
         const lender = this.#lenders.get(lenderId)
-        if (lender !== undefined) this.#tell(lender, wanted, wanted.requests, nowMs, news)
+        if (lender !== undefined) this.#tell(lender, wanted, listed, nowMs, news)
       }
     }
     tellAll({ serviceId, pinnedTo: undefined, requests, lenderIds })
@@ -300,26 +315,17 @@ export class SlotBorrower {
 
   #tell(
     lender: Lender,
-    { serviceId, pinnedTo }: Wanted,
-    requests: readonly QueuedRequest[],
+    { serviceId, pinnedTo, requests }: Wanted,
+    listed: readonly Listed[],
     nowMs: number,
     news: Map<RouterId, BorrowerNews>,
   ): void {
     const key = queueKeyOf(serviceId, pinnedTo)
     const sent = lender.sent.get(key)
-    if (knowsEnough(sent ?? NOTHING, requests) || !lender.isConnected) return
-    if (requests.length === 0) lender.sent.delete(key)
-    else
-      lender.sent.set(
-        key,
-        requests.map(({ link }) => link.ticket),
-      )
-    const waiting = requests.map(({ link }) => ({
-      ageMs: Math.max(0, nowMs - link.sinceMs),
-      priority: link.priority,
-      flow: link.flow?.key ?? 0,
-      leftMs: link.deadlineMs - nowMs,
-    }))
+    if (knowsEnough(sent ?? NOTHING, listed) || !lender.isConnected) return
+    if (listed.length === 0) lender.sent.delete(key)
+    else lender.sent.set(key, [...listed])
+    const waiting = listed.map(({ standing }, at) => describe(requests[at]!, standing, nowMs))
     const need = { serviceId, lastGrantId: lender.lastGrantId, waiting }
     newsFor(news, lender.id).needs.push(pinnedTo === undefined ? need : { ...need, pinnedTo })
   }
@@ -343,7 +349,9 @@ export class SlotBorrower {
     const machine = this.#options.find(slot.serviceId)?.machine
     // Only the lender knows whether a newer request has come to another router.
     if (machine === undefined || machine.isNewestFirst) return false
-    const [next] = machine.nextRequests(1)
+    const nowMs = this.#options.nowMs()
+    const [next] = machine.nextRequests(1, nowMs)
+    if (next?.share !== undefined && nowMs - slot.borrowedAtMs >= SORTED_KEEP_MS) return false
     return next !== undefined && next.link.sinceMs <= slot.keepBeforeMs + AGE_SLACK_MS
   }
 
@@ -374,9 +382,24 @@ export class SlotBorrower {
 }
 
 /** Returns true if the lender's list of waiting requests is still accurate enough that it needs no update. */
-function knowsEnough(sent: readonly number[], requests: readonly QueuedRequest[]): boolean {
-  if (sent.length > requests.length || (sent.length < requests.length && sent.length < KNOWN_ENOUGH)) return false
-  return sent.every((ticket, index) => requests[index]!.link.ticket === ticket)
+function knowsEnough(sent: readonly Listed[], listed: readonly Listed[]): boolean {
+  if (sent.length > listed.length || (sent.length < listed.length && sent.length < KNOWN_ENOUGH)) return false
+  const [told, now] = [sent[0]?.standing, listed[0]?.standing]
+  // Requests in flight have ended, so the next one has a better claim than the lender knows.
+  if (told && now && (now.routeCrowd < told.routeCrowd || now.clientCrowd < told.clientCrowd)) return false
+  return sent.every(({ ticket }, index) => listed[index]!.ticket === ticket)
+}
+
+function describe({ link }: QueuedRequest, standing: Standing | undefined, nowMs: number): NeedingRequest {
+  const request = {
+    ageMs: Math.max(0, nowMs - link.sinceMs),
+    priority: link.priority,
+    flow: link.flow?.key ?? 0,
+    leftMs: link.deadlineMs - nowMs,
+  }
+  if (standing === undefined) return request
+  const { turnSinceMs, ...crowds } = standing
+  return { ...request, standing: { ...crowds, turnAgeMs: Math.max(0, nowMs - turnSinceMs) } }
 }
 
 function newsFor(news: Map<RouterId, BorrowerNews>, lenderId: RouterId): BorrowerNews {

@@ -154,10 +154,18 @@ export class SlotLender {
     if (service === undefined) return
     let unseen = 0
     for (const [grantId, lent] of borrower.grants) if (grantId > need.lastGrantId && lent.queueKey === key) unseen += 1
-    const requests = need.waiting.slice(unseen, NEED_REQUESTS_MAX).map(({ ageMs, leftMs, priority, flow }) => ({
-      request: new RemoteRequest(this, borrower, service, { serviceId, pinnedTo, flow }),
-      place: { priority, flow, sinceMs: receivedAtMs - ageMs, deadlineMs: receivedAtMs + leftMs },
-    }))
+    const requests = need.waiting
+      .slice(unseen, NEED_REQUESTS_MAX)
+      .map(({ ageMs, leftMs, priority, flow, standing }) => ({
+        request: new RemoteRequest(this, borrower, service, { serviceId, pinnedTo, flow }),
+        place: {
+          priority,
+          flow,
+          sinceMs: receivedAtMs - ageMs,
+          deadlineMs: receivedAtMs + leftMs,
+          standing: standing && { ...standing, turnSinceMs: receivedAtMs - standing.turnAgeMs },
+        },
+      }))
     borrower.requests.set(
       key,
       requests.map(({ request }) => request),

@@ -1,5 +1,6 @@
 import { QueueFlow } from './queue-flow.ts'
 import type { QueuedRequest } from './queued-request.ts'
+import type { TurnOrder } from './turn-order.ts'
 
 /**
  * The limit on separate flows (fair-queuing groups, one per token) per priority. All further flows share a single one.
@@ -57,14 +58,13 @@ export class QueueLane {
     flow.position = -1
   }
 
-  /** Returns the flow that is served next. */
-  nextFlow(isOwn: boolean, isNewestFirst: boolean): QueueFlow | undefined {
-    if (this.flows.length === 1 && !isOwn) return this.flows[0]
-    let best: QueueFlow | undefined
+  /** Returns the request that is served next. @param isOwn skips the requests of other routers */
+  next(isOwn: boolean, order: TurnOrder): QueuedRequest | undefined {
+    let best: QueuedRequest | undefined
     for (const flow of this.flows) {
-      const request = flow.next(isOwn, isNewestFirst)
+      const request = flow.next(isOwn, order)
       if (request === undefined) continue
-      if (best === undefined || isBefore(flow.round, request, best.round, best.next(isOwn, isNewestFirst)!)) best = flow
+      if (best === undefined || isBefore(flow.round, request, best.link.flow!.round, best)) best = request
     }
     return best
   }
@@ -75,20 +75,21 @@ export class QueueLane {
     flow.round += 1
   }
 
-  /** Appends local requests to `list` in the order in which they would be served, until it has `countMax` entries. */
-  listOwn(list: QueuedRequest[], countMax: number, isNewestFirst: boolean): void {
-    const cursors = this.flows.map(flow => ({ request: flow.next(true, isNewestFirst), round: flow.round }))
+  /**
+   * Appends local requests to `list` in the order in which they would be served, until it has `countMax` entries.
+   * Without an order, each flow lists its oldest request first.
+   */
+  listOwn(list: QueuedRequest[], countMax: number, order: TurnOrder | undefined): void {
+    const cursors = this.flows.map(flow => ({ requests: flow.listOwn(countMax, order), at: 0, round: flow.round }))
     while (list.length < countMax) {
       let best: (typeof cursors)[number] | undefined
-      for (const cursor of cursors)
-        if (
-          cursor.request !== undefined &&
-          (best === undefined || isBefore(cursor.round, cursor.request, best.round, best.request!))
-        )
-          best = cursor
-      if (best?.request === undefined) return
-      list.push(best.request)
-      best.request = isNewestFirst ? best.request.link.previous : best.request.link.next
+      for (const cursor of cursors) {
+        const request = cursor.requests[cursor.at]
+        if (request === undefined) continue
+        if (best === undefined || isBefore(cursor.round, request, best.round, best.requests[best.at]!)) best = cursor
+      }
+      if (best === undefined) return
+      list.push(best.requests[best.at++]!)
       best.round += 1
     }
   }

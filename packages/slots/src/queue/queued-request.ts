@@ -1,6 +1,9 @@
 import type { InstanceId } from '@waiter/base'
 import type { Slot } from '../slot.ts'
+import type { ClientLine } from './client-line.ts'
 import type { QueueFlow } from './queue-flow.ts'
+import type { ClientShare } from './shares.ts'
+import type { Standing } from './standing.ts'
 
 /**
  * The leader's reason why no instance of the service can serve. Users see it, so it must say how to fix the problem.
@@ -34,6 +37,9 @@ export abstract class QueuedRequest {
   /** The only instance that may serve the request, because it has its session. This must not change in the queue. */
   pinnedTo: InstanceId | undefined = undefined
 
+  /** Set if the request takes turns by route and client. This must not change in the queue either. */
+  share: ClientShare | undefined = undefined
+
   #link: QueueLink | undefined
 
   /** Links of the queue that holds this request. Only the queue uses them, so a request that never waits has none. */
@@ -45,7 +51,9 @@ export abstract class QueuedRequest {
       priority: 0,
       sinceMs: 0,
       flow: undefined,
+      line: undefined,
       isForeign: false,
+      standing: undefined,
       previous: undefined,
       next: undefined,
     }
@@ -67,8 +75,11 @@ export interface QueueLink {
   /** When the request began to wait. This orders requests that wait at different routers. */
   sinceMs: number
   flow: QueueFlow | undefined
+  line: ClientLine | undefined
   /** True if the request waits at another router. */
   isForeign: boolean
+  /** What that router has said about the request's route and client. */
+  standing: Standing | undefined
   previous: QueuedRequest | undefined
   next: QueuedRequest | undefined
 }

@@ -3,6 +3,9 @@ import { DeadlineHeap } from './deadline-heap.ts'
 import type { QueueFlow } from './queue-flow.ts'
 import { QueueLane } from './queue-lane.ts'
 import type { QueuedRequest } from './queued-request.ts'
+import type { ClientShare } from './shares.ts'
+import type { Standing } from './standing.ts'
+import { TurnOrder } from './turn-order.ts'
 
 /** The attributes that determine a request's place in the queue. */
 export interface Place {
@@ -11,6 +14,8 @@ export interface Place {
   readonly priority: number
   readonly sinceMs: number
   readonly flow: number
+  /** Only for a request of another router. */
+  readonly standing?: Standing | undefined
 }
 
 /** All queues share this counter, because the queue of an instance is dropped whenever it is empty. */
@@ -19,7 +24,7 @@ let lastTicket = 0
 /**
  * The queue of requests that wait for a slot of one service, at this router (_own_) and at others (_foreign_). Higher
  * priorities are served first, the flows of one priority round-robin, and each flow from its oldest or its newest
- * request (rules Q1 to Q4, Q8, Q10, P3).
+ * request (rules Q1 to Q4, Q8, Q10, P3), or by route and client (rules N1 to N6).
  *
  * There is one lane per priority in use (almost always one), with doubly linked lists per flow (usually one). So
  * adding, removing and serving cost O(1) plus a scan of the flows. Deadlines are kept in a heap with lazy removal.
@@ -33,7 +38,11 @@ export class RequestQueue {
   length = 0
   /** The number of requests that wait at other routers. */
   foreignLength = 0
-  isNewestFirst = false
+  readonly order: TurnOrder
+
+  constructor(order: TurnOrder = new TurnOrder()) {
+    this.order = order
+  }
 
   /** A lower bound of the earliest deadline; `Infinity` when the queue is empty. */
   get earliestDeadlineMs(): number {
@@ -48,7 +57,6 @@ export class RequestQueue {
     const lane = this.#laneOf(place.priority)
     const flow = lane.flowOf(place.flow)
     this.#enter(request, place, flow, false)
-    flow.own.insertAfter(flow.own.tail, request)
     lane.settle(flow)
     this.length += 1
   }
@@ -58,34 +66,48 @@ export class RequestQueue {
     const lane = this.#laneOf(place.priority)
     const flow = lane.flowOf(place.flow)
     this.#enter(request, place, flow, true)
-    let previous = flow.foreign.tail
-    while (previous !== undefined && previous.link.sinceMs > place.sinceMs) previous = previous.link.previous
-    flow.foreign.insertAfter(previous, request)
     lane.settle(flow)
     this.foreignLength += 1
   }
 
   /** Copies up to `countMax` of this router's own waiting requests, so the caller may dequeue them while it iterates. */
-  first(countMax: number, isNewestFirst: boolean = this.isNewestFirst): readonly QueuedRequest[] {
+  first(countMax: number): readonly QueuedRequest[] {
     const requests: QueuedRequest[] = []
-    for (const lane of this.#lanes) if (requests.length < countMax) lane.listOwn(requests, countMax, isNewestFirst)
+    for (const lane of this.#lanes) if (requests.length < countMax) lane.listOwn(requests, countMax, this.order)
+    return requests
+  }
+
+  /** Copies all of this router's own waiting requests, the oldest of a flow first. */
+  all(): readonly QueuedRequest[] {
+    const requests: QueuedRequest[] = []
+    for (const lane of this.#lanes) lane.listOwn(requests, Number.POSITIVE_INFINITY, undefined)
     return requests
   }
 
   /** Removes and returns the next request. */
   shift(): QueuedRequest | undefined {
-    const lane = this.#lanes[0]
-    const flow = lane?.nextFlow(false, this.isNewestFirst)
-    return this.#serve(lane, flow, flow?.next(false, this.isNewestFirst))
+    const request = this.#takeTurn(false)
+    if (request !== undefined) this.remove(request)
+    return request
   }
 
   /** Removes and returns the next local request. */
   shiftOwn(): QueuedRequest | undefined {
-    for (const lane of this.#lanes) {
-      const flow = lane.nextFlow(true, this.isNewestFirst)
-      if (flow !== undefined) return this.#serve(lane, flow, flow.next(true, this.isNewestFirst))
-    }
-    return undefined
+    const request = this.#takeTurn(true)
+    if (request !== undefined) this.remove(request)
+    return request
+  }
+
+  /** Moves a local request to another queue, where it keeps its deadline and its age. */
+  move(request: QueuedRequest, to: RequestQueue): void {
+    const { deadlineMs, priority, sinceMs, flow } = request.link
+    this.remove(request)
+    to.push(request, { deadlineMs, priority, sinceMs, flow: flow!.key })
+  }
+
+  /** Moves the next local request to another queue. There must be one. */
+  moveNext(to: RequestQueue): void {
+    this.move(this.#takeTurn(true)!, to)
   }
 
   /** Removes a request from any position. Returns false if it is not in this queue. */
@@ -96,8 +118,7 @@ export class RequestQueue {
     const lane = this.#lanes[index]
     const { flow } = link
     assert(lane?.priority === link.priority && flow !== undefined, 'a request stands in the lane of its priority')
-    const list = link.isForeign ? flow.foreign : flow.own
-    list.remove(request)
+    flow.remove(request)
     if (link.isForeign) this.foreignLength -= 1
     else this.length -= 1
     lane.settle(flow)
@@ -111,15 +132,19 @@ export class RequestQueue {
 
   /**
    * Returns the request to evict from a full queue for a new one: the newest of the longest flow, if that flow has more
-   * than its share. It never has a higher priority than the new one.
+   * than its share. It never has a higher priority than the new one. Routes and clients are compared likewise.
    */
-  surplusFor({ priority, flow: key }: Place): QueuedRequest | undefined {
+  surplusFor({ priority, flow: key }: Place, client?: ClientShare): QueuedRequest | undefined {
     const lane = this.#lanes.at(-1)
     if (lane === undefined || lane.priority > priority) return undefined
     let longest: QueueFlow | undefined
     for (const flow of lane.flows) if (longest === undefined || flow.own.length > longest.own.length) longest = flow
-    if (longest === undefined || longest.key === key || longest.own.length <= lane.ownCount(key) + 1) return undefined
-    return longest.own.tail
+    if (longest !== undefined && longest.own.length > lane.ownCount(key) + 1)
+      return longest.turns?.heaviest ?? longest.own.tail
+    if (client === undefined) return undefined
+    // A lower priority may have only a few requests, which must not shield a flood above them.
+    const flows = this.#lanes.findLast(other => other.priority === priority)?.flows ?? lane.flows
+    return flows.find(flow => flow.key === key)?.turns?.surplusFor(client)
   }
 
   /**
@@ -154,15 +179,17 @@ export class RequestQueue {
     this.#deadlines?.dropStale()
   }
 
-  #serve(
-    lane: QueueLane | undefined,
-    flow: QueueFlow | undefined,
-    request: QueuedRequest | undefined,
-  ): QueuedRequest | undefined {
-    if (lane === undefined || flow === undefined || request === undefined) return undefined
-    lane.charge(flow)
-    this.remove(request)
-    return request
+  /** Returns the next request and counts its turn, but leaves it in the queue. */
+  #takeTurn(isOwn: boolean): QueuedRequest | undefined {
+    for (const lane of this.#lanes) {
+      const request = lane.next(isOwn, this.order)
+      if (request === undefined) continue
+      const flow = request.link.flow!
+      lane.charge(flow)
+      flow.charge(request, this.order.nowMs)
+      return request
+    }
+    return undefined
   }
 
   #enter(request: QueuedRequest, place: Place, flow: QueueFlow, isForeign: boolean): void {
@@ -175,6 +202,8 @@ export class RequestQueue {
     link.sinceMs = place.sinceMs
     link.flow = flow
     link.isForeign = isForeign
+    link.standing = place.standing
+    flow.add(request)
     this.#deadlines ??= new DeadlineHeap(this)
     this.#deadlines.push(request)
   }

@@ -4,6 +4,7 @@ import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
 import { PinnedQueues } from '../queue/pinned-queues.ts'
 import type { QueuedRequest, QueueFailure, ServiceFailure } from '../queue/queued-request.ts'
 import { type Place, RequestQueue } from '../queue/request-queue.ts'
+import { mayBeHeld, RouteGate, type RouteLimit } from '../queue/route-gate.ts'
 import type { AssignedInstance, EjectionConfig, ReleaseStatus, Slot } from '../slot.ts'
 import type { EjectionReport } from './advice.ts'
 import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
@@ -69,13 +70,15 @@ const QUEUE_TIMEOUT: QueueFailure = { kind: 'queue-timeout' }
  * With a free slot, `reserve` and `release` are synchronous and allocate nothing. Without one, requests wait in order;
  * whatever frees a slot serves them at once. The caller keeps one timer, set to `wakeAtMs`, which calls `expire`.
  *
- * Invariant outside of calls: while a request waits, no slot is available.
+ * Invariant outside of calls: while a request waits that no limit holds, no slot is available.
  */
 export class ReservationMachine {
   /** Undefined for a service without sessions. Change these queues only through the machine. */
   readonly pinned: PinnedQueues | undefined
   readonly #pool: InstancePool
   readonly #queue: RequestQueue = new RequestQueue()
+  /** Undefined while no route is limited. */
+  #gate: RouteGate | undefined
   #maxQueueLength: number
   #waitingElsewhere = 0
   #failure: QueueFailure | undefined
@@ -104,6 +107,34 @@ export class ReservationMachine {
     }
     slot?.noteBegin(nowMs)
     return slot
+  }
+
+  /** Returns true if the limit of its route holds a new request. The caller must then `enqueue` it, and not `reserve`. */
+  holds(request: QueuedRequest): boolean {
+    return this.#gate !== undefined && mayBeHeld(request, 0) && this.#gate.isClosed
+  }
+
+  /** Sets or ends the limit on some routes (rules G1 to G4). */
+  limitRoutes(limit: RouteLimit | undefined, nowMs: number): void {
+    this.#setLimit(limit)
+    this.serveHeld(nowMs)
+  }
+
+  #setLimit(limit: RouteLimit | undefined): void {
+    if (limit !== undefined) this.#gate ??= new RouteGate(this.#queue)
+    this.#gate?.setLimit(limit)
+    if (limit === undefined) this.#gate = undefined
+  }
+
+  /** Lets held requests pass. Call it when a request has stopped counting against the limit without a `release`. */
+  serveHeld(nowMs: number): void {
+    this.#nowMs = nowMs
+    this.#serve()
+  }
+
+  /** Records how long a client waited before it gave up (rule N4). */
+  noteLeft(waitedMs: number): void {
+    this.#queue.order.noteLeft(waitedMs)
   }
 
   /** Like `reserve`, for a request that is pinned to an instance. */
@@ -140,7 +171,7 @@ export class ReservationMachine {
     this.#pool.giveBack(slot)
     slot.noteEnd(status === 'success' || status === 'instance-busy', nowMs)
     const isLastOfRetired = slot.isRetired && slot.inUse === 0
-    if (!this.#queue.isEmpty || this.pinned !== undefined) this.#serve()
+    if (!this.#queue.isEmpty || this.pinned !== undefined || this.#gate !== undefined) this.#serve()
     return isLastOfRetired
   }
 
@@ -165,17 +196,20 @@ export class ReservationMachine {
     const place = { deadlineMs, priority, sinceMs, flow }
     if (request.pinnedTo !== undefined) return this.#enqueuePinned(request, request.pinnedTo, place, false)
     if (this.#failure !== undefined) return this.#failure
-    if (this.#queue.length + this.#waitingElsewhere < this.#maxQueueLength) {
-      this.#queue.push(request, place)
+    this.#queue.order.advance(sinceMs)
+    const queue = this.#gate !== undefined && mayBeHeld(request, priority) ? this.#gate.held : this.#queue
+    if (this.waiting + this.#waitingElsewhere < this.#maxQueueLength) {
+      queue.push(request, place)
       this.#serve()
       return undefined
     }
     const refusal: QueueFailure = { kind: 'queue-full', maxQueueLength: this.#maxQueueLength }
-    const surplus = this.#queue.surplusFor(place)
+    const surplus = this.#gate?.held.surplusFor(place, request.share) ?? this.#queue.surplusFor(place, request.share)
     if (surplus === undefined) return refusal
-    this.#queue.remove(surplus)
-    this.#queue.push(request, place)
+    this.cancel(surplus)
+    queue.push(request, place)
     surplus.failed(refusal)
+    if (this.#gate !== undefined) this.#serve()
     return undefined
   }
 
@@ -190,16 +224,17 @@ export class ReservationMachine {
 
   /** Removes a request from the queue. Returns false if it was already granted or failed. */
   cancel(request: QueuedRequest): boolean {
-    return this.#queue.remove(request) || this.pinned?.remove(request) === true
+    return this.#queue.remove(request) || this.#gate?.held.remove(request) || this.pinned?.remove(request) === true
   }
 
   /** Returns the queued requests that are not pinned, the oldest of a flow first, so that the caller can move them. */
   queuedRequests(): readonly QueuedRequest[] {
-    return this.#queue.first(Number.POSITIVE_INFINITY, false)
+    return this.#queue.all().concat(this.#gate?.held.all() ?? [])
   }
 
   /** Removes the head of the queue without calling it back, so that it can be served with a borrowed slot. */
   takeNextRequest(nowMs: number = this.#nowMs, pinnedTo?: InstanceId): QueuedRequest | undefined {
+    this.#queue.order.advance(nowMs)
     for (;;) {
       const request = pinnedTo === undefined ? this.#queue.shiftOwn() : this.pinned?.shift(pinnedTo, true)
       if (request === undefined || request.link.deadlineMs > nowMs) return request
@@ -208,7 +243,8 @@ export class ReservationMachine {
   }
 
   /** Returns the next local requests, at most `countMax`. This router asks lenders for slots for them. */
-  nextRequests(countMax: number): readonly QueuedRequest[] {
+  nextRequests(countMax: number, nowMs: number = this.#nowMs): readonly QueuedRequest[] {
+    this.#queue.order.advance(nowMs)
     return this.#queue.first(countMax)
   }
 
@@ -257,10 +293,12 @@ export class ReservationMachine {
    * Applies a new assignment. Instances that are missing from it are retired: they get no new requests, and are counted
    * until their slots are released. An assignment with at least one slot clears a failure set by `fail`.
    *
+   * @param limit replaces the limit on routes in the same step, so that no request sees only half of the change
    * @returns the retired instances that have no requests
    */
-  update(assignment: readonly AssignedInstance[], nowMs: number): readonly InstanceId[] {
+  update(assignment: readonly AssignedInstance[], nowMs: number, limit?: RouteLimit): readonly InstanceId[] {
     this.#nowMs = nowMs
+    this.#setLimit(limit)
     const idle = this.#pool.assign(assignment, nowMs)
     if (this.#pool.slotsAssigned > 0) this.#failure = undefined
     this.#serve()
@@ -310,20 +348,23 @@ export class ReservationMachine {
     this.#nowMs = nowMs
     this.#pool.readmitDue(nowMs)
     this.#serve()
-    const due = this.#queue.due(nowMs).concat(this.pinned?.due(nowMs) ?? [])
+    const due = this.#queue.due(nowMs).concat(this.#gate?.held.due(nowMs) ?? [], this.pinned?.due(nowMs) ?? [])
     const tickets = due.map(request => request.link.ticket)
     due.forEach((request, index) => {
       // Check the ticket, because an earlier callback may have completed this request, or even queued it again.
       if (request.link.ticket === tickets[index] && this.cancel(request)) request.failed(QUEUE_TIMEOUT)
     })
+    if (this.#gate !== undefined) this.#serve()
     this.#queue.settleDeadlines()
+    this.#gate?.held.settleDeadlines()
     this.pinned?.settleDeadlines()
     return this.wakeAtMs
   }
 
   /** When `expire` must be called, or `Infinity` if nothing is due. This may be too early, but is never too late. */
   get wakeAtMs(): number {
-    const wakeAtMs = Math.min(this.#queue.earliestDeadlineMs, this.#pool.nextReadmitMs)
+    let wakeAtMs = Math.min(this.#queue.earliestDeadlineMs, this.#pool.nextReadmitMs)
+    if (this.#gate !== undefined) wakeAtMs = Math.min(wakeAtMs, this.#gate.held.earliestDeadlineMs)
     return this.pinned === undefined ? wakeAtMs : Math.min(wakeAtMs, this.pinned.earliestDeadlineMs)
   }
 
@@ -353,11 +394,11 @@ export class ReservationMachine {
 
   /** True while each flow serves its newest request first. Pinned requests stay in order (rule Q10). */
   get isNewestFirst(): boolean {
-    return this.#queue.isNewestFirst
+    return this.#queue.order.isNewestFirst
   }
 
   set isNewestFirst(isNewestFirst: boolean) {
-    this.#queue.isNewestFirst = isNewestFirst
+    this.#queue.order.isNewestFirst = isNewestFirst
   }
 
   /** Sets how many requests for the service are queued at other routers, because the queue limit is cluster-wide. */
@@ -380,9 +421,14 @@ export class ReservationMachine {
     return this.#pool.wantsLatency
   }
 
-  /** The number of locally queued requests that are not pinned. */
+  /** The number of locally queued requests that are not pinned, including the held ones. */
   get waiting(): number {
-    return this.#queue.length
+    return this.#queue.length + this.held
+  }
+
+  /** The number of requests that the limit of their route holds. */
+  get held(): number {
+    return this.#gate === undefined ? 0 : this.#gate.held.length
   }
 
   /** Requests in flight, including those on retired instances. */
@@ -398,7 +444,7 @@ export class ReservationMachine {
   counts(): ReservationCounts {
     const { slotsAssigned, slotsInUse, slotsAvailable, ejected } = this.#pool
     const ejectedInstanceIds = [...ejected].filter(entry => !entry.isRetired).map(entry => entry.instanceId)
-    return { slotsAssigned, slotsInUse, slotsAvailable, waiting: this.#queue.length, ejectedInstanceIds }
+    return { slotsAssigned, slotsInUse, slotsAvailable, waiting: this.waiting, ejectedInstanceIds }
   }
 
   /** Returns the in-flight requests of each busy instance. A router sends these with its acknowledgements. */
@@ -506,18 +552,24 @@ export class ReservationMachine {
   #serve(): void {
     if (this.#isServing) return
     this.#isServing = true
+    this.#queue.order.advance(this.#nowMs)
     try {
       for (;;) {
         if (this.pinned !== undefined && this.#servePinned(this.pinned)) continue
-        if (this.#queue.isEmpty) return
         if (this.#failure !== undefined) {
           // Fail only local requests. Other routers know of the service's failure too, and their requests stay queued
           // in case it ends.
-          if (this.#queue.length === 0) return
-          this.#queue.shiftOwn()?.failed(this.#failure)
+          const request = this.#queue.shiftOwn() ?? this.#gate?.held.shiftOwn()
+          if (request === undefined) return
+          request.failed(this.#failure)
           continue
         }
-        if (this.#pool.slotsAvailable === 0) return
+        // Only one request passes between two grants, so that the next choice knows what is in flight.
+        const hasPassed = this.#gate?.passOne()
+        if (this.#pool.slotsAvailable === 0) {
+          if (hasPassed) continue
+          return
+        }
         const request = this.#queue.shift()
         if (request === undefined) return
         this.#servedAtMs = this.#nowMs

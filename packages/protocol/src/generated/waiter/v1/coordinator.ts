@@ -221,6 +221,29 @@ export interface ServiceLoad {
   outcomes: InstanceOutcomes[];
   /** A scheduled call that runs on an instance, such as "POST /jobs/nightly". Empty from routers of releases before 0.4.0. */
   runningCall: string;
+  /** The router sorts requests into routes under pressure. Routers of releases before 0.5.0 never set it. */
+  knowsRoutes: boolean;
+  /** The routes that have requests, or news since the last report. */
+  routes: RouteLoad[];
+}
+
+/** See `RouteRow` (packages/protocol). */
+export interface RouteLoad {
+  route: string;
+  inFlight: number;
+  waiting: number;
+  inFlightSeconds: number;
+  arrivals: number;
+  answers: number;
+  logSeconds: number;
+  quickestSeconds: number;
+  failures: number;
+  dropped: number;
+  left: number;
+  refusals: number;
+  sends: number;
+  crowdAtSends: number;
+  crowdAtRefusals: number;
 }
 
 /** See `OutcomeRow` (packages/protocol). */
@@ -400,6 +423,16 @@ export interface ServiceAssignment {
   sessionInstances: SessionInstance[];
   /** Clients are giving up, so the newest requests are served first. Routers of releases before 0.4.0 ignore it. */
   isNewestFirst: boolean;
+  /** Absent if there are none. Routers of releases before 0.5.0 ignore them. */
+  routeOrders: RouteOrders | undefined;
+}
+
+/** See `RouteOrders` (packages/protocol). */
+export interface RouteOrders {
+  hasOtherPolicy: boolean;
+  hasFewerSlots: boolean;
+  limitedRoutes: string[];
+  inFlight: number;
 }
 
 export interface SessionInstance {
@@ -2076,6 +2109,8 @@ function createBaseServiceLoad(): ServiceLoad {
     delayCounts: [],
     outcomes: [],
     runningCall: "",
+    knowsRoutes: false,
+    routes: [],
   };
 }
 
@@ -2152,6 +2187,12 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
     }
     if (message.runningCall !== "") {
       writer.uint32(1042).string(message.runningCall);
+    }
+    if (message.knowsRoutes !== false) {
+      writer.uint32(1200).bool(message.knowsRoutes);
+    }
+    for (const v of message.routes) {
+      RouteLoad.encode(v!, writer.uint32(1210).fork()).join();
     }
     return writer;
   },
@@ -2357,6 +2398,238 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
             }
 
             message.runningCall = reader.string();
+            continue;
+          }
+          case 150: {
+            if (tag !== 1200) {
+              break;
+            }
+
+            message.knowsRoutes = reader.bool();
+            continue;
+          }
+          case 151: {
+            if (tag !== 1210) {
+              break;
+            }
+
+            message.routes.push(RouteLoad.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouteLoad(): RouteLoad {
+  return {
+    route: "",
+    inFlight: 0,
+    waiting: 0,
+    inFlightSeconds: 0,
+    arrivals: 0,
+    answers: 0,
+    logSeconds: 0,
+    quickestSeconds: 0,
+    failures: 0,
+    dropped: 0,
+    left: 0,
+    refusals: 0,
+    sends: 0,
+    crowdAtSends: 0,
+    crowdAtRefusals: 0,
+  };
+}
+
+export const RouteLoad: MessageFns<RouteLoad> = {
+  encode(message: RouteLoad, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.route !== "") {
+      writer.uint32(10).string(message.route);
+    }
+    if (message.inFlight !== 0) {
+      writer.uint32(16).uint32(message.inFlight);
+    }
+    if (message.waiting !== 0) {
+      writer.uint32(24).uint32(message.waiting);
+    }
+    if (message.inFlightSeconds !== 0) {
+      writer.uint32(33).double(message.inFlightSeconds);
+    }
+    if (message.arrivals !== 0) {
+      writer.uint32(40).uint64(message.arrivals);
+    }
+    if (message.answers !== 0) {
+      writer.uint32(48).uint64(message.answers);
+    }
+    if (message.logSeconds !== 0) {
+      writer.uint32(57).double(message.logSeconds);
+    }
+    if (message.quickestSeconds !== 0) {
+      writer.uint32(65).double(message.quickestSeconds);
+    }
+    if (message.failures !== 0) {
+      writer.uint32(72).uint64(message.failures);
+    }
+    if (message.dropped !== 0) {
+      writer.uint32(80).uint64(message.dropped);
+    }
+    if (message.left !== 0) {
+      writer.uint32(88).uint64(message.left);
+    }
+    if (message.refusals !== 0) {
+      writer.uint32(96).uint64(message.refusals);
+    }
+    if (message.sends !== 0) {
+      writer.uint32(104).uint64(message.sends);
+    }
+    if (message.crowdAtSends !== 0) {
+      writer.uint32(113).double(message.crowdAtSends);
+    }
+    if (message.crowdAtRefusals !== 0) {
+      writer.uint32(121).double(message.crowdAtRefusals);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteLoad {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteLoad();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.route = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.inFlight = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.waiting = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.inFlightSeconds = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.arrivals = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.answers = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.logSeconds = reader.double();
+            continue;
+          }
+          case 8: {
+            if (tag !== 65) {
+              break;
+            }
+
+            message.quickestSeconds = reader.double();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.failures = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.dropped = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.left = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.refusals = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.sends = longToNumber(reader.uint64());
+            continue;
+          }
+          case 14: {
+            if (tag !== 113) {
+              break;
+            }
+
+            message.crowdAtSends = reader.double();
+            continue;
+          }
+          case 15: {
+            if (tag !== 121) {
+              break;
+            }
+
+            message.crowdAtRefusals = reader.double();
             continue;
           }
         }
@@ -3562,6 +3835,7 @@ function createBaseServiceAssignment(): ServiceAssignment {
     lenderIds: [],
     sessionInstances: [],
     isNewestFirst: false,
+    routeOrders: undefined,
   };
 }
 
@@ -3593,6 +3867,9 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
     }
     if (message.isNewestFirst !== false) {
       writer.uint32(480).bool(message.isNewestFirst);
+    }
+    if (message.routeOrders !== undefined) {
+      RouteOrders.encode(message.routeOrders, writer.uint32(1202).fork()).join();
     }
     return writer;
   },
@@ -3680,6 +3957,93 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
             }
 
             message.isNewestFirst = reader.bool();
+            continue;
+          }
+          case 150: {
+            if (tag !== 1202) {
+              break;
+            }
+
+            message.routeOrders = RouteOrders.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRouteOrders(): RouteOrders {
+  return { hasOtherPolicy: false, hasFewerSlots: false, limitedRoutes: [], inFlight: 0 };
+}
+
+export const RouteOrders: MessageFns<RouteOrders> = {
+  encode(message: RouteOrders, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hasOtherPolicy !== false) {
+      writer.uint32(8).bool(message.hasOtherPolicy);
+    }
+    if (message.hasFewerSlots !== false) {
+      writer.uint32(16).bool(message.hasFewerSlots);
+    }
+    for (const v of message.limitedRoutes) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.inFlight !== 0) {
+      writer.uint32(32).uint32(message.inFlight);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RouteOrders {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRouteOrders();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.hasOtherPolicy = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.hasFewerSlots = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.limitedRoutes.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.inFlight = reader.uint32();
             continue;
           }
         }

@@ -80,6 +80,16 @@ export interface WaitingRequest {
   flow: number;
   /** The time until the request's deadline. 0 if it has none. */
   leftMs: number;
+  /** Absent unless the request takes turns by route and client. Routers of releases before 0.5.0 ignore it. */
+  standing: RequestStanding | undefined;
+}
+
+/** See `Standing` (packages/slots). */
+export interface RequestStanding {
+  route: number;
+  routeCrowd: number;
+  clientCrowd: number;
+  turnAgeMs: number;
 }
 
 export interface SlotReturn {
@@ -571,7 +581,7 @@ export const SlotNeed: MessageFns<SlotNeed> = {
 };
 
 function createBaseWaitingRequest(): WaitingRequest {
-  return { ageMs: 0, priority: 0, flow: 0, leftMs: 0 };
+  return { ageMs: 0, priority: 0, flow: 0, leftMs: 0, standing: undefined };
 }
 
 export const WaitingRequest: MessageFns<WaitingRequest> = {
@@ -587,6 +597,9 @@ export const WaitingRequest: MessageFns<WaitingRequest> = {
     }
     if (message.leftMs !== 0) {
       writer.uint32(33).double(message.leftMs);
+    }
+    if (message.standing !== undefined) {
+      RequestStanding.encode(message.standing, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -634,6 +647,93 @@ export const WaitingRequest: MessageFns<WaitingRequest> = {
             }
 
             message.leftMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.standing = RequestStanding.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRequestStanding(): RequestStanding {
+  return { route: 0, routeCrowd: 0, clientCrowd: 0, turnAgeMs: 0 };
+}
+
+export const RequestStanding: MessageFns<RequestStanding> = {
+  encode(message: RequestStanding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.route !== 0) {
+      writer.uint32(8).uint32(message.route);
+    }
+    if (message.routeCrowd !== 0) {
+      writer.uint32(16).uint32(message.routeCrowd);
+    }
+    if (message.clientCrowd !== 0) {
+      writer.uint32(24).uint32(message.clientCrowd);
+    }
+    if (message.turnAgeMs !== 0) {
+      writer.uint32(33).double(message.turnAgeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestStanding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRequestStanding();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.route = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.routeCrowd = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.clientCrowd = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.turnAgeMs = reader.double();
             continue;
           }
         }

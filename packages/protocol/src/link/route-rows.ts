@@ -1,0 +1,71 @@
+/** The route of all requests whose own route has no room in a table. */
+export const OTHER_ROUTE = 'other'
+/** The limit on the routes that one limit covers. Further ones are not held. */
+export const LIMITED_ROUTES_MAX = 64
+
+/** What has happened to the requests of one route in some period. `RouteWork` (packages/scaling) explains the fields. */
+export interface RouteNews {
+  inFlightSeconds: number
+  arrivals: number
+  answers: number
+  logSeconds: number
+  quickestSeconds: number
+  failures: number
+  dropped: number
+  left: number
+  refusals: number
+  sends: number
+  crowdAtSends: number
+  crowdAtRefusals: number
+}
+
+/** One route at one router: its requests now, and its news since the router's last report. */
+export interface RouteRow extends Readonly<RouteNews> {
+  /** The name is users' data, and must not reach logs, metrics or gossip. */
+  readonly route: string
+  readonly inFlight: number
+  readonly waiting: number
+}
+
+/** What the leader tells one router about the routes of a service with `auto-tune`. */
+export interface RouteOrders {
+  /** True if the policy is not `adaptive`, so that `auto-tune` has no effect. */
+  readonly hasOtherPolicy: boolean
+  /** True while instances get fewer slots than `concurrency-level` gives. */
+  readonly hasFewerSlots: boolean
+  /** These routes together may have `inFlight` requests in flight at this router. Empty without a limit. */
+  readonly limitedRoutes: readonly string[]
+  readonly inFlight: number
+}
+
+export function createRouteNews(): RouteNews {
+  return {
+    inFlightSeconds: 0,
+    arrivals: 0,
+    answers: 0,
+    logSeconds: 0,
+    quickestSeconds: Number.POSITIVE_INFINITY,
+    failures: 0,
+    dropped: 0,
+    left: 0,
+    refusals: 0,
+    sends: 0,
+    crowdAtSends: 0,
+    crowdAtRefusals: 0,
+  }
+}
+
+export function addRouteNews(sum: RouteNews, news: Readonly<RouteNews>): void {
+  sum.inFlightSeconds += news.inFlightSeconds
+  sum.arrivals += news.arrivals
+  sum.answers += news.answers
+  sum.logSeconds += news.logSeconds
+  sum.quickestSeconds = Math.min(sum.quickestSeconds, news.quickestSeconds)
+  sum.failures += news.failures
+  sum.dropped += news.dropped
+  sum.left += news.left
+  sum.refusals += news.refusals
+  sum.sends += news.sends
+  sum.crowdAtSends += news.crowdAtSends
+  sum.crowdAtRefusals += news.crowdAtRefusals
+}

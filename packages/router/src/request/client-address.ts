@@ -1,0 +1,42 @@
+import { BoundedMap } from '@waiter/base'
+import type { Exchange } from '@waiter/proxy'
+
+/** The limit on the trusted proxies through which an address is traced. */
+const HOPS_MAX = 8
+/** Limits the cache of verdicts on addresses, each of which takes microseconds. */
+const VERDICTS_MAX = 1_024
+/** The length of the longest IPv6 address with brackets and a port. */
+const ADDRESS_CHARS_MAX = 53
+
+/** Finds the address of a request's client, as far as the proxies in between are trusted. */
+export class ClientAddresses {
+  readonly #isTrusted: (address: string) => boolean
+  readonly #verdicts = new BoundedMap<string, boolean>(VERDICTS_MAX)
+
+  constructor(isTrusted: (address: string) => boolean) {
+    this.#isTrusted = isTrusted
+  }
+
+  /** Reads `x-forwarded-for` from its end, because a client may have written anything before its own address. */
+  of({ head, remoteAddress, hasWithheldFields }: Exchange): string {
+    const chain = hasWithheldFields ? head.get('x-forwarded-for') : undefined
+    if (chain === undefined) return remoteAddress
+    let address = remoteAddress
+    for (let end = chain.length, hops = 0; end > 0 && hops < HOPS_MAX && this.#trusts(address); hops++) {
+      const comma = chain.lastIndexOf(',', end - 1)
+      const entry = chain.slice(comma + 1, end).trim()
+      address = entry.slice(0, ADDRESS_CHARS_MAX) || address
+      end = comma
+    }
+    return address
+  }
+
+  #trusts(address: string): boolean {
+    const known = this.#verdicts.get(address)
+    if (known !== undefined) return known
+    const isTrusted = this.#isTrusted(address)
+    // The copy keeps the cache from holding on to the request head of which the address is a slice.
+    this.#verdicts.set(Buffer.from(address, 'latin1').toString('latin1'), isTrusted)
+    return isTrusted
+  }
+}

@@ -1,0 +1,40 @@
+import { createRouteNews, type RouteNews, type RouteRow } from '@waiter/protocol'
+import { RouteShare } from '@waiter/slots'
+import { ClientTable } from './client-table.ts'
+
+/** The requests of one route at this router, and what has happened to them since the last report. */
+export class RouteMeter {
+  readonly name: string
+  readonly share: RouteShare
+  readonly clients: ClientTable
+  news: RouteNews = createRouteNews()
+  /** The requests that wait or are in flight. */
+  open = 0
+  /** How much the route is used. `RouteTable` keeps the heavier ones. */
+  weight = 0
+  usedAtMs = 0
+  #inFlight = 0
+  #countedAtMs = 0
+
+  constructor(name: string, key: number) {
+    this.name = name
+    this.share = new RouteShare(key)
+    this.clients = new ClientTable(this.share)
+  }
+
+  addInFlight(change: number, nowMs: number): void {
+    this.news.inFlightSeconds += (this.#inFlight * (nowMs - this.#countedAtMs)) / 1_000
+    this.#countedAtMs = nowMs
+    this.#inFlight += change
+  }
+
+  /** Returns the figures and begins anew. Undefined if the route has neither requests nor news. */
+  take(nowMs: number): RouteRow | undefined {
+    this.addInFlight(0, nowMs)
+    const { news, open } = this
+    const { arrivals, inFlightSeconds, answers, refusals, left } = news
+    if (open + arrivals + inFlightSeconds + answers + refusals + left === 0) return undefined
+    this.news = createRouteNews()
+    return { route: this.name, inFlight: this.#inFlight, waiting: open - this.#inFlight, ...news }
+  }
+}

@@ -1,0 +1,143 @@
+import type { InstanceId } from '@waiter/base'
+import type { Outcome } from '@waiter/proxy'
+import type { Client } from './client-table.ts'
+import type { RouteMeter } from './route-meter.ts'
+
+/** A router reads a request's events late by about this multiple of its event loop's lag in all. */
+const LAG_FACTOR = 4
+/** This is added before the logarithm, so that differences among very quick answers count little. */
+const LATENCY_FLOOR_SECONDS = 0.01
+/** A quicker failure has cost the instance little, and says nothing about its load. */
+const FAILURE_MS_MIN = 1_000
+/** A client that leaves sooner has changed its mind. One that leaves later has ended a long poll. */
+const DROPPED_MS_MIN = 500
+const DROPPED_MS_MAX = 15_000
+
+/** Returns true if an instance has said that it is full. gRPC says so with RESOURCE_EXHAUSTED or UNAVAILABLE. */
+export function isRefusal(status: number, grpcStatus?: string): boolean {
+  return status === 429 || status === 503 || grpcStatus === '8' || grpcStatus === '14'
+}
+
+/** What all tickets of a service share. */
+export interface TicketOffice {
+  readonly crowds: Map<InstanceId, number>
+  readonly lagMs: number
+}
+
+/** Follows one sorted request, and counts what happens to it for its route. The caller supplies all times. */
+export class RouteTicket {
+  readonly client: Client
+  readonly #meter: RouteMeter
+  readonly #office: TicketOffice
+  /** Set while the request is in flight. */
+  #instanceId: InstanceId | undefined
+  #crowd = 0
+  #sentAtMs = 0
+  #status = 0
+  #isStream = false
+  /** True once the present attempt has counted as an answer, a refusal or a failure. */
+  #isJudged = false
+  #isClosed = false
+
+  constructor(meter: RouteMeter, client: Client, office: TicketOffice) {
+    this.client = client
+    this.#meter = meter
+    this.#office = office
+    meter.open += 1
+    meter.news.arrivals += 1
+  }
+
+  send(instanceId: InstanceId, nowMs: number): void {
+    const { crowds } = this.#office
+    this.#instanceId = instanceId
+    this.#crowd = crowds.get(instanceId) ?? 0
+    this.#sentAtMs = nowMs
+    this.#isJudged = false
+    crowds.set(instanceId, this.#crowd + 1)
+    this.#meter.news.sends += 1
+    this.#meter.news.crowdAtSends += this.#crowd
+    this.#meter.addInFlight(1, nowMs)
+    this.client.addInFlight(1)
+  }
+
+  /** Restarts the clock, because the time of an upload is the client's. */
+  onUploaded(nowMs: number): void {
+    this.#sentAtMs = nowMs
+  }
+
+  onHead(status: number, isStream: boolean): void {
+    this.#status = status
+    this.#isStream = isStream
+  }
+
+  /** True if the first byte of the body is the request's answer. */
+  get isAnsweredByBody(): boolean {
+    return this.#isStream && this.#status < 500
+  }
+
+  /** Counts the response as an answer, a refusal or a failure. Only the first call for an attempt counts. */
+  judge(nowMs: number, grpcStatus?: string, status: number = this.#status): void {
+    if (this.#isJudged) return
+    const { news } = this.#meter
+    if (isRefusal(status, grpcStatus)) {
+      news.refusals += 1
+      news.crowdAtRefusals += this.#crowd
+    } else if (status >= 500) this.#fail(nowMs)
+    else {
+      const seconds = Math.max(0, nowMs - this.#sentAtMs - LAG_FACTOR * this.#office.lagMs) / 1_000
+      news.answers += 1
+      news.logSeconds += Math.log(seconds + LATENCY_FLOOR_SECONDS)
+      if (seconds < news.quickestSeconds) news.quickestSeconds = seconds
+    }
+    this.#isJudged = true
+  }
+
+  /** Ends an attempt. The request stays in flight while the instance goes on working. */
+  onOutcome(outcome: Outcome, grpcStatus: string | undefined, nowMs: number): void {
+    if (this.#instanceId === undefined) return
+    const { kind } = outcome
+    if (kind === 'completed') this.judge(nowMs, grpcStatus, outcome.status)
+    else if (kind === 'failed-before-response' || kind === 'response-timeout' || kind === 'failed-mid-response')
+      this.#fail(nowMs)
+    if (kind === 'completed' || kind === 'not-sent' || outcome.isBackendBusy !== true) this.#land(nowMs)
+  }
+
+  /** Ends a request whose response nobody has waited for. @param status that of a head that came after the outcome */
+  onBackendFree(status: number | undefined, hasAnswered: boolean, nowMs: number): void {
+    if (this.#instanceId !== undefined && hasAnswered) this.judge(nowMs, undefined, status)
+    this.#land(nowMs)
+  }
+
+  /** Counts a client that has given up before any byte of the body. */
+  onLeft(waitedMs: number): void {
+    const { news } = this.#meter
+    if (this.#instanceId === undefined) news.left += 1
+    else if (waitedMs >= DROPPED_MS_MIN && waitedMs <= DROPPED_MS_MAX) news.dropped += 1
+  }
+
+  /** Stops following the request. It may be called twice. */
+  close(nowMs: number): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#land(nowMs)
+    this.#meter.open -= 1
+    this.client.close()
+  }
+
+  #fail(nowMs: number): void {
+    if (!this.#isJudged && nowMs - this.#sentAtMs >= FAILURE_MS_MIN) this.#meter.news.failures += 1
+    this.#isJudged = true
+  }
+
+  #land(nowMs: number): void {
+    const instanceId = this.#instanceId
+    if (instanceId === undefined) return
+    this.#instanceId = undefined
+    const { crowds } = this.#office
+    const crowd = crowds.get(instanceId)! - 1
+    if (crowd === 0) crowds.delete(instanceId)
+    else crowds.set(instanceId, crowd)
+    this.#meter.addInFlight(-1, nowMs)
+    this.client.addInFlight(-1)
+  }
+}

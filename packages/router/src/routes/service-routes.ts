@@ -1,0 +1,79 @@
+import { LIMITED_ROUTES_MAX, type RouteOrders, type RouteRow } from '@waiter/protocol'
+import type { RequestHead } from '@waiter/proxy'
+import type { EffectiveDescription } from '@waiter/services'
+import type { RouteLimit } from '@waiter/slots'
+import { RouteTable } from './route-table.ts'
+import { RouteTicket } from './route-ticket.ts'
+
+/** A service is under pressure for this long after the last sign of it. */
+const PRESSURE_MS = 60_000
+/** So many open requests are such a sign. */
+const PRESSURE_REQUESTS = 3
+
+/**
+ * Returns true for a service with `auto-tune` and the policy `adaptive`. Only the leader knows the policy of a service
+ * that sets none, so a router assumes `adaptive` until it hears otherwise.
+ */
+export function isTuned(effective: EffectiveDescription, orders: RouteOrders | undefined): boolean {
+  const isAdaptive = (effective['scaling-policy'] ?? 'adaptive') === 'adaptive' && orders?.hasOtherPolicy !== true
+  return effective['auto-tune'] === true && isAdaptive
+}
+
+/** Sorts the requests of one service into routes while it is under pressure. Otherwise it keeps nothing. */
+export class ServiceRoutes {
+  #table: RouteTable | undefined
+  #pressedUntilMs = Number.NEGATIVE_INFINITY
+  /** True while the leader limits routes or slots. */
+  #isOrdered = false
+  /** The lag of the event loop at the last report. */
+  lagMs = 0
+
+  get crowds(): RouteTable['crowds'] {
+    return this.#table!.crowds
+  }
+
+  /** Notes that a request has waited, or was refused by an instance. */
+  press(nowMs: number): void {
+    this.#pressedUntilMs = nowMs + PRESSURE_MS
+  }
+
+  /** Returns true if a request that arrives now must be sorted. @param open the open requests, including that one */
+  observeArrival(open: number, nowMs: number): boolean {
+    if (open >= PRESSURE_REQUESTS) this.press(nowMs)
+    return this.#isPressed(nowMs)
+  }
+
+  /** @param sessionKey set for a first request of a session that a header names */
+  sort(head: RequestHead, clientId: string, sessionKey: string | undefined, nowMs: number): RouteTicket {
+    this.#table ??= new RouteTable()
+    const meter = this.#table.sort(head, nowMs)
+    const client = sessionKey === undefined ? meter.clients.open(clientId) : this.#table.newSessions.open(sessionKey)
+    return new RouteTicket(meter, client, this)
+  }
+
+  /** Takes the leader's orders, and returns the limit for the reservation machine. */
+  follow(orders: RouteOrders | undefined, nowMs: number): RouteLimit | undefined {
+    const names = orders?.limitedRoutes.slice(0, LIMITED_ROUTES_MAX) ?? []
+    if (this.#isOrdered) this.press(nowMs)
+    this.#isOrdered = names.length > 0 || orders?.hasFewerSlots === true
+    if (orders === undefined || names.length === 0) return undefined
+    this.#table ??= new RouteTable()
+    return { routes: this.#table.admit(names), inFlight: Math.max(1, orders.inFlight) }
+  }
+
+  /** Returns the figures since the last call. */
+  take(nowMs: number): readonly RouteRow[] {
+    const rows = this.#table?.take(nowMs) ?? []
+    this.trim(nowMs)
+    return rows
+  }
+
+  /** Frees the table once the pressure and its requests have ended. */
+  trim(nowMs: number): void {
+    if (!this.#isPressed(nowMs) && this.#table?.isIdle) this.#table = undefined
+  }
+
+  #isPressed(nowMs: number): boolean {
+    return this.#isOrdered || nowMs < this.#pressedUntilMs
+  }
+}

@@ -1,0 +1,181 @@
+import { createRouteNews, type RouteOrders } from '@waiter/protocol'
+import t, { type Test } from 'tap'
+import type { FakeExchange } from './support/fake-exchange.ts'
+import { completed, unanswered, type World, world } from './support/request-world.ts'
+
+const TUNED = { 'auto-tune': true, 'concurrency-level': 10 }
+const PRESSED: RouteOrders = { hasOtherPolicy: false, hasFewerSlots: true, limitedRoutes: [], inFlight: 0 }
+const LIMITED: RouteOrders = { ...PRESSED, limitedRoutes: ['GET /slow'], inFlight: 1 }
+const GONE = { kind: 'client-gone', phase: 'response' } as const
+const STREAM = { 'content-type': 'text/event-stream' }
+
+const routesOf = (w: World, lagMs = 0) => w.runtime.loadRow(lagMs).routes ?? []
+const targetOf = (fake: FakeExchange) => fake.targets.at(-1)!
+const sendHead = (fake: FakeExchange, status: number, fields: Record<string, string> = {}) =>
+  targetOf(fake).onResponseHead?.(status, name => fields[name], 0)
+const answerAfter = (seconds: number) => ({
+  answers: 1,
+  logSeconds: Math.log(seconds + 0.01),
+  quickestSeconds: seconds,
+})
+
+function begin(t: Test, orders?: RouteOrders, changes: object = {}): World {
+  const w = world(t, { ...TUNED, ...changes })
+  w.assign({ a: 10 }, {}, orders)
+  return w
+}
+
+t.test('each end of a request counts for its route', async t => {
+  const answer = answerAfter(2)
+  const abandon = (fake: FakeExchange, status?: number, hasAnswered?: boolean) => {
+    fake.end({ ...GONE, isBackendBusy: true })
+    targetOf(fake).onBackendFree?.(status, hasAnswered)
+  }
+  const rows: readonly (readonly [string, ((fake: FakeExchange) => unknown)[], object])[] = [
+    ['an answer', [fake => fake.end(completed(404))], answer],
+    ['a head', [fake => sendHead(fake, 200), fake => targetOf(fake).onResponseBody?.()], { inFlight: 1 }],
+    ["a stream's head", [fake => sendHead(fake, 200, STREAM)], { inFlight: 1 }],
+    [
+      'a stream',
+      [fake => sendHead(fake, 200, STREAM), fake => targetOf(fake).onResponseBody?.()],
+      { ...answer, inFlight: 1 },
+    ],
+    [
+      'an ended stream',
+      [
+        fake => sendHead(fake, 200, STREAM),
+        fake => targetOf(fake).onResponseBody?.(),
+        fake => fake.end(completed(200)),
+      ],
+      answer,
+    ],
+    ['an upgrade', [fake => sendHead(fake, 101)], answer],
+    ['asynchronous work', [fake => sendHead(fake, 202, { location: '/status/1' })], answer],
+    ['an upload', [fake => targetOf(fake).onRequestSent?.(), fake => fake.end(completed(200))], answerAfter(0)],
+    ['429', [fake => fake.end(completed(429))], { refusals: 1 }],
+    ['503', [fake => fake.end(completed(503))], { refusals: 1 }],
+    [
+      'RESOURCE_EXHAUSTED',
+      [fake => sendHead(fake, 200, { 'grpc-status': '8' }), fake => fake.end(completed(200))],
+      { refusals: 1 },
+    ],
+    ['500', [fake => fake.end(completed(500))], { failures: 1 }],
+    ['a time-out', [fake => fake.end({ kind: 'response-timeout' })], { failures: 1 }],
+    ['a broken connection', [fake => fake.end(unanswered(false))], { failures: 1 }],
+    ['a client that leaves', [fake => fake.end({ ...GONE, isBackendBusy: true })], { dropped: 1, inFlight: 1 }],
+    ['a late answer', [fake => abandon(fake, 200, true)], { dropped: 1, ...answer }],
+    ['an early head, then nothing', [fake => sendHead(fake, 200), abandon], { dropped: 1 }],
+    [
+      'leaving in the body',
+      [fake => sendHead(fake, 200), fake => targetOf(fake).onResponseBody?.(), fake => fake.end(GONE)],
+      {},
+    ],
+  ]
+  for (const [name, steps, expected] of rows) {
+    const w = begin(t, PRESSED, { 'backend-proto': 'h2c' })
+    const fake = w.request({ path: '/w?db=1' })
+    w.nowMs += 2_000
+    for (const step of steps) step(fake)
+    const sent = { ...createRouteNews(), arrivals: 1, sends: 1, inFlightSeconds: 2 }
+    t.strictSame(routesOf(w), [{ route: 'GET /w?db', inFlight: 0, waiting: 0, ...sent, ...expected }], name)
+  }
+})
+
+t.test("quick failures, very early and very late leavers, and the router's lag do not count", async t => {
+  const w = begin(t, PRESSED)
+  routesOf(w, 25)
+  const [failed, early, slow, late] = [w.request(), w.request(), w.request(), w.request()]
+  w.nowMs += 400
+  failed.end(completed(500))
+  early.leave()
+  slow.end(completed(200))
+  w.nowMs += 15_000
+  late.leave()
+  t.has(routesOf(w)[0], { failures: 0, dropped: 0, ...answerAfter(0.3) })
+  t.strictSame(routesOf(w), [])
+})
+
+t.test('a refusal names the crowd that its request met', async t => {
+  const w = begin(t, PRESSED)
+  const fakes = [w.request(), w.request({ path: '/b' }), w.request()]
+  fakes[2]!.end(completed(429))
+  t.has(routesOf(w)[0], { sends: 2, crowdAtSends: 2, crowdAtRefusals: 2 })
+})
+
+t.test('requests are sorted only under pressure, and only with auto-tune and adaptive', async t => {
+  const crowd = (w: World) => [w.request(), w.request(), w.request()].map(fake => fake.end(completed(200)))
+  const rows: readonly (readonly [string, World, (w: World) => unknown, boolean])[] = [
+    ['calm', begin(t), w => w.request(), false],
+    ['three at once', begin(t), crowd, true],
+    ['a minute later', begin(t), w => [crowd(w), w.pass(60_000)], false],
+    ['a refusal', begin(t), w => w.request().end(completed(429)), true],
+    ['a cold start', world(t, TUNED), () => undefined, true],
+    ['fewer slots', begin(t, PRESSED), w => w.pass(600_000), true],
+    ['a lost leader', begin(t, PRESSED), w => [w.table.leaderLost(), w.pass(60_000)], false],
+    ['no auto-tune', begin(t, PRESSED, { 'auto-tune': false }), crowd, false],
+    ['kpa', begin(t, undefined, { 'scaling-policy': 'kpa' }), crowd, false],
+    ['an unset policy that is not adaptive', begin(t, { ...PRESSED, hasOtherPolicy: true }), crowd, false],
+  ]
+  for (const [name, w, prepare, expected] of rows) {
+    prepare(w)
+    w.request({ path: '/probe' })
+    t.equal(
+      routesOf(w).some(({ route }) => route === 'GET /probe'),
+      expected,
+      name,
+    )
+  }
+})
+
+t.test('only with auto-tune has a client given up that leaves between the head and the body', async t => {
+  for (const [isTuned, hasBody, expected] of [
+    [true, false, 1],
+    [true, true, 0],
+    [false, false, 0],
+  ] as const) {
+    const w = begin(t, undefined, { 'auto-tune': isTuned })
+    const fake = w.request()
+    sendHead(fake, 200)
+    if (hasBody) targetOf(fake).onResponseBody?.()
+    fake.end(GONE)
+    t.has(w.runtime.loadRow().work, { left: expected, dropped: expected })
+  }
+})
+
+t.test('a held request waits like any other, until there is room or no leader', async t => {
+  const w = begin(t, LIMITED)
+  const slow = Array.from({ length: 6 }, () => w.request({ path: '/slow' }))
+  const forwarded = () => slow.map(({ targets }) => targets.length).join('')
+  t.equal(w.request({ path: '/quick' }).targets.length, 1)
+  slow[1]!.leave()
+  const { outstanding, waiting, routes } = w.runtime.loadRow()
+  t.strictSame([forwarded(), outstanding, waiting], ['100000', 6, 4])
+  t.has(routes?.[0], { route: 'GET /slow', inFlight: 1, waiting: 4, left: 1, arrivals: 6, sends: 1 })
+  slow[0]!.end({ ...GONE, isBackendBusy: true })
+  t.equal(forwarded(), '100000', 'the instance still works')
+  targetOf(slow[0]!).onBackendFree?.()
+  t.equal(forwarded(), '101000')
+  sendHead(slow[2]!, 101)
+  t.equal(forwarded(), '101100', 'an upgraded connection does not count')
+  w.table.leaderLost()
+  t.equal(forwarded(), '101111')
+})
+
+t.test('a new leader gets the requests of routes, but no old news', async t => {
+  const w = begin(t, PRESSED)
+  w.request()
+  t.has(w.table.collectLoads(true)[0]?.routes?.[0], { arrivals: 1 })
+  w.request().end(completed(200))
+  w.nowMs += 9_000
+  t.strictSame(w.table.collectLoads(true)[0]?.routes, [
+    { route: 'GET /', inFlight: 1, waiting: 0, ...createRouteNews() },
+  ])
+})
+
+t.test('a light client goes before the backlog of a heavy one', async t => {
+  const w = world(t, TUNED)
+  const heavy = Array.from({ length: 5 }, () => w.request({ client: 'heavy' }))
+  const light = w.request({ client: 'light' })
+  w.assign({ a: 2 })
+  t.equal([...heavy, light].map(({ targets }) => targets.length).join(''), '100001')
+})

@@ -1,0 +1,86 @@
+import type { QueuedRequest } from './queued-request.ts'
+import { RouteLine } from './route-line.ts'
+import { ClientShare, RouteShare } from './shares.ts'
+import { Forecast, goesBefore, PASSED_OVER_MS, type TurnOrder, takeTurn } from './turn-order.ts'
+
+/**
+ * Chooses among this router's requests in one flow by route, and then by client (rules N1 to N5). It scans the routes,
+ * of which the caller has only a few.
+ */
+export class RouteTurns {
+  readonly #routes: RouteLine[] = []
+  /** The share of requests that have none, such as scheduled calls. */
+  #unsorted: ClientShare | undefined
+  #turn = 0
+
+  add(request: QueuedRequest): void {
+    const client = request.share ?? this.#shareUnsorted()
+    let route = this.#routes.find(({ share }) => share === client.route)
+    if (route === undefined) {
+      route = new RouteLine(client.route, request)
+      this.#routes.push(route)
+    }
+    route.add(request, client)
+  }
+
+  remove(request: QueuedRequest): void {
+    const line = request.link.line!
+    line.owner.remove(request, line)
+    if (line.owner.length === 0) this.#routes.splice(this.#routes.indexOf(line.owner), 1)
+  }
+
+  next(order: TurnOrder): QueuedRequest {
+    let best = this.#routes[0]!
+    let overdue = best
+    for (const route of this.#routes) {
+      if (goesBefore(route, best, order.isNewestFirst)) best = route
+      if (route.turnSinceMs < overdue.turnSinceMs) overdue = route
+    }
+    const isOverdue = this.#turn % 2 === 0 && order.nowMs - overdue.turnSinceMs >= PASSED_OVER_MS
+    return (isOverdue ? overdue : best).next(order)
+  }
+
+  /** Ends the turn of a request's route and client. Call it before the request is removed. */
+  charge(request: QueuedRequest, nowMs: number): void {
+    const line = request.link.line!
+    this.#turn += 1
+    line.owner.charge(line, this.#turn, nowMs)
+  }
+
+  /** Lists the next request, and those that are likely to follow it. */
+  forecast(countMax: number, order: TurnOrder): QueuedRequest[] {
+    const first = this.next(order)
+    const requests = [first]
+    const routes = countMax > 1 ? this.#routes.map(route => new Forecast(route)) : []
+    const listed = new Map<RouteLine, readonly QueuedRequest[]>()
+    for (let turn = this.#turn + 1; requests.length < countMax; turn++) {
+      const route = takeTurn(routes, turn, order)
+      if (route === undefined) break
+      if (route.taken === 1) listed.set(route.of, route.of.forecast(countMax, order))
+      const request = listed.get(route.of)![route.taken - 1]!
+      if (request !== first) requests.push(request)
+    }
+    return requests
+  }
+
+  /** The newest request of the client with the most waiting requests, on the route with the most. */
+  get heaviest(): QueuedRequest {
+    return this.#longestRoute.longest.at(0, true)
+  }
+
+  /** Returns the request that must leave a full queue for one of this client, if any has more than its share. */
+  surplusFor(client: ClientShare): QueuedRequest | undefined {
+    if (this.#longestRoute.length > client.route.waiting + 1) return this.heaviest
+    const rival = this.#routes.find(({ share }) => share === client.route)?.longest
+    return rival !== undefined && rival.length > client.waiting + 1 ? rival.at(0, true) : undefined
+  }
+
+  get #longestRoute(): RouteLine {
+    return this.#routes.reduce((a, b) => (b.length > a.length ? b : a))
+  }
+
+  #shareUnsorted(): ClientShare {
+    this.#unsorted ??= new ClientShare(new RouteShare(0))
+    return this.#unsorted
+  }
+}
