@@ -111,6 +111,20 @@ t.test('a response by the owner also leaves the backend busy', async t => {
   t.notMatch(client.text, 'too late')
 })
 
+t.test('after an early head, the owner learns whether the backend went on to answer', async t => {
+  const harness = await createHarness(t)
+  for (const rest of ['late', '']) {
+    const free = Promise.withResolvers<boolean | undefined>()
+    const head = 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n'
+    const { upstream } = await abandoned(harness, {
+      head,
+      onBackendFree: (_, hasAnswered) => free.resolve(hasAnswered),
+    })
+    upstream.socket.end(rest)
+    t.equal(await free.promise, rest !== '')
+  }
+})
+
 t.test('without onBackendFree the connection is closed at once', async t => {
   const harness = await createHarness(t)
   const { client, outcome } = await harness.forwarded(get('/'))

@@ -360,6 +360,27 @@ t.test('the owner sees the response head in time to add to it', async t => {
   t.match(await outcome, { kind: 'completed', status: 503 })
 })
 
+t.test('the owner hears of the end of the upload, and once of the body of the response', async t => {
+  const harness = await createHarness(t)
+  const seen: string[] = []
+  const request = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nup-'
+  const { client, outcome, upstream } = await harness.forwarded(request, {
+    onRequestSent: () => seen.push('sent'),
+    onResponseBody: () => seen.push('body'),
+  })
+  t.strictSame(seen, [])
+  client.write('end')
+  await upstream.until('end')
+  upstream.write('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n')
+  await client.until('\r\n\r\n')
+  t.strictSame(seen, ['sent'])
+  upstream.write('3\r\none\r\n')
+  await client.until('one')
+  upstream.write('3\r\ntwo\r\n0\r\n\r\n')
+  await outcome
+  t.strictSame(seen, ['sent', 'body'])
+})
+
 t.test('IPv6 backends are reached', async t => {
   const harness = await createHarness(t)
   const { RawBackend } = await import('./support/raw-peer.ts')
