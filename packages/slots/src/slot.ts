@@ -42,7 +42,8 @@ export interface Slot {
  * - `success`, `client-error`, `client-eagerly-closed`, `server-eagerly-closed`, `generic-error`: not the instance's
  *   fault; its failure history is cleared.
  * - `success-async`: answered 202; the history is cleared and the slot *stays in use* until a second release.
- * - `instance-error` (timeout, broken stream), `instance-busy` (503, gRPC status 14): ejects, see `EjectionConfig`.
+ * - `instance-error` (timeout, broken stream): ejects, see `EjectionConfig`.
+ * - `instance-busy` (503, gRPC status 14): makes the instance the last choice for a moment.
  * - `connect-failed`: nothing listens there; ejects at once and definitely, for a short while.
  * - `unused`: nothing was sent; history is kept.
  */
@@ -60,9 +61,7 @@ export type ReleaseStatus =
 
 /** How long failing instances are ejected. */
 export interface EjectionConfig {
-  /**
-   * The first ejection time after an `instance-error` or `instance-busy`. It doubles with each repeat, up to 4 times.
-   */
+  /** The first ejection time after an `instance-error`. It doubles with each repeat, up to 4 times. */
   readonly baseMs: number
   readonly maxMs: number
   /** The first ejection time after a `connect-failed`. It doubles with each repeat. */

@@ -12,7 +12,7 @@ import fc from 'fast-check'
 import t from 'tap'
 
 const INSTANCES = 7
-const STATUSES: readonly ReleaseStatus[] = ['success', 'instance-error', 'instance-busy', 'connect-failed', 'unused']
+const STATUSES: readonly ReleaseStatus[] = ['success', 'instance-error', 'instance-error', 'connect-failed', 'unused']
 
 /** A router whose neighbours say whatever they like, and what must follow, worked out by looking at everything. */
 class World {

@@ -13,6 +13,8 @@ interface DumbInstance {
   refusals: number
   suspectedUntil: number
   definiteUntil: number
+  busyCount: number
+  busyUntil: number
 }
 
 interface DumbRequest {
@@ -64,7 +66,8 @@ export class DumbReservations {
   }
 
   free(): DumbInstance[] {
-    const free = this.usable().filter(i => i.inUse < i.slots)
+    const all = this.usable().filter(i => i.inUse < i.slots)
+    const free = all.some(i => i.busyUntil === 0) ? all.filter(i => i.busyUntil === 0) : all
     free.sort((a, b) => this.compare(a, b))
     if (this.loadBalancing !== 'least-loaded') return free
     return free.sort(
@@ -128,6 +131,8 @@ export class DumbReservations {
           suspicions: 0,
           refusals: 0,
           suspectedUntil: 0,
+          busyCount: 0,
+          busyUntil: 0,
           definiteUntil: 0,
           ...fields,
         })
@@ -150,6 +155,7 @@ export class DumbReservations {
   }
 
   readmit(nowMs: number): void {
+    for (const i of this.instances) if (i.busyUntil <= nowMs) i.busyUntil = 0
     for (const i of this.instances) {
       if (i.suspectedUntil <= nowMs) i.suspectedUntil = 0
       if (i.definiteUntil <= nowMs) i.definiteUntil = 0
@@ -160,18 +166,22 @@ export class DumbReservations {
   release(id: string, status: ReleaseStatus, nowMs: number): boolean {
     this.nowMs = nowMs
     const i = this.instances.find(instance => instance.id === id)!
+    if (status !== 'unused' && i.busyUntil <= nowMs) i.busyUntil = 0
     const { baseMs, maxMs, connectBaseMs, connectMaxMs } = this.ejection
     if (status === 'connect-failed') {
       i.failures++
       if (i.definiteUntil === 0) i.definiteUntil = nowMs + Math.min(connectMaxMs, connectBaseMs * 2 ** i.refusals++)
-    } else if (status === 'instance-error' || status === 'instance-busy') {
+    } else if (status === 'instance-busy') {
+      i.failures++
+      if (i.busyUntil <= nowMs) i.busyUntil = nowMs + Math.min(baseMs, 1_000 * 2 ** i.busyCount++)
+    } else if (status === 'instance-error') {
       i.failures++
       if (!this.ejected(i) || this.usable().includes(i)) {
         const until = nowMs + Math.min(maxMs, baseMs * 2 ** Math.min(4, i.suspicions++))
         i.suspectedUntil = Math.max(i.suspectedUntil, until)
       }
     } else if (status !== 'unused' && (i.failures > 0 || i.suspectedUntil > 0)) {
-      Object.assign(i, { failures: 0, suspicions: 0, refusals: 0, suspectedUntil: 0 })
+      Object.assign(i, { failures: 0, suspicions: 0, refusals: 0, suspectedUntil: 0, busyCount: 0, busyUntil: 0 })
     }
     if (status === 'success-async') {
       return false

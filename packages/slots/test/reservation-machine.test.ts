@@ -550,7 +550,7 @@ t.test('E1 ejections double four times and are bounded', async t => {
   for (const periodMs of [10_000, 20_000, 40_000, 80_000, 160_000, 160_000]) {
     const slot = machine.reserve(nowMs)!
     t.equal(slot.instanceId, 'a')
-    machine.release(slot, nowMs % 20_000 === 0 ? 'instance-error' : 'instance-busy', nowMs)
+    machine.release(slot, 'instance-error', nowMs)
     t.equal(machine.wakeAtMs, nowMs + periodMs)
     nowMs += periodMs
     machine.expire(nowMs)
@@ -573,15 +573,15 @@ t.test('E2 a successful request clears failures; an unsent one does not', async 
 t.test('E3 a suspected ejection never excludes all instances, and keeps the one whose ejection ends first', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 1, b: 1 }), 0)
-  machine.release(machine.reserve(0)!, 'instance-busy', 0)
+  machine.release(machine.reserve(0)!, 'instance-error', 0)
   t.equal(machine.counts().slotsAvailable, 1)
   const b = machine.reserve(1)!
   t.equal(b.instanceId, 'b')
-  machine.release(b, 'instance-busy', 1)
+  machine.release(b, 'instance-error', 1)
   t.match(machine.counts(), { ejectedInstanceIds: ['a', 'b'], slotsAvailable: 1 })
   const a = machine.reserve(2)!
   t.equal(a.instanceId, 'a', 'its ejection ends first')
-  machine.release(a, 'instance-busy', 2)
+  machine.release(a, 'instance-error', 2)
   t.equal(machine.reserve(3)?.instanceId, 'b', 'now that of b ends first')
   machine.update(instances({ a: 1, b: 1, c: 1 }), 4)
   t.equal(machine.reserve(4)?.instanceId, 'c', 'with a sound instance the others are left alone')
@@ -624,7 +624,7 @@ t.test('E5 one incident with many requests is one ejection', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 4, b: 1 }), 0)
   const slots = Array.from({ length: 4 }, () => machine.reserve(0)!)
-  for (const slot of slots) machine.release(slot, 'instance-busy', 0)
+  for (const slot of slots) machine.release(slot, 'instance-error', 0)
   t.equal(machine.wakeAtMs, 10_000)
 })
 
@@ -705,12 +705,12 @@ t.test(
       const machine = machineOf({ loadBalancing })
       const all = instances({ a: 2, b: 2, c: 2 })
       machine.update(all, 0)
-      machine.release(machine.reserveOn('b')!, 'instance-busy', 0)
+      machine.release(machine.reserveOn('b')!, 'instance-error', 0)
       machine.update(
         all.map(one => ({ ...one, isTested: one.instanceId === 'b' })),
         0,
       )
-      machine.release(machine.reserve(0)!, 'instance-busy', 0)
+      machine.release(machine.reserve(0)!, 'instance-error', 0)
       const slots = [machine.reserve(0)!, machine.reserve(0)!, machine.reserve(0)!]
       t.strictSame(
         slots.map(({ instanceId }) => instanceId === 'b'),
@@ -719,8 +719,36 @@ t.test(
       )
       if (loadBalancing === 'oldest') machine.endTest()
       else machine.update(all, 0)
-      machine.release(slots[0]!, 'instance-busy', 0)
+      machine.release(slots[0]!, 'instance-error', 0)
       t.strictSame(machine.counts().ejectedInstanceIds, ['b'], 'after the test')
     }
   },
 )
+
+t.test('E10 a busy instance is the last choice, keeps its slots, and is not reported to others', async t => {
+  const machine = machineOf()
+  machine.update(instances({ a: 2, b: 1, c: 1 }), 0)
+  for (const id of ['a', 'b']) machine.release(machine.reserveOn(id)!, 'instance-busy', 0)
+  t.strictSame([machine.counts().ejectedInstanceIds, machine.suspicions()], [[], []])
+  t.strictSame(
+    Array.from({ length: 4 }, () => machine.reserve(0)?.instanceId),
+    ['c', 'a', 'a', 'b'],
+  )
+})
+
+t.test('E10 that lasts a second, doubles up to the base time, and ends with a good answer', async t => {
+  const machine = machineOf()
+  machine.update(instances({ a: 3, b: 3 }), 0)
+  const running = machine.reserve(0)!
+  let nowMs = 0
+  for (const periodMs of [1_000, 2_000, 4_000, 8_000, 10_000, 10_000]) {
+    const slots = [machine.reserve(nowMs)!, machine.reserve(nowMs)!]
+    for (const slot of slots) machine.release(slot, 'instance-busy', nowMs)
+    t.strictSame([slots[1]?.instanceId, machine.wakeAtMs], ['a', nowMs + periodMs])
+    nowMs += periodMs
+    machine.expire(nowMs)
+  }
+  machine.release(machine.reserve(nowMs)!, 'instance-busy', nowMs)
+  machine.release(running, 'success', nowMs)
+  t.equal(machine.reserve(nowMs)?.instanceId, 'a')
+})

@@ -11,13 +11,13 @@ const SILENT_CONNECT_MS = 1_000
 type Unsent = Extract<Outcome, { kind: 'not-sent' }>
 
 /**
- * Classifies a failure to send. An instance that refuses streams is busy, and one that refuses connections is not
- * listening. One that does not respond at all gets the longer ejection (`instance-error`): the short one would expire
- * while the retry waits for another unresponsive instance, and the request could return to the first.
+ * Classifies a failure to send. An instance that refuses connections is not listening. One that refuses streams, or
+ * does not respond at all, gets the longer ejection (`instance-error`): the short one would expire while the retry
+ * waits for another instance, and the request could return to the first.
  */
 export function judgeUnsent(outcome: Unsent, tookMs: number): ReleaseStatus {
   if (isOwnProblem(outcome)) return 'unused'
-  if (outcome.reason === 'unprocessed') return 'instance-busy'
+  if (outcome.reason === 'unprocessed') return 'instance-error'
   const isSlowError = outcome.reason === 'connect-error' && tookMs >= SILENT_CONNECT_MS
   return outcome.reason === 'connect-timeout' || isSlowError ? 'instance-error' : 'connect-failed'
 }

@@ -18,7 +18,7 @@ const REPORTERS_MIN = 2
 export class Advice {
   readonly #maxMs: number
   #reports: ReadonlyMap<InstanceId, readonly EjectionReport[]> = NO_ENTRIES
-  /** The instances that another router currently reports as failing. */
+  /** The instances that are the last choice: they are busy, or another router reports them as failing. */
   doubted: ReadonlySet<InstanceEntry> = NO_MEMBERS
 
   /** @param maxMs the maximum lifetime of an ejection report, whatever period it asks for */
@@ -53,7 +53,7 @@ export class Advice {
     }
     const ends = [...endByReporter.values()].sort((a, b) => b - a)
     const others = entry.consecutiveFailures > 0 ? REPORTERS_MIN - 1 : REPORTERS_MIN
-    entry.doubtedUntilMs = ends[0] ?? 0
+    entry.doubtedUntilMs = Math.max(ends[0] ?? 0, entry.busyUntilMs > nowMs ? entry.busyUntilMs : 0)
     entry.advisedUntilMs = ends[others - 1] ?? 0
     if (entry.isDoubted) this.doubted = withMember(this.doubted, entry)
     else this.forget(entry)

@@ -33,12 +33,15 @@ export class InstanceEntry implements Slot {
   /** The ejections of each kind since the last success. They determine the length of the next ejection. */
   suspicionCount = 0
   refusalCount = 0
+  busyCount = 0
   /** The end times of the two kinds of ejection, or 0 if the instance is not ejected in that way. */
   suspectedUntilMs = 0
   definiteUntilMs = 0
+  /** Until when the instance is the last choice because it has answered that it is busy (rule E10). */
+  busyUntilMs = 0
 
   /**
-   * `doubtedUntilMs` is until when at least one other router reports the instance as failing, and `advisedUntilMs` is
+   * `doubtedUntilMs` is until when the instance is busy or another router reports it as failing, and `advisedUntilMs` is
    * until when enough routers do so to eject it here (rules V1, V2). Each is 0 if that is not the case.
    */
   doubtedUntilMs = 0
@@ -104,7 +107,7 @@ export class InstanceEntry implements Slot {
     return this.isAssigned && !this.isEjected
   }
 
-  /** True if another router reports the instance as failing. It is then used only as a last choice (rule V1). */
+  /** True if the instance is busy, or another router reports it as failing. It is then the last choice (rules E10, V1). */
   get isDoubted(): boolean {
     return this.doubtedUntilMs > 0
   }

@@ -22,6 +22,8 @@ const SUSPICION_DOUBLINGS_MAX = 4
  * The result is far above any sensible `connectMaxMs`.
  */
 const REFUSAL_DOUBLINGS_MAX = 16
+/** A busy instance is the last choice for this long at first. One route may be the cause, so the time is short. */
+const BUSY_MS_MIN = 1_000
 
 export interface InstancePoolOptions {
   readonly loadBalancing: LoadBalancing
@@ -46,10 +48,7 @@ export class InstancePool {
   readonly #hasSessions: boolean
   #loadBalancing: LoadBalancing
   #picker: Picker
-  /**
-   * Chooses among the instances that other routers report as failing, which are used last (rule V1). It is created on
-   * first use.
-   */
+  /** Chooses among the instances that are used last (rules E10 and V1). It is created on first use. */
   #lastChoice: Picker | undefined
   readonly #advice: Advice
   /** The assigned instances, in order of preference. */
@@ -245,12 +244,14 @@ export class InstancePool {
   clearFailures(entry: InstanceEntry, nowMs: number): void {
     if (entry.isDoubted) {
       entry.acquittedAtMs = nowMs
+      entry.busyUntilMs = 0
       this.#reweigh(entry, nowMs)
     }
     if (entry.consecutiveFailures === 0 && entry.suspectedUntilMs === 0) return
     entry.consecutiveFailures = 0
     entry.suspicionCount = 0
     entry.refusalCount = 0
+    entry.busyCount = 0
     if (entry.suspectedUntilMs > 0) this.suspicionVersion++
     entry.suspectedUntilMs = 0
     this.#suspects = withoutMember(this.#suspects, entry)
@@ -259,9 +260,7 @@ export class InstancePool {
 
   /** Counts a failure and ejects the instance, unless the failure is part of the incident that already ejected it. */
   recordFailure(entry: InstanceEntry, kind: EjectionKind, nowMs: number): void {
-    entry.consecutiveFailures++
-    if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures && !entry.isRetired)
-      this.#suspects = withMember(this.#suspects, entry)
+    this.#countFailure(entry)
     if (entry.isDoubted) this.#reweigh(entry, nowMs)
     if (kind === 'definite') {
       if (entry.definiteUntilMs > 0) return
@@ -276,6 +275,22 @@ export class InstancePool {
       const doublings = Math.min(SUSPICION_DOUBLINGS_MAX, entry.suspicionCount++)
       this.eject(entry, kind, nowMs + Math.min(this.#ejection.maxMs, this.#ejection.baseMs * 2 ** doublings))
     }
+  }
+
+  /** Counts an answer that says "busy", and makes the instance the last choice (rule E10). */
+  recordBusy(entry: InstanceEntry, nowMs: number): void {
+    this.#countFailure(entry)
+    if (entry.busyUntilMs <= nowMs) {
+      const doublings = Math.min(SUSPICION_DOUBLINGS_MAX, entry.busyCount++)
+      entry.busyUntilMs = nowMs + Math.min(this.#ejection.baseMs, this.#ejection.maxMs, BUSY_MS_MIN * 2 ** doublings)
+    }
+    this.#reweigh(entry, nowMs)
+  }
+
+  #countFailure(entry: InstanceEntry): void {
+    entry.consecutiveFailures++
+    if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures && !entry.isRetired)
+      this.#suspects = withMember(this.#suspects, entry)
   }
 
   /** Replaces the ejection reports of other routers about these instances (rules V1–V5). */

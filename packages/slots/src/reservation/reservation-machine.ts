@@ -509,8 +509,11 @@ export class ReservationMachine {
     switch (status) {
       case 'unused':
         return
-      case 'instance-error':
       case 'instance-busy':
+        this.#pool.observe(entry, Number.POSITIVE_INFINITY)
+        this.#pool.recordBusy(entry, nowMs)
+        return
+      case 'instance-error':
         this.#pool.observe(entry, Number.POSITIVE_INFINITY)
         this.#pool.recordFailure(entry, 'suspected', nowMs)
         return
