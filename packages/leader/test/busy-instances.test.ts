@@ -12,11 +12,16 @@ function setUp() {
   const told: (readonly [instanceId: string, forMs: number])[] = []
   const noteBusy: Scheduler['noteBusy'] = ({ instanceId }, forMs) => void told.push([instanceId, forMs])
   const busy = new BusyInstances({ noteBusy } as Scheduler)
-  const check = (instanceId: string, problem: 'timeout' | null, more: Partial<InstanceRecord> = {}): void =>
+  const check = (
+    instanceId: string,
+    problem: 'timeout' | null,
+    more: Partial<InstanceRecord> = {},
+    status = 200,
+  ): void =>
     busy.observe({
       ...createInstanceRecord(instanceId, 's', 'healthy', 0),
       ...more,
-      findings: { check: { path: '/status', port: 1, status: problem === null ? 200 : null, problem } },
+      findings: { check: { path: '/status', port: 1, status: problem === null ? status : null, problem } },
     })
   /** What a router reports at a time; undefined: it is of an earlier release. */
   const report = (
@@ -68,6 +73,15 @@ t.test('tells the scheduler how long an instance with a timed-out health check i
   t.strictSame(review(90_000), [['s.1', MINUTE]], 'a new time-out is a new question')
   check('s.1', 'timeout', { endedAtMs: 1 })
   t.strictSame(review(100_000), [])
+})
+
+t.test('an instance that answers its health check with 429 may be busy too', async t => {
+  const { check, report, review } = setUp()
+  report(0, 0)
+  check('s.1', null, {}, 503)
+  t.strictSame(review(0), [])
+  check('s.1', null, {}, 429)
+  t.strictSame(review(0), [['s.1', MINUTE]])
 })
 
 t.test('uses the longest wait at any router, and the slowest recent request of the service', async t => {

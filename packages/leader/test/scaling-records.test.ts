@@ -76,7 +76,7 @@ t.test('a report replaces all that the last one said about instances', async t =
     loads.set('r', { outstanding: 1, waiting: 0, total: 1, lastRequestMs: 0, latencyCounts: [], instances }, clocks)
     const used = [...loads.inUseByInstance()].map(([id, inUse]) => id.repeat(inUse))
     t.strictSame(
-      [used, [...loads.suspects(1)], [...loads.asyncInstances(0)]].map(list => list.join('')),
+      [used, [...loads.accusations(1).keys()], [...loads.asyncInstances(0)]].map(list => list.join('')),
       [ids, ids, ids],
     )
     t.equal(loads.unansweredMs('a', 0), ids.includes('a') ? 5 : undefined)

@@ -1,6 +1,6 @@
+import type { InstanceLoadRow, OutcomeRow } from '@waiter/protocol'
 import type { ServiceDescription } from '@waiter/services'
 import t, { type Test } from 'tap'
-import { ServiceLoads } from '../src/services/service-loads.ts'
 import { service } from './support/leader-world.ts'
 import { begin } from './support/scaling-world.ts'
 
@@ -42,88 +42,113 @@ t.test('instances that all grow to the same size are not replaced for ever', asy
   t.strictSame([await grow(), await grow(), await grow(), await grow()], [true, true, true, false])
 })
 
-t.test(
-  'failures in a row make one of several instances expire only if it refuses connections, or the router cannot tell',
-  async t => {
-    const loads = new ServiceLoads()
-    const instances = Object.entries({ listening: true, refusing: false, unknown: undefined }).map(
-      ([instanceId, isListening]) => ({ instanceId, inUse: 0, consecutiveFailures: 5, isListening }),
-    )
-    const row = {
-      outstanding: 0,
-      waiting: 0,
-      total: 5,
-      lastRequestMs: 0,
-      finished: 5,
-      failed: 5,
-      latencyCounts: [],
-      instances,
-    }
-    loads.set('r1', row, { nowMs: () => 0, wallMs: () => 0 })
-    t.strictSame([...loads.suspects(5)], ['refusing', 'unknown'])
-  },
-)
+const NO_RESULTS = { answered: 0, failed: 0, otherAnswers: 0, overloads: 0, faults: 0, hanging: 0, hangingMs: 0 }
+const FAULT = { failed: 1, faults: 1 }
 
-/** Starts a service. `fail` reports so many answers of 503 in a row from its oldest instance, and returns whether that is gone afterwards. */
+/** Starts a service. `fail` reports a failure of its oldest instance each second, and returns whether that is gone afterwards. */
 async function runFailing(t: Test, changes: ServiceDescription) {
   const { w, definition, seen, ids } = await run(t, changes)
-  const report = (router: typeof w.front, consecutiveFailures: number, answered: number, isListening = true): void => {
+  const report = (
+    router: typeof w.front,
+    results: Partial<OutcomeRow> | undefined,
+    load: Partial<InstanceLoadRow> = {},
+  ): void => {
     const instanceId = ids()[0]!
-    const failed = Math.min(1, consecutiveFailures)
-    const results = { instanceId, answered, failed, otherAnswers: 0, hanging: 0, hangingMs: 0, isOvertaken: false }
     const row = {
       ...{ serviceId: definition.id, outstanding: 0, waiting: 0, total: 1, lastRequestMs: w.clock.wallMs() },
-      ...{ finished: 0, failed: 0, latencyCounts: [], outcomes: [results] },
-      instances: [{ instanceId, inUse: 0, consecutiveFailures, isListening }],
+      ...{ finished: 0, failed: 0, latencyCounts: [] },
+      outcomes: results ? [{ instanceId, ...NO_RESULTS, isOvertaken: false, ...results }] : [],
+      instances: [{ instanceId, inUse: 0, consecutiveFailures: 0, ...load }],
     }
     w.leader.report(router.session!, [row])
   }
-  const fail = async (consecutiveFailures: number, answered: number, isListening = true): Promise<boolean> => {
-    const [instanceId] = ids()
-    report(w.front, consecutiveFailures, answered, isListening)
-    await w.pass(8_000, 500)
-    return !ids().includes(instanceId!)
+  const fail = async (
+    seconds: number,
+    results: Partial<OutcomeRow> = FAULT,
+    load: Partial<InstanceLoadRow> = {},
+  ): Promise<boolean> => {
+    const instanceId = ids()[0]!
+    for (let second = 1; second <= seconds && ids()[0] === instanceId; second++) {
+      report(w.front, results, { consecutiveFailures: 4 + second, isListening: true, ...load })
+      await w.pass(1_000, 500)
+    }
+    return !ids().includes(instanceId)
   }
-  return { w, seen, ids, fail, report }
+  const messageOf = (id: string) =>
+    w.view(definition.id)!.instances.find(({ instanceId }) => instanceId === id)?.message
+  report(w.front, { answered: 1 })
+  return { w, seen, ids, fail, report, messageOf }
 }
 
 for (const policy of ['waiter', 'adaptive', 'kpa'] as const)
-  t.test(
-    `${policy}: the only instance is replaced after five failures in a row, and its successor starts first`,
-    async t => {
-      const { seen, ids, fail } = await runFailing(t, { 'scaling-policy': policy })
-      t.strictSame([await fail(4, 1), await fail(5, 0), ids().length, seen.least], [false, true, 1, 1])
-    },
+  t.test(`${policy}: the only instance is replaced after 10 s of faults, and its successor starts first`, async t => {
+    const { seen, ids, fail, messageOf } = await runFailing(t, { 'scaling-policy': policy })
+    const old = ids()[0]!
+    t.strictSame([await fail(20), ids().length, seen.least], [true, 1, 1])
+    t.equal(messageOf(old), 'It is replaced, because it has failed 11 requests in 10 s, and answered none well.')
+  })
+
+t.test('the only instance is replaced at its limit too, with the reason', async t => {
+  const { ids, fail, messageOf } = await runFailing(t, { 'max-instances': 1 })
+  const old = ids()[0]!
+  t.equal(await fail(20), true)
+  t.match(
+    messageOf(old),
+    /because it has failed 11 requests in 10 s.* It stops first because the service may have only 1/,
   )
-
-t.test(
-  'the only instance is replaced at its limit too, but one of two is not replaced without a comparison',
-  async t => {
-    for (const [changes, isReplaced] of [
-      [{ 'max-instances': 1 }, true],
-      [{ 'min-instances': 2 }, false],
-    ] as const)
-      t.equal(await (await runFailing(t, changes)).fail(5, 1), isReplaced, JSON.stringify(changes))
-  },
-)
-
-t.test('a successor that fails from its start stays for 30 s', async t => {
-  const { w, fail } = await runFailing(t, {})
-  t.strictSame([await fail(5, 1), await fail(5, 0)], [true, false])
-  await w.pass(20_000)
-  t.equal(await fail(6, 0), true)
 })
 
-t.test('one router does not get the only instance replaced while it answers another', async t => {
-  for (const isListening of [true, false]) {
-    const { w, fail, report } = await runFailing(t, { 'single-instance': true })
-    const other = w.router('other')
-    await w.pass(1_000, 500)
-    report(other, 0, 1)
-    t.equal(await fail(5, 0, isListening), false)
-    await w.pass(30_000)
-    report(other, 0, 1)
-    t.strictSame([await fail(6, 0, isListening), await fail(7, 0, isListening)], [false, false])
-    t.equal(await fail(8, 0, isListening), true, 'an old answer does not count')
+t.test('an instance that is replaced for its age ends with that reason', async t => {
+  const { w, ids, messageOf } = await runFailing(t, { 'instance-expiry-mins': 1 })
+  const old = ids()[0]!
+  await w.pass(70_000, 1_000)
+  t.equal(messageOf(old), 'It is replaced, because it has reached its instance-expiry-mins of 1.')
+})
+
+t.test('one of two instances is not replaced without a comparison', async t => {
+  t.equal(await (await runFailing(t, { 'min-instances': 2 })).fail(20), false)
+})
+
+t.test('a successor that fails from its start stays for 30 s', async t => {
+  const { fail } = await runFailing(t, {})
+  t.strictSame([await fail(20), await fail(20), await fail(20)], [true, false, true])
+})
+
+t.test('the only instance stays if its failures have Retry-After, or while it may be full', async t => {
+  const { fail } = await runFailing(t, { 'single-instance': true })
+  t.strictSame([await fail(90, { failed: 1 }), await fail(50, FAULT, { inUse: 1 })], [false, false])
+})
+
+t.test('the only instance stays while it answers other routes or another router', async t => {
+  const { w, fail, report } = await runFailing(t, { 'single-instance': true })
+  const other = w.router('other')
+  await w.pass(1_000, 500)
+  for (const router of [w.front, other, w.front, other]) {
+    t.equal(await fail(9), false)
+    report(router, { answered: 1 })
   }
+  t.equal(await fail(20), true)
+})
+
+t.test('no instance is replaced for refused connections until its health check is refused too', async t => {
+  for (const count of [1, 2]) {
+    const { w, ids, fail, messageOf } = await runFailing(t, { 'min-instances': count, 'max-instances': count })
+    const old = ids()[0]!
+    t.equal(await fail(30, { faults: 1 }, { isListening: false }), false)
+    const check = { path: '/status', port: 1, status: null, problem: 'refused' } as const
+    w.scheduler.setState(old, 'unhealthy', { findings: { check } })
+    await w.pass(8_000, 500)
+    t.match(messageOf(old), 'because it refuses the connections of requests and of the health check.')
+  }
+})
+
+t.test('a health check on another port does not speak against refused connections', async t => {
+  const { fail } = await runFailing(t, { 'min-instances': 2, ports: 2, 'health-check-port-index': 1 })
+  t.equal(await fail(20, { faults: 1 }, { isListening: false }), true)
+})
+
+t.test('a router of 0.3.0 gets an instance replaced by failures in a row, unless it answers another', async t => {
+  const { fail } = await runFailing(t, {})
+  const old = { isListening: undefined }
+  t.strictSame([await fail(9, {}, old), await fail(9, {}, old)], [false, true])
 })

@@ -95,7 +95,7 @@ t.test('a request that is sent again counts against its first instance only', as
   w.nowMs += 60_000
   t.match(w.runtime.loadRow().outcomes, [{ failed: 1, hanging: 0 }])
   fake.end(unanswered(false))
-  t.strictSame(w.runtime.loadRow().outcomes, [])
+  t.match(w.runtime.loadRow().outcomes, [{ failed: 0, faults: 1 }])
 })
 
 t.test("the router's lag counts once for each answer since the last report", async t => {

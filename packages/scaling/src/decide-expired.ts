@@ -21,7 +21,7 @@ export interface DecideExpiredInput {
   readonly nowMs: number
   /** The value of `instance-expiry-mins`. With 0, instances never expire by age. */
   readonly instanceExpiryMins: number
-  /** The instances that have failed too often in a row at some router. */
+  /** The instances whose failures show that they are broken. */
   readonly suspects: ReadonlySet<InstanceId>
 }
 

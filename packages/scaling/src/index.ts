@@ -116,7 +116,6 @@ export {
 export { MemoryReplacements } from './sick/memory-replacements.ts'
 export type { Hang } from './sick/results.ts'
 export { type SickInstance, SickInstances } from './sick/sick-instances.ts'
-export { Witness } from './sick/witness.ts'
 export {
   chooseStandbyStops,
   NO_SLEEPS,

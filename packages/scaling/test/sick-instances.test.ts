@@ -10,6 +10,7 @@ class Service {
   readonly sick = new SickInstances()
   readonly replaced: SickInstance[] = []
   readonly hangs = new Map<string, Hang>()
+  readonly inUse = new Map<string, number>()
   readonly served = new Map<string, number>()
   instances: { instanceId: string; healthyAtMs: number }[]
   fails: (instanceId: string) => boolean = () => false
@@ -57,6 +58,7 @@ class Service {
     const found = this.sick.review({
       instances,
       hangs,
+      inUse: this.inUse,
       isComplete,
       isQueueStanding,
       failuresMin: 5,
@@ -256,4 +258,89 @@ t.test('K9 young instances are replaced for their memory three times, and then o
   )
   t.equal(memory.admit(60 * MINUTE, false), true, 'an old one')
   t.equal(memory.admit(MINUTE, true), true, 'a proven leak')
+})
+
+const NONE = { answered: 0, failed: 0, otherAnswers: 0, overloads: 0, faults: 0 }
+
+t.test(
+  'K10 faults show a broken instance after 10 s without a good answer, or a minute if it has requests',
+  async t => {
+    const secondsUntilBroken = (outcomesAt: (second: number) => object, inUse = 0, hang?: Hang): number | undefined => {
+      const sick = new SickInstances()
+      const facts = {
+        failuresMin: 5,
+        slowestSuccessMs: 0,
+        inUse: new Map([['a', inUse]]),
+        hangs: new Map(hang && [['a', hang]]),
+      }
+      for (let second = 0; second < 600; second++) {
+        sick.add('a', { ...NONE, ...outcomesAt(second) }, second * 1_000)
+        if (sick.judgeFaults('a', { ...facts, nowMs: second * 1_000 }) !== undefined) return second
+      }
+      return undefined
+    }
+    const fault = () => ({ failed: 1, faults: 1 })
+    const burst = (second: number) => ({ faults: second === 0 ? 50 : 0 })
+    t.equal(secondsUntilBroken(fault), 10)
+    t.equal(secondsUntilBroken(fault, 8), 60, 'it may be full')
+    t.equal(
+      secondsUntilBroken(second => ({ faults: Number(second % 30 === 0) })),
+      120,
+      'a quiet site',
+    )
+    t.equal(
+      secondsUntilBroken(() => ({ failed: 1, faults: undefined })),
+      10,
+      'a router of 0.4.0',
+    )
+    t.equal(
+      secondsUntilBroken(() => ({ failed: 9 })),
+      undefined,
+      'Retry-After, or a broken network',
+    )
+    t.equal(
+      secondsUntilBroken(second => ({ faults: 9, answered: Number(second % 10 === 9) })),
+      undefined,
+      'other routes',
+    )
+    t.equal(secondsUntilBroken(burst), undefined, 'one burst')
+    t.equal(secondsUntilBroken(burst, 50, { requests: 50, sinceMs: 0, isOvertaken: false }), 60, 'all slots hang')
+  },
+)
+
+/** Lets clients give up at `a` for some seconds, in which it answers nothing. */
+function overfill(service: Service, seconds: number, kind: object = { overloads: 20 }): Service {
+  service.inUse.set('a', 180)
+  for (let second = 0; second < seconds && service.replaced.length === 0; second++) {
+    service.sick.add('a', { ...NONE, failed: 20, ...kind }, service.nowMs)
+    failing('a', service).pass(1_000)
+  }
+  return service
+}
+
+t.test(
+  'K11 an overfilled instance rests until it has worked its requests off, and its late answers clear it',
+  async t => {
+    const service = overfill(new Service(), 9)
+    t.strictSame([service.replacedIds, service.sick.treatmentOf('a')], ['', 'rest'])
+    service.sick.add('a', { ...NONE, otherAnswers: 180 }, service.nowMs)
+    t.strictSame([failing('', service).pass(MINUTE).replacedIds, service.sick.key], ['', ''])
+  },
+)
+
+t.test('K11 the requests that it has do not excuse quick errors, or a minute without a good answer', async t => {
+  t.equal(overfill(new Service(), 9, {}).replacedIds, 'a')
+  t.strictSame([overfill(new Service(), 59).replacedIds, overfill(new Service(), 70).replacedIds], ['', 'a'])
+})
+
+t.test("K11 an instance that a test overfills is well if it answers a sibling's share", async t => {
+  for (const [overloads, replacedIds] of [
+    [90, ''],
+    [0, 'a'],
+  ] as const) {
+    const service = failing('a', new Service('abcdefghijk')).pass(1_400)
+    t.equal(service.sick.treatmentOf('a'), 'test')
+    service.sick.add('a', { ...NONE, answered: 10, failed: 90, overloads }, service.nowMs)
+    t.equal(failing('', service).pass(5_000).replacedIds, replacedIds)
+  }
 })

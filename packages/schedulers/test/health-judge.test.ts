@@ -138,11 +138,11 @@ t.test('an application without a status page', async t => {
   )
 })
 
-t.test('a timeout of a busy instance is ignored, but a refused connection or an error counts', async t => {
+t.test('a timeout or 429 of a busy instance is ignored, but a refused connection or an error counts', async t => {
   const changes = { 'grace-period-secs': 1, 'health-check-max-consecutive-failures': 2 }
   const busy = (at: number, result: ProbeResult): Checked => ({ at, result, isBusy: true })
   const up = { at: 1, result: answer(200) }
-  t.strictSame(judgeAll([up, busy(11, TIMEOUT), busy(21, TIMEOUT), busy(31, TIMEOUT)], { changes }), [
+  t.strictSame(judgeAll([up, busy(11, TIMEOUT), busy(21, answer(429)), busy(31, TIMEOUT)], { changes }), [
     'healthy',
     'healthy',
     'healthy',

@@ -77,10 +77,17 @@ export class InstanceLimit {
         }),
       )
     if (victims.length === 0) return
-    const reason = `It is being replaced, and stops first because the service may have only ${service.requested}.`
-    log.info({ serviceId: service.id, victims, reason }, 'scaling down')
-    for (const id of victims)
-      service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, isFinal: true, isHurried: true })
+    const order = `It stops first because the service may have only ${service.requested}.`
+    const reasons = victims.map(id => `${service.explainExpiry(id) ?? 'It is being replaced.'} ${order}`)
+    log.info({ serviceId: service.id, victims, reason: reasons[0] }, 'scaling down')
+    for (const [at, id] of victims.entries())
+      service.beginRemoval(id, {
+        reason: reasons[at]!,
+        sinceMs: nowMs,
+        isStopping: false,
+        isFinal: true,
+        isHurried: true,
+      })
   }
 
   /** Shortens the drain of instances that exceed the limit or delay a start, because a stream may never end by itself. */

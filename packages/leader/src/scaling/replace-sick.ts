@@ -40,6 +40,7 @@ export function replaceSick(state: LeaderState, service: ManagedService, nowMs: 
       .reachable()
       .filter(({ state, reported }) => state === 'healthy' && reported.hostContact === undefined),
     hangs,
+    inUse: loads.inUseByInstance(),
     isComplete: service.healthyCount >= (service.lastDecision?.target ?? 0),
     isQueueStanding: loads.waiting > 0 && nowMs - loads.waitingSinceMs >= QUEUE_STANDING_MS,
     slowestSuccessMs: loads.slowestSuccessMs,

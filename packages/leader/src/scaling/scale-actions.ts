@@ -122,7 +122,7 @@ function remove(
   const mayLinger = hasSessions || effective['busy-check'] !== undefined
   for (const id of victims)
     service.beginRemoval(id, {
-      reason: service.explainMemory(id) ?? reason,
+      reason: service.explainExpiry(id) ?? reason,
       sinceMs: nowMs,
       isStopping: false,
       // A session's stream may never end by itself, so the drain time-out applies to it.

@@ -31,7 +31,7 @@ const NOTHING: Sent = { untilMs: 0, atMs: 0 }
  */
 export class BusyInstances {
   readonly #scheduler: Scheduler
-  /** The instances whose latest health check timed out, and the last report about each. */
+  /** The instances whose latest health check timed out or got 429, and the last report about each. */
   readonly #silent = new Map<ServiceId, Map<InstanceId, Sent>>()
 
   constructor(scheduler: Scheduler) {
@@ -41,7 +41,7 @@ export class BusyInstances {
   /** Handles an update of an instance's record. */
   observe({ serviceId, instanceId, endedAtMs, findings }: InstanceRecord): void {
     const known = this.#silent.get(serviceId)
-    if (endedAtMs === null && findings?.check?.problem === 'timeout') {
+    if (endedAtMs === null && (findings?.check?.problem === 'timeout' || findings?.check?.status === 429)) {
       if (known === undefined) this.#silent.set(serviceId, new Map([[instanceId, NOTHING]]))
       else if (!known.has(instanceId)) known.set(instanceId, NOTHING)
     } else if (known?.delete(instanceId) && known.size === 0) this.#silent.delete(serviceId)

@@ -1,16 +1,70 @@
-import type { InstanceId, Millis } from '@waiter/base'
+import { countOf, type InstanceId, type Millis, NO_ENTRIES, withEntry } from '@waiter/base'
 import type { ManagedService } from './managed-service.ts'
+import type { Accusation } from './service-loads.ts'
+import type { TrackedInstance } from './tracked-instance.ts'
 
-/**
- * Returns the instances that expire for their failures in a row. Those that accept connections are normally left to the
- * comparison with their siblings. A service that needs only one instance has none to compare with, so its routers
- * are compared: one that is cut off from the instance must not get it replaced.
- */
-export function findFailing(service: ManagedService, afterFailures: number, nowMs: Millis): ReadonlySet<InstanceId> {
-  if ((service.lastDecision?.target ?? service.requested) > 1) return service.loads.suspects(afterFailures)
-  const suspects = service.loads.suspects(afterFailures, instanceId => {
-    const record = service.instances.get(instanceId)
-    return record !== undefined && !service.sick.isWarmingUp(record, nowMs)
+/** A router that cannot say how its requests have failed is overruled by another one's good answer within this time. */
+const VOUCHES_MS = 10_000
+
+interface Case {
+  readonly service: ManagedService
+  readonly record: TrackedInstance
+  readonly failuresMin: number
+  readonly nowMs: Millis
+}
+
+/** Returns the instances that expire for their failures without a comparison with siblings, each with the evidence. */
+export function findFailing(
+  service: ManagedService,
+  failuresMin: number,
+  nowMs: Millis,
+): ReadonlyMap<InstanceId, string> {
+  const accusations = service.loads.accusations(failuresMin)
+  let failing: ReadonlyMap<InstanceId, string> = NO_ENTRIES
+  for (const record of service.reachable()) {
+    const accusation = accusations.get(record.instanceId)
+    if (accusation === undefined && record.state !== 'unhealthy') continue
+    const one = { service, record, failuresMin, nowMs }
+    const evidence = judgeClosedPort(one) ?? (accusation && judgeAccusation(accusation, one))
+    if (evidence !== undefined) failing = withEntry(failing, record.instanceId, evidence)
+  }
+  return failing
+}
+
+/** Returns true if an instance that only serves its sessions takes no connections. Other failures may be a session's own. */
+export function isClosed(one: Case): boolean {
+  const accusation = one.service.loads.accusations(one.failuresMin).get(one.record.instanceId)
+  if (judgeClosedPort(one) !== undefined) return true
+  return accusation !== undefined && accusation !== 'failing' && judgeAccusation(accusation, one) !== undefined
+}
+
+/** Routers no longer report an instance that has failed a check, so its earlier faults count. */
+function judgeClosedPort({ service, record, failuresMin }: Case): string | undefined {
+  const isRefused = record.state === 'unhealthy' && record.reported.findings?.check?.problem === 'refused'
+  return isRefused && service.sick.countFaults(record.instanceId) >= failuresMin
+    ? 'it refuses the connections of requests and of the health check'
+    : undefined
+}
+
+function judgeAccusation(accusation: Accusation, { service, record, failuresMin, nowMs }: Case): string | undefined {
+  const { loads, sick, definition } = service
+  const { instanceId } = record
+  switch (accusation) {
+    case 'unknown':
+      if (nowMs < sick.answeredAtMs(instanceId) + VOUCHES_MS) return undefined
+      return `it has failed ${countOf(failuresMin, 'request')} in a row`
+    case 'unreachable':
+      // The health check connects to the same port, so it tells a closed port from a router's broken network.
+      if (definition.effective['health-check-port-index'] === 0) return undefined
+      break
+    case 'failing':
+      if ((service.lastDecision?.target ?? service.requested) > 1 || sick.isWarmingUp(record, nowMs)) return undefined
+  }
+  return sick.judgeFaults(instanceId, {
+    failuresMin,
+    inUse: loads.inUseByInstance(),
+    hangs: loads.hangs(),
+    slowestSuccessMs: loads.slowestSuccessMs,
+    nowMs,
   })
-  return suspects.size === 0 ? suspects : new Set([...suspects].filter(id => !service.loads.isVouchedFor(id)))
 }

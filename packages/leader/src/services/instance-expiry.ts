@@ -8,7 +8,7 @@ import {
   withoutEntry,
   withoutMember,
 } from '@waiter/base'
-import { decideExpired, isOverMemory, MemoryReplacements } from '@waiter/scaling'
+import { decideExpired, type ExpiredInstance, isOverMemory, MemoryReplacements } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { SECRETS_REVISION_FIELD } from '@waiter/services'
 import type { TrackedInstance } from './tracked-instance.ts'
@@ -22,7 +22,8 @@ export interface Expired {
 interface ExpiryInput {
   readonly instances: readonly TrackedInstance[]
   readonly instanceExpiryMins: number
-  readonly suspects: ReadonlySet<InstanceId>
+  /** The instances whose failures show that they are broken, with the evidence. */
+  readonly failing: ReadonlyMap<InstanceId, string>
   readonly nowMs: Millis
 }
 
@@ -33,6 +34,8 @@ export class InstanceExpiry {
   #requests: ReadonlySet<InstanceId> = NO_MEMBERS
   /** The instances that have grown near their `mem`, with the reason if they are replaced for that. */
   #grown: ReadonlyMap<InstanceId, string | undefined> = NO_ENTRIES
+  /** Why the instances of the last `find` have expired, for their age, their failures or a flag. */
+  #reasons: ReadonlyMap<InstanceId, string> = NO_ENTRIES
   #memory: MemoryReplacements | undefined
 
   /** Instances that a user wants replaced. */
@@ -62,9 +65,9 @@ export class InstanceExpiry {
     return reason
   }
 
-  /** Returns why an instance is replaced for its memory, if it is. */
-  explainMemory(instanceId: InstanceId): string | undefined {
-    return this.#grown.get(instanceId)
+  /** Returns why Waiter itself has decided to replace an instance, if it has. */
+  reasonOf(instanceId: InstanceId): string | undefined {
+    return this.#grown.get(instanceId) ?? this.#reasons.get(instanceId)
   }
 
   /** Explains the replacement of an instance, if a user, its memory or a change of the secrets has caused it. */
@@ -72,7 +75,7 @@ export class InstanceExpiry {
     if (this.#requests.has(instanceId)) return 'A user asked to replace it'
     const started = extra[SECRETS_REVISION_FIELD]
     const isOutdated = started !== undefined && this.secretsRevision !== undefined && started !== this.secretsRevision
-    return isOutdated ? 'Its secrets have changed' : this.explainMemory(instanceId)
+    return isOutdated ? 'Its secrets have changed' : this.#grown.get(instanceId)
   }
 
   find(input: ExpiryInput): Expired {
@@ -83,10 +86,21 @@ export class InstanceExpiry {
       flags,
       findings,
     }))
-    const { expired, nextExpiryMs } = decideExpired({ ...input, instances })
+    const { expired, nextExpiryMs } = decideExpired({ ...input, instances, suspects: new Set(input.failing.keys()) })
+    this.#reasons = NO_ENTRIES
+    for (const one of expired) this.#reasons = withEntry(this.#reasons, one.instanceId, describeExpiry(one, input))
     const due = expired.map(entry => entry.instanceId)
     for (const { reported } of input.instances)
       if (reported.hostDrains || this.explain(reported) !== undefined) due.push(reported.instanceId)
     return { ids: due.length === 0 ? NO_MEMBERS : new Set(due), nextMs: nextExpiryMs }
   }
+}
+
+function describeExpiry({ instanceId, reason }: ExpiredInstance, { failing, instanceExpiryMins }: ExpiryInput): string {
+  const cause = {
+    flagged: 'its platform has marked it as expired',
+    failing: failing.get(instanceId),
+    'too-old': `it has reached its instance-expiry-mins of ${instanceExpiryMins}`,
+  }[reason]
+  return `It is replaced, because ${cause}.`
 }

@@ -283,8 +283,9 @@ export class ManagedService {
     return reason
   }
 
-  explainMemory(instanceId: InstanceId): string | undefined {
-    return this.#expiry.explainMemory(instanceId)
+  /** Returns why Waiter itself has decided to replace an instance, if it has. */
+  explainExpiry(instanceId: InstanceId): string | undefined {
+    return this.#expiry.reasonOf(instanceId)
   }
 
   /** Records that a value that is sent to routers has changed. */
@@ -448,7 +449,7 @@ export class ManagedService {
       instances: this.reachable(),
       nowMs,
       instanceExpiryMins: this.definition.effective['instance-expiry-mins'],
-      suspects: findFailing(this, suspectAfterFailures, nowMs),
+      failing: findFailing(this, suspectAfterFailures, nowMs),
     })
     this.#expiredNow = { ids, nextMs, revision, failingRevision }
     return this.#expiredNow

@@ -1,6 +1,5 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { InstanceLoadRow, OutcomeRow, ServiceLoadRow, WorkRow } from '@waiter/protocol'
-import { Witness } from '@waiter/scaling'
 import { countUsedBuckets } from './short-histogram.ts'
 
 /** A row of a load report, without the service id and the time of the last request. */
@@ -52,7 +51,6 @@ export class RouterLoad implements LoadFigures {
   instances: readonly InstanceLoad[] = NONE
   /** The instances on which requests of this router hang. */
   hangs: readonly OutcomeRow[] = NONE
-  readonly witness: Witness = new Witness()
 
   update(row: LoadFigures, known: KnownInstances, nowMs: Millis): void {
     this.outstanding = row.outstanding
@@ -75,7 +73,6 @@ export class RouterLoad implements LoadFigures {
     this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)
     this.#updateInstances(row.instances, known)
     this.hangs = row.outcomes?.some(isHanging) ? row.outcomes.filter(isHanging) : NONE
-    this.witness.add(row.outcomes ?? NONE, countFailuresInRow(row), nowMs, known)
   }
 
   #updateInstances(reported: readonly InstanceLoadRow[], known: KnownInstances): void {

@@ -14,8 +14,10 @@ import { countFailuresInRow, type KnownInstances, type LoadFigures, RouterLoad }
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 import { WorkTotals } from './work-totals.ts'
 
+/** How requests have failed in a row. Routers of releases before 0.4.0 do not say whether they could connect. */
+export type Accusation = 'failing' | 'unreachable' | 'unknown'
+
 const NO_ROUTES: never[] = []
-const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
 /** Twice the highest `max-instances`. Instances that have ended are the first to be dropped. */
 const SESSION_TIMES_MAX = 4_000
 
@@ -90,7 +92,7 @@ export class ServiceLoads {
     return this.#lastRequestMs
   }
 
-  /** Changes whenever the result of `suspects` or `isVouchedFor` may have changed. */
+  /** Changes whenever a router reports while there are `accusations`, and when they end. */
   get failingRevision(): number {
     return this.#failingRevision
   }
@@ -244,27 +246,17 @@ export class ServiceLoads {
     return all
   }
 
-  /**
-   * Returns the instances that have failed at least `afterFailures` times in a row at some router, and refuse
-   * connections. No request can be the cause of that.
-   *
-   * @param isFailingEnough says which instances count even if they accept connections
-   */
-  suspects(afterFailures: number, isFailingEnough?: (instanceId: InstanceId) => boolean): ReadonlySet<InstanceId> {
-    if (this.#failing === undefined) return NO_SUSPECTS
-    const suspects = new Set<InstanceId>()
-    for (const routerId of this.#failing)
-      for (const { instanceId, consecutiveFailures, isListening } of this.#rows.get(routerId)?.instances ?? [])
-        if (consecutiveFailures >= afterFailures && (!isListening || isFailingEnough?.(instanceId)))
-          suspects.add(instanceId)
-    return suspects
-  }
-
-  /** Returns true if an instance answers some router well, although it fails at others. */
-  isVouchedFor(instanceId: InstanceId): boolean {
-    const witnesses = [...this.#rows.values()].map(({ witness }) => witness)
-    const accusedAtMs = Math.max(...witnesses.map(witness => witness.accusedAtMs))
-    return witnesses.some(witness => witness.vouchesFor(instanceId, accusedAtMs))
+  /** Returns the instances that have failed at least `afterFailures` times in a row at some router. */
+  accusations(afterFailures: number): ReadonlyMap<InstanceId, Accusation> {
+    let found: ReadonlyMap<InstanceId, Accusation> = NO_ENTRIES
+    for (const routerId of this.#failing ?? [])
+      for (const { instanceId, consecutiveFailures, isListening } of this.#rows.get(routerId)?.instances ?? []) {
+        // A router that reaches the instance knows the most about it.
+        if (consecutiveFailures < afterFailures || found.get(instanceId) === 'failing') continue
+        const accusation = isListening ? 'failing' : 'unreachable'
+        found = withEntry(found, instanceId, isListening === undefined ? 'unknown' : accusation)
+      }
+    return found
   }
 
   #noteSession(instanceId: InstanceId, atMs: Millis): void {

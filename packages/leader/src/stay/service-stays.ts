@@ -1,6 +1,7 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import { type Bound, type DecideStayInput, decideStay, type Stay, type Stop } from '@waiter/scaling'
 import { sessionIdleSecsOf } from '@waiter/services'
+import { isClosed } from '../services/find-failing.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { type Deletion, GOODBYE_MS, type Removal } from '../services/service-ending.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
@@ -72,7 +73,7 @@ export class ServiceStays {
     const { settings, startedAtMs, settledAtMs } = this.#state
     if (service.removals.size === 0) return
     const inUse = service.loads.inUseByInstance()
-    const failing = service.loads.suspects(settings.suspectAfterFailures)
+    const failuresMin = settings.suspectAfterFailures
     for (const [instanceId, removal] of service.removals) {
       const record = service.instances.get(instanceId)
       if (removal.stay !== 'sessions' || removal.isHurried || record === undefined) continue
@@ -83,7 +84,7 @@ export class ServiceStays {
       const unknownUntilMs = record.startedAtMs < startedAtMs ? settledAtMs : -NEVER
       const usedAtMs = Math.max(unknownUntilMs, reportedMs)
       const deadlineMs = (removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs) - GOODBYE_MS
-      const isBroken = record.healthyAtMs === null || failing.has(instanceId)
+      const isBroken = record.healthyAtMs === null || isClosed({ service, record, failuresMin, nowMs })
       const sessions = isBroken ? undefined : this.#sessionsOf(usedAtMs, deadlineMs)
       const knownAtMs = Math.min(deadlineMs, this.#allSessionsKnownAtMs(removal, nowMs))
       const verdict = this.#note(instanceId, decideStay({ sessions, nowMs }))

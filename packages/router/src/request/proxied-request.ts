@@ -141,7 +141,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
 
   /** Records a result for the comparison of the instance with its siblings. */
   #countOutcome(isFailed: boolean): void {
-    this.load.outcomes?.count(this.instance!.instanceId, this.parts.exchange.head, isFailed, this.#isApart)
+    const isOverload =
+      isFailed && (this.status === 503 || this.#isBusy || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS)
+    this.load.outcomes?.count(this.instance!.instanceId, this.parts.exchange.head, isFailed, this.#isApart, isOverload)
   }
 
   /** True if a failure says nothing about the instance: its session may be the cause, or the request has failed before. */
@@ -240,7 +242,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const status = get('grpc-status')
     if (status === undefined) return
     this.grpcStatus = status
-    if (isBusyStatus(status)) this.#isBusy = true
+    if (!isBusyStatus(status)) return
+    this.#isBusy = true
+    this.load.outcomes?.noteFault(this.instance!.instanceId)
   }
 
   onTunnelTraffic(): void {
@@ -250,7 +254,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   onProgress(): void {
     if (this.#slot === undefined) return
     this.parts.runtime.noteProgress(this.#slot.instanceId)
-    if (this.#isPending) this.load.outcomes?.noteLife(this.#slot.instanceId)
+    this.load.outcomes?.noteLife(this.#slot.instanceId)
   }
 
   /** Handles the backend's response head. */
@@ -260,6 +264,8 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.#isPending) this.#endPending(status, this.answeredAtMs)
     if (this.#slot !== undefined) this.parts.session?.onResponseHead(this.#slot, get)
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
+    else if (status === 503 && get('retry-after') === undefined)
+      this.load.outcomes?.noteFault(this.instance!.instanceId)
     else if (hasLocation(status))
       this.replaceLocation(locationForClient(get('location'), this.parts.exchange, this.port))
     this.#noteGrpcStatus(get)
@@ -328,8 +334,10 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.#isPending) {
       this.#endPending(status)
       // An instance that answers too late is slow, but it does not hang.
-      if (status !== undefined && status < 500)
+      if (status !== undefined && status < 500) {
         this.load.outcomes?.count(this.instance!.instanceId, this.parts.exchange.head, false, true)
+        this.parts.runtime.noteProgress(this.instance!.instanceId)
+      }
     }
     const unfinished = this.#unfinished
     if (unfinished === undefined) return
@@ -351,6 +359,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     }
     // Without a slot there is nothing left to do: `#onTotalTimeout` has already responded and taken care of the slot.
     if (slot === undefined) return
+    if (outcome.kind !== 'completed') this.load.outcomes?.noteBreak(slot.instanceId, outcome)
     if (this.#asyncWork?.begin() === true) {
       this.#keepAsync(outcome.kind)
       return

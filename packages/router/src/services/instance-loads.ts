@@ -10,7 +10,7 @@ const PROGRESS_COUNTS_MS = 60_000
 /** Tells the leader what each instance of one service does for this router. */
 export class InstanceLoads {
   #asyncHolds: AsyncHolds | undefined
-  /** When each instance last sent or received part of a long body, including on borrowed slots. */
+  /** When each instance last sent or received part of a long body, or answered late, including on borrowed slots. */
   #progress: ReadonlyMap<InstanceId, number> = NO_ENTRIES
 
   /** Counts the start (1) or the end (-1) of an asynchronous request. */

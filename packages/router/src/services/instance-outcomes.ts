@@ -1,6 +1,6 @@
 import { type InstanceId, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
 import type { OutcomeRow } from '@waiter/protocol'
-import type { RequestHead } from '@waiter/proxy'
+import type { Outcome, RequestHead } from '@waiter/proxy'
 import { RecentMaximum } from './recent-maximum.ts'
 
 /** Requests hang after twice the time of the slowest recent response head, and after `PATIENCE_MS_MIN` at the earliest. */
@@ -19,6 +19,10 @@ class Tally {
   answered = 0
   failed = 0
   otherAnswers = 0
+  overloads = 0
+  faults = 0
+  /** True if a connection attempt has got no reply since the instance's last sign of life. */
+  isCutOff = false
   /** The requests without a response head that have begun since the instance's last one, and when the first began. */
   waiting = 0
   sinceMs = 0
@@ -28,6 +32,10 @@ class Tally {
 
   constructor(instanceId: InstanceId) {
     this.instanceId = instanceId
+  }
+
+  get hasResults(): boolean {
+    return this.answered + this.failed + this.otherAnswers + this.faults > 0
   }
 }
 
@@ -65,7 +73,29 @@ export class InstanceOutcomes {
 
   /** Records that the instance does not hang. */
   noteLife(instanceId: InstanceId): void {
-    this.#tallyOf(instanceId).waiting = 0
+    const tally = this.#tallyOf(instanceId)
+    tally.waiting = 0
+    tally.isCutOff = false
+  }
+
+  /** Records an answer that says that the instance cannot serve, and does not say when to ask again. */
+  noteFault(instanceId: InstanceId): void {
+    this.#tallyOf(instanceId).faults += 1
+  }
+
+  /** Records an attempt that has not completed. While no connection opens, the network may be what breaks the others. */
+  noteBreak(instanceId: InstanceId, outcome: Outcome): void {
+    const tally = this.#tallyOf(instanceId)
+    switch (outcome.kind) {
+      case 'not-sent':
+        if (outcome.reason === 'refused' || outcome.reason === 'unprocessed') tally.faults += 1
+        else if (outcome.reason !== 'stale') tally.isCutOff = true
+        return
+      case 'failed-before-response':
+      case 'response-timeout':
+      case 'failed-mid-response':
+        if (!tally.isCutOff) tally.faults += 1
+    }
   }
 
   /** Records that a request has left the instance without a response head. */
@@ -77,12 +107,15 @@ export class InstanceOutcomes {
   /**
    * Counts a result.
    * @param isApart true if it cannot be compared with those of other instances, as in a session; a failure is then ignored
+   * @param isOverload true for a failure that a full instance would cause too
    */
-  count(instanceId: InstanceId, head: RequestHead, isFailed: boolean, isApart: boolean): void {
+  count(instanceId: InstanceId, head: RequestHead, isFailed: boolean, isApart: boolean, isOverload = false): void {
     const tally = this.#tallyOf(instanceId)
     if (isApart) tally.otherAnswers += isFailed ? 0 : 1
-    else if (isFailed) tally.failed += 1
-    else {
+    else if (isFailed) {
+      tally.failed += 1
+      if (isOverload) tally.overloads += 1
+    } else {
       tally.answered += 1
       if (this.#hanging !== undefined)
         for (const other of this.#hanging) other.isOvertaken ||= other !== tally && waitsFor(other, head)
@@ -95,25 +128,23 @@ export class InstanceOutcomes {
     const rows: OutcomeRow[] = []
     this.#hanging = undefined
     for (const [instanceId, tally] of this.#tallies) {
-      const { answered, failed, otherAnswers, waiting, sinceMs } = tally
+      const { answered, failed, otherAnswers, overloads, faults, hasResults, waiting, sinceMs } = tally
       const hanging = nowMs - sinceMs >= patienceMs ? waiting : 0
-      const hasResults = answered + failed + otherAnswers > 0
       if (hasResults || waiting > 0) tally.usedAtMs = nowMs
       else if (nowMs - tally.usedAtMs > UNUSED_MS) this.#forget(tally)
       if (!hasResults && hanging === 0) continue
       if (hanging > 0) this.#hanging = [...(this.#hanging ?? []), tally]
       const hangingMs = hanging > 0 ? Math.round(nowMs - sinceMs) : 0
       const isOvertaken = hanging > 0 && tally.isOvertaken
-      rows.push({ instanceId, answered, failed, otherAnswers, hanging, hangingMs, isOvertaken })
-      tally.answered = tally.failed = tally.otherAnswers = 0
+      rows.push({ instanceId, answered, failed, otherAnswers, overloads, faults, hanging, hangingMs, isOvertaken })
+      tally.answered = tally.failed = tally.otherAnswers = tally.overloads = tally.faults = 0
     }
     return rows
   }
 
   /** Drops the tallies that have nothing to report. */
   trim(): void {
-    for (const tally of this.#tallies.values())
-      if (tally.answered + tally.failed + tally.otherAnswers + tally.waiting === 0) this.#forget(tally)
+    for (const tally of this.#tallies.values()) if (!tally.hasResults && tally.waiting === 0) this.#forget(tally)
   }
 
   #forget({ instanceId }: Tally): void {

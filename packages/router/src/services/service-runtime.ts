@@ -301,7 +301,7 @@ export class ServiceRuntime implements SharedService {
     this.#results.noteFailure(kind)
   }
 
-  /** Records progress on a long body. The instance may be too busy for health checks, but it is not hung. */
+  /** Records progress on a long body, or a late answer. The instance may be too busy for health checks, but it is not hung. */
   noteProgress(instanceId: InstanceId): void {
     this.#instanceLoads.noteProgress(instanceId, this.#clock.nowMs())
     this.#listener.onLoadChange(this)

@@ -26,6 +26,8 @@ export interface SickFacts {
   /** The healthy instances that are reachable and not being removed. */
   readonly instances: readonly { readonly instanceId: InstanceId; readonly healthyAtMs: Millis | null }[]
   readonly hangs: ReadonlyMap<InstanceId, Hang>
+  /** The requests that each instance has, also those whose clients have left. */
+  readonly inUse: ReadonlyMap<InstanceId, number>
   /** True if all instances that the service should have are healthy. */
   readonly isComplete: boolean
   readonly isQueueStanding: boolean
@@ -49,7 +51,7 @@ export interface SickInstance {
 /** Says how routers must treat an instance: it gets no requests, is their first choice, or is their last. */
 export type Treatment = 'rest' | 'test' | 'last-choice'
 
-/** Finds the instances of one service that fail or hang where their siblings do not (rules K1 to K8). */
+/** Finds the instances of one service that fail or hang where their siblings do not (rules K1 to K8, K10 and K11). */
 export class SickInstances {
   #results: ReadonlyMap<InstanceId, Results> = NO_ENTRIES
   #trial: Trial | undefined
@@ -100,8 +102,23 @@ export class SickInstances {
 
   /** Returns true if the instance is new and has not answered well yet, so that its failures may still end (rule K8). */
   isWarmingUp({ instanceId, healthyAtMs }: SickFacts['instances'][number], nowMs: Millis): boolean {
-    const hasAnswered = (this.#results.get(instanceId)?.answeredAtMs ?? -NEVER) > -NEVER
-    return !hasAnswered && nowMs < (healthyAtMs ?? nowMs) + WARM_UP_MS
+    return this.answeredAtMs(instanceId) === -NEVER && nowMs < (healthyAtMs ?? nowMs) + WARM_UP_MS
+  }
+
+  /** Returns when the instance last answered well at any router. */
+  answeredAtMs(instanceId: InstanceId): Millis {
+    return this.#results.get(instanceId)?.answeredAtMs ?? -NEVER
+  }
+
+  /** Counts the instance's faults since its last good answer. */
+  countFaults(instanceId: InstanceId): number {
+    return this.#results.get(instanceId)?.faults?.count ?? 0
+  }
+
+  /** Returns the evidence if the instance's faults show, without a comparison, that it is broken (rule K10). */
+  judgeFaults(instanceId: InstanceId, facts: HangFacts & Pick<SickFacts, 'inUse' | 'failuresMin'>): string | undefined {
+    const isAtWork = (facts.inUse.get(instanceId) ?? 0) > 0
+    return this.#results.get(instanceId)?.faults?.judge({ ...facts, isAtWork, hang: this.#hangOf(instanceId, facts) })
   }
 
   add(instanceId: InstanceId, outcomes: Outcomes, nowMs: Millis): void {
@@ -109,7 +126,7 @@ export class SickInstances {
     const isOnTrial = this.#trial?.suspect === instanceId
     this.#trial?.add(instanceId, outcomes, nowMs)
     if (!isOnTrial) results.shorten()
-    const isWell = results.add(outcomes, nowMs)
+    const isWell = results.add(outcomes, isOnTrial ? this.#trial!.siblingCount : 1, nowMs)
     this.#hasFailures ||= outcomes.failed > 0 && results.failed >= SUSPECT_FAILURES
     if (!isWell) return
     this.#kept = withoutEntry(this.#kept, instanceId)
@@ -141,10 +158,14 @@ export class SickInstances {
     const siblings = this.#siblingsOf(trial.suspect, facts).filter(id => !trial.excluded.has(id))
     if (suspect === undefined || siblings.length === 0) return this.#endTrial(nowMs + TRIAL_PAUSE_MS)
     const { step } = trial
+    trial.siblingCount = siblings.length
     const doSiblingsHang = step === 'rest' && siblings.some(id => this.#hangs(id, facts))
     const hang = this.#hangs(trial.suspect, facts) ? this.#hangOf(trial.suspect, facts) : undefined
     const waiting = facts.hangs.get(trial.suspect)?.requests ?? 0
-    const verdict = doSiblingsHang ? ({ kind: 'alike' } as const) : trial.advance({ ...facts, hang, waiting })
+    const mayBeFull = hang === undefined && this.#mayBeFull(trial.suspect, facts)
+    const verdict = doSiblingsHang
+      ? ({ kind: 'alike' } as const)
+      : trial.advance({ ...facts, hang, waiting, mayBeFull })
     switch (verdict.kind) {
       case 'open':
         if (step === 'rest' && trial.step === 'test') this.#resultsOf(trial.suspect).clear()
@@ -223,6 +244,12 @@ export class SickInstances {
     return (failed >= KNOWN_FAILURES && facts.nowMs < failedAtMs + KNOWN_MS) || this.#hangs(instanceId, facts)
   }
 
+  #mayBeFull(instanceId: InstanceId, { inUse, slowestSuccessMs, nowMs }: SickFacts): boolean {
+    const { failed, overloads, failingSinceMs = nowMs } = this.#resultsOf(instanceId)
+    if (!inUse.get(instanceId) || overloads * 2 < failed) return false
+    return decideBusy({ unansweredMs: nowMs - failingSinceMs, slowestSuccessMs }) > 0
+  }
+
   #hangs(instanceId: InstanceId, facts: HangFacts): boolean {
     const hang = this.#hangOf(instanceId, facts)
     if (hang === undefined) return false
@@ -234,7 +261,7 @@ export class SickInstances {
   #hangOf(instanceId: InstanceId, { hangs, nowMs }: HangFacts): Hang | undefined {
     const hang = hangs.get(instanceId)
     if (hang === undefined) return undefined
-    const sinceMs = Math.max(hang.sinceMs, this.#results.get(instanceId)?.answeredAtMs ?? -NEVER)
+    const sinceMs = Math.max(hang.sinceMs, this.answeredAtMs(instanceId))
     return nowMs < sinceMs + SILENCE_MS_MIN ? undefined : { ...hang, sinceMs }
   }
 

@@ -29,6 +29,8 @@ export interface TrialFacts {
   readonly hang: Hang | undefined
   /** The suspect's waiting requests, even if they are too few for a hang. */
   readonly waiting: number
+  /** True while the suspect may only be full, and still works on its requests (rule K11). */
+  readonly mayBeFull: boolean
   readonly isQueueStanding: boolean
   readonly nowMs: Millis
 }
@@ -47,6 +49,8 @@ export class Trial {
   /** The siblings that have failed like the suspect. They rest until the trial ends. */
   readonly excluded: Set<InstanceId> = new Set()
   step: 'rest' | 'test' = 'rest'
+  /** How many instances share the traffic in a rest. */
+  siblingCount = 1
   #sinceMs: Millis
   #siblings = { ended: 0, failed: 0 }
   /** The siblings' requests in the completed rests, and the suspect's failures in all tests. */
@@ -86,11 +90,12 @@ export class Trial {
     return this.step === 'rest' ? this.#advanceRest(facts) : this.#advanceTest(facts)
   }
 
-  #advanceRest({ failuresMin, hang, waiting, isQueueStanding, nowMs }: TrialFacts): Verdict {
+  #advanceRest({ failuresMin, hang, waiting, mayBeFull, isQueueStanding, nowMs }: TrialFacts): Verdict {
     const { ended, failed } = this.#siblings
-    if (ended < ANSWERS_PER_FAILURE * failuresMin)
-      return this.#waitFor(isQueueStanding ? COSTLY_REST_MS_MAX : STEP_MS_MAX, nowMs)
+    const limitMs = isQueueStanding ? COSTLY_REST_MS_MAX : STEP_MS_MAX
+    if (ended < ANSWERS_PER_FAILURE * failuresMin) return this.#waitFor(limitMs, nowMs)
     if (failed >= ended * ALIKE_SHARE) return { kind: 'alike' }
+    if (mayBeFull) return this.#waitFor(limitMs, nowMs)
     const all = { ended: this.#rests.ended + ended, failed: this.#rests.failed + failed }
     const needed = failuresMin * (all.failed < all.ended * NOISY_SHARE ? 1 : NOISY_FACTOR)
     const isProven = this.#failures >= needed || hang?.isOvertaken === true

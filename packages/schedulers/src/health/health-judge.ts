@@ -78,7 +78,7 @@ export class HealthJudge {
       this.#countedAtMs = Number.NEGATIVE_INFINITY
       return
     }
-    if (check.result.kind === 'timeout' && check.isBusy) return
+    if (check.isBusy && mayBeFull(check.result)) return
     if (this.#state === 'healthy') this.#state = 'unhealthy'
     this.#count(check, rules)
   }
@@ -111,4 +111,9 @@ export class HealthJudge {
     this.#failures += Math.max(1, Math.floor((endedAtMs - beganAtMs) / everyMs))
     this.#isGivenUp = this.#failures >= effective['health-check-max-consecutive-failures']
   }
+}
+
+/** Returns true if the check may have waited behind requests, or was turned away for them. */
+export function mayBeFull(result: ProbeResult): boolean {
+  return result.kind === 'timeout' || (result.kind === 'response' && result.status === 429)
 }

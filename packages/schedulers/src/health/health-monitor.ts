@@ -1,7 +1,7 @@
 import type { CancelTimer, Clock, Millis } from '@waiter/base'
 import { computeHealthCheckTarget, type HealthCheckFinding, healthCheckHost, judgeHealthStatus } from '@waiter/services'
 import type { InstanceFlag, InstanceState } from '../scheduler.ts'
-import { HealthJudge, type HealthRules } from './health-judge.ts'
+import { HealthJudge, type HealthRules, mayBeFull } from './health-judge.ts'
 import { findListener, type ProbeResult, type ProbeTarget, probeHealth } from './health-probe.ts'
 
 /** The delay before the first probe of a new process. No server starts listening faster than this. */
@@ -217,7 +217,7 @@ export class HealthMonitor {
       const isBusy = endedAtMs < this.#busyUntilMs
       if (!this.#awaitsPort(checked, endedAtMs))
         this.#judge.observe({ result, beganAtMs, endedAtMs, isBusy, isFrontPageFine }, this.#options.rules())
-      if (result.kind === 'response') this.#busyUntilMs = Number.NEGATIVE_INFINITY
+      if (result.kind === 'response' && !mayBeFull(result)) this.#busyUntilMs = Number.NEGATIVE_INFINITY
       if (wasHealthy && this.#judge.state !== 'healthy') this.#unhealthySinceMs = endedAtMs
       this.#learn(result)
       this.#report(checked)

@@ -366,7 +366,7 @@ export const settingsSchema = z.strictObject({
     ),
     'expiry-threshold': positive(
       5,
-      'An instance is replaced after this many failures: in a row if it is alone or refuses connections, else in a test against its siblings.',
+      'An instance is replaced after this many failures: in a row and over 10 s if it is alone, at once if it refuses its health check too, else in a test against its siblings.',
     ),
     'max-eject-time-ms': positive(300_000, 'Longest ejection.'),
   }),

@@ -255,6 +255,9 @@ export interface InstanceOutcomes {
   hanging: number;
   hangingMs: number;
   isOvertaken: boolean;
+  /** Both are absent from routers of releases before 0.5.0. */
+  overloads?: number | undefined;
+  faults?: number | undefined;
 }
 
 /** What the instances of a service achieve with one router's requests. See `WorkRow` (packages/protocol). */
@@ -2646,7 +2649,17 @@ export const RouteLoad: MessageFns<RouteLoad> = {
 };
 
 function createBaseInstanceOutcomes(): InstanceOutcomes {
-  return { instanceId: "", answered: 0, failed: 0, otherAnswers: 0, hanging: 0, hangingMs: 0, isOvertaken: false };
+  return {
+    instanceId: "",
+    answered: 0,
+    failed: 0,
+    otherAnswers: 0,
+    hanging: 0,
+    hangingMs: 0,
+    isOvertaken: false,
+    overloads: undefined,
+    faults: undefined,
+  };
 }
 
 export const InstanceOutcomes: MessageFns<InstanceOutcomes> = {
@@ -2671,6 +2684,12 @@ export const InstanceOutcomes: MessageFns<InstanceOutcomes> = {
     }
     if (message.isOvertaken !== false) {
       writer.uint32(56).bool(message.isOvertaken);
+    }
+    if (message.overloads !== undefined) {
+      writer.uint32(64).uint32(message.overloads);
+    }
+    if (message.faults !== undefined) {
+      writer.uint32(72).uint32(message.faults);
     }
     return writer;
   },
@@ -2742,6 +2761,22 @@ export const InstanceOutcomes: MessageFns<InstanceOutcomes> = {
             }
 
             message.isOvertaken = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.overloads = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.faults = reader.uint32();
             continue;
           }
         }
