@@ -56,6 +56,7 @@ const FLOORS = {
     'gates|request',
     'async|versions|gossip',
     'services',
+    'routes',
     'errors|agent',
     'access-log|client|metrics|peers|questions|tokens',
     'http|util',

@@ -37,7 +37,6 @@ import { COUNTED_SERVICES_MAX } from '../../packages/leader/src/leader/instance-
 import { HISTORIES_MAX } from '../../packages/leader/src/scaling/scaling-history.ts'
 import { SLEEP_LOGS_MAX } from '../../packages/leader/src/scaling/sleep-log.ts'
 import { DECISIONS_MAX } from '../../packages/leader/src/services/decision-log.ts'
-import { LEADER_ROUTES_MAX } from '../../packages/leader/src/services/route-totals.ts'
 import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../../packages/leader/src/status/status-feed.ts'
 import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/leader/src/status/status-reporter.ts'
 import { COLD_STARTS_MAX } from '../../packages/protocol/src/journal/cold-starts.ts'
@@ -48,8 +47,6 @@ import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
 import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
-import { ROUTE_CLIENTS_MAX } from '../../packages/router/src/routes/client-table.ts'
-import { ROUTES_MAX } from '../../packages/router/src/routes/route-table.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
 import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/composite/platform-output.ts'
@@ -100,6 +97,7 @@ import {
   numberOf,
   REFUSED_START,
 } from './limit-cells.ts'
+import { QUEUE_ROWS } from './queue-limits.ts'
 import { RELEASE_SECTION } from './release-limits.ts'
 import { TASK_SECTION } from './task-limits.ts'
 
@@ -268,24 +266,7 @@ export const LIMITS: readonly LimitSection[] = [
         'intervals become longer',
         FIXED,
       ],
-      [
-        'requests that wait for a service',
-        count(defaults['max-queue-length']),
-        '503 `Max queue length exceeded`',
-        '`max-queue-length` of the token',
-      ],
-      [
-        'routes of a service with `auto-tune`',
-        `${ROUTES_MAX} in a router, ${LEADER_ROUTES_MAX} in the leader`,
-        'the rest share the route `other`',
-        FIXED,
-      ],
-      [
-        'clients that take turns on a route, in a router',
-        count(ROUTE_CLIENTS_MAX),
-        'the rest count as one client',
-        FIXED,
-      ],
+      ...QUEUE_ROWS,
       [
         'ports for instances of a host',
         `${firstPort} to ${lastPort}`,

@@ -179,3 +179,13 @@ t.test('a light client goes before the backlog of a heavy one', async t => {
   w.assign({ a: 2 })
   t.equal([...heavy, light].map(({ targets }) => targets.length).join(''), '100001')
 })
+
+t.test('the first requests of a named session stay in order, whatever their routes and addresses', async t => {
+  const w = world(t, { ...TUNED, affinity: 'header:x-session' })
+  const nothing = () => undefined
+  const steps = { takeSlot: () => '', dropSlot: () => false, onResponseHead: nothing, end: nothing, restart: nothing }
+  const session = { ...steps, instanceId: undefined, isEstablished: false, key: 'k' }
+  const fakes = ['/slow', '/slow', '/quick'].map(path => w.request({ path, client: path, session }))
+  w.assign({ a: 2 }, {}, LIMITED)
+  t.equal(fakes.map(({ targets }) => targets.length).join(''), '110')
+})

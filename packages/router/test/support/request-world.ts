@@ -177,6 +177,7 @@ export class World {
       grpcTimeoutMs?: number
       path?: string
       client?: string
+      session?: ProxiedRequestParts['session']
       tracer?: Tracer
     } = {},
   ): FakeExchange {
@@ -206,6 +207,7 @@ export class World {
       identity: { principal: 'alice@X', user: 'alice', method: 'cookie', requestLines: '' },
       authorization: { mode: 'waiter', clientLines: '' },
       answerHeaders: [],
+      session: options.session,
     }
     const { tracer } = options
     const request = tracer
