@@ -5,9 +5,11 @@ import t, { type Test } from 'tap'
 import { createCommandLine } from '../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../packages/cli/test/support/folders.ts'
 import { VERSION } from '../packages/server/src/version.ts'
+import { describeNotes, fillNotes, KEPT_NOTES, NOTES, readNotes } from './released/notes.ts'
 import { untilLed } from './support/control-nodes.ts'
 import { deployApp, describeApp } from './support/deployed-app.ts'
-import { canDeploy, LATEST_RELEASE, RELEASES, type Release, unpackPrograms } from './support/released.ts'
+import { listTasks, openTask } from './support/open-task.ts'
+import { canDeploy, hasTasks, LATEST_RELEASE, RELEASES, type Release, unpackPrograms } from './support/released.ts'
 import { type Description, helloService, postToken, serviceIdOf } from './support/services.ts'
 import { createHosts, type Member, membersOf, untilVoters } from './support/several-hosts.ts'
 import { NOTICE_MS, startTraffic } from './support/traffic.ts'
@@ -46,6 +48,15 @@ const byPost = (waiter: StartedWaiter): Creation => ({
 const byDeploy = ({ url }: StartedWaiter): Creation => ({
   create: (token, settings) => deployApp({ url, token, files: describeApp(`the folder ${token}`, settings) }),
   text: /"built":"the folder scaled-by-/,
+})
+
+/** The same with a release step, whose files all hosts fetch. A second run in that folder would show in the text. */
+const byDeployWithStep = ({ url }: StartedWaiter): Creation => ({
+  create: (token, settings) => {
+    const files = describeApp(token, { ...settings, 'release-cmd': 'printf " and one step" >> built.txt' })
+    return deployApp({ url, token, files })
+  },
+  text: /"built":"scaled-by-[\w-]+ and one step"/,
 })
 
 /** Instances start on hosts of both releases. A new leader may place its first services before it has reached every host. */
@@ -143,6 +154,14 @@ async function expectReleaseLine(t: Test, upgraded: StartedWaiter, token: string
   t.match(await run(['run', token, '--', 'true']), { code: 1, stderr: /runs Waiter 0\.3\.0.*Upgrade all hosts first/ })
 }
 
+/** A task that one router has started is listed and served by a router of the other release. */
+async function expectSharedTask(t: Test, starter: StartedWaiter, other: StartedWaiter, leads: string): Promise<void> {
+  const task = await openTask(starter, 'before')
+  const listed = (await listTasks(other)).filter(([id]) => id === task.id)
+  t.strictSame(listed, [[task.id, 'command', 'before']], `${leads}: the task is listed`)
+  t.strictSame(await task.finish(other, leads), { output: leads, code: 0 }, `${leads}: the task ends`)
+}
+
 /** A private site that today's command deploys answers the routers of both releases, and nobody else. */
 async function expectPrivateSite(
   t: Test,
@@ -211,6 +230,10 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
   const tokens = ['before']
   await postToken(a, 'before', helloService('before', { 'min-instances': 3, 'concurrency-level': 4 }))
   t.equal(await statusOf(a, 'before'), 200)
+  if (hasTasks(release)) {
+    await deployApp({ url: a.url, programs: programs.path, token: NOTES, files: describeNotes('first') })
+    await fillNotes(a, { programs: programs.path })
+  }
   const end = await startTraffic('before', () => [...byName.values()])
 
   const { leaderId } = await untilLed(a)
@@ -239,10 +262,11 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
         const leads = `${who} programs lead`
         await transferTo(t, leader, leads)
         await expectVersions(t, old, [first], leads)
-        const how = canDeploy(release) ? byDeploy(follower) : byPost(follower)
-        await expectScaling(t, all, how, `scaled-by-${who}`, leads)
+        const how = hasTasks(release) ? byDeployWithStep : canDeploy(release) ? byDeploy : byPost
+        await expectScaling(t, all, how(follower), `scaled-by-${who}`, leads)
         tokens.push(`scaled-by-${who}-1`)
         if (release === '0.3.0') await expectReleaseLine(t, upgraded, `migrated-by-${who}`, who === 'new' ? 1 : 0)
+        if (hasTasks(release)) await expectSharedTask(t, follower, leader, leads)
         if (canDeploy(release)) await expectPrivateSite(t, all, follower, `site-by-${who}`)
         await expectOverview(t, upgraded, leads)
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
@@ -265,6 +289,12 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
 
   const running = [...byName.values()]
   if (release === '0.3.0') await expectRun(t, running[0]!, 'migrated-by-released')
+  if (hasTasks(release))
+    t.strictSame(
+      await readNotes(running[0]!, 'first'),
+      { ...KEPT_NOTES, stepped: 'first', steps: 'first\n' },
+      'the kept files are intact, and no leader has repeated the step',
+    )
   if (release === LATEST_RELEASE) {
     const seed = byName.get(first) ?? a
     const next = await hosts.start('d', [seed], args, NEXT_RELEASE)

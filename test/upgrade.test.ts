@@ -1,20 +1,23 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually, request, type StartedWaiter, startWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { describeAnnasNotes, KEPT_NOTES, LEDGER, NOTES, readNotes, untilStep } from './released/notes.ts'
 import { BLOG, configureTeam, describeBlog, KEPT, readFingerprint, SECRET, WIKI } from './released/team.ts'
-import { deployApp } from './support/deployed-app.ts'
-import { pidsOf } from './support/lives.ts'
+import { deployApp, runCommand } from './support/deployed-app.ts'
 import { actAs } from './support/logins.ts'
+import { listTasks, openTask } from './support/open-task.ts'
 import {
   type Answers,
+  hasTasks,
   RECORDED_CONFIG,
   RECORDED_USER,
   RELEASES,
+  type RecordedSteps,
   type RecordedTeam,
   type Release,
   type ReleasedData,
@@ -37,6 +40,13 @@ async function expectAnswers(t: Test, waiter: StartedWaiter, answers: Answers): 
 
 const ask = (waiter: StartedWaiter, token: string) =>
   waiter.request({ headers: { 'x-waiter-token': token, accept: 'application/json' } })
+
+/** Returns the process ids of the instances, without those of tasks. */
+const pidsOf = (waiter: StartedWaiter): number[] =>
+  waiter
+    .instanceProcesses()
+    .flatMap(({ pid, sandbox }) => (sandbox?.includes('/scheduler/task-homes/') ? [] : pid))
+    .sort()
 
 /** Reads a token, and writes it with another version, as a deployment script does. @returns what rolls that back */
 async function deploy(t: Test, waiter: StartedWaiter, token: string): Promise<() => Promise<void>> {
@@ -137,11 +147,59 @@ async function expectTeam(t: Test, waiter: StartedWaiter, team: RecordedTeam, re
   await expectBlog('third', `what the command of ${release} deploys`)
 }
 
+/** Checks that the steps of `recordSteps` run again only when asked, and that the kept paths have their files. */
+async function expectSteps(t: Test, waiter: StartedWaiter, steps: RecordedSteps, release: Release): Promise<void> {
+  const [anna, ben] = [actAs('anna', waiter), actAs('ben', waiter)]
+  const expectNotes = async (stepped: string, steps: string, what: string): Promise<void> =>
+    void t.strictSame(await readNotes(anna, stepped), { ...KEPT_NOTES, stepped, steps }, what)
+  await expectNotes('second', 'first\nsecond\n', 'the notes have their kept files, and those of their step')
+  t.equal(await untilStep(anna, NOTES, 'succeeded'), steps.succeeded, 'the recorded step is the newest')
+  t.equal((await anna.request({ method: 'POST', path: `/token-rollback?token=${NOTES}` })).status, 200)
+  await expectNotes('first', 'first\nsecond\n', 'a rollback repeats no step')
+  const client = { url: waiter.url, programs: unpackPrograms(release).path, user: 'anna' }
+  await deployApp({ ...client, token: NOTES, files: describeAnnasNotes('third') })
+  await expectNotes('third', 'first\nsecond\nthird\n', `what the command of ${release} deploys has one step`)
+  const output = await runCommand(client, ['run', NOTES, '--beside', '--', 'cat uploads/task.txt'])
+  t.equal(output, KEPT_NOTES.byTask, `the command of ${release} runs a task, which finds the kept files`)
+
+  t.equal((await ask(ben, LEDGER)).status, 503, 'a version whose step has failed gets no instance')
+  t.equal(await untilStep(ben, LEDGER, 'failed'), steps.failed, 'that step has not run again')
+  t.equal((await ben.request({ method: 'POST', path: `/token-retry?token=${LEDGER}` })).status, 200)
+  const runs = await eventually(async () => {
+    const { status, text } = await ben.request({ path: '/runs.txt', headers: { 'x-waiter-token': LEDGER } })
+    return status === 200 ? text : undefined
+  }, 'the ledger to answer')
+  t.equal(runs, 'ran\nran\n', 'a retry runs it once more')
+}
+
+/** Starts a command and a release step that go on running. @returns what checks that another Waiter brings them to their end */
+async function beginTasks(t: Test, before: StartedWaiter): Promise<(after: StartedWaiter) => Promise<void>> {
+  const folder = mkdtempSync(join(tmpdir(), 'waiter-upgrade-step-'))
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+  const [runs, gate] = [join(folder, 'runs'), join(folder, 'gate')]
+  const command = await openTask(before, 'named')
+  const script = `echo "$WAITER_TASK" >> ${runs}; until [ -e ${gate} ]; do sleep 0.1; done`
+  await postToken(before, 'migrating', helloService('migrating', { 'release-cmd': script }))
+  await before.request({ method: 'POST', path: '/token-deploy?token=migrating' })
+  const step = await eventually(() => readFileSync(runs, 'utf8').trim() || undefined, 'the step to begin')
+  return async after => {
+    const running = [
+      [command.id, 'command', 'named'],
+      [step, 'release-step', 'migrating'],
+    ]
+    t.strictSame(await listTasks(after), running, 'the running tasks are listed')
+    t.strictSame(await command.finish(after, 'input'), { output: 'input', code: 0 }, 'the command goes on')
+    writeFileSync(gate, '')
+    t.equal((await ask(after, 'migrating')).status, 200, 'the end of the step lets its version start')
+    t.equal(readFileSync(runs, 'utf8'), `${step}\n`, 'the step has run once')
+  }
+}
+
 for (const release of RELEASES) {
   t.test(`a data directory of ${release} opens, and its tokens can be written and rolled back`, async t => {
     const data = unpackData(release)
     t.teardown(() => data.remove())
-    const { answers, snapshot, team } = data
+    const { answers, snapshot, team, steps } = data
     const waiter = await open(t, data)
     t.teardown(() => waiter.stop())
     const expectAllAnswers = async (): Promise<void> => {
@@ -150,12 +208,14 @@ for (const release of RELEASES) {
     }
     await expectAllAnswers()
     if (team !== undefined) await expectTeam(t, waiter, team, release)
+    if (steps !== undefined) await expectSteps(t, waiter, steps, release)
 
     t.match((await ask(waiter, 'paused')).text, /suspended/, 'a suspended service stays suspended')
     t.match((await ask(waiter, 'closed')).text, /Back at noon/, 'a token in maintenance stays so')
     t.equal((await ask(waiter, 'deleted')).status, 404, 'a deleted token stays deleted')
     const tokens: { token: string }[] = await waiter.api('/tokens')
     const recorded = [...Object.keys(STATUSES), ...(team === undefined ? [] : [BLOG, WIKI])]
+    if (steps !== undefined) recorded.push(NOTES, LEDGER)
     t.strictSame(tokens.map(({ token }) => token).sort(), recorded.sort())
     await expectRollouts(t, waiter)
     for (const [token, status] of Object.entries(STATUSES)) {
@@ -169,6 +229,10 @@ for (const release of RELEASES) {
     const restored = await waiter.request({ method: 'POST', path: '/cluster/restore?force=true', body: snapshot })
     t.equal(restored.status, 200, `a snapshot of ${release} can be restored: ${restored.text}`)
     await expectAllAnswers()
+    if (steps !== undefined) {
+      const expected = { ...KEPT_NOTES, stepped: 'second', steps: 'first\nsecond\nthird\n' }
+      t.strictSame(await readNotes(actAs('anna', waiter), 'second'), expected, 'a restore repeats no step')
+    }
   })
 
   t.test(`${release} is killed, and the current release takes over its services`, async t => {
@@ -190,12 +254,14 @@ for (const release of RELEASES) {
     t.not(expected.length, 0)
     const pids = pidsOf(before)
     t.equal(pids.length, 2)
+    const expectTasks = hasTasks(release) ? await beginTasks(t, before) : undefined
     await before.kill9()
 
     const after = await startWaiter({ dataDirectory })
     t.teardown(() => after.stop())
     t.strictSame([await see(after, named), await see(after, unnamed)], seen, 'services keep their ids and references')
     t.strictSame(pidsOf(after), pids, 'running instances are adopted')
+    await expectTasks?.(after)
 
     const expectCredentials = async (when: string): Promise<void> => {
       const found = await findCredentials(after, named)

@@ -90,6 +90,18 @@ export function run(line: string, { stdin, depth = 'values', note }: Options = {
   }
 }
 
+/** For a command that needs real streams or signals. */
+export function runAsProcess(words: readonly string[]): Probe {
+  return {
+    name: `waiter ${words.join(' ')} (through a real pipe)`,
+    isRepeatable: false,
+    observe: async subject => {
+      const { code, stdout } = await executeAsProcess(subject, ['--url', subject.waiter.url, ...words])
+      return [`exit code ${code}`, ...describeLines(stdout)]
+    },
+  }
+}
+
 /** Lists the flags and subcommands that the help shows. */
 async function describeHelp(subject: Subject, command: readonly string[]): Promise<Facts> {
   const words = [...command, '--help']
@@ -131,14 +143,7 @@ export const COMMANDS: readonly Probe[] = [
     observe: async ({ directory }) =>
       describeJson(JSON.parse(readFileSync(join(directory, 'token.json'), 'utf8')), 'values'),
   },
-  {
-    name: 'waiter show unknown (through a real pipe)',
-    isRepeatable: false,
-    observe: async subject => {
-      const { code, stdout } = await executeAsProcess(subject, ['--url', subject.waiter.url, 'show', 'unknown'])
-      return [`exit code ${code}`, ...describeLines(stdout)]
-    },
-  },
+  runAsProcess(['show', 'unknown']),
   run('ping cart'),
   run('ping cart --json', KEYS),
   run('--original ping cart'),

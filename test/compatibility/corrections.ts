@@ -8,10 +8,4 @@ export interface Correction {
 }
 
 /** Empty this list when you record a new release. */
-export const CORRECTIONS: readonly Correction[] = [
-  {
-    probe: 'GET / (a program names a public token)',
-    facts: /./,
-    reason: 'The request got 403 under a host that Waiter does not know, which broke programs of 0.2.0.',
-  },
-]
+export const CORRECTIONS: readonly Correction[] = []

@@ -18,6 +18,7 @@ const VOLATILE: readonly (readonly [RegExp, string])[] = [
   [/\b\d+(\.\d+)? ?(ms|s|min)\b/g, 'DURATION'],
   [/(?<=-[0-9a-f]{32})\.[0-9a-z]+-[0-9a-z]+/g, '.INSTANCE'],
   [/\bE-[0-9a-f]+/g, 'ETAG'],
+  [/(?<=\b(run|step)-)[0-9a-f]{32}\b/g, 'TASK'],
   // In every release, an instance that listens on all addresses gets the one that answers its health check first.
   [/\b127\.0\.0\.\d+|\[::1\]|::1\b|%3A%3A1\b/g, 'LOOPBACK'],
   [/(?<=(LOOPBACK|localhost):)\d+/g, 'PORT'],

@@ -2,11 +2,13 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { describeAnnasNotes, NOTES } from '../released/notes.ts'
 import { describeApp } from '../support/deployed-app.ts'
 import { actAs, configureLogins, keyOf } from '../support/logins.ts'
+import { openTask } from '../support/open-task.ts'
 import { RECORDED_USER as ADMINISTRATOR } from '../support/released.ts'
 import { echoService, helloService } from '../support/services.ts'
-import { run } from './commands.ts'
+import { run, runAsProcess } from './commands.ts'
 import { describeJson } from './facts.ts'
 import type { Probe } from './probe.ts'
 import { ask, create, look, to } from './requests.ts'
@@ -45,12 +47,12 @@ function by(user: string, ...probes: readonly Probe[]): readonly Probe[] {
   }))
 }
 
-function deploy(text: string, flags: string): Probe {
-  const probe = run(`deploy blog --watch-secs 0 ${flags}`.trim(), { note: text })
+function deploy(text: string, flags: string, folder = 'blog', files = describeApp(text, BLOG)): Probe {
+  const probe = run(`deploy ${folder} --watch-secs 0 ${flags}`.trim(), { note: text })
   return {
     ...probe,
     observe: subject => {
-      writeFiles(join(subject.directory, 'blog'), describeApp(text, BLOG))
+      writeFiles(join(subject.directory, folder), files)
       return probe.observe(subject)
     },
   }
@@ -71,6 +73,43 @@ const READS: readonly Probe[] = [
     '/history?token=blog',
     '/state/leader',
   ].map(path => ask(`GET ${path}`, KEYS)),
+]
+
+/** Release steps, kept paths and tasks. */
+const TASKS: readonly Probe[] = [
+  ...by(
+    'anna',
+    deploy('first', '--json', NOTES, describeAnnasNotes('first')),
+    look('the files of a step, and kept files', async waiter => {
+      const { text } = await waiter.request({ method: 'PUT', headers: { 'x-waiter-token': NOTES } })
+      return describeJson(JSON.parse(text), 'values')
+    }),
+    ask(`GET /token-release-step?token=${NOTES}`, KEYS),
+    run(`logs ${NOTES} --release`),
+    ask(`POST /temporary-files?token=${NOTES}`),
+    run(`data keep ${NOTES} uploads`),
+    ask(`GET /token?token=${NOTES}`),
+    runAsProcess(['run', 'diary', '--', 'echo "$A"; exit 3']),
+    {
+      name: 'a running task is listed and stopped',
+      isRepeatable: false,
+      observe: async subject => {
+        const { id } = await openTask(subject.waiter, 'diary')
+        const probes = [ask('GET /tasks', KEYS), run('tasks list --json', KEYS), run('tasks list', KEYS)]
+        const facts: string[] = []
+        for (const [index, probe] of [...probes, run(`tasks stop ${id}`)].entries())
+          for (const fact of await probe.observe(subject)) facts.push(`call ${index + 1}: ${fact}`)
+        return facts
+      },
+    },
+    run('tasks stop unknown'),
+  ),
+  ...by(
+    'ben',
+    ask('POST /tasks', { body: { token: 'diary' } }),
+    ask('GET /tasks'),
+    ask(`GET /token-release-step?token=${NOTES}`),
+  ),
 ]
 
 export const TEAM: readonly Probe[] = [
@@ -123,4 +162,5 @@ export const TEAM: readonly Probe[] = [
     run('registry logout registry.example.test'),
     run('restart diary'),
   ),
+  ...TASKS,
 ]

@@ -16,6 +16,7 @@ import {
   archiveOf,
   COMMITS,
   canDeploy,
+  hasTasks,
   RECORDED_CONFIG,
   RECORDED_USER,
   RELEASES,
@@ -23,19 +24,14 @@ import {
   unpackPrograms,
 } from '../support/released.ts'
 import { type Description, postToken, serviceIdOf } from '../support/services.ts'
+import { recordSteps } from './notes.ts'
 import { configureTeam, recordTeam } from './team.ts'
 
 const WINDOW_BITS = 24
 /** What runs, and nothing else. */
 const PROGRAMS = [
   ...['package.json', 'scripts', ':(exclude)scripts/docs', 'packages', ':(exclude)packages/testkit'],
-  ...[
-    'packages/*/test/**',
-    'packages/*/benchmarks/**',
-    'packages/*/simulation/**',
-    '**/simulator/**',
-    '**/chaos/**',
-  ].map(exclude),
+  ...['packages/*/test/**', 'packages/*/benchmarks/**', 'packages/*/simulation/**', '**/chaos/**'].map(exclude),
   ...['**/*.md', '**/tsconfig*.json'].map(exclude),
 ]
 
@@ -63,7 +59,7 @@ try {
   const answers = await fill(join(folder, 'waiter'))
   writeFileSync(join(folder, 'answers.json'), JSON.stringify(answers, undefined, 2))
   // Unpacked releases belong to accounts of this machine. Without them, the tests must open the archives.
-  const left = ['logs', 'lock', 'lock.held', 'test-config.yaml', 'scheduler/releases'].map(
+  const left = ['logs', 'lock', 'lock.held', 'reserve', 'test-config.yaml', 'scheduler/releases'].map(
     name => `--exclude=waiter/${name}`,
   )
   save('data', run('tar', ['-c', '-C', folder, '--owner=0', '--group=0', '--sort=name', ...left, '.']))
@@ -103,10 +99,10 @@ async function fill(dataDirectory: string): Promise<Answers> {
   const three = await start(3)
   await untilLed(three)
   const services = await writeServices(three)
-  if (pebble !== undefined) {
-    const team = await recordTeam(three, programs.path)
-    writeFileSync(join(dataDirectory, '..', 'team.json'), JSON.stringify(team, undefined, 2))
-  }
+  const write = (name: string, value: object): void =>
+    writeFileSync(join(dataDirectory, '..', name), JSON.stringify(value, undefined, 2))
+  if (hasTasks(release)) write('steps.json', await recordSteps(three, programs.path))
+  if (pebble !== undefined) write('team.json', await recordTeam(three, programs.path))
   const answers = await ask(three, services)
   const snapshot = await three.request({ path: '/cluster/snapshot' })
   writeFileSync(join(dataDirectory, '..', 'cluster.snapshot'), snapshot.body)

@@ -27,25 +27,38 @@ export function describeApp(text: string, settings: Description = {}): Record<st
   return { 'waiter-app.yaml': { ...defaults, ...settings }, 'server.js': SERVER, 'source.txt': text }
 }
 
-export interface Deployment {
+/** Whose `waiter` command talks to which Waiter. */
+export interface Client {
   readonly url: string
-  readonly token: string
-  readonly files: Record<string, string | object>
-  /** The folder of the release whose command deploys. The default is this checkout. */
+  /** The folder of the release whose command runs. The default is this checkout. */
   readonly programs?: string
   /** Whose API key the command sends. */
   readonly user?: string
 }
 
+export interface Deployment extends Client {
+  readonly token: string
+  readonly files: Record<string, string | object>
+}
+
 /** Runs `waiter deploy` on a folder with these files, as a process. Throws unless it succeeds. */
-export async function deployApp({ url, token, files, programs = ROOT, user }: Deployment): Promise<void> {
+export async function deployApp({ token, files, ...client }: Deployment): Promise<void> {
+  await runCommand(client, ['deploy', 'app', '--name', token, '--watch-secs', '0'], files)
+}
+
+/** Runs `waiter` as a process, beside a folder `app` with these files. Returns its stdout, and throws unless it succeeds. */
+export async function runCommand(
+  { url, programs = ROOT, user }: Client,
+  words: readonly string[],
+  files: Deployment['files'] = {},
+): Promise<string> {
   const home = mkdtempSync(join(tmpdir(), 'waiter-deploy-'))
   const auth = user === undefined ? {} : { auth: { type: 'bearer', bearer: { key: keyOf(user) } } }
   writeFiles(home, { '.waiter.json': { clusters: [{ name: 'waiter', url, ...auth }] } })
   writeFiles(join(home, 'app'), files)
-  const args = [join(programs, 'packages/cli/bin/waiter.mjs'), 'deploy', 'app', '--name', token, '--watch-secs', '0']
+  const args = [join(programs, 'packages/cli/bin/waiter.mjs'), ...words]
   const options = { cwd: home, env: { PATH: process.env.PATH, HOME: home }, timeout: COMMAND_MS_MAX }
-  const { promise, resolve, reject } = Promise.withResolvers<void>()
-  execFile(process.execPath, args, options, error => (error === null ? resolve() : reject(error)))
-  await promise.finally(() => rmSync(home, { recursive: true, force: true }))
+  const { promise, resolve, reject } = Promise.withResolvers<string>()
+  execFile(process.execPath, args, options, (error, stdout) => (error === null ? resolve(stdout) : reject(error)))
+  return await promise.finally(() => rmSync(home, { recursive: true, force: true }))
 }

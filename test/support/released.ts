@@ -18,12 +18,14 @@ import { brotliDecompressSync } from 'node:zlib'
 import { guestEnvironment, type StartWaiterOptions } from '@waiter/testkit'
 
 /** The commit of each release, oldest first. 0.2.0 reports itself as 0.1.0. */
-export const COMMITS = { '0.1.0': 'ea603dc', '0.2.0': '71d9f08', '0.3.0': '399fad7a' } as const
+export const COMMITS = { '0.1.0': 'ea603dc', '0.2.0': '71d9f08', '0.3.0': '399fad7a', '0.4.0': 'e82b2bf5' } as const
 export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]
 export const LATEST_RELEASE = RELEASES.at(-1) as Release
 /** Whether a release has `waiter deploy`, secrets, data directories, automatic certificates and the history. */
 export const canDeploy = (release: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf('0.3.0')
+/** Whether a release has `release-cmd`, `keep` and `waiter run`. */
+export const hasTasks = (release: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf('0.4.0')
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 /** Git ignores this folder. It cannot be in `node_modules`, where Node does not strip types. */
@@ -47,6 +49,14 @@ export interface RecordedTeam {
   readonly requests: number
   /** When the recording ended. */
   readonly atMs: number
+}
+
+/** The task ids of the newest release steps (see `test/released/notes.ts`). */
+export interface RecordedSteps {
+  /** Of the notes. */
+  readonly succeeded: string
+  /** Of the ledger. */
+  readonly failed: string
 }
 
 /** A folder that goes when `remove` is called. */
@@ -104,6 +114,8 @@ export interface ReleasedData extends Unpacked {
   readonly snapshot: Buffer
   /** Undefined for releases before 0.3.0. */
   readonly team: RecordedTeam | undefined
+  /** Undefined for releases before 0.4.0. */
+  readonly steps: RecordedSteps | undefined
 }
 
 export function unpackData(release: Release): ReleasedData {
@@ -119,6 +131,7 @@ export function unpackData(release: Release): ReleasedData {
     ...unpacked,
     dataDirectory,
     team: canDeploy(release) ? JSON.parse(read('team.json').toString()) : undefined,
+    steps: hasTasks(release) ? JSON.parse(read('steps.json').toString()) : undefined,
     answers: JSON.parse(read('answers.json').toString()),
     snapshot: read('cluster.snapshot'),
   }
