@@ -1,6 +1,6 @@
 /** Draws scenarios of the benchmark's kinds with other parameters, so that a policy cannot fit a few cases only. */
-import { createPrng, type Prng } from '@waiter/base'
 import type { Application, Scenario } from '@waiter/scaling/simulator'
+import { Dice } from './dice.ts'
 
 /** The cores that the instances have. The rest of two belongs to Waiter and to the clients. */
 export const CORES = 1.5
@@ -19,23 +19,6 @@ export interface DrawnCase {
 
 type Sketch = Omit<DrawnCase, 'scenario'> &
   Pick<Scenario, 'load' | 'dependency' | 'retries'> & { readonly application?: Partial<Application> }
-
-class Dice {
-  readonly #prng: Prng
-
-  constructor(seed: number) {
-    this.#prng = createPrng(seed)
-  }
-
-  /** Returns a number whose logarithm is evenly distributed. */
-  between(low: number, high: number): number {
-    return Number((low * (high / low) ** this.#prng.next()).toPrecision(2))
-  }
-
-  oneOf(...values: number[]): number {
-    return values[this.#prng.below(values.length)]!
-  }
-}
 
 const SKETCHES = {
   async: sketchAsync,
@@ -151,7 +134,11 @@ function sketchStall(dice: Dice): Sketch {
 }
 
 function sketchSlowDependency(dice: Dice): Sketch {
-  const [querySeconds, slowSeconds, workers] = [dice.between(0.02, 0.1), dice.between(0.4, 1.2), dice.oneOf(0, 0, 8)]
+  const [querySeconds, slowSeconds, workers] = [
+    dice.between(0.02, 0.1),
+    dice.between(0.4, 1.2),
+    dice.oneOf<number>(0, 0, 8),
+  ]
   const rate = workers > 0 ? (dice.between(1.5, 5) * workers) / slowSeconds : dice.between(20, 150)
   const load = [
     { seconds: 15, rate },

@@ -7,7 +7,7 @@ import { reliefOf } from '../timeline.ts'
 import { CORES, type DrawnCase } from './draw-case.ts'
 
 /** The `concurrency-level` that `waiter deploy` writes beside `auto-tune`. */
-const DEPLOYED_LEVEL = 250
+export const DEPLOYED_LEVEL = 250
 
 export interface SimulatedFigures {
   readonly timely: number
