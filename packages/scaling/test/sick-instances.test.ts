@@ -328,6 +328,21 @@ t.test(
   },
 )
 
+t.test('K11 an instance that drops the connections of clients who leave is tested only after 10 s', async t => {
+  for (const isCured of [true, false]) {
+    const service = new Service()
+    service.sick.add('a', { ...NONE, failed: 90, overloads: 90 }, 0)
+    t.equal(failing('a', service).pass(9_900).served.get('a'), 1)
+    t.equal(failing(isCured ? '' : 'a', service).pass(5_000).replacedIds, isCured ? '' : 'a')
+  }
+})
+
+t.test('K11 a hang of less than 10 s brings no test, whose requests would wait behind it', async t => {
+  const service = new Service()
+  service.hangs.set('a', { requests: 180, sinceMs: 0, isOvertaken: false })
+  t.strictSame([service.pass(9_900).sick.treatmentOf('a'), service.pass(200).sick.treatmentOf('a')], ['rest', 'test'])
+})
+
 t.test('K11 the requests that it has do not excuse quick errors, or a minute without a good answer', async t => {
   t.equal(overfill(new Service(), 9, {}).replacedIds, 'a')
   t.strictSame([overfill(new Service(), 59).replacedIds, overfill(new Service(), 70).replacedIds], ['', 'a'])

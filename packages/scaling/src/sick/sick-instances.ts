@@ -15,6 +15,10 @@ const KNOWN_FAILURES = 2
 const KNOWN_MS = 10_000
 /** The pause after a trial without a result. */
 const TRIAL_PAUSE_MS = 10_000
+/** A shorter silence may be a pause of the application, or its work on earlier requests. */
+const FULL_MS_MIN = 10_000
+/** Many servers close the connection when a client leaves, and still do its work. They get at most this long for it. */
+const UNSEEN_WORK_MS_MAX = 60_000
 const EXCLUDED_MAX = 2
 /** An instance that has not answered well yet may still warm up for this long. */
 const WARM_UP_MS = 30_000
@@ -162,10 +166,10 @@ export class SickInstances {
     const doSiblingsHang = step === 'rest' && siblings.some(id => this.#hangs(id, facts))
     const hang = this.#hangs(trial.suspect, facts) ? this.#hangOf(trial.suspect, facts) : undefined
     const waiting = facts.hangs.get(trial.suspect)?.requests ?? 0
-    const mayBeFull = hang === undefined && this.#mayBeFull(trial.suspect, facts)
+    const fullUntilMs = hang ? hang.sinceMs + FULL_MS_MIN : this.#fullUntilMs(trial.suspect, facts)
     const verdict = doSiblingsHang
       ? ({ kind: 'alike' } as const)
-      : trial.advance({ ...facts, hang, waiting, mayBeFull })
+      : trial.advance({ ...facts, hang, waiting, fullUntilMs })
     switch (verdict.kind) {
       case 'open':
         if (step === 'rest' && trial.step === 'test') this.#resultsOf(trial.suspect).clear()
@@ -244,10 +248,11 @@ export class SickInstances {
     return (failed >= KNOWN_FAILURES && facts.nowMs < failedAtMs + KNOWN_MS) || this.#hangs(instanceId, facts)
   }
 
-  #mayBeFull(instanceId: InstanceId, { inUse, slowestSuccessMs, nowMs }: SickFacts): boolean {
-    const { failed, overloads, failingSinceMs = nowMs } = this.#resultsOf(instanceId)
-    if (!inUse.get(instanceId) || overloads * 2 < failed) return false
-    return decideBusy({ unansweredMs: nowMs - failingSinceMs, slowestSuccessMs }) > 0
+  #fullUntilMs(instanceId: InstanceId, { inUse, slowestSuccessMs }: SickFacts): Millis {
+    const { failed, overloads, answeredAtMs, failingSinceMs = answeredAtMs } = this.#resultsOf(instanceId)
+    if (overloads * 2 < failed) return -NEVER
+    if (inUse.get(instanceId)) return failingSinceMs + decideBusy({ unansweredMs: 0, slowestSuccessMs })
+    return failingSinceMs + Math.min(UNSEEN_WORK_MS_MAX, Math.max(FULL_MS_MIN, 2 * slowestSuccessMs))
   }
 
   #hangs(instanceId: InstanceId, facts: HangFacts): boolean {

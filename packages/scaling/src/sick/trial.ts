@@ -13,8 +13,6 @@ const STEP_MS_MAX = 600_000
 const BYPASSED_TEST_MS_MAX = 30_000
 /** The same limit for a rest while the queue stands, because the service needs the suspect's slots. */
 const COSTLY_REST_MS_MAX = 10_000
-/** A shorter silence may be a pause of the application. */
-const HANG_MS_MIN = 10_000
 /** In each rest, the siblings must end this many requests for each failure that a test needs. */
 const ANSWERS_PER_FAILURE = 2
 /** Siblings fail alike from this share of failures on. */
@@ -29,8 +27,8 @@ export interface TrialFacts {
   readonly hang: Hang | undefined
   /** The suspect's waiting requests, even if they are too few for a hang. */
   readonly waiting: number
-  /** True while the suspect may only be full, and still works on its requests (rule K11). */
-  readonly mayBeFull: boolean
+  /** Until when the suspect may only be full. It is neither tested nor found sick before (rule K11). */
+  readonly fullUntilMs: Millis
   readonly isQueueStanding: boolean
   readonly nowMs: Millis
 }
@@ -90,16 +88,19 @@ export class Trial {
     return this.step === 'rest' ? this.#advanceRest(facts) : this.#advanceTest(facts)
   }
 
-  #advanceRest({ failuresMin, hang, waiting, mayBeFull, isQueueStanding, nowMs }: TrialFacts): Verdict {
+  #advanceRest({ failuresMin, hang, waiting, fullUntilMs, isQueueStanding, nowMs }: TrialFacts): Verdict {
     const { ended, failed } = this.#siblings
     const limitMs = isQueueStanding ? COSTLY_REST_MS_MAX : STEP_MS_MAX
     if (ended < ANSWERS_PER_FAILURE * failuresMin) return this.#waitFor(limitMs, nowMs)
     if (failed >= ended * ALIKE_SHARE) return { kind: 'alike' }
-    if (mayBeFull) return this.#waitFor(limitMs, nowMs)
+    if (nowMs < fullUntilMs)
+      return fullUntilMs <= this.#sinceMs + limitMs
+        ? { kind: 'open', untilMs: fullUntilMs }
+        : this.#waitFor(limitMs, nowMs)
     const all = { ended: this.#rests.ended + ended, failed: this.#rests.failed + failed }
     const needed = failuresMin * (all.failed < all.ended * NOISY_SHARE ? 1 : NOISY_FACTOR)
     const isProven = this.#failures >= needed || hang?.isOvertaken === true
-    const untilMs = Math.max(this.#sinceMs + REST_MS_MIN, isProven && hang ? hang.sinceMs + HANG_MS_MIN : 0)
+    const untilMs = this.#sinceMs + REST_MS_MIN
     if (nowMs < untilMs) return { kind: 'open', untilMs }
     this.#rests = all
     if (isProven) return { kind: 'sick', evidence: this.#describe(hang, nowMs) }
