@@ -242,9 +242,8 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const status = get('grpc-status')
     if (status === undefined) return
     this.grpcStatus = status
-    if (!isBusyStatus(status)) return
-    this.#isBusy = true
-    this.load.outcomes?.noteFault(this.instance!.instanceId)
+    this.#isBusy ||= isBusyStatus(status)
+    if (isBusyStatus(status)) this.load.outcomes?.noteUnavailable(this.instance!.instanceId)
   }
 
   onTunnelTraffic(): void {
@@ -264,8 +263,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.#isPending) this.#endPending(status, this.answeredAtMs)
     if (this.#slot !== undefined) this.parts.session?.onResponseHead(this.#slot, get)
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
-    else if (status === 503 && get('retry-after') === undefined)
-      this.load.outcomes?.noteFault(this.instance!.instanceId)
+    else if (status === 503) this.load.outcomes?.noteUnavailable(this.instance!.instanceId, get('retry-after'))
     else if (hasLocation(status))
       this.replaceLocation(locationForClient(get('location'), this.parts.exchange, this.port))
     this.#noteGrpcStatus(get)

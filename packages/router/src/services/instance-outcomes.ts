@@ -78,9 +78,9 @@ export class InstanceOutcomes {
     tally.isCutOff = false
   }
 
-  /** Records an answer that says that the instance cannot serve, and does not say when to ask again. */
-  noteFault(instanceId: InstanceId): void {
-    this.#tallyOf(instanceId).faults += 1
+  /** Records an answer that says that the instance cannot serve. It is no fault if it says when to ask again. */
+  noteUnavailable(instanceId: InstanceId, retryAfter?: string): void {
+    if (retryAfter === undefined) this.#tallyOf(instanceId).faults += 1
   }
 
   /** Records an attempt that has not completed. While no connection opens, the network may be what breaks the others. */
