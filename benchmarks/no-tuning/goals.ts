@@ -36,7 +36,7 @@ export function judge(caseName: string, untuned: Figures, fixed: Figures | undef
 }
 
 /** Returns true if the generator did not send the load that the case describes. */
-export function hasFallenBehind({ lagP99, unsent }: Figures): boolean {
+export function hasFallenBehind({ lagP99, unsent }: Pick<Figures, 'lagP99' | 'unsent'>): boolean {
   return lagP99 > LAG_SECONDS_MAX || unsent > 0
 }
 

@@ -1,4 +1,3 @@
-import { getPriority, setPriority } from 'node:os'
 import type { Scenario } from '@waiter/scaling/simulator'
 import { eventually } from '@waiter/testkit'
 import { findPostgres } from '@waiter/testkit/postgres'
@@ -10,6 +9,7 @@ import type { Settings } from './fixed-settings.ts'
 import { countRunning, type Platform, type Server, type Stage } from './platform.ts'
 import { listSeconds, type Second } from './plot.ts'
 import { startPostgres } from './postgres.ts'
+import { preferThisProcess } from './prefer-this-process.ts'
 import { type Database, startStandIn } from './stand-in-database.ts'
 import { createStopwatch, type Stopwatch } from './stopwatch.ts'
 import { drawArrivals, secondsOf, speedAt } from './timeline.ts'
@@ -17,7 +17,6 @@ import { printDecisions, startTrace } from './trace.ts'
 
 const GUNICORN_CASE = 'one-worker'
 const POSTGRES_CASE = 'full-database'
-const GENERATOR_NICENESS = -10
 
 export interface RunOptions {
   readonly platform: Platform
@@ -90,16 +89,4 @@ async function startDatabase(scenario: Scenario, { now }: Stopwatch, host: strin
   if (dependency === undefined) return undefined
   if (name === POSTGRES_CASE) return await startPostgres(dependency, host)
   return await startStandIn(dependency, () => speedAt(scenario, now()), { host })
-}
-
-/** Real clients do not wait for the server's CPU. Processes that are already running keep their niceness. */
-function preferThisProcess(): Disposable | undefined {
-  const before = getPriority()
-  try {
-    setPriority(GENERATOR_NICENESS)
-    return { [Symbol.dispose]: () => setPriority(before) }
-  } catch {
-    // This needs a privilege. Without it, the lag shows whether the generator kept up.
-    return undefined
-  }
 }

@@ -8,7 +8,7 @@ export interface Database extends Address, AsyncDisposable {
   readonly kind: 'stand-in' | 'postgres'
 }
 
-/** Queries that share the capacity of a `Dependency`. All have the same size, so they end in the order of their arrival. */
+/** Queries that share the capacity of a `Dependency`. Those of one size end in the order of their arrival. */
 export class SharedQueries<Query> {
   readonly #dependency: Dependency
   readonly #open: { readonly query: Query; readonly endsAt: number }[] = []
@@ -19,8 +19,9 @@ export class SharedQueries<Query> {
     this.#dependency = dependency
   }
 
-  add(query: Query): void {
-    this.#open.push({ query, endsAt: this.#progress + this.#dependency.querySeconds })
+  add(query: Query, seconds = this.#dependency.querySeconds): void {
+    const endsAt = this.#progress + seconds
+    this.#open.splice(this.#open.findLastIndex(open => open.endsAt <= endsAt) + 1, 0, { query, endsAt })
   }
 
   /** Works for this long at full speed, and returns the queries that have ended. */

@@ -1,0 +1,82 @@
+/** Runs many cases at once. The contestants of a case run side by side, so they share the machine's ups and downs. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { hasFallenBehind } from '../../no-tuning/goals.ts'
+import type { Contestant } from './contestants.ts'
+import type { Figures } from './figures.ts'
+import { timelyShare } from './judge.ts'
+import { type LiveCase, runCase } from './run-case.ts'
+import type { Waiters } from './waiters.ts'
+
+/** Cases begin at least this far apart, so that their first instances do not compete for the cores. */
+const STAGGER_MS = 1_500
+
+export interface Match<Case extends LiveCase = LiveCase> {
+  readonly drawn: Case
+  readonly runs: ReadonlyMap<Contestant, Figures>
+  /** True if the generator did not send the load of the case. Such a match does not count. */
+  readonly isBehind: boolean
+}
+
+export interface ArenaOptions {
+  readonly waiters: Waiters
+  readonly contestants: readonly Contestant[]
+  readonly parallel: number
+  readonly isTraced: boolean
+  /** The time between the beginnings of two runs. By default, the contestants of a case begin together. */
+  readonly apartMs?: number
+}
+
+/**
+ * Returns the matches in the order of the cases. Progress goes to stderr.
+ *
+ * @param countWanted returns how many cases may run, given the matches so far
+ */
+export async function playAll<Case extends LiveCase>(
+  cases: readonly Case[],
+  options: ArenaOptions,
+  countWanted: (matches: readonly Match<Case>[]) => number = () => cases.length,
+): Promise<Match<Case>[]> {
+  const { contestants, parallel, apartMs = 0 } = options
+  const matches: Match<Case>[] = []
+  const running = new Set<Promise<unknown>>()
+  const errors: unknown[] = []
+  const isFull = (): boolean => running.size >= Math.min(parallel, countWanted(matches))
+  for (const drawn of cases) {
+    if (running.size > 0) await sleep(Math.max(STAGGER_MS, contestants.length * apartMs))
+    while (running.size > 0 && isFull()) await Promise.race(running)
+    if (errors.length > 0 || isFull()) break
+    const match: Promise<unknown> = play(drawn, options)
+      .then(
+        played => matches.push(played),
+        error => errors.push(error),
+      )
+      .finally(() => running.delete(match))
+    running.add(match)
+  }
+  await Promise.all(running)
+  if (errors.length > 0) throw errors[0]
+  return matches.sort((a, b) => cases.indexOf(a.drawn) - cases.indexOf(b.drawn))
+}
+
+async function play<Case extends LiveCase>(drawn: Case, options: ArenaOptions): Promise<Match<Case>> {
+  const { waiters, contestants, isTraced, apartMs = 0 } = options
+  const tables: string[] = []
+  const onTrace = isTraced ? (table: string) => void tables.push(table) : undefined
+  const figures = await Promise.all(
+    contestants.map(async (name, index) => {
+      await sleep(index * apartMs)
+      return await runCase(drawn, name, { waiter: waiters.of(name), onTrace })
+    }),
+  )
+  const runs = new Map(contestants.map((name, index) => [name, figures[index]!]))
+  const isBehind = figures.some(hasFallenBehind)
+  for (const table of tables.sort()) console.error(`${table}\n`)
+  console.error(`${drawn.scenario.name}${isBehind ? ' (the generator fell behind)' : ''}`)
+  for (const [name, run] of runs) console.error(`  ${name.padEnd(9)}${summarize(run)}`)
+  return { drawn, runs, isBehind }
+}
+
+function summarize(run: Figures): string {
+  const shares = Object.keys(run.routes).map(route => `${route} ${timelyShare(run, route).toFixed(3)}`)
+  return `${shares.join(', ')}; instances: at most ${run.instancesMax}, for ${Math.round(run.instanceSeconds)} s`
+}

@@ -1,0 +1,87 @@
+/**
+ * `npm run bench -- traffic [--part healthy] [--seed 1] [--cases N] [--kind NAME] [--contestant NAME] [--seconds 120]
+ * [--parallel N] [--nodes 1] [--trace] [--json]`: whether the autoscaler harms services with mixed, real traffic.
+ * It exits with 1 if a goal is missed. Method: ../README.md. Progress goes to stderr.
+ */
+import { parseArgs } from 'node:util'
+import { preferThisProcess } from '../../no-tuning/prefer-this-process.ts'
+import { FULL_PART } from './full-part.ts'
+import { HEALTHY_PART } from './healthy-part.ts'
+import type { Part, Report } from './part.ts'
+import { SERVERS_PART } from './servers-part.ts'
+import { startWaiters } from './waiters.ts'
+
+const PARTS = new Map<string, Part>([
+  ['healthy', HEALTHY_PART],
+  ['full', FULL_PART],
+  ['servers', SERVERS_PART],
+])
+
+const { values } = parseArgs({
+  options: {
+    part: { type: 'string', default: 'healthy' },
+    seed: { type: 'string' },
+    cases: { type: 'string' },
+    kind: { type: 'string', multiple: true },
+    contestant: { type: 'string', multiple: true },
+    seconds: { type: 'string' },
+    parallel: { type: 'string' },
+    nodes: { type: 'string', default: '1' },
+    trace: { type: 'boolean', default: false },
+    json: { type: 'boolean', default: false },
+  },
+})
+const part = PARTS.get(values.part) ?? refuse(`--part must be one of ${[...PARTS.keys()].join(', ')}`)
+const choice = {
+  seed: readNumber('seed', 1, 1e9),
+  cases: readNumber('cases', part.defaults.cases, 200),
+  seconds: readNumber('seconds', 120, 600),
+  kinds: choose('kind', part.kinds),
+}
+const [baseline, ...others] = part.contestants
+const contestants = [baseline, ...choose('contestant', others)]
+const parallel = readNumber('parallel', part.defaults.parallel, 40)
+const nodes = ['1', '3'].includes(values.nodes) ? Number(values.nodes) : refuse('--nodes must be 1 or 3')
+part.requirePrograms?.(choice)
+
+await using waiters = await startWaiters(contestants, nodes)
+// Waiter and its instances must not inherit the priority, so this comes second.
+using _priority = preferThisProcess()
+print(await part.run(choice, { waiters, contestants, parallel, isTraced: values.trace }))
+
+function print({ matches, rows, goals }: Report): void {
+  const behind = matches.filter(({ isBehind }) => isBehind).map(({ drawn }) => drawn.scenario.name)
+  const passed = goals.every(({ isMet }) => isMet)
+  process.exitCode = passed ? 0 : 1
+  if (values.json) {
+    const runs = matches.flatMap(({ drawn, runs: all }) =>
+      [...all].map(([contestant, figures]) => ({ case: drawn.scenario.name, contestant, ...figures })),
+    )
+    console.log(toJson({ part: values.part, ...choice, nodes, runs, rows, goals, behind, passed }))
+    return
+  }
+  for (const table of [rows, goals]) console.table(JSON.parse(toJson(table)))
+  if (behind.length > 0) console.log(`The generator fell behind, so these cases do not count: ${behind.join('; ')}.`)
+}
+
+function readNumber(option: 'seed' | 'cases' | 'seconds' | 'parallel', usual: number, most: number): number {
+  const value = Number(values[option] ?? usual)
+  if (Number.isInteger(value) && value >= 1 && value <= most) return value
+  return refuse(`--${option} must be a whole number from 1 to ${most}`)
+}
+
+/** Returns the values of an option that may be repeated, or all known values if it is missing. */
+function choose<Name extends string>(option: 'kind' | 'contestant', known: readonly Name[]): readonly Name[] {
+  const chosen: readonly string[] = values[option] ?? known
+  if (chosen.every(name => known.some(one => one === name))) return known.filter(name => chosen.includes(name))
+  const rule = known.length === 0 ? 'has no meaning' : `must be one of ${known.join(', ')}`
+  return refuse(`with --part ${values.part}, --${option} ${rule}`)
+}
+
+function toJson(value: unknown): string {
+  return JSON.stringify(value, (_, each) => (typeof each === 'number' ? Number(each.toFixed(3)) : each))
+}
+
+function refuse(message: string): never {
+  throw new Error(message)
+}
