@@ -4,16 +4,18 @@ import { hasFallenBehind } from '../../no-tuning/goals.ts'
 import type { Contestant } from './contestants.ts'
 import type { Figures } from './figures.ts'
 import { timelyShare } from './judge.ts'
+import { peakRateOf } from './rate.ts'
+import { RouterLag } from './router-lag.ts'
 import { type LiveCase, runCase } from './run-case.ts'
 import type { Waiters } from './waiters.ts'
 
 /** Cases begin at least this far apart, so that their first instances do not compete for the cores. */
-const STAGGER_MS = 1_500
+const STAGGER_MS = 3_000
 
 export interface Match<Case extends LiveCase = LiveCase> {
   readonly drawn: Case
   readonly runs: ReadonlyMap<Contestant, Figures>
-  /** True if the generator did not send the load of the case. Such a match does not count. */
+  /** True if the generator did not send the load of the case, or a router lacked CPU time. Such a match does not count. */
   readonly isBehind: boolean
 }
 
@@ -21,6 +23,8 @@ export interface ArenaOptions {
   readonly waiters: Waiters
   readonly contestants: readonly Contestant[]
   readonly parallel: number
+  /** A case waits while the requests per second of all runs could exceed this. One that does so by itself runs alone. */
+  readonly rateMax: number
   readonly isTraced: boolean
   /** The time between the beginnings of two runs. By default, the contestants of a case begin together. */
   readonly apartMs?: number
@@ -36,30 +40,36 @@ export async function playAll<Case extends LiveCase>(
   options: ArenaOptions,
   countWanted: (matches: readonly Match<Case>[]) => number = () => cases.length,
 ): Promise<Match<Case>[]> {
-  const { contestants, parallel, apartMs = 0 } = options
+  const { waiters, contestants, parallel, rateMax, apartMs = 0 } = options
+  using lag = new RouterLag([...new Set(contestants.map(waiters.of))])
   const matches: Match<Case>[] = []
-  const running = new Set<Promise<unknown>>()
+  /** The peak rate of each running match. */
+  const running = new Map<Promise<unknown>, number>()
   const errors: unknown[] = []
-  const isFull = (): boolean => running.size >= Math.min(parallel, countWanted(matches))
+  const isFull = (rate: number): boolean =>
+    running.size >= Math.min(parallel, countWanted(matches)) ||
+    [...running.values()].reduce((a, b) => a + b, rate) > rateMax
   for (const drawn of cases) {
+    const rate = contestants.length * peakRateOf(drawn)
+    while (running.size > 0 && isFull(rate)) await Promise.race(running.keys())
     if (running.size > 0) await sleep(Math.max(STAGGER_MS, contestants.length * apartMs))
-    while (running.size > 0 && isFull()) await Promise.race(running)
-    if (errors.length > 0 || isFull()) break
-    const match: Promise<unknown> = play(drawn, options)
+    if (errors.length > 0 || countWanted(matches) <= 0) break
+    const match: Promise<unknown> = play(drawn, options, lag)
       .then(
         played => matches.push(played),
         error => errors.push(error),
       )
       .finally(() => running.delete(match))
-    running.add(match)
+    running.set(match, rate)
   }
-  await Promise.all(running)
+  await Promise.all(running.keys())
   if (errors.length > 0) throw errors[0]
   return matches.sort((a, b) => cases.indexOf(a.drawn) - cases.indexOf(b.drawn))
 }
 
-async function play<Case extends LiveCase>(drawn: Case, options: ArenaOptions): Promise<Match<Case>> {
+async function play<Case extends LiveCase>(drawn: Case, options: ArenaOptions, lag: RouterLag): Promise<Match<Case>> {
   const { waiters, contestants, isTraced, apartMs = 0 } = options
+  const beganMs = performance.now()
   const tables: string[] = []
   const onTrace = isTraced ? (table: string) => void tables.push(table) : undefined
   const figures = await Promise.all(
@@ -69,9 +79,9 @@ async function play<Case extends LiveCase>(drawn: Case, options: ArenaOptions): 
     }),
   )
   const runs = new Map(contestants.map((name, index) => [name, figures[index]!]))
-  const isBehind = figures.some(hasFallenBehind)
+  const isBehind = figures.some(hasFallenBehind) || lag.hasFallenBehind(beganMs)
   for (const table of tables.sort()) console.error(`${table}\n`)
-  console.error(`${drawn.scenario.name}${isBehind ? ' (the generator fell behind)' : ''}`)
+  console.error(`${drawn.scenario.name}${isBehind ? ' (the generator or a router fell behind)' : ''}`)
   for (const [name, run] of runs) console.error(`  ${name.padEnd(9)}${summarize(run)}`)
   return { drawn, runs, isBehind }
 }

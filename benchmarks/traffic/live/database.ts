@@ -9,8 +9,7 @@ import type { Scenario } from '@waiter/scaling/simulator'
 import { type Listener, listen } from '../../no-tuning/listen.ts'
 import { SharedQueries } from '../../no-tuning/stand-in-database.ts'
 import { secondsOf, speedAt } from '../../no-tuning/timeline.ts'
-
-const TICK_MS = 4
+import { onTick } from './ticks.ts'
 
 /** @param now returns the seconds since the load began */
 export async function startDatabase(scenario: Scenario, now: () => number): Promise<Listener> {
@@ -39,11 +38,11 @@ export async function startDatabase(scenario: Scenario, now: () => number): Prom
       .on('line', line => serve(socket, line))
       .on('error', () => undefined),
   )
-  const timer = setInterval(advance, TICK_MS)
+  const ticks = onTick(advance)
   return {
     ...listener,
     [Symbol.dispose]: () => {
-      clearInterval(timer)
+      ticks[Symbol.dispose]()
       listener[Symbol.dispose]()
     },
   }

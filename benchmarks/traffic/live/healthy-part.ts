@@ -9,6 +9,8 @@ import { listSeeds, type Part } from './part.ts'
 const DRAWS_MAX = 10
 /** So many cases run for each one that is missing, because some will not count. */
 const SURPLUS = 1.5
+/** The machine is too busy if so many cases have fallen behind, and no further ones are drawn. */
+const BEHIND_MAX = 8
 const COST_MAX = 1.5
 
 export const HEALTHY_PART: Part = {
@@ -18,7 +20,11 @@ export const HEALTHY_PART: Part = {
   async run({ seed: first, cases, seconds }, arena) {
     const seeds = listSeeds(first, DRAWS_MAX * cases)
     const drawn = seeds.map(seed => ({ ...drawHealthy(seed, seconds), id: `healthy-${seed}`, seed }))
-    const matches = await playAll(drawn, arena, some => Math.floor(SURPLUS * (cases - some.filter(counts).length)))
+    const countWanted = (some: readonly Match[]): number =>
+      some.filter(({ isBehind }) => isBehind).length >= BEHIND_MAX
+        ? 0
+        : Math.floor(SURPLUS * (cases - some.filter(counts).length))
+    const matches = await playAll(drawn, arena, countWanted)
     const counted = matches.filter(counts).slice(0, cases)
     const judged = arena.contestants.slice(1)
     const rows = counted.flatMap(({ drawn: { scenario }, runs }) =>

@@ -1,8 +1,9 @@
 /**
  * `npm run bench -- traffic [--part healthy] [--seed 1] [--cases N] [--kind NAME] [--contestant NAME] [--seconds 120]
- * [--parallel N] [--nodes 1] [--trace] [--json]`: whether the autoscaler harms services with mixed, real traffic.
+ * [--parallel N] [--rate N] [--nodes 1] [--trace] [--json]`: whether the autoscaler harms services with mixed, real traffic.
  * It exits with 1 if a goal is missed. Method: ../README.md. Progress goes to stderr.
  */
+import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { preferThisProcess } from '../../no-tuning/prefer-this-process.ts'
 import { FULL_PART } from './full-part.ts'
@@ -11,6 +12,8 @@ import type { Part, Report } from './part.ts'
 import { SERVERS_PART } from './servers-part.ts'
 import { startWaiters } from './waiters.ts'
 
+/** The requests per second that leave a core some idle time. The generator, a router and an instance each handle them. */
+const RATE_PER_CORE = 1_200
 const PARTS = new Map<string, Part>([
   ['healthy', HEALTHY_PART],
   ['full', FULL_PART],
@@ -26,6 +29,7 @@ const { values } = parseArgs({
     contestant: { type: 'string', multiple: true },
     seconds: { type: 'string' },
     parallel: { type: 'string' },
+    rate: { type: 'string' },
     nodes: { type: 'string', default: '1' },
     trace: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
@@ -41,13 +45,14 @@ const choice = {
 const [baseline, ...others] = part.contestants
 const contestants = [baseline, ...choose('contestant', others)]
 const parallel = readNumber('parallel', part.defaults.parallel, 40)
+const rateMax = readNumber('rate', RATE_PER_CORE * availableParallelism(), 100_000)
 const nodes = ['1', '3'].includes(values.nodes) ? Number(values.nodes) : refuse('--nodes must be 1 or 3')
 part.requirePrograms?.(choice)
 
 await using waiters = await startWaiters(contestants, nodes)
 // Waiter and its instances must not inherit the priority, so this comes second.
 using _priority = preferThisProcess()
-print(await part.run(choice, { waiters, contestants, parallel, isTraced: values.trace }))
+print(await part.run(choice, { waiters, contestants, parallel, rateMax, isTraced: values.trace }))
 
 function print({ matches, rows, goals }: Report): void {
   const behind = matches.filter(({ isBehind }) => isBehind).map(({ drawn }) => drawn.scenario.name)
@@ -61,10 +66,11 @@ function print({ matches, rows, goals }: Report): void {
     return
   }
   for (const table of [rows, goals]) console.table(JSON.parse(toJson(table)))
-  if (behind.length > 0) console.log(`The generator fell behind, so these cases do not count: ${behind.join('; ')}.`)
+  if (behind.length > 0)
+    console.log(`The generator or a router fell behind, so these cases do not count: ${behind.join('; ')}.`)
 }
 
-function readNumber(option: 'seed' | 'cases' | 'seconds' | 'parallel', usual: number, most: number): number {
+function readNumber(option: 'seed' | 'cases' | 'seconds' | 'parallel' | 'rate', usual: number, most: number): number {
   const value = Number(values[option] ?? usual)
   if (Number.isInteger(value) && value >= 1 && value <= most) return value
   return refuse(`--${option} must be a whole number from 1 to ${most}`)

@@ -1,6 +1,5 @@
 /** Runs one contestant in one case, as a new service with a new database. */
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { createPrng } from '@waiter/base'
 import type { Application } from '@waiter/scaling/simulator'
 import type { StartedWaiter } from '@waiter/testkit'
@@ -12,10 +11,10 @@ import { type Contestant, settingsOf } from './contestants.ts'
 import { startDatabase } from './database.ts'
 import { computeFigures, type Figures } from './figures.ts'
 import { CENSUS_FD, createService } from './service.ts'
+import { onTick } from './ticks.ts'
 import { startTrace } from './trace.ts'
 import { Visitors } from './visitors.ts'
 
-const TICK_MS = 5
 const SERVER = join(import.meta.dirname, 'applications', 'server.mjs')
 /** As in the simulator, the routes draw their requests from seeds that are this far apart. */
 const SEED_STEP = 1_000_003
@@ -67,11 +66,7 @@ export async function runCase(drawn: LiveCase, contestant: Contestant, options: 
   const { sickness } = scenario.application
   if (sickness !== undefined)
     stack.use(setTimeout(() => front.census.sicken(sickness.kind), sickness.atSeconds * 1_000))
-  // Every client has left when the grace ends.
-  while (!visitors.every(({ isDone }) => isDone)) {
-    for (const some of visitors) some.advance()
-    await sleep(TICK_MS)
-  }
+  await sendLoad(visitors)
 
   if (waiter.log().includes('WTR_NO_FREE_PORT'))
     throw new Error('Waiter had no port for a further instance. Run fewer cases at once, with --parallel.')
@@ -79,4 +74,14 @@ export async function runCase(drawn: LiveCase, contestant: Contestant, options: 
   for (const [index, trace] of traces.entries()) onTrace?.(trace.render(index === 0 ? outcomes : []))
   const lives = services.map(({ census }) => census.lives)
   return computeFigures(scenario, outcomes, lives)
+}
+
+/** Resolves when each request has its outcome. Every client has left when the grace ends. */
+async function sendLoad(visitors: readonly Visitors[]): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  using _ticks = onTick(() => {
+    for (const some of visitors) some.advance()
+    if (visitors.every(({ isDone }) => isDone)) resolve()
+  })
+  await promise
 }
