@@ -3,14 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { hasFallenBehind } from '../../no-tuning/goals.ts'
 import type { Contestant } from './contestants.ts'
 import type { Figures } from './figures.ts'
+import { measureIdleShare } from './idle-share.ts'
 import { timelyShare } from './judge.ts'
 import { peakRateOf } from './rate.ts'
 import { RouterLag } from './router-lag.ts'
 import { type LiveCase, runCase } from './run-case.ts'
 import type { Waiters } from './waiters.ts'
 
-/** Cases begin at least this far apart, so that their first instances do not compete for the cores. */
-const STAGGER_MS = 3_000
+/** A case joins others only when the cores have been so idle for so long. New instances need much more than their requests do. */
+const IDLE = { share: 0.45, ms: 3_000 }
 
 export interface Match<Case extends LiveCase = LiveCase> {
   readonly drawn: Case
@@ -52,7 +53,8 @@ export async function playAll<Case extends LiveCase>(
   for (const drawn of cases) {
     const rate = contestants.length * peakRateOf(drawn)
     while (running.size > 0 && isFull(rate)) await Promise.race(running.keys())
-    if (running.size > 0) await sleep(Math.max(STAGGER_MS, contestants.length * apartMs))
+    if (running.size > 0) await sleep(contestants.length * apartMs)
+    while (running.size > 0) if ((await measureIdleShare(IDLE.ms)) >= IDLE.share) break
     if (errors.length > 0 || countWanted(matches) <= 0) break
     const match: Promise<unknown> = play(drawn, options, lag)
       .then(
