@@ -37,6 +37,7 @@ export const TOOLS = {
     cluster: ['packages/server/test/simulation/main.ts', 'routers, leaders and a scheduler under faults'],
     gossip: ['packages/gossip/simulation/command/main.ts', 'the gossip library under faults'],
     'no-tuning': ['benchmarks/no-tuning/simulated/main.ts', 'services without settings, in random overloads'],
+    traffic: ['benchmarks/traffic/simulated/main.ts', 'healthy services, faults and full services with mixed traffic'],
     raft: ['packages/raft-ts/simulation/command/main.ts', 'the consensus library under faults'],
     scaling: ['benchmarks/scaling/main.ts', 'cost and waiting time of the scaling policies'],
     tokens: ['packages/server/test/simulation/tokens/main.ts', 'writes of tokens in a whole cluster under faults'],

@@ -40,9 +40,8 @@ export function simulateFixed(drawn: DrawnCase, conditions: Conditions): Simulat
   return chooseBest(candidates)
 }
 
-function simulate(scenario: Scenario, setup: Omit<WorldSetup, 'cores' | 'freesSlots'>): SimulatedFigures {
-  const freesSlots = scenario.application.workers === undefined
-  const { results, instanceSeconds } = runScenario(scenario, { ...setup, cores: CORES, freesSlots })
+function simulate(scenario: Scenario, setup: Omit<WorldSetup, 'cores'>): SimulatedFigures {
+  const { results, instanceSeconds } = runScenario(scenario, { ...setup, cores: CORES })
   const timely = results.filter(({ seconds }) => Number.isFinite(seconds))
   const recoveredAt = (reliefOf(scenario) ?? Number.POSITIVE_INFINITY) + RECOVERY_SECONDS
   const countAfter = (some: typeof results): number => some.filter(({ at }) => at >= recoveredAt).length

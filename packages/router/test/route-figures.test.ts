@@ -59,9 +59,9 @@ t.test('each end of a request counts for its route', async t => {
       [fake => sendHead(fake, 200, { 'grpc-status': '8' }), fake => fake.end(completed(200))],
       { refusals: 1 },
     ],
-    ['500', [fake => fake.end(completed(500))], { failures: 1 }],
-    ['a time-out', [fake => fake.end({ kind: 'response-timeout' })], { failures: 1 }],
-    ['a broken connection', [fake => fake.end(unanswered(false))], { failures: 1 }],
+    ['500', [fake => fake.end(completed(500))], {}],
+    ['a time-out', [fake => fake.end({ kind: 'response-timeout' })], {}],
+    ['a broken connection', [fake => fake.end(unanswered(false))], {}],
     ['a client that leaves', [fake => fake.end({ ...GONE, isBackendBusy: true })], { dropped: 1, inFlight: 1 }],
     ['a late answer', [fake => abandon(fake, 200, true)], { dropped: 1, ...answer }],
     ['an early head, then nothing', [fake => sendHead(fake, 200), abandon], { dropped: 1 }],
@@ -81,7 +81,7 @@ t.test('each end of a request counts for its route', async t => {
   }
 })
 
-t.test("quick failures, very early and very late leavers, and the router's lag do not count", async t => {
+t.test("very early and very late leavers are not dropped, and the router's lag does not count", async t => {
   const w = begin(t, PRESSED)
   routesOf(w, 25)
   const [failed, early, slow, late] = [w.request(), w.request(), w.request(), w.request()]
@@ -91,7 +91,7 @@ t.test("quick failures, very early and very late leavers, and the router's lag d
   slow.end(completed(200))
   w.nowMs += 15_000
   late.leave()
-  t.has(routesOf(w)[0], { failures: 0, dropped: 0, ...answerAfter(0.3) })
+  t.has(routesOf(w)[0], { left: 2, dropped: 0, ...answerAfter(0.3) })
   t.strictSame(routesOf(w), [])
 })
 

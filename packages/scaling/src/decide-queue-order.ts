@@ -33,6 +33,8 @@ export interface QueueOrderInput {
   /** Those of `left` that an instance already had. */
   readonly dropped?: number
   readonly waiting: number
+  /** True while so many clients leave the limited routes that only a new request can be answered in time. */
+  readonly isLosing?: boolean | undefined
   readonly nowMs: Millis
 }
 
@@ -47,7 +49,7 @@ export function decideQueueOrder(before: QueueOrder, input: QueueOrderInput): Qu
   const evidence = Math.max(0, kept + (waiting > 0 ? left : 0) - answers * ANSWER_WEIGHT)
   // Clients that leave just after they got a slot show that the whole queue is too old.
   const needed = (input.dropped ?? 0) > 1 ? EVIDENCE_MIN : Math.max(EVIDENCE_MIN, waiting * EVIDENCE_QUEUE_SHARE)
-  if (waiting > 0 && left > 0 && evidence >= needed)
+  if (input.isLosing || (waiting > 0 && left > 0 && evidence >= needed))
     return { isNewestFirst: true, evidence: 0, atMs: nowMs, provenAtMs: nowMs, leftAtMs: nowMs }
   const { provenAtMs } = before
   const leftAtMs = left > 0 ? nowMs : before.leftAtMs

@@ -158,7 +158,7 @@ export class ServiceLoads {
     this.#meter.advance(this, nowMs)
     if (known === undefined) this.#meter.addFirst(row, clocks.wallMs())
     else this.#meter.add(known, row, elapsedMs)
-    if (row.work !== undefined) this.work.add(known?.work, row.work, row.isFirst === true, elapsedMs, nowMs)
+    if (row.work !== undefined) this.work.add(known?.work, row.work, row.isFirst === true)
     this.#unmeasured += Number(row.work === undefined) - Number(known !== undefined && known.work === undefined)
     this.#unsorted += Number(row.knowsRoutes !== true) - Number(known?.knowsRoutes === false)
     if (row.routes?.length) this.#routes ??= new RouteTotals()
@@ -205,7 +205,6 @@ export class ServiceLoads {
     for (const { instanceId, sessionIdleMs } of row.instances)
       if (sessionIdleMs === 0) this.#noteSession(instanceId, nowMs)
     if (row.work === undefined) this.#unmeasured -= 1
-    else this.work.drop(row.work, nowMs)
     if (!row.knowsRoutes) this.#unsorted -= 1
     this.#routes?.drop(routerId, nowMs)
     this.#outstanding -= row.outstanding

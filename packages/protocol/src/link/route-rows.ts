@@ -10,7 +10,6 @@ export interface RouteNews {
   answers: number
   logSeconds: number
   quickestSeconds: number
-  failures: number
   dropped: number
   left: number
   refusals: number
@@ -45,7 +44,6 @@ export function createRouteNews(): RouteNews {
     answers: 0,
     logSeconds: 0,
     quickestSeconds: Number.POSITIVE_INFINITY,
-    failures: 0,
     dropped: 0,
     left: 0,
     refusals: 0,
@@ -61,7 +59,6 @@ export function addRouteNews(sum: RouteNews, news: Readonly<RouteNews>): void {
   sum.answers += news.answers
   sum.logSeconds += news.logSeconds
   sum.quickestSeconds = Math.min(sum.quickestSeconds, news.quickestSeconds)
-  sum.failures += news.failures
   sum.dropped += news.dropped
   sum.left += news.left
   sum.refusals += news.refusals

@@ -157,9 +157,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     work.left += 1
     if (this.#isPending || this.answeredAtMs !== NEVER) work.dropped += 1
     if (this.#ticket === undefined) return
-    const waitedMs = this.environment.nowMs() - this.parts.exchange.arrivedAtMs
-    this.#ticket.onLeft(waitedMs)
-    this.parts.runtime.machine.noteLeft(waitedMs)
+    const nowMs = this.environment.nowMs()
+    this.#ticket.onLeft(nowMs)
+    this.parts.runtime.machine.noteLeft(nowMs - this.parts.exchange.arrivedAtMs)
   }
 
   /** True if the client has only a head so far. Only `auto-tune` takes that for no answer. */

@@ -7,9 +7,7 @@ import type { RouteMeter } from './route-meter.ts'
 const LAG_FACTOR = 4
 /** This is added before the logarithm, so that differences among very quick answers count little. */
 const LATENCY_FLOOR_SECONDS = 0.01
-/** A quicker failure has cost the instance little, and says nothing about its load. */
-const FAILURE_MS_MIN = 1_000
-/** A client that leaves sooner has changed its mind. One that leaves later has ended a long poll. */
+/** A client that leaves an instance sooner has changed its mind, or has waited in the router. A later one ends a long poll. */
 const DROPPED_MS_MIN = 500
 const DROPPED_MS_MAX = 15_000
 
@@ -75,15 +73,14 @@ export class RouteTicket {
     return this.#isStream && this.#status < 500
   }
 
-  /** Counts the response as an answer, a refusal or a failure. Only the first call for an attempt counts. */
+  /** Counts the response if it is an answer or a refusal. Only the first call for an attempt counts. */
   judge(nowMs: number, grpcStatus?: string, status: number = this.#status): void {
     if (this.#isJudged) return
     const { news } = this.#meter
     if (isRefusal(status, grpcStatus)) {
       news.refusals += 1
       news.crowdAtRefusals += this.#crowd
-    } else if (status >= 500) this.#fail(nowMs)
-    else {
+    } else if (status < 500) {
       const seconds = Math.max(0, nowMs - this.#sentAtMs - LAG_FACTOR * this.#office.lagMs) / 1_000
       news.answers += 1
       news.logSeconds += Math.log(seconds + LATENCY_FLOOR_SECONDS)
@@ -98,7 +95,7 @@ export class RouteTicket {
     const { kind } = outcome
     if (kind === 'completed') this.judge(nowMs, grpcStatus, outcome.status)
     else if (kind === 'failed-before-response' || kind === 'response-timeout' || kind === 'failed-mid-response')
-      this.#fail(nowMs)
+      this.#isJudged = true
     if (kind === 'completed' || kind === 'not-sent' || outcome.isBackendBusy !== true) this.#land(nowMs)
   }
 
@@ -108,11 +105,10 @@ export class RouteTicket {
     this.#land(nowMs)
   }
 
-  /** Counts a client that has given up before any byte of the body. */
-  onLeft(waitedMs: number): void {
-    const { news } = this.#meter
-    if (this.#instanceId === undefined) news.left += 1
-    else if (waitedMs >= DROPPED_MS_MIN && waitedMs <= DROPPED_MS_MAX) news.dropped += 1
+  /** Counts a client that has given up before any byte of the body. Time in the router is not the instance's fault. */
+  onLeft(nowMs: number): void {
+    const heldMs = this.#instanceId === undefined ? 0 : nowMs - this.#sentAtMs
+    this.#meter.news[heldMs >= DROPPED_MS_MIN && heldMs <= DROPPED_MS_MAX ? 'dropped' : 'left'] += 1
   }
 
   /** Stops following the request. It may be called twice. */
@@ -122,11 +118,6 @@ export class RouteTicket {
     this.#land(nowMs)
     this.#meter.open -= 1
     this.client.close()
-  }
-
-  #fail(nowMs: number): void {
-    if (!this.#isJudged && nowMs - this.#sentAtMs >= FAILURE_MS_MIN) this.#meter.news.failures += 1
-    this.#isJudged = true
   }
 
   #land(nowMs: number): void {

@@ -1,25 +1,23 @@
-const PAUSE_SECONDS_MIN = 5
+/** Each failed trial costs `full-database` answers, so trials become rare. They never cease, because a bottleneck may go. */
 const PAUSE_SECONDS_MAX = 160
 
 /** The pause before an experiment is repeated. It doubles each time that the experiment finds nothing. */
 export class Backoff {
   dueAt = 0
-  /** The pauses since the last reset. */
-  count = 0
   readonly #firstSeconds: number
+  #count = 0
 
-  constructor(firstSeconds: number = PAUSE_SECONDS_MIN) {
+  constructor(firstSeconds: number) {
     this.#firstSeconds = firstSeconds
   }
 
-  postpone(now: number): this {
-    this.dueAt = now + Math.min(PAUSE_SECONDS_MAX, this.#firstSeconds * 2 ** this.count)
-    this.count += 1
-    return this
+  postpone(now: number): void {
+    this.dueAt = now + Math.min(PAUSE_SECONDS_MAX, this.#firstSeconds * 2 ** this.#count)
+    this.#count += 1
   }
 
   reset(): void {
     this.dueAt = 0
-    this.count = 0
+    this.#count = 0
   }
 }

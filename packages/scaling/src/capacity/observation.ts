@@ -1,19 +1,5 @@
-/** What has happened at the instances of one service since the last decision, summed over all routers. */
-export interface Work {
-  readonly arrivals: number
-  /** The responses with a status below 500, even those whose client has left. A stream counts when it begins. */
-  readonly answers: number
-  /** The sum of the times that instances took for those answers, and the sum of their squares. */
-  readonly answerSeconds: number
-  readonly answerSquares: number
-  /** The sum of the routers' own delays at those answers. They are part of `answerSeconds`. */
-  readonly lagSeconds?: number
-  /** The requests whose client left, and those of them that were pending then. */
-  readonly left: number
-  readonly dropped: number
-  /** The integral of `pending` over time. */
-  readonly pendingSeconds: number
-}
+/** This is added to each latency, so that the jitter of very quick requests does not look like a queue. */
+export const LATENCY_OFFSET_SECONDS = 0.01
 
 /** The requests of one route now, and what has happened to them since the last decision, summed over all routers. */
 export interface RouteWork {
@@ -35,17 +21,15 @@ export interface RouteWork {
    */
   readonly answers: number
   /**
-   * The sum of `Math.log(latency + 0.01)` over the answers. A latency is in seconds from the grant of the slot or the
+   * The sum of `Math.log(latency + LATENCY_OFFSET_SECONDS)` over the answers. A latency is in seconds from the grant of the slot or the
    * end of the upload, less four times the lag of the router's event loop.
    */
   readonly logSeconds: number
   /** The least such latency, or `Infinity` without answers. */
   readonly quickestSeconds: number
-  /** The other statuses from 500, time-outs and broken responses, if they took at least a second. */
-  readonly failures: number
-  /** The clients that left while an instance had their request, after 0.5 to 15 s in all and before any byte of the body. */
+  /** The clients that left after an instance had had their request for 0.5 to 15 s, and before any byte of the body. */
   readonly dropped: number
-  /** The clients that left while they waited in the router. */
+  /** The other clients that left before any byte of the body, mostly while they waited in the router. */
   readonly left: number
   /** The responses with 429 or 503, or with gRPC's UNAVAILABLE or RESOURCE_EXHAUSTED. */
   readonly refusals: number
@@ -60,23 +44,26 @@ export interface RouteWork {
 /** The state of one service at a decision, and its work since the last one. */
 export interface Observation {
   readonly seconds: number
-  readonly work: Work
   /** The routes that have requests or news. Routers sort requests only with `auto-tune`, and only under pressure. */
-  readonly routes?: readonly RouteWork[]
-  /** The requests that an instance has and has not answered yet. */
-  readonly pending: number
-  /** The requests that keep a slot after their answer has begun, such as WebSockets. */
-  readonly streams: number
+  readonly routes: readonly RouteWork[]
+  /** All requests in routers and at instances, including those that no route counts, such as WebSockets. */
+  readonly outstanding: number
   readonly waiting: number
+  /** The most requests that one instance has. */
+  readonly fullest: number
   readonly healthy: number
   readonly requested: number
-  /** Set while the healthy instances fill the cores of all hosts. `begun` also counts those that are starting. */
-  readonly fullCpu?: { readonly cores: number; readonly begun: number } | undefined
   /** The requested instances whose start has not begun although there is room, as when hosts have no free core. */
-  readonly held?: number
+  readonly held: number
+  /** The cores of all hosts while the healthy instances fill them, and otherwise 0. */
+  readonly filledCores: number
   readonly concurrencyLevel: number
-  /** True if `load-balancing` spreads the requests. By default, they fill the oldest instance first. */
-  readonly isBalanced?: boolean
-  /** `ceiling` limits the requests at instances. `level` also starts instances for the rest, as `auto-tune` asks. */
-  readonly control: 'instances' | 'ceiling' | 'level'
+  /** True if Waiter may choose how many requests are in flight, as `auto-tune` asks. */
+  readonly isTuned: boolean
+}
+
+/** Together, these routes may have so many requests in flight. */
+export interface RouteLimit {
+  readonly routes: readonly string[]
+  readonly inFlight: number
 }

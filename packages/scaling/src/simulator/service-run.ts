@@ -1,10 +1,9 @@
 import type { Prng } from '@waiter/base'
-import { ServiceCapacity, slotsOfInstance } from '../capacity/service-capacity.ts'
+import { limitByHosts, narrowSpec } from '../capacity/growth-limit.ts'
 import type { ScaleDecision, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
 import type { Series } from './series.ts'
 import type { StandbyPool, StandbySetup } from './standby-pool.ts'
 import { TimeHeap } from './time-heap.ts'
-import { WorkCounter } from './work-counter.ts'
 import { drawLogNormal, type Requests } from './workload.ts'
 
 export interface Setup {
@@ -45,12 +44,6 @@ interface Instance {
   inUse: number
 }
 
-/** The end of a request, or of a start if it has no duration. */
-interface Event {
-  readonly instance: Instance
-  readonly seconds: number
-}
-
 /** The minimum time between decisions, as in the leader's default settings. */
 const DECISION_FLOOR_SECONDS = 0.1
 const NEVER = Number.POSITIVE_INFINITY
@@ -63,9 +56,8 @@ export class ServiceRun {
   readonly #totals: Totals
   readonly #prng: Prng
   readonly #standby: StandbyPool | undefined
-  readonly #events = new TimeHeap<Event>()
-  readonly #work = new WorkCounter()
-  #capacity: ServiceCapacity | undefined
+  /** The instances that become ready or end a request. */
+  readonly #events = new TimeHeap<Instance>()
   #instances: Instance[] = []
   #healthy = 0
   /** No instance before this index has a free slot. */
@@ -117,7 +109,6 @@ export class ServiceRun {
       if (next === NEVER) throw new Error(`the policy ${this.#setup.policy.name} lets requests wait for ever`)
       if (next > pauseAt) return next
       this.#traffic.requestSeconds += (this.#arrived - this.#answered) * (next - this.#now)
-      this.#work.pendingSeconds += (this.#assigned - this.#answered) * (next - this.#now)
       this.#now = next
       if (next === eventAt) this.#finish(this.#events.pop())
       else if (next === arrivalAt) this.#arrive()
@@ -144,7 +135,7 @@ export class ServiceRun {
     this.#decideAt = this.#now
   }
 
-  #finish({ instance, seconds }: Event): void {
+  #finish(instance: Instance): void {
     if (instance.state === 'stopped') return
     if (instance.state === 'starting') {
       instance.state = 'ready'
@@ -153,7 +144,6 @@ export class ServiceRun {
       this.#startSecondsSum += instance.startSeconds
     } else {
       instance.inUse -= 1
-      this.#work.answer(seconds)
       this.#answered += 1
       this.#traffic.answers += 1
       if (this.#answered === this.#arrived) this.#deleteAt = this.#now + this.#setup.idleTimeoutSeconds
@@ -171,7 +161,7 @@ export class ServiceRun {
       const arrivedAt = this.#requests.starts[request]!
       const seconds = this.#requests.durations[request]!
       instance.inUse += 1
-      this.#events.push(this.#now + seconds, { instance, seconds })
+      this.#events.push(this.#now + seconds, instance)
       if (arrivedAt === this.#now) continue
       this.#waits[request] = this.#now - arrivedAt
       this.#totals.longestWait.raise(arrivedAt, this.#now - arrivedAt)
@@ -181,48 +171,26 @@ export class ServiceRun {
   }
 
   #findFree(): Instance | undefined {
-    const inAll = this.#capacity?.slots ?? NEVER
     for (; this.#firstFree < this.#instances.length; this.#firstFree++) {
       const instance = this.#instances[this.#firstFree]!
-      const slots = slotsOfInstance(inAll, instance.index, this.#healthy, this.#setup.spec.concurrencyLevel)
-      if (instance.state === 'ready' && instance.inUse < slots) return instance
+      if (instance.state === 'ready' && instance.inUse < this.#setup.spec.concurrencyLevel) return instance
     }
     return undefined
   }
 
-  /** Returns the parameters for the policy. The instances of `adaptive` are limited to those that add answers. */
-  #observeCapacity(seconds: number): ScaleSpec {
+  /** Returns the parameters for the policy. Here, every start begins at once. */
+  #narrow(requested: number): ScaleSpec {
     const { policy, spec } = this.#setup
-    if (policy.name !== 'adaptive') return spec
-    const seen = {
-      seconds,
-      work: this.#work.take(this.#traffic.arrivals),
-      pending: this.#assigned - this.#answered,
-      streams: 0,
-      waiting: this.#arrived - this.#assigned,
-      healthy: this.#healthy,
-      requested: this.#instances.length,
-      concurrencyLevel: spec.concurrencyLevel,
-      control: 'ceiling',
-    } as const
-    this.#capacity ??= new ServiceCapacity(seen)
-    const { slots } = this.#capacity
-    this.#capacity.observe(seen)
-    if (this.#capacity.slots > slots) {
-      this.#firstFree = 0
-      this.#assign()
-    }
-    return this.#capacity.narrow(spec)
+    return policy.name === 'adaptive' ? narrowSpec(spec, limitByHosts({ requested, held: 0, filledCores: 0 })) : spec
   }
 
   #decide(): void {
     const { policy, onChange } = this.#setup
     const elapsedSeconds = this.#memory === undefined ? undefined : this.#now - this.#decidedAt
-    const spec = this.#observeCapacity(elapsedSeconds ?? 0)
     const requested = this.#instances.length
     const outstanding = this.#arrived - this.#answered
     const { decision, memory, nextSeconds } = policy.decide({
-      spec,
+      spec: this.#narrow(requested),
       snapshot: {
         outstanding,
         healthy: this.#healthy,
@@ -242,7 +210,8 @@ export class ServiceRun {
     this.#startSecondsSum = 0
     this.#decidedAt = this.#now
     this.#decideAt =
-      this.#now + Math.max(DECISION_FLOOR_SECONDS, Math.min(nextSeconds, this.#capacity?.nextSeconds ?? NEVER))
+      this.#now +
+      Math.max(DECISION_FLOOR_SECONDS, decision.amount > 0 && decision.wanted > decision.scaleTo ? 0 : nextSeconds)
     const [oldest] = this.#instances
     if (decision.amount > 0) this.#start(decision.amount - Number(this.#wake()))
     if (decision.amount < 0) this.#stopIdle(-decision.amount)
@@ -257,7 +226,6 @@ export class ServiceRun {
     if (this.#instances.length > 0) this.#totals.changes += 1
     this.#stopIdle(this.#instances.length)
     this.#memory = undefined
-    this.#capacity = undefined
     this.#decideAt = NEVER
     this.#deleteAt = NEVER
   }
@@ -292,7 +260,7 @@ export class ServiceRun {
         inUse: 0,
       }
       this.#instances.push(instance)
-      this.#events.push(readyAt, { instance, seconds: 0 })
+      this.#events.push(readyAt, instance)
     }
     this.#totals.starts += count
   }

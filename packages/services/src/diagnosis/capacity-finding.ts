@@ -12,6 +12,22 @@ export interface CapacityFinding {
   readonly ceiling?: { readonly slots: number; readonly slotsBefore: number; readonly answers: number }
   /** True while no further instance starts because the instances answer nothing, or work for clients that have left. */
   readonly isStalled?: boolean
+  /** Set while `auto-tune` keeps requests waiting that `concurrency-level` would let through. */
+  readonly hold?: {
+    /**
+     * The first three limit some routes together: the limit is still `opening`, their requests were seen to `queue`
+     * behind the router, or their clients leave in a `stall`. The others limit each instance: it works on no more than
+     * its `level`, or answers further requests with `refusals`.
+     */
+    readonly evidence: 'opening' | 'queue' | 'stall' | 'level' | 'refusals'
+    /** The routes with the most waiting requests come first. Their names are users' data. */
+    readonly routes: readonly string[]
+    /** The requests in flight, of those routes or of each instance. */
+    readonly atMost: number
+    readonly waiting: number
+    /** The sample that showed the queue: with so many in flight, requests took `seconds` instead of `baseSeconds`. */
+    readonly crowd?: { readonly inFlight: number; readonly seconds: number; readonly baseSeconds: number }
+  }
 }
 
 /** The reason why more instances would not help. The status and the metrics use these words. */

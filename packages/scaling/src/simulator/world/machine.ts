@@ -1,7 +1,7 @@
 /** The instances of one service on one host, with its cores and a dependency that they share. Time passes in steps. */
 import { createPrng } from '@waiter/base'
 import { Noise } from './noise.ts'
-import type { Application, Dependency } from './scenario.ts'
+import type { Application, Dependency, Route } from './scenario.ts'
 
 /** Less work than this is a rounding error. */
 const NOTHING = 1e-9
@@ -24,7 +24,11 @@ export interface Host {
 /** A request at an instance. */
 export interface Job<Request> {
   readonly request: Request
-  readonly sentAt: number
+  readonly usesPool: boolean
+  /** True once it has a worker, and its connection of the pool. */
+  hasBegun: boolean
+  /** The call with which it ends. */
+  call: 'due' | 'open' | undefined
   cpuLeft: number
   waitLeft: number
   queryLeft: number
@@ -45,6 +49,9 @@ export interface Instance<Request> {
 
 export interface MachineEvents<Request> {
   onReady(instance: Instance<Request>): void
+  onBegin(job: Job<Request>): void
+  /** The job goes on when its `call` is reset. */
+  onCall(job: Job<Request>): void
   onEnd(job: Job<Request>, isAnswered: boolean): void
 }
 
@@ -60,7 +67,7 @@ export class Machine<Request> {
   readonly #events: MachineEvents<Request>
 
   constructor(
-    { application, dependency }: { readonly application: Application; readonly dependency?: Dependency },
+    { application, dependency }: { readonly application: Application; readonly dependency?: Dependency | undefined },
     { cores, hostKind = 'quiet', seed }: Host,
     events: MachineEvents<Request>,
   ) {
@@ -81,13 +88,14 @@ export class Machine<Request> {
   }
 
   /** @param size scales everything that the request needs */
-  send(instance: Instance<Request>, request: Request, size: number, now: number): void {
-    const { cpuSeconds = 0, waitSeconds = 0, warmUp } = this.#application
+  send(instance: Instance<Request>, request: Request, route: Route, size: number): void {
+    const { cpuSeconds = 0, waitSeconds = 0, querySeconds = 0, usesPool = false } = route
+    const { warmUp } = this.#application
     const own = size * (warmUp !== undefined && instance.served < warmUp.requests ? warmUp.factor : 1)
-    const queryLeft = size * (this.#dependency?.querySeconds ?? 0)
     const waitLeft = own * waitSeconds + (this.#noise?.delayAfter(instance.served) ?? 0)
+    const [cpuLeft, queryLeft, call] = [own * cpuSeconds, size * querySeconds, route.call && ('due' as const)]
     instance.served += 1
-    instance.jobs.push({ request, sentAt: now, cpuLeft: own * cpuSeconds, waitLeft, queryLeft })
+    instance.jobs.push({ request, usesPool, hasBegun: false, call, cpuLeft, waitLeft, queryLeft })
   }
 
   advance(seconds: number, dependencySpeed: number, now: number): void {
@@ -127,8 +135,9 @@ export class Machine<Request> {
       const working = sickness === undefined ? Math.min(jobs.length, workers ?? jobs.length) : 0
       let computing = 0
       for (let index = 0; index < working; index++) {
-        if (jobs[index]!.cpuLeft > NOTHING) computing += 1
-        else if (jobs[index]!.waitLeft <= NOTHING) queries += 1
+        const job = jobs[index]!
+        if (job.cpuLeft > NOTHING) computing += 1
+        else if (job.waitLeft <= NOTHING && job.queryLeft > NOTHING) queries += 1
       }
       threads += Math.min(workers ?? 1, computing)
     }
@@ -136,21 +145,31 @@ export class Machine<Request> {
   }
 
   #advanceJobs({ jobs, sickness }: Instance<Request>, cpu: number, wait: number, query: number): void {
-    const { workers } = this.#application
+    const { workers, pool = jobs.length } = this.#application
     const working = workers ?? jobs.length
     let threadsLeft = workers ?? 1
+    let poolLeft = pool
     let kept = 0
-    for (const [index, job] of jobs.entries()) {
-      if (index < working) {
-        if (job.cpuLeft > NOTHING) job.cpuLeft -= threadsLeft-- > 0 ? cpu : 0
-        else if (job.waitLeft > NOTHING) job.waitLeft -= wait
-        else job.queryLeft -= query
-      }
-      const isDone = Math.max(job.cpuLeft, job.waitLeft, job.queryLeft) <= NOTHING
-      if (isDone || sickness === 'fails') this.#events.onEnd(job, sickness === undefined)
+    for (let index = 0; index < jobs.length; index++) {
+      const job = jobs[index]!
+      const isWorking = index < working && (!job.usesPool || poolLeft-- > 0)
+      if (isWorking && job.cpuLeft > NOTHING) job.cpuLeft -= threadsLeft-- > 0 ? cpu : 0
+      else if (isWorking && job.waitLeft > NOTHING) job.waitLeft -= wait
+      else if (isWorking) job.queryLeft -= query
+      if ((isWorking && this.#isDone(job)) || sickness === 'fails') this.#events.onEnd(job, sickness === undefined)
       else jobs[kept++] = job
     }
-    jobs.length = kept
+    if (kept < jobs.length) jobs.length = kept
+  }
+
+  #isDone(job: Job<Request>): boolean {
+    if (!job.hasBegun) this.#events.onBegin(job)
+    job.hasBegun = true
+    if (job.cpuLeft > NOTHING || job.waitLeft > NOTHING || job.queryLeft > NOTHING) return false
+    if (job.call !== 'due') return job.call === undefined
+    job.call = 'open'
+    this.#events.onCall(job)
+    return false
   }
 
   /** As a real host does, this lets about one start for each core compute at a time. */

@@ -1,42 +1,32 @@
-/** Runs a scenario through one router, a leader and a `Machine`. The leader's decisions are those of the product. */
+/** Runs a scenario: its clients, its service, and the service that this one calls. Time passes in steps. */
 import { createPrng } from '@waiter/base'
-import { ServiceCapacity, slotsOfInstance } from '../../capacity/service-capacity.ts'
-import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
-import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
-import { WorkCounter } from '../work-counter.ts'
-import { type Host, type Instance, type Job, Machine } from './machine.ts'
-import type { Scenario } from './scenario.ts'
-import { type Visit, Visitors } from './visitors.ts'
+import type { Job } from './machine.ts'
+import { type Route, routesOf, type Scenario } from './scenario.ts'
+import { type Result, Visitors } from './visitors.ts'
+import type { Ticket } from './waiting-line.ts'
+import { type ServiceSetup, WorldService } from './world-service.ts'
 
-export interface WorldSetup extends Host {
-  readonly policy: ScalingPolicy
-  readonly spec: ScaleSpec
-  readonly isAutoTuned: boolean
-  readonly queueTimeoutSeconds?: number | undefined
-  /** True if instances close the connection of a client that has left, as Node does. The work goes on without a slot. */
-  readonly freesSlots: boolean
-  readonly onDecision?: (seconds: number, state: WorldState) => void
-}
-
-export interface WorldState {
-  readonly healthy: number
-  readonly requested: number
-  readonly pending: number
-  readonly waiting: number
-  readonly isNewestFirst: boolean
-  readonly capacity: ServiceCapacity | undefined
+export interface WorldSetup extends ServiceSetup {
+  /** The settings of the callee, if they differ from those of the service. */
+  readonly calleeSpec?: ServiceSetup['spec'] | undefined
 }
 
 export interface WorldResult {
-  readonly results: Visitors['results']
+  readonly results: readonly Result[]
   readonly instanceSeconds: number
+  /** The most instances that the service had at once, without its callee. */
   readonly instancesMax: number
+  /** The last second in which instances worked for a client that had left, for each run of such seconds. */
+  readonly abandonedUntil: readonly number[]
 }
 
-const STEP_SECONDS = 0.002
-const STEPS_PER_DECISION = 50
-/** A decision takes effect this many steps after the figures that it rests on. */
-const DELAY_STEPS = 20
+/** Scenarios with routes last for minutes, so their steps are longer. */
+const STEP_SECONDS = { plain: 0.002, routes: 0.005 }
+const DECISION_SECONDS = 0.1
+/** A decision takes effect this long after the figures that it rests on. */
+const DELAY_SECONDS = 0.04
+/** Clients that still wait this long after the end of the load have got no answer. */
+const AFTERMATH_SECONDS = 60
 
 export function runScenario(scenario: Scenario, setup: WorldSetup): WorldResult {
   return new WorldRun(scenario, setup).run()
@@ -44,172 +34,78 @@ export function runScenario(scenario: Scenario, setup: WorldSetup): WorldResult 
 
 class WorldRun {
   readonly #scenario: Scenario
-  readonly #setup: WorldSetup
-  readonly #visitors: Visitors
-  readonly #machine: Machine<Visit>
-  readonly #work = new WorkCounter()
-  /** The waiting requests in their order. Those that have ended are skipped. */
-  readonly #queue: Visit[] = []
-  #head = 0
-  /** The instance whose slot each request holds. */
-  readonly #slots = new Map<Visit, Instance<Visit>>()
-  readonly #inUse = new Map<Instance<Visit>, number>()
-  #waiting = 0
-  #now = 0
-  #traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
-  #startSeconds: number | undefined
-  #memory: unknown
-  #capacity: ServiceCapacity | undefined
-  #order = IN_ORDER
-  #planned = { slots: Number.POSITIVE_INFINITY, instances: 1 }
-  #slotsInAll = Number.POSITIVE_INFINITY
+  readonly #front: WorldService
+  readonly #services: readonly WorldService[]
+  readonly #visitors: readonly Visitors[]
+  /** The route by which each calling route reaches its target. */
+  readonly #calls = new Map<Route, Route>()
+  readonly #abandonedUntil: number[] = []
 
   constructor(scenario: Scenario, setup: WorldSetup) {
+    const { callee } = scenario
+    const onCall = (job: Job<Ticket>): void => this.#call(job)
+    const calleeSetup = { ...setup, spec: setup.calleeSpec ?? setup.spec, onDecision: undefined }
     this.#scenario = scenario
-    this.#setup = setup
-    this.#visitors = new Visitors(scenario, createPrng(setup.seed))
-    this.#machine = new Machine<Visit>(scenario, setup, {
-      onReady: ({ beganAt }) => {
-        this.#startSeconds = this.#now - beganAt
-      },
-      onEnd: (job, isAnswered) => this.#end(job, isAnswered),
-    })
+    this.#front = new WorldService(scenario, setup, onCall)
+    this.#services = [this.#front, ...(callee ? [new WorldService({ application: callee }, calleeSetup, onCall)] : [])]
+    this.#visitors = routesOf(scenario).map(
+      (route, index) => new Visitors(scenario, route, createPrng(setup.seed + 1_000_003 * index), this.#front.router),
+    )
   }
 
   run(): WorldResult {
-    const { load, application } = this.#scenario
+    const { load, routes } = this.#scenario
+    const stepSeconds = routes === undefined ? STEP_SECONDS.plain : STEP_SECONDS.routes
+    const [perDecision, delay] = [Math.round(DECISION_SECONDS / stepSeconds), Math.round(DELAY_SECONDS / stepSeconds)]
     const speeds = load.flatMap(({ seconds, dependencySpeed = 1 }) => new Array<number>(seconds).fill(dependencySpeed))
-    const sickAtStep = Math.round((application.sickness?.atSeconds ?? -1) / STEP_SECONDS)
+    const isOver = (now: number): boolean =>
+      now > speeds.length && (now > speeds.length + AFTERMATH_SECONDS || this.#visitors.every(({ open }) => open === 0))
     let instanceSeconds = 0
     let instancesMax = 0
-    for (let step = 0; step * STEP_SECONDS < speeds.length || !this.#visitors.isDone; step++) {
-      this.#now = step * STEP_SECONDS
-      const { instances } = this.#machine
-      if (step === sickAtStep && instances.length > 0) instances[0]!.sickness = application.sickness?.kind
-      this.#visitors.advance(this.#now, this.#leave, this.#arrive)
-      if (step % STEPS_PER_DECISION === DELAY_STEPS) this.#carryOut()
-      this.#assign()
-      if (step % STEPS_PER_DECISION === 0) this.#decide()
-      this.#work.pendingSeconds += this.#slots.size * STEP_SECONDS
-      this.#traffic.requestSeconds += (this.#slots.size + this.#waiting) * STEP_SECONDS
-      this.#machine.advance(STEP_SECONDS, speeds[Math.floor(this.#now)] ?? 1, this.#now)
-      if (this.#now < speeds.length) instanceSeconds += instances.length * STEP_SECONDS
-      instancesMax = Math.max(instancesMax, instances.length)
-    }
-    return { results: this.#visitors.results, instanceSeconds, instancesMax }
-  }
-
-  readonly #arrive = (visit: Visit): void => {
-    this.#queue.push(visit)
-    this.#waiting += 1
-    this.#traffic.arrivals += 1
-  }
-
-  readonly #leave = (visit: Visit): void => {
-    this.#work.left += 1
-    if (visit.state === 'waiting') {
-      this.#dequeue()
-      return
-    }
-    this.#work.dropped += 1
-    if (this.#setup.freesSlots) this.#release(visit)
-  }
-
-  #dequeue(): void {
-    this.#waiting -= 1
-    this.#traffic.answers += 1
-  }
-
-  #end({ request, sentAt }: Job<Visit>, isAnswered: boolean): void {
-    if (request.state === 'pending') this.#visitors.respond(request, isAnswered, this.#now)
-    if (this.#release(request) && isAnswered) this.#work.answer(this.#now + STEP_SECONDS - sentAt)
-  }
-
-  #release(visit: Visit): boolean {
-    const instance = this.#slots.get(visit)
-    if (instance === undefined) return false
-    this.#slots.delete(visit)
-    this.#inUse.set(instance, this.#inUse.get(instance)! - 1)
-    this.#traffic.answers += 1
-    return true
-  }
-
-  /** Fills the free slots of the oldest instances first. */
-  #assign(): void {
-    const { spec, queueTimeoutSeconds = Number.POSITIVE_INFINITY } = this.#setup
-    const queue = this.#queue
-    for (let oldest = queue[this.#head]; oldest !== undefined; oldest = queue[++this.#head]) {
-      if (oldest.state !== 'waiting') continue
-      if (this.#now < oldest.sentAt + queueTimeoutSeconds) break
-      this.#dequeue()
-      this.#visitors.respond(oldest, false, this.#now)
-    }
-    if (this.#waiting === 0) return
-    const serving = this.#staying().filter(({ state }) => state === 'ready')
-    for (const [index, instance] of serving.entries()) {
-      const slots = slotsOfInstance(this.#slotsInAll, index, serving.length, spec.concurrencyLevel)
-      while (this.#waiting > 0 && (this.#inUse.get(instance) ?? 0) < slots) {
-        const visit = this.#order.isNewestFirst ? queue.pop()! : queue[this.#head++]!
-        if (visit.state !== 'waiting') continue
-        visit.state = 'pending'
-        this.#waiting -= 1
-        this.#slots.set(visit, instance)
-        this.#inUse.set(instance, (this.#inUse.get(instance) ?? 0) + 1)
-        this.#machine.send(instance, visit, visit.size, this.#now)
+    for (let step = 0; !isOver(step * stepSeconds); step++) {
+      const now = step * stepSeconds
+      if (step % perDecision === 0) this.#disturb(now)
+      for (const visitors of this.#visitors) visitors.advance(now)
+      for (const service of this.#services) {
+        const { router, machine } = service
+        if (step % perDecision === delay) service.carryOut()
+        router.assign()
+        if (step % perDecision === 0) service.decide(DECISION_SECONDS)
+        router.count(stepSeconds)
+        router.now = now + stepSeconds
+        machine.advance(stepSeconds, speeds[Math.floor(now)] ?? 1, now)
+        if (now < speeds.length) instanceSeconds += machine.instances.length * stepSeconds
       }
+      instancesMax = Math.max(instancesMax, this.#front.machine.instances.length)
     }
+    const results = this.#visitors.flatMap(visitors => visitors.close())
+    return { results, instanceSeconds, instancesMax, abandonedUntil: this.#abandonedUntil }
   }
 
-  #staying(): Instance<Visit>[] {
-    return this.#machine.instances.filter(({ isDraining }) => !isDraining)
+  #disturb(now: number): void {
+    const { application, events = [] } = this.#scenario
+    const { instances } = this.#front.machine
+    const isDue = (atSeconds: number): boolean => Math.abs(atSeconds - now) < DECISION_SECONDS / 2
+    if (application.sickness && isDue(application.sickness.atSeconds) && instances.length > 0)
+      instances[0]!.sickness = application.sickness.kind
+    for (const { kind } of events.filter(({ atSeconds }) => isDue(atSeconds)))
+      if (kind === 'deployment') this.#front.deploy()
+      else for (const service of this.#services) service.loseLeader()
+    if (!instances.some(({ jobs }) => jobs.some(({ request }) => !request.visit.isAwaited && !request.hasBody))) return
+    if ((this.#abandonedUntil.at(-1) ?? -1) > now - 1) this.#abandonedUntil.pop()
+    this.#abandonedUntil.push(now)
   }
 
-  #decide(): void {
-    const { policy, spec, isAutoTuned, onDecision } = this.#setup
-    const staying = this.#staying()
-    const requested = staying.length
-    const healthy = staying.filter(({ state }) => state === 'ready').length
-    const [pending, waiting] = [this.#slots.size, this.#waiting]
-    const seconds = STEPS_PER_DECISION * STEP_SECONDS
-    const work = this.#work.take(this.#traffic.arrivals)
-    if (isAutoTuned) this.#order = decideQueueOrder(this.#order, { ...work, waiting, nowMs: this.#now * 1_000 })
-    const { concurrencyLevel } = spec
-    const control = isAutoTuned ? 'level' : 'ceiling'
-    const begun = staying.filter(({ state }) => state !== 'held').length
-    const fullCpu = this.#machine.fillsCpu ? { cores: this.#setup.cores, begun } : undefined
-    const seen = { seconds, work, pending, streams: 0, waiting, healthy, requested, concurrencyLevel, control } as const
-    if (policy.name === 'adaptive') this.#capacity ??= new ServiceCapacity(seen)
-    const capacity = this.#capacity
-    capacity?.observe({ ...seen, fullCpu })
-    const counts = { healthy, requested, scheduled: requested, expiredHealthy: 0, expiredUnhealthy: 0 }
-    const { decision, memory } = policy.decide({
-      spec: capacity?.narrow(spec) ?? spec,
-      snapshot: { outstanding: pending + waiting, ...counts },
-      memory: this.#memory,
-      elapsedSeconds: this.#memory === undefined ? undefined : seconds,
-      traffic: this.#traffic,
-      startSeconds: this.#startSeconds,
-    })
-    this.#memory = memory
-    this.#traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
-    this.#startSeconds = undefined
-    this.#planned = { slots: capacity?.slots ?? Number.POSITIVE_INFINITY, instances: decision.scaleTo }
-    onDecision?.(this.#now, {
-      healthy,
-      requested,
-      pending,
-      waiting,
-      isNewestFirst: this.#order.isNewestFirst,
-      capacity,
-    })
-  }
-
-  /** The youngest instances stop first, after their requests. */
-  #carryOut(): void {
-    const { slots, instances } = this.#planned
-    const staying = this.#staying()
-    this.#slotsInAll = slots
-    for (let count = staying.length; count < instances; count++) this.#machine.start()
-    for (const instance of staying.slice(instances)) instance.isDraining = true
+  /** A caller waits for its call however long that takes. */
+  #call(job: Job<Ticket>): void {
+    const { route: caller, size } = job.request.visit
+    const { to, waitSeconds } = caller.call!
+    const route = this.#calls.get(caller) ?? { name: 'call', path: '/call', waitSeconds }
+    this.#calls.set(caller, route)
+    const { router } = to === 'self' ? this.#front : this.#services.at(-1)!
+    const onAnswer = (): void => {
+      job.call = undefined
+    }
+    router.arrive({ route, size, isFailing: false, sentAt: router.now, isAwaited: true, onAnswer })
   }
 }

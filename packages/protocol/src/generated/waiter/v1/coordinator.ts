@@ -237,7 +237,6 @@ export interface RouteLoad {
   answers: number;
   logSeconds: number;
   quickestSeconds: number;
-  failures: number;
   dropped: number;
   left: number;
   refusals: number;
@@ -2442,7 +2441,6 @@ function createBaseRouteLoad(): RouteLoad {
     answers: 0,
     logSeconds: 0,
     quickestSeconds: 0,
-    failures: 0,
     dropped: 0,
     left: 0,
     refusals: 0,
@@ -2478,26 +2476,23 @@ export const RouteLoad: MessageFns<RouteLoad> = {
     if (message.quickestSeconds !== 0) {
       writer.uint32(65).double(message.quickestSeconds);
     }
-    if (message.failures !== 0) {
-      writer.uint32(72).uint64(message.failures);
-    }
     if (message.dropped !== 0) {
-      writer.uint32(80).uint64(message.dropped);
+      writer.uint32(72).uint64(message.dropped);
     }
     if (message.left !== 0) {
-      writer.uint32(88).uint64(message.left);
+      writer.uint32(80).uint64(message.left);
     }
     if (message.refusals !== 0) {
-      writer.uint32(96).uint64(message.refusals);
+      writer.uint32(88).uint64(message.refusals);
     }
     if (message.sends !== 0) {
-      writer.uint32(104).uint64(message.sends);
+      writer.uint32(96).uint64(message.sends);
     }
     if (message.crowdAtSends !== 0) {
-      writer.uint32(113).double(message.crowdAtSends);
+      writer.uint32(105).double(message.crowdAtSends);
     }
     if (message.crowdAtRefusals !== 0) {
-      writer.uint32(121).double(message.crowdAtRefusals);
+      writer.uint32(113).double(message.crowdAtRefusals);
     }
     return writer;
   },
@@ -2584,7 +2579,7 @@ export const RouteLoad: MessageFns<RouteLoad> = {
               break;
             }
 
-            message.failures = longToNumber(reader.uint64());
+            message.dropped = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -2592,7 +2587,7 @@ export const RouteLoad: MessageFns<RouteLoad> = {
               break;
             }
 
-            message.dropped = longToNumber(reader.uint64());
+            message.left = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -2600,7 +2595,7 @@ export const RouteLoad: MessageFns<RouteLoad> = {
               break;
             }
 
-            message.left = longToNumber(reader.uint64());
+            message.refusals = longToNumber(reader.uint64());
             continue;
           }
           case 12: {
@@ -2608,27 +2603,19 @@ export const RouteLoad: MessageFns<RouteLoad> = {
               break;
             }
 
-            message.refusals = longToNumber(reader.uint64());
-            continue;
-          }
-          case 13: {
-            if (tag !== 104) {
-              break;
-            }
-
             message.sends = longToNumber(reader.uint64());
             continue;
           }
-          case 14: {
-            if (tag !== 113) {
+          case 13: {
+            if (tag !== 105) {
               break;
             }
 
             message.crowdAtSends = reader.double();
             continue;
           }
-          case 15: {
-            if (tag !== 121) {
+          case 14: {
+            if (tag !== 113) {
               break;
             }
 

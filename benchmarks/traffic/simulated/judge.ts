@@ -1,0 +1,79 @@
+/** Runs the contestants of a case in the simulator, and compares their timely answers route by route. */
+import { runScenario, type WorldResult, type WorldSetup } from '@waiter/scaling/simulator'
+import { setupOf } from '../../../packages/cli/src/simulate/variants.ts'
+import { CORES } from '../../no-tuning/simulated/draw-case.ts'
+import { type Conditions, DEPLOYED_LEVEL } from '../../no-tuning/simulated/run-drawn-case.ts'
+import type { FaultCase } from '../cases/draw-faults.ts'
+import type { FullCase } from '../cases/draw-full.ts'
+import type { TrafficCase } from '../cases/traffic-case.ts'
+
+/** A case is served well if every route gets this share of the answers that its application would give. */
+const WELL_SERVED_SHARE = 0.97
+/** A service must have recovered this long after its cause and the abandoned work have gone. It is judged for the other time. */
+const RECOVERY = { seconds: 15, judgedSeconds: 20 }
+
+/**
+ * `alone` is the policy without a learner, as in 0.3.0. It has the level that fits, like `plain`, a token without
+ * `auto-tune`, and like `tuned`, one with the key. `deployed` has only the settings of `waiter deploy`.
+ */
+export type Contestant = 'alone' | 'plain' | 'tuned' | 'deployed'
+type Options = Conditions & Pick<WorldSetup, 'onDecision'>
+
+export function simulate(
+  { scenario, level, calleeLevel }: TrafficCase,
+  contestant: Contestant,
+  options: Options,
+): WorldResult {
+  const setupFor = (fitting = level) =>
+    setupOf('adaptive', { 'concurrency-level': contestant === 'deployed' ? DEPLOYED_LEVEL : fitting })
+  const control = {
+    isAutoTuned: contestant === 'tuned' || contestant === 'deployed',
+    isPolicyAlone: contestant === 'alone',
+  }
+  return runScenario(scenario, {
+    ...setupFor(),
+    calleeSpec: setupFor(calleeLevel).spec,
+    ...control,
+    ...options,
+    cores: CORES,
+  })
+}
+
+/** Returns the timely share of a route's requests, or of all. */
+export function timelyShare({ results }: WorldResult, route?: string, from = 0, to = Number.POSITIVE_INFINITY): number {
+  const some = results.filter(one => (route ?? one.route) === one.route && one.at >= from && one.at < to)
+  return some.filter(({ seconds }) => Number.isFinite(seconds)).length / some.length
+}
+
+/** Routes that fail by their nature say nothing here. */
+export function isServedWell({ scenario }: TrafficCase, run: WorldResult): boolean {
+  const sound = scenario.routes.filter(route => route.failingShare === undefined && route.perSecondMax === undefined)
+  return sound.every(({ name }) => timelyShare(run, name) >= WELL_SERVED_SHARE)
+}
+
+/**
+ * Returns the lowest ratio of a route's timely share to that in the other run. Clients that send one request after the
+ * other send different ones in each run, so shares are compared and not counts.
+ */
+export function worstRatio({ scenario }: TrafficCase, run: WorldResult, other: WorldResult): number {
+  const ratios = scenario.routes.map(({ name }) => timelyShare(run, name) / timelyShare(other, name))
+  return Math.min(...ratios.filter(Number.isFinite))
+}
+
+/** Returns the timely share after the recovery. It is 0 if instances still work for clients that have left by then. */
+export function recoveredShare({ scenario, reliefSeconds }: FaultCase, run: WorldResult): number {
+  const cleared = run.abandonedUntil.find(seconds => seconds >= reliefSeconds) ?? reliefSeconds
+  const from = cleared + RECOVERY.seconds
+  const end = scenario.load.reduce((sum, { seconds }) => sum + seconds, 0)
+  return from < end ? timelyShare(run, undefined, from, from + RECOVERY.judgedSeconds) : 0
+}
+
+/** Returns the lowest ratio of a judged route to fixed settings. A route that must be spared is compared with all its requests. */
+export function ratioToFixed(drawn: FullCase, run: WorldResult, conditions: Conditions): number {
+  const { scenario, level, calleeLevel = level, instances, judged } = drawn
+  if (judged.length < scenario.routes.length) return timelyShare(run, judged[0])
+  const setupFor = (fitting: number) =>
+    setupOf('kpa', { 'concurrency-level': fitting, 'min-instances': instances, 'max-instances': instances })
+  const setup = { ...setupFor(level), calleeSpec: setupFor(calleeLevel).spec, isAutoTuned: false, cores: CORES }
+  return worstRatio(drawn, run, runScenario(scenario, { ...setup, ...conditions }))
+}

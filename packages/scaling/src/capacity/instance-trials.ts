@@ -1,0 +1,124 @@
+/** Decides when limited routes get a trial of more instances, and applies its verdict (rules H9 and H10). */
+import type { CapacityFinding } from '@waiter/services'
+import { Backoff } from './backoff.ts'
+import type { Level } from './level.ts'
+import type { Limiter } from './limiter.ts'
+import type { Observation } from './observation.ts'
+import { Rate } from './rate.ts'
+import { sumOf } from './route-history.ts'
+import type { Sample } from './sample.ts'
+import { usualInFlightOf } from './steering.ts'
+import { Trial, type TrialVerdict } from './trial.ts'
+import { MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+
+/** A step multiplies the instances by the first factor at most, which `workers` needs. After a failure, it takes the second. */
+export const STEP_FACTORS = { most: 4, least: 1.5 } as const
+/** Instances are planned to work off a queue in this time. A shorter one costs `full-database` starts that do not help. */
+export const BACKLOG_SECONDS = 4
+
+export class InstanceTrials {
+  trial: Trial | undefined
+  /** The most instances. It is undefined until the first trial. */
+  atMost: number | undefined
+  finding: CapacityFinding['growth']
+  /** The instances over which the limited requests are spread. By default, they fill the oldest ones first. */
+  #used = 1
+  readonly #pauses = new Backoff(MEMORY_SECONDS)
+  readonly #left = new Rate()
+
+  observe(seen: Observation, limiter: Limiter, level: Level, now: number): void {
+    const { healthy, outstanding, waiting, fullest } = seen
+    const { routes, steering, completed } = limiter
+    const inFlight = outstanding - waiting
+    this.#left.add(
+      sumOf(routes, ({ work }) => work.left),
+      seen.seconds,
+      1,
+    )
+    // A trial ends with the suspicion that began it, unless other routes may have filled the instances.
+    const plan = this.trial?.plan
+    if (limiter.isOpening && plan !== undefined && plan.before !== 'stall' && plan.others < plan.each * plan.from)
+      this.trial = this.atMost = undefined
+    if (limiter.isOpening && this.trial === undefined)
+      this.#used = Math.max(1, Math.round(inFlight / Math.max(1, fullest)))
+    const verdict = this.trial?.observe(seen, limiter)
+    if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, limiter, level, now)
+    else if (this.trial !== undefined) return
+    else if (limiter.isStalled) this.#begin('stall', seen, limiter, level, now)
+    if (verdict !== undefined || steering === undefined || completed === undefined) return
+
+    const admitted = limiter.limit + inFlight - sumOf(routes, ({ work }) => work.inFlight)
+    if (this.finding?.hasHelped && steering.isFull && SLOW * admitted < level.value * healthy)
+      level.learn(admitted / healthy, now)
+    const isByLevel = inFlight >= PACE * level.value * healthy
+    if (isByLevel) this.#used = healthy
+    // Throughput that has fallen in a crowd says too little about what the old instances can give.
+    const isFair = completed.work * (1 + 1.5 / Math.sqrt(completed.answers)) > PACE * limiter.bestWork
+    const isDue = isByLevel
+      ? completed.slowdown < SLOW || steering.isFull
+      : isFair && (steering.isFull || !steering.isProven)
+    if (isDue) this.#begin(completed, seen, limiter, level, now)
+  }
+
+  #begin(last: Sample | 'stall', seen: Observation, limiter: Limiter, level: Level, now: number): void {
+    if (now < this.#pauses.dueAt || seen.filledCores > 0) return
+    const { routes } = limiter
+    const from = Math.min(seen.healthy, this.#used)
+    const to = last === 'stall' ? from + 1 : Math.ceil(from * this.#chooseFactor(last, limiter))
+    if (to <= from) return
+    const ofOthers = seen.outstanding - seen.waiting - sumOf(routes, ({ work }) => work.inFlight)
+    const others = Math.max(0, Math.min(ofOthers, ...routes.map(route => route.usualOthers)))
+    const each = Math.max(1, last === 'stall' ? usualInFlightOf(routes) : limiter.limit) / from
+    const before =
+      last === 'stall' ? last : { throughput: last.throughput, work: Math.max(last.work, limiter.bestWork) }
+    this.trial = new Trial({ from, to, each, others, before, knownLevel: level.value })
+    this.atMost = to
+  }
+
+  /** Returns the factor by which the instances should grow, or 1 if they keep pace. */
+  #chooseFactor({ throughput, work }: Sample, { routes, limit, steering }: Limiter): number {
+    const waiting = sumOf(routes, route => route.work.waiting)
+    const arrivals = sumOf(routes, route => route.arrivals.perSecond)
+    const isShort = steering?.isProven
+      ? waiting > 0
+      : throughput < PACE * arrivals || routes.some(route => route.isLosing)
+    const queued = waiting + Math.max(0, sumOf(routes, route => route.work.inFlight) - limit)
+    // Clients that leave shorten the queue too.
+    const backlog = Math.max(0, queued / BACKLOG_SECONDS - this.#left.perSecond)
+    const offered = sumOf(routes, route =>
+      route.base === undefined ? 0 : route.arrivals.perSecond * route.baseSeconds,
+    )
+    const needed = 1.1 * Math.max(offered / work, (arrivals + backlog) / throughput)
+    if (!isShort || !(needed > 1.1)) return 1
+    return Math.max(STEP_FACTORS.least, Math.min(needed, this.finding?.hasHelped === false ? 0 : STEP_FACTORS.most))
+  }
+
+  #apply(
+    trial: Trial,
+    { hasHelped, useful, sample }: TrialVerdict,
+    seen: Observation,
+    limiter: Limiter,
+    level: Level,
+    now: number,
+  ): void {
+    const { from } = trial.plan
+    const hasGrown = useful > from
+    this.finding = {
+      from,
+      to: seen.healthy,
+      answersBefore: trial.throughputBefore,
+      answersAfter: sample.throughput,
+      hasHelped,
+    }
+    this.trial = undefined
+    this.#used = useful
+    this.atMost = useful
+    if (hasGrown) this.#pauses.reset()
+    if (!hasHelped) this.#pauses.postpone(now)
+    // A stall may also have ended by itself.
+    if (hasGrown) level.learn(trial.level, now, trial.isStall && level.value === NONE)
+    const inFlight = hasHelped ? Math.min(sample.inFlight, trial.level * useful) : 0
+    limiter.resume(hasGrown ? Math.max(trial.each * useful, inFlight) : limiter.limit, hasGrown)
+    if (hasHelped && !trial.isStall) this.#begin(sample, seen, limiter, level, now)
+  }
+}

@@ -1,0 +1,101 @@
+/** Raises a limit for which there is no evidence yet, until it holds nothing back or a queue shows itself (rules H3 and H4). */
+import { type RouteHistory, sumOf } from './route-history.ts'
+import type { Sample } from './sample.ts'
+import { FEW, HEADROOM, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+
+/** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
+export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
+/** A shorter wait behind the router loses no client, and `healthy` has it whenever its dependency is slow. */
+export const HARMLESS_SECONDS = 0.25
+
+/** `queue` and `no-queue` are verdicts on slow routes. A number is the factor by which the requests in flight may grow. */
+export type OpeningVerdict = 'queue' | 'no-queue' | number
+
+/** What the next sample is compared with. */
+export type Reference = Pick<Sample, 'throughput' | 'slowdown' | 'inFlight'>
+
+const NO_REFERENCE: Reference = { throughput: 0, slowdown: NONE, inFlight: 0 }
+
+export class Opening {
+  /** True if requests have waited for the first instance. Waiter then decides how many are in flight. */
+  readonly isCold: boolean
+  /** True once requests have waited in routers during a sample. */
+  hasHeld = false
+  before: Reference
+  /** The time after which more requests in flight show in the throughput. */
+  roundSeconds: number | undefined
+  /** The samples in a row that looked like a queue. */
+  #strikes = 0
+  #hasPaused = false
+
+  constructor(isCold: boolean, before: Reference = NO_REFERENCE, roundSeconds?: number) {
+    this.isCold = isCold
+    this.before = before
+    this.roundSeconds = roundSeconds
+  }
+
+  /** Forgets the last sample, because nothing has been answered since. */
+  restart(): void {
+    this.before = NO_REFERENCE
+    this.roundSeconds = undefined
+  }
+
+  /** A sample ends with a whole round of answers, or when that is overdue. */
+  isComplete({ answers, dropped, seconds, slowdown, latency }: Sample, inFlight: number): boolean {
+    this.roundSeconds ??= latency
+    if (answers >= Math.max(FEW, inFlight) || (dropped >= FEW && dropped > answers)) return true
+    const isOverdue = seconds >= (this.isCold ? SLOW : 1) * this.roundSeconds
+    return isOverdue && (answers >= FEW - 1 || (slowdown < SLOW && seconds > SILENCE_SECONDS))
+  }
+
+  judge(sample: Sample, routes: readonly RouteHistory[], isHolding: boolean): OpeningVerdict {
+    const { throughput, slowdown, inFlight, latency, answers } = sample
+    const { before, hasHeld } = this
+    const hasRisen = throughput > before.throughput * (1.1 + 1.5 / Math.sqrt(answers))
+    const isSlow = routes.some(route => route.isSlow)
+    const isLosing = sample.dropped > 0 && routes.some(route => route.isLosing)
+    // A dependency that has become slow stays as slow. In a queue, latency keeps rising with the requests in flight.
+    const isPushed = hasHeld && inFlight > HEADROOM * before.inFlight
+    const isLengthening =
+      slowdown > before.slowdown * Math.max(Math.sqrt(HEADROOM), isPushed ? 0 : Math.exp(2 * sample.error))
+    const isPiling =
+      sample.isLasting && sample.waitSeconds > 1 && inFlight > HEADROOM * sumOf(routes, route => route.usualInFlight)
+    const isStrike = isSlow && (isPiling || (!hasRisen && (isLengthening || isLosing || (isPushed && this.isCold))))
+    const isWaiting = routes.some(({ work }) => work.waiting > 0)
+    this.#strikes = isStrike ? this.#strikes + 1 : 0
+    this.before = { throughput, slowdown, inFlight }
+    this.roundSeconds = isLengthening
+      ? Math.min(latency, HEADROOM * this.roundSeconds!)
+      : Math.min(latency, isSlow ? NONE : sample.seconds)
+    this.hasHeld ||= isWaiting
+    if (isLosing && (sample.dropped > answers ? slowdown > HEADROOM : !hasRisen && before.inFlight > 0 && latency > 1))
+      return 'queue'
+    if (isStrike && this.#isSure(sample, routes, before, isLosing, hasHeld)) return 'queue'
+    if (!isHolding) {
+      const isSteady =
+        !isLengthening && inFlight < Math.sqrt(HEADROOM) * before.inFlight && HEADROOM * slowdown > before.slowdown
+      return isSlow && isSteady && !isWaiting && !isLosing && !sample.isLasting ? 'no-queue' : 1
+    }
+    // The first answers after a rise are the quickest. So if throughput has not followed, one more sample must show why.
+    this.#hasPaused = !this.#hasPaused && !hasRisen && (hasHeld || isStrike)
+    if (this.#hasPaused) this.before = { ...before, slowdown, throughput: Math.max(throughput, before.throughput) }
+    if (this.#hasPaused) return 1
+    const isQuick = slowdown < 1.1 ? hasRisen || sample.isLasting : hasRisen && slowdown < 1.5 && latency < 1
+    return isQuick ? OPENING_FACTORS.quick : OPENING_FACTORS.careful
+  }
+
+  /** Throughput that has fallen by itself may be about to recover, so such a strike needs a second one. */
+  #isSure(
+    sample: Sample,
+    routes: readonly RouteHistory[],
+    before: Reference,
+    isLosing: boolean,
+    hasHeld: boolean,
+  ): boolean {
+    if (sample.dropped === 0 && sample.waitSeconds < HARMLESS_SECONDS / (this.isCold ? OPENING_FACTORS.quick : 1))
+      return false
+    if (this.isCold || isLosing || this.#strikes > 1) return true
+    const hasHurt = hasHeld && sample.throughput < PACE * before.throughput
+    return hasHurt || sample.throughput > PACE * sumOf(routes, route => route.usualThroughput)
+  }
+}

@@ -1,0 +1,16 @@
+/** A moving average of events per second. */
+export class Rate {
+  #count = 0
+  #seconds = 0
+
+  get perSecond(): number {
+    return this.#seconds > 0 ? this.#count / this.#seconds : 0
+  }
+
+  /** @param overSeconds the average covers about this time */
+  add(count: number, seconds: number, overSeconds: number): void {
+    const kept = Math.exp(-seconds / overSeconds)
+    this.#count = kept * this.#count + count
+    this.#seconds = kept * this.#seconds + seconds
+  }
+}

@@ -1,0 +1,75 @@
+/** Tells the refusals of a full instance from those of a rate limit, which come at any number in flight (rule H12). */
+import { Backoff } from './backoff.ts'
+import type { Observation } from './observation.ts'
+import { sumOf } from './route-history.ts'
+import { FEW, MEMORY_SECONDS, SILENCE_SECONDS } from './tuning.ts'
+
+/** A full instance refuses at this share of its highest count or more. The `limited-user` of `healthy` stays below. */
+const FULL_SHARE = 0.9
+/** Routers have this long to show that fewer slots end the refusals. No instance starts meanwhile, which `refusals` bears. */
+const CHECK_SECONDS = 1
+
+interface Check {
+  readonly beganAt: number
+  readonly slots: number
+  /** The share of the requests that were refused before. */
+  readonly share: number
+  refusals: number
+  sends: number
+}
+
+export class Refusals {
+  /** Set while fewer slots are being tried. */
+  check: Check | undefined
+  /** These are sums that fade, over the refusals and over all requests since refusals began. */
+  #refused = { count: 0, crowd: 0, fullest: 0 }
+  #sent = { count: 0, crowd: 0 }
+  #peak = 0
+  readonly #pauses = new Backoff(MEMORY_SECONDS / 2)
+
+  /**
+   * Returns the requests that one instance accepts, once fewer slots have ended its refusals.
+   *
+   * @param slots the slots of one instance now
+   */
+  observe({ routes, seconds, fullest }: Observation, slots: number, now: number): number | undefined {
+    const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
+    if (this.check !== undefined) return this.#review(this.check, count, sends, now)
+    const [kept, refused, sent] = [Math.exp(-seconds / MEMORY_SECONDS), this.#refused, this.#sent]
+    this.#peak = Math.max(fullest, this.#peak * kept ** (1 / FEW))
+    // While all slots are in use, the count is the same for every request, and proves nothing.
+    if (count > 0 && fullest >= slots) return undefined
+    refused.count = kept * refused.count + count
+    refused.crowd = kept * refused.crowd + sumOf(routes, route => route.crowdAtRefusals)
+    refused.fullest = kept * refused.fullest + count * fullest
+    const keptSends = refused.count < 1 / 2 ? 0 : kept
+    sent.count = keptSends * sent.count + sends
+    sent.crowd = keptSends * sent.crowd + sumOf(routes, route => route.crowdAtSends)
+    if (count === 0 || refused.count < 2 * FEW - 1 || now < this.#pauses.dueAt) return undefined
+    // Each router counts only its own requests in the crowd.
+    const [crowd, atRefusal] = [refused.crowd / refused.count, Math.max(refused.crowd, refused.fullest) / refused.count]
+    const atOthers = (sent.crowd - refused.crowd) / Math.max(1, sent.count - refused.count)
+    const dependsOnCrowd = crowd > 0 && crowd - atOthers >= (FULL_SHARE * crowd) / atRefusal
+    if (dependsOnCrowd && atRefusal >= Math.min(this.#peak - 1, FULL_SHARE * this.#peak))
+      this.check = {
+        beganAt: now,
+        slots: Math.max(1, Math.floor(atRefusal + 0.01)),
+        share: refused.count / sent.count,
+        refusals: 0,
+        sends: 0,
+      }
+    return undefined
+  }
+
+  #review(check: Check, refusals: number, sends: number, now: number): number | undefined {
+    if (now < check.beganAt + SILENCE_SECONDS / 2) return undefined
+    check.refusals += refusals
+    check.sends += sends
+    if (now < check.beganAt + CHECK_SECONDS) return undefined
+    this.check = undefined
+    this.#refused = { count: 0, crowd: 0, fullest: 0 }
+    if (FEW * check.refusals <= check.share * check.sends) return check.slots
+    this.#pauses.postpone(now)
+    return undefined
+  }
+}

@@ -1,0 +1,20 @@
+/** The constants that several parts of the learner share. Each names a kind of case that needs it; see the README. */
+
+/** A route is slow at this multiple of its base latency. A noisy host alone slows `async` down by less. */
+export const SLOW = 2
+/** A limit lies this factor above the knee, which keeps `full-database` busy. A smaller change counts as noise. */
+export const HEADROOM = 1.3
+/** A rate keeps pace with another at this share of it. Below it, `workers` needs instances before its queue is proven. */
+export const PACE = 0.8
+/** One answer, or one client that leaves, may be chance. So many are not, and a slow `workers` gives no more in time. */
+export const FEW = 4
+/** So many answers give a mean, even with the heavy tails of `healthy`. */
+export const MANY = 20
+/** No answer for this long is a silence. The first requests of `full-database` take up to 0.4 s. */
+export const SILENCE_SECONDS = 0.45
+/** Most clients bear a wait of this length, so no step of `workers` waits longer for more answers. */
+export const MOMENT_SECONDS = 2
+/** Averages and verdicts last about this long, which bridges the gaps in the overload of `shrinking-database`. */
+export const MEMORY_SECONDS = 10
+
+export const NONE: number = Number.POSITIVE_INFINITY

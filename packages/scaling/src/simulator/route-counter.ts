@@ -1,0 +1,33 @@
+import { LATENCY_OFFSET_SECONDS, type RouteWork } from '../capacity/observation.ts'
+
+type Counts = { -readonly [Key in Exclude<keyof RouteWork, 'route' | 'inFlight' | 'waiting'>]: number }
+
+/** Counts the requests of one route of a simulated service between two decisions, as a router does. */
+export class RouteCounter {
+  readonly route: string
+  inFlight = 0
+  waiting = 0
+  counts: Counts = noCounts()
+
+  constructor(route: string) {
+    this.route = route
+  }
+
+  answer(seconds: number): void {
+    this.counts.answers += 1
+    this.counts.logSeconds += Math.log(seconds + LATENCY_OFFSET_SECONDS)
+    this.counts.quickestSeconds = Math.min(this.counts.quickestSeconds, seconds)
+  }
+
+  take(): RouteWork {
+    const { route, inFlight, waiting, counts } = this
+    this.counts = noCounts()
+    return { route, inFlight, waiting, ...counts }
+  }
+}
+
+function noCounts(): Counts {
+  const answered = { answers: 0, logSeconds: 0, quickestSeconds: Number.POSITIVE_INFINITY }
+  const sent = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0 }
+  return { inFlightSeconds: 0, arrivals: 0, dropped: 0, left: 0, ...answered, ...sent }
+}

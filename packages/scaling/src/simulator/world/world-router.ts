@@ -1,0 +1,232 @@
+/** The router of one simulated service: it queues requests, gives them the slots of a `Machine`, and counts them. */
+import type { RouteLimit } from '../../capacity/observation.ts'
+import { slotsOfInstance } from '../../capacity/service-capacity.ts'
+import { RouteCounter } from '../route-counter.ts'
+import type { Instance, Job, Machine } from './machine.ts'
+import type { Application, Route } from './scenario.ts'
+import type { Visit } from './visit.ts'
+import type { Door } from './visitors.ts'
+import { chooseNext, Flow, type Ticket } from './waiting-line.ts'
+
+/** A router sorts requests into routes for this time after it has had so many at once. */
+const PRESSURE = { requests: 3, seconds: 60 }
+/** A client that leaves after another time is not counted as dropped. */
+const PATIENCE = { least: 0.5, most: 15 }
+const NONE = Number.POSITIVE_INFINITY
+
+/** What the leader tells the router. */
+export interface Orders {
+  readonly slots: number
+  readonly routeLimit: RouteLimit | undefined
+  readonly isNewestFirst: boolean
+}
+
+export const NO_ORDERS: Orders = { slots: NONE, routeLimit: undefined, isNewestFirst: false }
+
+export interface RouterSetup {
+  readonly concurrencyLevel: number
+  readonly takesTurns: boolean
+  readonly queueTimeoutSeconds: number
+  /** True if instances close the connection of a client that has left, as Node does. The work goes on without a slot. */
+  readonly freesSlots: boolean
+  readonly refusal: Application['refusal']
+}
+
+export class WorldRouter implements Door {
+  orders: Orders = NO_ORDERS
+  waiting = 0
+  now = 0
+  /** The figures since the last decision, for the policy and for the order of the queue. */
+  traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
+  news = { left: 0, dropped: 0, answers: 0 }
+  readonly counters: Map<string, RouteCounter> = new Map()
+  readonly #setup: RouterSetup
+  readonly #machine: Machine<Ticket>
+  readonly #flows: Flow[] = []
+  readonly #tickets = new Map<Visit, Ticket>()
+  /** The instance whose slot each request holds. */
+  readonly #slots = new Map<Ticket, Instance<Ticket>>()
+  readonly #inUse = new Map<Instance<Ticket>, number>()
+  /** The requests that each route with a rate limit has had in one second. */
+  readonly #rates = new Map<Route, { second: number; count: number }>()
+  #pressedAt: number = -NONE
+
+  constructor(machine: Machine<Ticket>, setup: RouterSetup) {
+    this.#machine = machine
+    this.#setup = setup
+  }
+
+  get inFlight(): number {
+    return this.#slots.size
+  }
+
+  /** The most requests that one instance has. */
+  get fullest(): number {
+    return Math.max(0, ...this.#machine.instances.map(instance => this.#inUse.get(instance) ?? 0))
+  }
+
+  arrive(visit: Visit): void {
+    const flow = this.#flowOf(visit.route)
+    const isCold = !this.#machine.instances.some(({ state }) => state === 'ready')
+    if (isCold || this.waiting + this.inFlight + 1 >= PRESSURE.requests || this.orders.slots < NONE)
+      this.#pressedAt = this.now
+    const counter = this.now < this.#pressedAt + PRESSURE.seconds ? flow.counter : undefined
+    const ticket: Ticket = { visit, flow, counter, state: 'waiting', grantedAt: 0, crowd: 0, hasBody: false }
+    flow.push(ticket)
+    this.#tickets.set(visit, ticket)
+    this.waiting += 1
+    this.traffic.arrivals += 1
+    if (counter === undefined) return
+    counter.waiting += 1
+    counter.counts.arrivals += 1
+  }
+
+  leave(visit: Visit): void {
+    const ticket = this.#tickets.get(visit)!
+    const [{ counter, state }, waited] = [ticket, this.now - ticket.grantedAt]
+    visit.isAwaited = false
+    this.news.left += 1
+    if (state === 'waiting') {
+      if (counter !== undefined) counter.counts.left += 1
+      this.#dequeue(ticket)
+      return
+    }
+    this.news.dropped += 1
+    const isDropped = waited >= PATIENCE.least && waited <= PATIENCE.most && visit.route.form !== 'download'
+    if (counter !== undefined) counter.counts[isDropped ? 'dropped' : 'left'] += 1
+    if (this.#setup.freesSlots) this.#release(ticket)
+  }
+
+  /** A stream answers its client as soon as it has a worker. */
+  begin({ request: ticket }: Job<Ticket>): void {
+    if (ticket.visit.route.form !== 'stream' || !this.#slots.has(ticket)) return
+    this.#answer(ticket, true)
+    ticket.hasBody = true
+  }
+
+  end({ request: ticket }: Job<Ticket>, isAnswered: boolean): void {
+    if (!this.#slots.has(ticket)) return
+    if (!ticket.hasBody) this.#answer(ticket, isAnswered)
+    this.#release(ticket)
+  }
+
+  /** Fills the free slots of the oldest instances first. */
+  assign(): void {
+    if (this.#setup.queueTimeoutSeconds < NONE) this.#timeOut()
+    if (this.waiting === 0) return
+    const serving = this.#machine.instances.filter(({ state, isDraining }) => state === 'ready' && !isDraining)
+    for (const [index, instance] of serving.entries()) {
+      const slots = slotsOfInstance(this.orders.slots, index, serving.length, this.#setup.concurrencyLevel)
+      while (this.waiting > 0 && (this.#inUse.get(instance) ?? 0) < slots) {
+        const ticket = this.#next()
+        if (ticket === undefined) return
+        this.#send(ticket, instance)
+      }
+    }
+    if (this.waiting > 0) this.#pressedAt = this.now
+  }
+
+  count(seconds: number): void {
+    this.traffic.requestSeconds += (this.inFlight + this.waiting) * seconds
+    for (const counter of this.counters.values()) counter.counts.inFlightSeconds += counter.inFlight * seconds
+  }
+
+  #next(): Ticket | undefined {
+    const { routeLimit, isNewestFirst } = this.orders
+    const { routes = [], inFlight = NONE } = routeLimit ?? {}
+    const isFull = routes.reduce((sum, route) => sum + (this.counters.get(route)?.inFlight ?? 0), 0) >= inFlight
+    const flows = isFull ? this.#flows.filter(({ route }) => !routes.includes(route.path)) : this.#flows
+    return chooseNext(flows, { takesTurns: this.#setup.takesTurns, isNewestFirst })
+  }
+
+  #send(ticket: Ticket, instance: Instance<Ticket>): void {
+    const { visit, counter, flow } = ticket
+    ticket.state = 'sent'
+    ticket.grantedAt = this.now
+    ticket.crowd = this.#inUse.get(instance) ?? 0
+    this.waiting -= 1
+    this.#slots.set(ticket, instance)
+    this.#inUse.set(instance, ticket.crowd + 1)
+    flow.inFlight += 1
+    if (counter !== undefined) {
+      counter.waiting -= 1
+      counter.inFlight += 1
+      counter.counts.sends += 1
+      counter.counts.crowdAtSends += ticket.crowd
+    }
+    if (this.#isRefused(visit.route, instance)) this.#refuse(ticket)
+    else this.#machine.send(instance, ticket, visit.route, visit.size)
+  }
+
+  #isRefused(route: Route, { jobs }: Instance<Ticket>): boolean {
+    if (jobs.length >= (this.#setup.refusal?.beyond ?? NONE)) return true
+    if (route.perSecondMax === undefined) return false
+    const [second, last] = [Math.floor(this.now), this.#rates.get(route)]
+    const count = last?.second === second ? last.count + 1 : 1
+    this.#rates.set(route, { second, count })
+    return count > route.perSecondMax
+  }
+
+  #refuse(ticket: Ticket): void {
+    const { counter, crowd, visit } = ticket
+    this.#pressedAt = this.now
+    if (counter !== undefined) {
+      counter.counts.refusals += 1
+      counter.counts.crowdAtRefusals += crowd
+    }
+    respond(visit, false)
+    this.#release(ticket)
+  }
+
+  #answer({ visit, counter, grantedAt }: Ticket, isAnswered: boolean): void {
+    respond(visit, isAnswered)
+    if (!isAnswered || visit.isFailing) return
+    this.news.answers += 1
+    counter?.answer(this.now - grantedAt)
+  }
+
+  #timeOut(): void {
+    for (const flow of this.#flows)
+      for (let oldest = flow.next(false); oldest !== undefined; oldest = flow.next(false)) {
+        if (this.now < oldest.visit.sentAt + this.#setup.queueTimeoutSeconds) break
+        this.#dequeue(oldest)
+        respond(oldest.visit, false)
+      }
+  }
+
+  #dequeue(ticket: Ticket): void {
+    this.waiting -= 1
+    if (ticket.counter !== undefined) ticket.counter.waiting -= 1
+    this.#close(ticket)
+  }
+
+  #release(ticket: Ticket): void {
+    const instance = this.#slots.get(ticket)!
+    this.#slots.delete(ticket)
+    this.#inUse.set(instance, this.#inUse.get(instance)! - 1)
+    ticket.flow.inFlight -= 1
+    if (ticket.counter !== undefined) ticket.counter.inFlight -= 1
+    this.#close(ticket)
+  }
+
+  #close(ticket: Ticket): void {
+    ticket.state = 'over'
+    this.#tickets.delete(ticket.visit)
+    this.traffic.answers += 1
+  }
+
+  #flowOf(route: Route): Flow {
+    const known = this.#flows.find(flow => flow.route === route)
+    if (known !== undefined) return known
+    const counter = this.counters.get(route.path) ?? new RouteCounter(route.path)
+    this.counters.set(route.path, counter)
+    this.#flows.push(new Flow(route, counter))
+    return this.#flows.at(-1)!
+  }
+}
+
+function respond(visit: Visit, isGood: boolean): void {
+  if (!visit.isAwaited) return
+  visit.isAwaited = false
+  visit.onAnswer(isGood)
+}

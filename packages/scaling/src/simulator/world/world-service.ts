@@ -1,0 +1,150 @@
+/** One simulated service with its router, its machine and its leader. The leader's decisions are those of the product. */
+import { ServiceCapacity } from '../../capacity/service-capacity.ts'
+import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
+import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
+import { type Host, type Instance, type Job, Machine } from './machine.ts'
+import type { Application, Dependency } from './scenario.ts'
+import type { Ticket } from './waiting-line.ts'
+import { NO_ORDERS, WorldRouter } from './world-router.ts'
+
+/** An election and the new leader's first look take this long. */
+const ELECTION_SECONDS = 1.5
+const NONE = Number.POSITIVE_INFINITY
+
+export interface ServiceSetup extends Host {
+  readonly policy: ScalingPolicy
+  readonly spec: ScaleSpec
+  readonly isAutoTuned: boolean
+  /** True if the policy decides alone, as in release 0.3.0. */
+  readonly isPolicyAlone?: boolean
+  readonly queueTimeoutSeconds?: number | undefined
+  readonly onDecision?: ((seconds: number, state: WorldState) => void) | undefined
+}
+
+export interface WorldState {
+  readonly healthy: number
+  readonly requested: number
+  readonly inFlight: number
+  readonly waiting: number
+  readonly isNewestFirst: boolean
+  readonly capacity: ServiceCapacity | undefined
+}
+
+export class WorldService {
+  readonly router: WorldRouter
+  readonly machine: Machine<Ticket>
+  readonly #setup: ServiceSetup
+  #startSeconds: number | undefined
+  #memory: unknown
+  #capacity: ServiceCapacity | undefined
+  #order = IN_ORDER
+  #planned = { orders: NO_ORDERS, instances: 1 }
+  #leaderAt = 0
+  /** The instances of the last version, which serve until those of the new one are ready. */
+  #outdated: readonly Instance<Ticket>[] = []
+
+  constructor(
+    parts: { readonly application: Application; readonly dependency?: Dependency | undefined },
+    setup: ServiceSetup,
+    onCall: (job: Job<Ticket>) => void,
+  ) {
+    const { workers, refusal } = parts.application
+    const { spec, isAutoTuned: takesTurns, queueTimeoutSeconds = NONE } = setup
+    this.#setup = setup
+    this.machine = new Machine<Ticket>(parts, setup, {
+      onReady: ({ beganAt }) => {
+        this.#startSeconds = this.router.now - beganAt
+      },
+      onBegin: job => this.router.begin(job),
+      onCall,
+      onEnd: (job, isAnswered) => this.router.end(job, isAnswered),
+    })
+    const { concurrencyLevel } = spec
+    const freesSlots = workers === undefined
+    this.router = new WorldRouter(this.machine, {
+      concurrencyLevel,
+      takesTurns,
+      queueTimeoutSeconds,
+      freesSlots,
+      refusal,
+    })
+  }
+
+  loseLeader(): void {
+    this.#leaderAt = this.router.now + ELECTION_SECONDS
+    this.#capacity = undefined
+    this.#memory = undefined
+    this.#order = IN_ORDER
+  }
+
+  /** Starts as many instances of a new version as run now. */
+  deploy(): void {
+    this.#outdated = this.#staying()
+    for (const _ of this.#outdated) this.machine.start()
+  }
+
+  decide(seconds: number): void {
+    const { router } = this
+    const { traffic, news, inFlight, waiting, now } = router
+    const routes = [...router.counters.values()].map(counter => counter.take())
+    router.traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
+    router.news = { left: 0, dropped: 0, answers: 0 }
+    if (now < this.#leaderAt) return
+    const { policy, spec, isAutoTuned: isTuned, isPolicyAlone, cores, onDecision } = this.#setup
+    const staying = this.#outdated.length > 0 ? this.#outdated : this.#staying()
+    const requested = staying.length
+    const healthy = staying.filter(({ state }) => state === 'ready').length
+    const begun = staying.filter(({ state }) => state !== 'held').length
+    const filledCores = this.machine.fillsCpu ? cores : 0
+    const outstanding = inFlight + waiting
+    const { concurrencyLevel } = spec
+    const seen = { seconds, routes, outstanding, waiting, healthy, requested, filledCores, concurrencyLevel, isTuned }
+    if (policy.name === 'adaptive' && !isPolicyAlone) this.#capacity ??= new ServiceCapacity()
+    const capacity = this.#capacity
+    capacity?.observe({ ...seen, fullest: router.fullest, held: requested - begun })
+    const counts = { healthy, requested, scheduled: requested, expiredHealthy: 0, expiredUnhealthy: 0 }
+    const { decision, memory } = policy.decide({
+      spec: capacity?.narrow(spec) ?? spec,
+      snapshot: { outstanding, ...counts },
+      memory: this.#memory,
+      elapsedSeconds: this.#memory === undefined ? undefined : seconds,
+      traffic,
+      startSeconds: this.#startSeconds,
+    })
+    this.#memory = memory
+    this.#startSeconds = undefined
+    const isLosing = capacity?.isLosingClients
+    if (isTuned) this.#order = decideQueueOrder(this.#order, { ...news, waiting, isLosing, nowMs: now * 1_000 })
+    const { isNewestFirst } = this.#order
+    const orders = { slots: capacity?.slots ?? NONE, routeLimit: capacity?.routeLimit, isNewestFirst }
+    this.#planned = { orders, instances: decision.scaleTo }
+    onDecision?.(now, { healthy, requested, inFlight, waiting, isNewestFirst, capacity })
+  }
+
+  /** The youngest instances stop first, after their requests. */
+  carryOut(): void {
+    if (this.router.now < this.#leaderAt) return
+    const { orders, instances } = this.#planned
+    const staying = this.#staying()
+    this.router.orders = orders
+    if (this.#outdated.length > 0) {
+      if (staying.every(({ state }) => state === 'ready')) this.#takeOver()
+      return
+    }
+    for (let count = staying.length; count < instances; count++) this.machine.start()
+    for (const instance of staying.slice(instances)) instance.isDraining = true
+  }
+
+  #takeOver(): void {
+    const earlier = this.#capacity
+    for (const instance of this.#outdated) instance.isDraining = true
+    this.#outdated = []
+    this.#memory = undefined
+    this.#capacity = earlier && new ServiceCapacity()
+    if (earlier !== undefined) this.#capacity?.inherit(earlier)
+  }
+
+  #staying(): Instance<Ticket>[] {
+    return this.machine.instances.filter(({ isDraining }) => !isDraining)
+  }
+}
