@@ -1,21 +1,13 @@
 import type { WorkRow } from '@waiter/protocol'
+import { ServiceCapacity } from '@waiter/scaling'
 import { type ServiceDescription, tokenEtag } from '@waiter/services'
+import { diagnose, type ServiceStatus } from '@waiter/services/status'
 import t, { type Test } from 'tap'
 import { ServiceLoads } from '../src/services/service-loads.ts'
 import { BottleneckWorld, Clients } from './support/bottleneck-world.ts'
-import { service } from './support/leader-world.ts'
+import { SETTINGS, service } from './support/leader-world.ts'
+import { NO_WORK } from './support/model-routes.ts'
 import { begin, NEW_TOKEN } from './support/scaling-world.ts'
-
-const NO_WORK: WorkRow = {
-  pending: 0,
-  pendingMs: 0,
-  answers: 0,
-  answerMs: 0,
-  answerSquares: 0,
-  lagMs: 0,
-  left: 0,
-  dropped: 0,
-}
 
 /** @param work undefined for a router of 0.3.0 */
 function report(loads: ServiceLoads, routerId: string, atMs: number, work?: Partial<WorkRow>, isFirst = false): void {
@@ -24,37 +16,29 @@ function report(loads: ServiceLoads, routerId: string, atMs: number, work?: Part
   loads.set(routerId, row, { nowMs: () => atMs, wallMs: () => atMs })
 }
 
-t.test('the work of all routers is added up, and a later report corrects the estimate between reports', async t => {
+const LOAD = { outstanding: 9, waiting: 6 }
+
+t.test('the totals of all routers are added up to one route, and each is taken once', async t => {
   const loads = new ServiceLoads()
-  report(loads, 'a', 0, { pending: 4 }, true)
-  report(loads, 'b', 0, { pending: 2 }, true)
-  t.hasStrict(loads.work.take(0, 1_000), { answers: 0, pendingSeconds: 6 })
-  report(loads, 'a', 2_000, { pending: 1, pendingMs: 5_000, answers: 3, answerMs: 3_000, answerSquares: 3e6 })
-  report(loads, 'b', 2_000, { pending: 2, pendingMs: 4_000, dropped: 1, lagMs: 500 })
-  const work = { arrivals: 7, answers: 3, answerSeconds: 3, answerSquares: 3, left: 0, dropped: 1, pendingSeconds: 3 }
-  t.strictSame([loads.work.take(7, 2_000), loads.work.pending], [{ ...work, lagSeconds: 0.5 }, 3])
+  report(loads, 'a', 0, { answers: 3, answerMs: 3_000, left: 2 }, true)
+  report(loads, 'b', 0, { answers: 1, answerMs: 5_000, left: 1, dropped: 1 }, true)
+  const work = { route: 'other', inFlight: 3, waiting: 6, inFlightSeconds: 6, arrivals: 7 }
+  t.hasStrict(loads.work.take(LOAD, 7, 2), { ...work, answers: 4, quickestSeconds: 2, left: 2, dropped: 1 })
+  t.hasStrict(loads.work.take(LOAD, 7, 2), { ...work, answers: 0, logSeconds: 0, left: 0, dropped: 0 })
 })
 
 t.test('totals from the time of another leader are only a baseline', async t => {
   const loads = new ServiceLoads()
-  report(loads, 'a', 0, { pending: 5, pendingMs: 1e9, answers: 1e6, answerMs: 1e8, dropped: 500 })
-  report(loads, 'a', 1_000, {
-    pending: 5,
-    pendingMs: 1e9 + 5_000,
-    answers: 1e6 + 50,
-    answerMs: 1e8 + 5_000,
-    dropped: 500,
-  })
-  t.hasStrict(loads.work.take(0, 1_000), { answers: 50, answerSeconds: 5, dropped: 0, pendingSeconds: 5 })
+  report(loads, 'a', 0, { answers: 1e6, answerMs: 1e8, dropped: 500 })
+  report(loads, 'a', 1_000, { answers: 1e6 + 50, answerMs: 1e8 + 5_000, dropped: 500 })
+  t.hasStrict(loads.work.take(LOAD, 0, 1), { answers: 50, quickestSeconds: 0.1, dropped: 0 })
 })
 
-t.test('totals that begin again count from zero, and a router that has gone has no pending requests', async t => {
+t.test('totals that begin again count from zero', async t => {
   const loads = new ServiceLoads()
   report(loads, 'a', 0, { answers: 100, answerMs: 1_000 })
-  report(loads, 'a', 1_000, { pending: 8, answers: 2, answerMs: 500 }, true)
-  t.hasStrict(loads.work.take(0, 1_000), { answers: 2, answerSeconds: 0.5 })
-  loads.drop('a', 1_500)
-  t.strictSame([loads.work.take(0, 9_000).pendingSeconds, loads.work.pending], [4, 0])
+  report(loads, 'a', 1_000, { answers: 2, answerMs: 500 }, true)
+  t.hasStrict(loads.work.take(LOAD, 0, 1), { answers: 2, quickestSeconds: 0.25 })
 })
 
 t.test('the work is known only while every router reports its own', async t => {
@@ -75,6 +59,8 @@ t.test('the work is known only while every router reports its own', async t => {
 
 const CLIENTS = 400
 const LEVEL = 40
+/** A learner that begins in a standing queue takes its latency for normal. It needs a change as evidence. */
+const WORSE = { answersPerStep: 3, patienceMs: 2_000 }
 const TUNED = { 'auto-tune': true, 'concurrency-level': LEVEL }
 /** With this size, requests wait even if every instance gets all its slots. */
 const PAIR = { ...TUNED, 'min-instances': 2, 'max-instances': 2 }
@@ -91,6 +77,10 @@ async function overload(t: Test, changes: ServiceDescription): Promise<Bottlenec
 async function requireLimited(t: Test, w: BottleneckWorld): Promise<void> {
   await w.load(30_000)
   t.ok(w.slots() > 0 && w.slots() < LEVEL * w.count(), `${w.count()} instances with ${w.slots()} slots`)
+  const before = w.clients.answers
+  await w.load(5_000)
+  const share = (w.clients.answers - before) / (50 * w.clients.answersPerStep)
+  t.ok(share >= 0.8, `the limit leaves ${share} of the answers`)
 }
 
 t.test('a new leader stops none of the instances that it finds', async t => {
@@ -101,9 +91,10 @@ t.test('a new leader stops none of the instances that it finds', async t => {
   t.equal(await w.load(4_000), found)
 })
 
-t.test('a new leader measures by itself, and limits an overload that goes on', async t => {
+t.test('a new leader measures by itself, and limits an overload that gets worse', async t => {
   const w = await overload(t, PAIR)
   await w.changeLeader()
+  Object.assign(w.clients, WORSE)
   await requireLimited(t, w)
 })
 
@@ -124,6 +115,7 @@ t.test('a service gets all its slots while a router of 0.3.0 reports on it', asy
   t.equal(w.slots(), 2 * LEVEL)
   old.crash()
   await w.load(10_000)
+  Object.assign(w.clients, WORSE)
   await requireLimited(t, w)
 })
 
@@ -148,13 +140,200 @@ t.test('a version with a lower level gets no instances for the slots that auto-t
   t.ok(wanted >= w.count() && wanted <= 2 * w.slots(), `${wanted} instances after ${w.count()} with ${w.slots()} slots`)
 })
 
-t.test('a new version under load begins with the size and the limit of the one that it replaces', async t => {
+t.test('a new version under load begins with the size of the one that it replaces', async t => {
   const w = await overload(t, TUNED)
   const definition = await update(w, TUNED)
   t.ok(w.count(definition) < CLIENTS / LEVEL, 'the queue alone would call for more instances')
   for (const { instanceId } of w.scheduler.running(definition.id)) w.scheduler.setState(instanceId, 'healthy')
   await w.load(500)
   t.match(w.view(definition.id)?.summary.successions, [{ kind: 'ready' }])
-  const slots = w.slots(definition)
-  t.ok(slots > 0 && slots <= 2 * w.slots(), `${slots} slots after ${w.slots()}`)
+})
+
+t.test('a new version begins with the level that the one before it has shown', async t => {
+  const keys = { ...TUNED, 'max-instances': 100 }
+  const w = await beginWith(t, keys, CLIENTS)
+  Object.assign(w.clients, { workers: 4, answersPerStep: CLIENTS })
+  await w.load(30_000)
+  const definition = await update(w, keys)
+  for (const { instanceId } of w.scheduler.running(definition.id)) w.scheduler.setState(instanceId, 'healthy')
+  await w.load(3_000)
+  const each = w.slots(definition) / w.count(definition)
+  const before = w.slots() / w.count(w.clients.definition)
+  t.ok(each < LEVEL && each >= before / 2 && each <= 2 * before, `${each} slots for each instance, after ${before}`)
+})
+
+async function beginWith(t: Test, changes: ServiceDescription, clients: number): Promise<BottleneckWorld> {
+  const w = await begin(t, {}, NEW_TOKEN, new BottleneckWorld())
+  w.clients = new Clients(w.front, service('app', changes), clients)
+  return w
+}
+
+const statusOf = (w: BottleneckWorld) => w.leader.status.explain([w.clients.definition.id])[0]!.status
+
+t.test('a token without auto-tune keeps all its slots through a stall, and recovers', async t => {
+  const w = await beginWith(t, { 'concurrency-level': LEVEL, 'max-instances': 2 }, 100)
+  Object.assign(w.clients, { answersPerStep: 100, patienceMs: 2_000 })
+  await w.load(5_000)
+  const seen = new Set<string>()
+  w.afterStep = () => {
+    const { id } = w.clients.definition
+    seen.add(JSON.stringify([w.slots(), w.front.routeOrders.get(id), w.front.isNewestFirst.get(id)]))
+  }
+  w.clients.answersPerStep = 0
+  await w.load(15_000)
+  t.match(diagnose(statusOf(w)).findings[0], { cause: 'max-instances', remedy: /set auto-tune\.$/ })
+  Object.assign(w.clients, { answersPerStep: 100, answers: 0 })
+  await w.load(1_000)
+  t.strictSame([...seen], [JSON.stringify([2 * LEVEL, null, false])])
+  t.equal(w.clients.answers, 10 * 2 * LEVEL)
+})
+
+/** Lets one route fill its dependency, beside another that stays well. */
+async function fillOneRoute(t: Test): Promise<{ w: BottleneckWorld; pages: Clients }> {
+  const w = await beginWith(t, { ...PAIR, 'concurrency-level': 250 }, 5)
+  const pages = Object.assign(new Clients(w.front, w.clients.definition, 20, 'GET /page'), { answersPerStep: 100 })
+  w.others = [pages]
+  await w.load(10_000)
+  for (const count of [20, 50, 100, 200, 300]) {
+    w.clients.count = count
+    await w.load(1_000)
+  }
+  await w.load(20_000)
+  return { w, pages }
+}
+
+t.test('a full route is limited while a healthy one is not, and the limit goes with the load', async t => {
+  const { w, pages } = await fillOneRoute(t)
+  const { id } = w.clients.definition
+  t.strictSame(w.front.routeOrders.get(id)?.limitedRoutes, ['GET /report'])
+  t.ok(w.clients.inFlight < 100, `${w.clients.inFlight} in flight`)
+  pages.answers = 0
+  await w.load(5_000)
+  t.strictSame([pages.answers, pages.waiting], [50 * pages.count, 0])
+  w.clients.count = 5
+  await w.load(30_000)
+  t.strictSame([w.front.routeOrders.get(id), w.slots()], [undefined, 500])
+})
+
+t.test('routers get the hold with its routes, and no sentence of the leader names one', async t => {
+  const { w } = await fillOneRoute(t)
+  const { changed } = JSON.parse(w.leader.status.read({ epoch: '', revision: 0 }))
+  const [status]: ServiceStatus[] = changed
+  t.hasStrict(status, {
+    envOwners: [],
+    needsAttention: true,
+    facts: { capacity: { hold: { routes: ['GET /report'] } } },
+  })
+  t.match(status?.reason, /^Waiter holds \d+ requests back: auto-tune limits 1 route to \d+ at once, because/)
+  t.match(diagnose({ ...status!, showsRoutes: true }).reason, /limits 1 route \(GET \/report\) to/)
+  const { id } = w.clients.definition
+  const told = JSON.stringify([w.leader.status.explain([id]), w.view(id), diagnose(status!)], (key, value) =>
+    key === 'facts' ? undefined : value,
+  )
+  t.notMatch(told, 'GET /report')
+})
+
+t.test('with a router of 0.4.0, the service is learned as one route and limited by its slots', async t => {
+  const w = await beginWith(t, PAIR, CLIENTS)
+  w.front.knowsRoutes = false
+  await requireLimited(t, w)
+  t.strictSame(statusOf(w).facts?.capacity?.hold?.routes, ['other'])
+})
+
+t.test('a limit on a route ends when a router of 0.4.0 joins', async t => {
+  const { w, pages } = await fillOneRoute(t)
+  const { definition } = w.clients
+  const old = Object.assign(w.router('old'), { sourceTokens: w.front.sourceTokens, knowsRoutes: false })
+  w.others = [pages, new Clients(old, definition, 0)]
+  pages.count = 0
+  await w.load(1_000)
+  t.strictSame(w.front.routeOrders.get(definition.id)?.limitedRoutes ?? [], [])
+})
+
+t.test('each order of the learner reaches the router in the review that makes it', async t => {
+  let capacity: ServiceCapacity | undefined
+  const { observe } = ServiceCapacity.prototype
+  t.teardown(() => {
+    ServiceCapacity.prototype.observe = observe
+  })
+  ServiceCapacity.prototype.observe = function (seen) {
+    capacity = this
+    observe.call(this, seen)
+  }
+  const w = await beginWith(t, PAIR, CLIENTS)
+  const { id } = w.clients.definition
+  const [kinds, late] = [new Set<string>(), new Set<string>()]
+  w.afterStep = () => {
+    if (capacity === undefined) return
+    const { slots, routeLimit, isLosingClients } = capacity
+    const orders = w.front.routeOrders.get(id)
+    const check = (kind: string, isOrdered: boolean, isObeyed: boolean): void => {
+      if (isOrdered) kinds.add(kind)
+      if (!isObeyed) late.add(kind)
+    }
+    check('slots', slots < 2 * LEVEL, w.slots() === Math.max(2, Math.min(2 * LEVEL, slots)))
+    check('routes', routeLimit !== undefined, (orders?.inFlight ?? 0) === (routeLimit?.inFlight ?? 0))
+    check('order', isLosingClients, !isLosingClients || w.front.isNewestFirst.get(id) === true)
+  }
+  await w.load(10_000)
+  w.others = [Object.assign(new Clients(w.front, w.clients.definition, 5, 'GET /page'), { answersPerStep: 100 })]
+  await w.load(10_000)
+  Object.assign(w.clients, { answersPerStep: 0, patienceMs: 2_000 })
+  await w.load(10_000)
+  t.strictSame([[...kinds].sort(), [...late]], [['order', 'routes', 'slots'], []])
+})
+
+t.test('a decision that the hosts have capped is followed by the next when starts have begun', async t => {
+  const w = await begin(t, {}, NEW_TOKEN, new BottleneckWorld())
+  const definition = service('app', { 'concurrency-level': 1, 'max-instances': 100 })
+  const { machine } = w.scheduler
+  let cores = 1
+  const refuses = () => (machine.running(definition.id).length >= cores ? { place: 'host', resources: [] } : undefined)
+  const publish = machine.publish.bind(machine)
+  machine.program = { ...machine.program, refuses }
+  machine.publish = event => {
+    if (event.kind !== 'service') return publish(event)
+    const { noRoom, ...state } = event
+    publish(noRoom === undefined ? state : { ...state, waitsForCpu: true })
+  }
+  const requested = () => w.scheduler.services.get(definition.id)?.requested
+  w.clients = Object.assign(new Clients(w.front, definition, 2_000), { answersPerStep: 1 })
+  await w.load(10_000)
+  t.equal(requested(), 16)
+  // No further report comes, so only the starts can cause the next decision.
+  await w.pass(300)
+  w.scheduler.isHealthyAtOnce = false
+  cores = 16
+  w.scheduler.retry(definition.id)
+  await w.quiesce()
+  await w.pass(SETTINGS.decisionFloorMs)
+  t.equal(requested(), 32)
+})
+
+for (const [name, keys] of [
+  ['idle', { ...TUNED, 'min-instances': 1 }],
+  ['sleeping', TUNED],
+] as const)
+  t.test(`the learner asks for no further decision once a service is ${name}`, async t => {
+    const w = await overload(t, keys)
+    w.clients.count = 0
+    await w.load(6_000)
+    await w.pass(900_000, 30_000)
+    t.equal(w.count(), name === 'idle' ? 1 : 0)
+    const observations = t.capture(ServiceCapacity.prototype, 'observe', ServiceCapacity.prototype.observe)
+    await w.pass(10_000)
+    t.equal(observations().length, 0)
+  })
+
+t.test('a sleeping service without auto-tune keeps no capacity', async t => {
+  const observations = t.capture(ServiceCapacity.prototype, 'observe', ServiceCapacity.prototype.observe)
+  const w = await beginWith(t, { 'scaling-policy': 'adaptive' }, 1)
+  await w.load(1_000)
+  w.clients.count = 0
+  await w.load(1_000)
+  await w.pass(900_000, 30_000)
+  t.equal(w.count(), 0)
+  const sizes = observations().map(({ args: [seen] }) => seen.requested + seen.outstanding)
+  t.ok(sizes.length > 0)
+  t.notOk(sizes.includes(0))
 })

@@ -85,7 +85,7 @@ t.test('the learner sees the routes, and its limit reaches the routers and ends 
   })
   ServiceCapacity.prototype.observe = function (observation) {
     seen = observation
-    this.routeLimit = limit
+    Object.defineProperty(this, 'routeLimit', { value: limit, configurable: true })
   }
   const w = await begin(t)
   const tuned = service('tuned', { 'auto-tune': true, 'max-instances': 1 })

@@ -19,11 +19,19 @@ export function observeCapacity(
   const unsorted = loads.work.take(loads, traffic?.arrivals ?? 0, seconds)
   // The requests of a session can only use their own instance, so they need all its slots.
   const isTuned = effective['auto-tune'] === true && effective.affinity === undefined
-  if (scaler.policyName !== 'adaptive' || traffic === undefined || !loads.isWorkKnown) {
+  // Without `auto-tune`, there is nothing to remember through a sleep.
+  const isUsed = isTuned || requested + loads.outstanding > 0
+  if (scaler.policyName !== 'adaptive' || traffic === undefined || !loads.isWorkKnown || !isUsed) {
     service.capacity = undefined
     return
   }
   service.capacity ??= new ServiceCapacity()
+  // A router of 0.4.0 obeys no limit on routes, and a learner that remembers several would keep ordering one.
+  if (!loads.areRoutesKnown && service.capacity.routeLimit !== undefined) {
+    const earlier = service.capacity
+    service.capacity = new ServiceCapacity()
+    service.capacity.inherit(earlier)
+  }
   // Until a new version gets the traffic, the best guess about it is what its predecessor has shown.
   for (const { predecessor, isPending } of service.successions.values())
     if (isPending && predecessor?.capacity !== undefined) service.capacity.inherit(predecessor.capacity)

@@ -3,74 +3,84 @@ import type { ModelRouter } from './model-router.ts'
 import { World } from './scaling-world.ts'
 
 const STEP_MS = 100
-/** The dependency of all instances answers so many requests in each step, the oldest first. */
-const ANSWERS_PER_STEP = 10
 
-/** The clients of one router, each of which sends its next request when it has its answer. */
+/** The clients of one route at one router. Each sends its next request when it has its answer, or has given up. */
 export class Clients {
   readonly router: ModelRouter
   readonly definition: ServiceDefinition
+  readonly route: string
   count: number
+  /** The route's dependency, which all instances share, answers so many requests in each step, the oldest first. */
+  answersPerStep = 10
+  /** An instance works on so many requests in each step. */
+  workers = Number.POSITIVE_INFINITY
+  patienceMs = Number.POSITIVE_INFINITY
+  answers = 0
   #open = 0
-  readonly #work = {
-    pending: 0,
-    pendingMs: 0,
-    answers: 0,
-    answerMs: 0,
-    answerSquares: 0,
-    lagMs: 0,
-    left: 0,
-    dropped: 0,
-  }
-  /** When the requests that instances have got their slots. */
-  readonly #grantedAtMs: number[] = []
 
-  constructor(router: ModelRouter, definition: ServiceDefinition, count: number) {
+  constructor(router: ModelRouter, definition: ServiceDefinition, count: number, route = 'GET /report') {
     this.router = router
     this.definition = definition
     this.count = count
-    router.reportWork(definition, { ...this.#work })
+    this.route = route
     this.#send()
   }
 
-  /** Answers requests one step after the last call, and reports that. */
+  get inFlight(): number {
+    return this.#visits('running').length
+  }
+
+  get waiting(): number {
+    return this.#visits('waiting').length
+  }
+
+  /** Ends the requests whose time has come, and sends new ones. */
   step(nowMs: number): void {
     const { router, definition } = this
-    const service = router.services.get(definition.id)!
-    const countPending = (): number => [...service.inUse.values()].reduce((sum, count) => sum + count, 0)
-    const work = this.#work
-    while (this.#grantedAtMs.length < countPending()) this.#grantedAtMs.push(nowMs - STEP_MS)
-    work.pendingMs += this.#grantedAtMs.length * STEP_MS
-    const answered = this.#grantedAtMs.splice(0, ANSWERS_PER_STEP)
-    for (const grantedAtMs of answered) {
-      work.answers += 1
-      work.answerMs += nowMs - grantedAtMs
-      work.answerSquares += (nowMs - grantedAtMs) ** 2
-      const [busiest] = [...service.inUse].sort(([, a], [, b]) => b - a)
-      router.finish(definition.id, busiest![0])
-    }
-    this.#open -= answered.length
+    const due = this.#visits('running').filter(({ slot }) => slot!.atMs < nowMs)
+    const answered = [...Map.groupBy(due, ({ slot }) => slot!.instanceId).values()]
+      .flatMap(visits => visits.slice(0, this.workers))
+      .sort((a, b) => a.slot!.atMs - b.slot!.atMs)
+      .slice(0, this.answersPerStep)
+    const lost = [...this.#visits('waiting'), ...this.#visits('running')].filter(
+      visit => nowMs - visit.arrivedAtMs >= this.patienceMs && !answered.includes(visit),
+    )
+    for (const visit of lost) router.endVisit(definition, visit, false)
+    for (const visit of answered) router.endVisit(definition, visit, true)
+    this.answers += answered.length
+    this.#open -= answered.length + lost.length
     this.#send()
-    router.reportWork(definition, { ...work, pending: countPending() })
+  }
+
+  #visits(list: 'running' | 'waiting') {
+    return this.router.routesOf(this.definition)[list].filter(({ route }) => route === this.route)
   }
 
   #send(): void {
-    for (; this.#open < this.count; this.#open++) this.router.request(this.definition)
+    for (; this.#open < this.count; this.#open++) this.router.visit(this.definition, this.route)
   }
 }
 
 /** Services whose answers do not grow with their instances or their slots. */
 export class BottleneckWorld extends World {
   clients!: Clients
+  /** The clients of further routes. */
+  others: Clients[] = []
+  /** Runs after each step, when all messages have arrived. */
+  afterStep: () => void = () => undefined
 
   /** Lets time pass under load. @returns the fewest instances of that time */
   async load(ms: number): Promise<number> {
     const counts: number[] = []
     for (let left = ms; left > 0; left -= STEP_MS) {
       await this.clock.advance(STEP_MS)
-      this.clients.step(this.clock.nowMs())
+      await this.quiesce()
+      const all = [this.clients, ...this.others]
+      for (const clients of all) clients.step(this.clock.wallMs())
+      for (const router of new Set(all.map(clients => clients.router))) router.reportVisits(this.clients.definition)
       await this.quiesce()
       counts.push(this.count(this.clients.definition))
+      this.afterStep()
     }
     return Math.min(...counts)
   }

@@ -4,6 +4,7 @@ import { type ServiceDefinition, type TokenRecord, tokenEtag } from '@waiter/ser
 import type { AssignedInstance, AttachResponse } from '../../../protocol/src/generated/waiter/v1/coordinator.ts'
 import type { Leader } from '../../src/leader/leader.ts'
 import type { RouterSession } from '../../src/state/router-session.ts'
+import { ModelRoutes, type Visit } from './model-routes.ts'
 
 const NO_TRAFFIC = { finished: 0, failed: 0, latencyCounts: [], knowsRoutes: true }
 
@@ -33,6 +34,8 @@ interface ModelService {
   lastRequestMs: number
   /** What came of its requests, as the test wants it. */
   traffic: Pick<ServiceLoadRow, 'finished' | 'failed' | 'latencyCounts' | 'work' | 'routes' | 'knowsRoutes'>
+  /** Set once requests have come with a route. */
+  routes?: ModelRoutes
 }
 
 /**
@@ -71,6 +74,8 @@ export class ModelRouter {
   relatedRouterIds: readonly string[] = []
   /** False for a router of 0.3.0 or earlier. */
   keepsDeferred = true
+  /** False for a router of 0.4.0 or earlier, which neither reports routes nor obeys a limit on them. */
+  knowsRoutes = true
   isAlive = true
   session: RouterSession | undefined
   /** Tells the leader that it must wait before it writes again. */
@@ -170,6 +175,35 @@ export class ModelRouter {
     this.#report(service)
   }
 
+  routesOf(definition: ServiceDefinition): ModelRoutes {
+    const service = this.#open(definition)
+    service.routes ??= new ModelRoutes(this.#wallMs)
+    return service.routes
+  }
+
+  /** A request of a route arrives. The leader hears of it with the next report. */
+  visit(definition: ServiceDefinition, route: string): void {
+    const service = this.#open(definition)
+    this.routesOf(definition).arrive(route)
+    service.waiting += 1
+    service.total += 1
+    service.lastRequestMs = this.#wallMs()
+    this.#serve(service)
+    if (service.waiting === 1 && service.leases.size === 0) this.#need(service)
+  }
+
+  /** A request of a route gets its answer, or loses its client. */
+  endVisit(definition: ServiceDefinition, visit: Visit, isAnswered: boolean): void {
+    const service = this.#open(definition)
+    this.routesOf(definition).end(visit, isAnswered)
+    if (visit.slot === undefined) service.waiting -= 1
+    else this.#release(service, visit.slot.instanceId)
+  }
+
+  reportVisits(definition: ServiceDefinition): void {
+    this.#report(this.#open(definition))
+  }
+
   /** A session sends a quick request to its instance. @returns false if the router cannot reach the instance */
   useSession(serviceId: ServiceId, instanceId: InstanceId): boolean {
     const service = this.services.get(serviceId)
@@ -185,12 +219,17 @@ export class ModelRouter {
     const service = this.services.get(serviceId)
     const count = service?.inUse.get(instanceId) ?? 0
     if (service === undefined || count === 0) return
+    this.#release(service, instanceId)
+    this.#report(service)
+  }
+
+  #release(service: ModelService, instanceId: InstanceId): void {
+    const count = service.inUse.get(instanceId) ?? 0
     if (count === 1) service.inUse.delete(instanceId)
     else service.inUse.set(instanceId, count - 1)
     this.served += 1
     this.#serve(service)
-    if (count > (service.leases.get(instanceId) ?? 0)) this.#acknowledge([serviceId])
-    this.#report(service)
+    if (count > (service.leases.get(instanceId) ?? 0)) this.#acknowledge([service.definition.id])
   }
 
   /** The oldest message from the leader arrives. */
@@ -306,11 +345,15 @@ export class ModelRouter {
   }
 
   #serve(service: ModelService): void {
+    const { routes, definition } = service
+    const orders = this.knowsRoutes ? this.routeOrders.get(definition.id) : undefined
+    const isNewestFirst = this.isNewestFirst.get(definition.id) === true
     for (const [instanceId, slots] of service.leases)
       while (
         service.waiting > 0 &&
         !service.sessionsOnly.has(instanceId) &&
-        (service.inUse.get(instanceId) ?? 0) < slots
+        (service.inUse.get(instanceId) ?? 0) < slots &&
+        (routes?.grant(instanceId, orders, isNewestFirst) ?? true)
       ) {
         service.waiting -= 1
         service.inUse.set(instanceId, (service.inUse.get(instanceId) ?? 0) + 1)
@@ -332,6 +375,8 @@ export class ModelRouter {
       lastRequestMs: service.lastRequestMs,
       runningCall: this.calls.get(service.definition.id) ?? '',
       ...service.traffic,
+      ...(service.routes && { work: service.routes.work, routes: service.routes.take() }),
+      ...(!this.knowsRoutes && { knowsRoutes: false, routes: [] }),
       instances: [...new Set([...service.inUse.keys(), ...service.sessionUsedAtMs.keys()])].map(instanceId => ({
         instanceId,
         inUse: service.inUse.get(instanceId) ?? 0,
