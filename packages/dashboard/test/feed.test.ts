@@ -83,6 +83,7 @@ function start(t: Test, first: readonly StatusRow[]) {
       listeners.add(listener)
       return () => listeners.delete(listener)
     },
+    showTo: (_requester: string, row: StatusRow) => row,
     isOwn: (requester: string, row: StatusRow) => row.owner === requester,
     explain: async (name: string, requester: string) => {
       explained.push(requester)

@@ -2,10 +2,12 @@ import t from 'tap'
 import { DATA_PROBLEMS } from '../src/data/data-problems.ts'
 import type { DataRecord } from '../src/data/data-record.ts'
 import { findOversize } from '../src/description/oversize.ts'
+import type { CapacityFinding } from '../src/diagnosis/capacity-finding.ts'
 import { describeCalm } from '../src/diagnosis/describe-calm.ts'
 import type { ServiceCondition, Settings, TroubleFacts } from '../src/diagnosis/facts.ts'
 import { faultOfObstacle } from '../src/diagnosis/faults.ts'
 import { findTroubles } from '../src/diagnosis/find-troubles.ts'
+import type { Hold } from '../src/diagnosis/hold-troubles.ts'
 import { commandOn } from '../src/diagnosis/trouble.ts'
 import { describeUnreadable } from '../src/secrets/secrets-record.ts'
 import type { FailureCounts } from '../src/versions/failure-kinds.ts'
@@ -95,15 +97,15 @@ t.test('each incident has its cause, remedy and command', async t => {
     [{ ...STANDING, capacity: { growth: FLAT } }, 'bottleneck', /^Instances grew from 4 to 16, but answers stayed at 79 a second\. 9 requests wait\.$/, /do not help/, LOGS],
     [{ ...STANDING, capacity: { growth: { ...FLAT, answersAfter: 40 } } }, 'bottleneck', /but answers fell from 80 to 40 a/, /do not help/, LOGS],
     [{ ...STANDING, capacity: { growth: { ...FLAT, answersAfter: 95 } } }, 'bottleneck', /but answers rose only from 80 to 95 a/, /do not help/, LOGS],
-    [{ ...STANDING, capacity: { growth: HELPED, ceiling: CEILING } }, 'bottleneck', /^The service gets at most 12 requests at once, because 24 gave no more than 510 answers/, /database/, LOGS],
-    [{ ...STANDING, capacity: { growth: FLAT, isStalled: true } }, 'stalled', /^No further instance starts/, /waits for/, LOGS],
+    [{ ...STANDING, capacity: { growth: HELPED, ceiling: CEILING } }, 'bottleneck', /^Where requests queue, Waiter sends at most 12 requests at once, because 24 gave no more than 510 answers/, /database/, LOGS],
+    [{ ...STANDING, capacity: { growth: FLAT, isStalled: true } }, 'stalled', /^Clients leave before/, /waits for/, LOGS],
     [{ ...AT_LIMIT, ...STANDING, capacity: { growth: HELPED } }, 'max-instances', /from 1 to 2, and answers rose from 2 to 4\.1 a second/, /^Raise max-instances/, update('max-instances 4')],
     [{ ...STANDING, capacity: { growth: FLAT }, obstacle: MEMORY }, 'memory', /killed/, /Raise mem/, update('mem 256')],
     [{ ...LEAVING, capacity: { growth: FLAT }, autoTune: 'possible' }, 'bottleneck', /40 lost their client/, /set auto-tune/, update('auto-tune true')],
     [{ ...LEAVING, autoTune: 'possible' }, 'concurrency-level', /come faster/, /If more instances help.*set auto-tune/, update('auto-tune true')],
     [{ ...LEAVING, autoTune: 'on', running: 0 }, 'concurrency-level', /\(1\) gives/, /raise concurrency-level/, update('concurrency-level 2')],
     [{ ...LEAVING, autoTune: 'on' }, 'concurrency-level', /\(1\) gives/, /raise concurrency-level/, update('concurrency-level 2')],
-    [{ ...LEAVING, autoTune: 'on', settings: { 'concurrency-level': 80 } }, 'concurrency-level', /auto-tune chooses.*up to concurrency-level \(80\)/, /^If more instances help[^.]*\.$/, null],
+    [{ ...LEAVING, autoTune: 'on', settings: { 'concurrency-level': 80 } }, 'concurrency-level', /auto-tune chooses.*up to concurrency-level \(80\)/, /^If the application can serve[^.]*auto-tune to false\.$/, null],
     [SPLIT, 'split-sessions', /over 2 instances.* 14 requests/, /affinity/, update('max-instances 1')],
     [{ ...SPLIT, settings: { 'min-instances': 2 } }, 'split-sessions', /Socket\.IO/, /affinity/, null],
   ]
@@ -143,6 +145,79 @@ t.test('where more does not help, nothing advises more', async t => {
   }
 })
 
+const ROUTES = ['GET /secret-report', 'POST /secret-search', 'GET /secret-third']
+const CROWD = { inFlight: 60, seconds: 2.44, baseSeconds: 0.0812 }
+
+function holding(evidence: Hold['evidence'], more: CapacityFinding = {}): Changes {
+  const routes = evidence === 'level' || evidence === 'refusals' ? [] : ROUTES
+  const hold = { evidence, routes, atMost: 12, waiting: 9, crowd: CROWD }
+  return { ...STANDING, autoTune: 'on', settings: { 'concurrency-level': 250 }, capacity: { ...more, hold } }
+}
+
+t.test('a hold comes first, with its evidence and the way out', async t => {
+  const atLimit = { settings: { 'concurrency-level': 250, 'max-instances': 2 } }
+  // biome-ignore format: A table is easier to read with one row on each line.
+  const rows: readonly (readonly [Changes, cause: string, reason: RegExp, command: string | null])[] = [
+    [holding('queue'), 'auto-tune', /3 routes to 12 at once, because with 60 at once they took 2\.4 s instead of 81 ms\.$/, null],
+    [holding('queue', { growth: FLAT, ceiling: CEILING }), 'bottleneck', /81 ms\. Instances grew from 4 to 16[^.]*\.$/, null],
+    [holding('stall', { isStalled: true }), 'stalled', /clients left before any answer came\.$/, null],
+    [{ ...holding('level'), wanted: 5 }, 'auto-tune', /an instance at most 12 at once.* scaling up from 2 to 5/, null],
+    [{ ...holding('refusals'), ...atLimit }, 'max-instances', /429 or 503\. The service has reached max-instances \(2\)\.$/, update('max-instances 4')],
+    [{ ...holding('opening'), ...LATE }, 'auto-tune', /raises that limit.* 51 waited/, update('auto-tune false')],
+    [{ ...holding('queue'), ...failing({ status: 90 }, 'instance') }, 'auto-tune', /81 ms\. The application itself answered 90/, null],
+    [{ ...holding('queue'), crash: MEMORY, failures: { broken: 4 } }, 'auto-tune', /81 ms\./, null],
+  ]
+  for (const [changes, cause, reason, command] of rows) {
+    const [first] = findTroubles(serviceWith(changes), CONTEXT)
+    t.match(first?.reason, /^Waiter holds 9 requests back: auto-tune /)
+    t.match(first, { reason, remedy: /set auto-tune to false\.$/ })
+    t.strictSame([first?.cause, first?.command], [cause, command])
+    t.notMatch(JSON.stringify(first), /min-instances|\blogs?\b|raise concurrency-level|secret-/)
+  }
+  const [quota] = findTroubles(serviceWith({ ...holding('level'), obstacle: QUOTA }))
+  t.match(quota, { cause: 'quota', reason: /^Waiter holds 9 requests back.* The quota of bob/ })
+})
+
+t.test('routes are named only on demand, and the sentence is otherwise the same', async t => {
+  const reasonOf = (showsRoutes: boolean) => findTroubles(serviceWith({ ...holding('queue'), showsRoutes }))[0]!.reason
+  const names = ' (GET /secret-report, POST /secret-search and 1 more)'
+  t.equal(reasonOf(true), reasonOf(false).replace('3 routes', `3 routes${names}`))
+})
+
+t.test('a hold of a moment is no trouble, and one that has ended still explains its errors', async t => {
+  const opening = serviceWith(holding('opening'))
+  t.strictSame(findTroubles(opening), [])
+  t.match(describeCalm({ ...opening, isScalingDown: false }), /^Waiter holds 9 requests back.* raises that limit/)
+  const causeOf = (changes: Changes) => findTroubles(serviceWith(changes))[0]?.cause
+  t.equal(causeOf({ ...holding('level'), isQueueStanding: false }), undefined)
+  t.equal(causeOf({ ...holding('opening'), ...LATE, lastRefusal: { healthy: 0 } }), 'queue-timeout-ms')
+  t.equal(causeOf({ ...LATE, autoTune: 'on', lastRefusal: { healthy: 2, isHeld: true } }), 'auto-tune')
+  t.equal(causeOf({ ...holding('queue'), settings: { 'concurrency-level': 6 } }), 'concurrency-level')
+})
+
+t.test('every overload of a token without auto-tune suggests the key', async t => {
+  const crowd = { running: 20, settings: { 'concurrency-level': 10 } }
+  const silent = { requests: 0, errors: 0, refused: 0, medianMs: null, delay: { medianMs: 2_000, p99Ms: 2_000 } }
+  const situations: readonly Changes[] = [
+    STANDING,
+    { ...AT_LIMIT, ...LATE },
+    { ...STANDING, obstacle: QUOTA },
+    { ...crowd, ...failing({ 'response-timeout': 30 }, 'instance') },
+    { ...crowd, ...failing({ 'client-response-timeout': 30 }, 'instance') },
+    { ...crowd, recent: silent },
+    { ...crowd, recent: silent, wanted: 5 },
+  ]
+  const adviceOf = (changes: Changes): string => {
+    const service = serviceWith(changes)
+    return findTroubles(service, CONTEXT)[0]?.remedy ?? describeCalm({ ...service, isScalingDown: false })
+  }
+  for (const situation of situations) {
+    t.match(adviceOf({ ...situation, autoTune: 'possible' }), /set auto-tune/)
+    t.notMatch(adviceOf({ ...situation, autoTune: 'possible', hasAffinity: true }), /auto-tune/)
+    t.notMatch(adviceOf(situation), /auto-tune/)
+  }
+})
+
 t.test('unknown sessions are not blamed on a split with one instance, with affinity, or if they are few', async t => {
   for (const changes of [{ healthy: 1 }, { hasAffinity: true }, { failures: { 'unknown-session': 2 } }])
     t.strictSame(findTroubles(serviceWith({ ...SPLIT, ...changes })), [])
@@ -172,8 +247,8 @@ t.test('a healthy service gets a plain sentence', async t => {
   t.match(describe({ ...crowd, settings: slots, autoTune: 'possible' }), /over a second.* set auto-tune/)
   t.equal(describe({ ...crowd, running: 3 }), '2 instances for 3 requests.', 'a level of 1 cannot be lowered')
   const tuned = { settings: slots, autoTune: 'on' }
-  t.match(describe({ ...crowd, ...tuned, running: 3 }), /queue inside the application.* or lower concurrency-level/)
-  t.match(describe({ ...crowd, ...tuned, settings: { ...slots, 'max-instances': 2 } }), /auto-tune will give/)
+  t.match(describe({ ...crowd, ...tuned, running: 3 }), /queue inside the application\. If so, lower concurrency-level/)
+  t.equal(describe({ ...crowd, ...tuned, settings: { ...slots, 'max-instances': 2 } }), '2 instances for 20 requests.')
   t.equal(describe({ ...crowd, ...tuned, running: 2 }), '2 instances for 2 requests.')
   t.equal(describe({ settings: slots, waiting: 1 }), '2 instances for 3 requests.')
   t.equal(describe({ running: 20, settings: slots }), '2 instances for 20 requests.')

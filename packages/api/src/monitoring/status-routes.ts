@@ -54,7 +54,8 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
         owner === undefined
           ? name !== undefined || overview.isOwn(call.env.requester, row)
           : owner === '*' || owner === row.owner
-      const wanted = (await addPullsToRows(parts, named.filter(isWanted))).sort(compareRows)
+      const visible = named.filter(isWanted).map(row => overview.showTo(call.env.requester, row))
+      const wanted = (await addPullsToRows(parts, visible)).sort(compareRows)
       const [shown, total] = [wanted.slice(0, limit), wanted.length]
       const shared: SharedReads | undefined = shown.length > ROWS_PER_SLICE ? { rows } : undefined
       const complete = async (slice: readonly StatusRow[]) =>
@@ -70,7 +71,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/explain',
       summary: 'Scaling decisions, starts, stops and cold starts of a token or service',
-      description: '`output` is empty unless the caller may inspect the service.',
+      description: '`output` is empty, and no route is named, unless the caller may inspect the service.',
       tag: 'services',
       access: 'user',
       query: { name: text('A token or a service id.') },

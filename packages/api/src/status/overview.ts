@@ -79,6 +79,11 @@ export class Overview {
     )
   }
 
+  /** Returns one of `rows` as this user may see it: those who may read a service's logs get the names of its routes. */
+  showTo(requester: string, row: StatusRow): StatusRow {
+    return this.#table?.showTo(requester, row) ?? row
+  }
+
   explain(name: string, requester: string): Promise<Explanation> {
     return this.inspector.explain(name, requester).catch(error => {
       const isUnreachable = error instanceof WaiterError && error.code === 'WTR_CONTROL_UNREACHABLE'

@@ -3,6 +3,7 @@ import type { Millis, ServiceId } from '@waiter/base'
 import type { KnownToken } from '@waiter/router'
 import { findMissingRequired, type TokenRecord } from '@waiter/services'
 import {
+  hasRouteNames,
   rowOfService,
   rowOfToken,
   type ServiceStatus,
@@ -39,6 +40,8 @@ export class RowTable {
   readonly #expiries = new Map<string, Millis>()
   /** The resolved versions of each token, by its rollout record, which is replaced at every write. */
   readonly #resolved = new WeakMap<object, readonly TokenVersion[]>()
+  /** Computes a row for one user. It lists only rows whose services have route names, which the shared rows omit. */
+  readonly #personal = new Map<string, (requester: string) => StatusRow>()
   /** True if the leader does not know a suspended service. Only the id of each token's service then tells whose it is. */
   #hasUnknownSuspended = false
   #hasAll = false
@@ -61,6 +64,11 @@ export class RowTable {
     const missing = wanted.filter(name => !this.#covered.has(name))
     for (const name of missing) this.markToken(name)
     return missing.length > 0
+  }
+
+  /** Returns a row with the names of routes that this user may see. */
+  showTo(requester: string, row: StatusRow): StatusRow {
+    return this.#personal.get(row.name)?.(requester) ?? row
   }
 
   markToken(token: string): void {
@@ -106,9 +114,13 @@ export class RowTable {
 
   #rowOfService(id: ServiceId): StatusRow | undefined {
     const service = this.services.find(id)
+    this.#personal.delete(id)
     if (service === undefined || service.state === 'idle') return undefined
     const isCovered = service.sources.some(({ token }) => this.#covered.get(token)?.includes(id))
-    return isCovered ? undefined : rowOfService(service)
+    if (isCovered) return undefined
+    if (hasRouteNames(service))
+      this.#personal.set(id, requester => rowOfService(this.#inspector.showServiceTo(requester, service)))
+    return rowOfService(service)
   }
 
   #rowOfToken(token: string): StatusRow | undefined {
@@ -116,6 +128,7 @@ export class RowTable {
     const services = this.services.servicesOf(token)
     for (const { id } of services) this.#markedServices.add(id)
     this.#expiries.delete(token)
+    this.#personal.delete(token)
     if (known === undefined || known.record.deleted === true) {
       this.#covered.delete(token)
       return undefined
@@ -126,6 +139,10 @@ export class RowTable {
     this.#covered.set(token, ids)
     if (Number.isFinite(standing.untilMs)) this.#expiries.set(token, standing.untilMs)
     const variants = services.filter(one => one.state !== 'idle' && !ids.includes(one.id))
+    if (standing.services.some(hasRouteNames))
+      this.#personal.set(token, requester =>
+        rowOfToken(this.#inspector.showTokenTo(requester, standing), variants.length),
+      )
     return rowOfToken(standing, variants.length)
   }
 

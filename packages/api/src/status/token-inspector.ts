@@ -13,8 +13,10 @@ import {
   deploymentOf,
   diagnose,
   type Explanation,
+  hasRouteNames,
   listOperatedServices,
   listVersions,
+  mayInspectRoutes,
   type Occurrence,
   rowOfService,
   rowOfToken,
@@ -126,16 +128,31 @@ export class TokenInspector {
       const [service] = found.details
       if (service === undefined)
         throw new WaiterError(`No token or service is named ${name}`, { code: 'WTR_NO_SUCH_SERVICE', status: 404 })
-      const rendered = this.#render(found, service.status, [name], requester)
-      return { status: rowOfService(service.status), deployment: null, ...rendered }
+      const shown = this.showServiceTo(requester, service.status)
+      return { status: rowOfService(shown), deployment: null, ...this.#render(found, shown, [name], requester) }
     }
     const { standing, ...found } = await this.inspect(name, record, record.owner)
     const current = [standing.chosen.serviceId, standing.latest.serviceId]
+    const shown = this.showTokenTo(requester, standing)
     return {
-      status: rowOfToken(standing),
+      status: rowOfToken(shown),
       deployment: deploymentOf(standing),
-      ...this.#render(found, standing, current, requester),
+      ...this.#render(found, shown, current, requester),
     }
+  }
+
+  /** Lets the findings about a token name the routes of those services whose logs the requester may read. */
+  showTokenTo(requester: string, standing: TokenStanding): TokenStanding {
+    const mayRead = (service: ServiceStatus): boolean =>
+      mayInspectRoutes(requester, service, this.#parts.options.entitlements) ||
+      this.operatedBy(requester, standing).includes(service.id)
+    const readable = standing.services.filter(service => hasRouteNames(service) && mayRead(service))
+    return { ...standing, showsRoutesOf: readable.map(({ id }) => id) }
+  }
+
+  /** Lets the findings about a service name its routes if the requester may inspect it. */
+  showServiceTo(requester: string, service: ServiceStatus): ServiceStatus {
+    return { ...service, showsRoutes: mayInspectRoutes(requester, service, this.#parts.options.entitlements) }
   }
 
   /**

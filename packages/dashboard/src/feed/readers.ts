@@ -13,6 +13,7 @@ export interface Sources {
     refresh(): Promise<void>
     subscribe(listener: (change: RowChange) => void): () => void
     isOwn(requester: string, row: StatusRow): boolean
+    showTo(requester: string, row: StatusRow): StatusRow
     explain(name: string, requester: string): Promise<Explanation>
   }
   /** @param baseUrl the URL at which the viewer reaches this router */
@@ -71,10 +72,16 @@ function openList(view: ListView, { overview }: Sources, index: RowIndex): Reade
     row => (isFound(row.name) || isFound(row.owner)) && (requester === undefined || overview.isOwn(requester, row)),
   )
   return {
-    read: () =>
-      overview.isInformed
-        ? { ...listPage(selection.cells, view), plotted: choosePlotted(selection.cells, overview.rows.size) }
-        : {},
+    read: () => {
+      if (!overview.isInformed) return {}
+      const { listing, rows } = listPage(selection.cells, view)
+      return {
+        listing,
+        // All viewers share the list of all services, so it names no routes.
+        rows: requester === undefined ? rows : rows.map(row => overview.showTo(requester, row)),
+        plotted: choosePlotted(selection.cells, overview.rows.size),
+      }
+    },
     close: () => index.release(selection),
   }
 }
@@ -86,7 +93,8 @@ function openService({ name, requester, baseUrl }: ServiceView, { overview, setu
     read: async views => {
       const row = overview.rows.get(name)
       const isRecent = ++age < Math.min(views, EXPLANATION_READS_MAX)
-      if (isRecent && row !== undefined && EXPLAINED.every(key => row[key] === explained?.[key])) return { status: row }
+      if (isRecent && row !== undefined && EXPLAINED.every(key => row[key] === explained?.[key]))
+        return { status: overview.showTo(requester, row) }
       age = Number.POSITIVE_INFINITY
       const { status, ...explanation } = await overview.explain(name, requester)
       explained = status

@@ -57,7 +57,7 @@ export function supplyOf(service: ManagedService): Supply {
     starts.problem === null
       ? obstacles.findTrouble(service.lacksInstances, starts)?.fault
       : obstacles.explainProblem(starts.problem, starts.problemKind)
-  return obstacle === undefined ? { healthy } : { healthy, obstacle }
+  return { healthy, ...(obstacle && { obstacle }), ...(service.capacity?.finding.hold && { isHeld: true }) }
 }
 
 function describeAutoTune({ scaler, definition }: ManagedService): LeaderFacts['autoTune'] {

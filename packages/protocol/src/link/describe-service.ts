@@ -3,6 +3,7 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import {
   describeCalm,
   doInstancesFail,
+  envOwnersOf,
   type Fault,
   findTroubles,
   QUOTED_SETTINGS,
@@ -81,6 +82,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     ...(symptom !== undefined && { symptom }),
     ...(otherPort !== undefined && { otherPort }),
     ...(trouble && { facts: condition.facts }),
+    ...(trouble && known.capacity?.hold?.routes.length ? { envOwners: envOwnersOf(definition.effective) } : {}),
     ...(summary.isStale && !summary.isOnTheFly && { isSuperseded: true }),
     ...(summary.awaitsJob && { awaitsJob: true }),
     isCrashing: Number(problem?.details['failed-instances']) > 0,

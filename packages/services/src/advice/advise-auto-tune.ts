@@ -14,6 +14,8 @@ const SLOW_MS_MIN = 200
 export function adviseAutoTune({ effective, description, record, config, day }: AdviceInput): Change | undefined {
   const policy = effective['scaling-policy'] ?? chooseUnsetPolicy(description, [record], config)
   if (effective['auto-tune'] !== undefined || policy !== 'adaptive') return undefined
+  // The requests of a session need all slots of their instance, so the key would limit nothing.
+  if (effective.affinity !== undefined) return undefined
   const steps = listSteps(day).filter(step => step['p50-ms'] > 0 && step['instance-seconds'] > 0)
   const quiet = steps.filter(step => crowdOf([step]) <= 1)
   if (sumOf(quiet, 'requests') < QUIET_REQUESTS_MIN) return undefined

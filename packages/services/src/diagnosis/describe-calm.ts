@@ -1,6 +1,8 @@
 import { countOf } from '@waiter/base'
 import { limitOfCapacity } from './capacity-finding.ts'
+import { areInstancesShared, mayBeTuned } from './capacity-troubles.ts'
 import type { ServiceCondition } from './facts.ts'
+import { describeHold, holdOf } from './hold-troubles.ts'
 import { describeHeldStarts, quote, sentences } from './trouble.ts'
 
 /** Requests that share an instance, and have a longer median than this, may be waiting inside it. */
@@ -19,8 +21,17 @@ export function describeCalm(service: CalmService): string {
   const load = running + waiting
   const instances = countOf(healthy, 'instance')
   const lead = load > 0 ? `${instances} for ${countOf(load, 'request')}` : `${instances}, and no request is running`
-  if (wanted > healthy) return sentences(`${lead}; scaling up to ${wanted}.`, describeHeldStarts(service))
   const remedy = isCrowded(service) && adviseOnCrowd(service)
+  const held = holdOf(service)
+  const limit = held && describeHold(held, service)
+  if (wanted > healthy)
+    return sentences(
+      limit,
+      `${lead}; scaling up to ${wanted}.`,
+      describeHeldStarts(service),
+      remedy && mayBeTuned(service) && `Most take over a second. If they queue inside the application, ${remedy}.`,
+    )
+  if (limit !== undefined) return `${limit} ${lead}.`
   if (remedy)
     return sentences(
       `${lead}, and most take over a second. They may queue inside the application. If so, ${remedy}.`,
@@ -37,19 +48,16 @@ export function describeCalm(service: CalmService): string {
 }
 
 /** Slow requests may be intended, so a crowd is not a finding. */
-function isCrowded({ healthy, running, recent, facts }: ServiceCondition): boolean {
-  // The running requests include those of instances that are stopping.
-  return facts.settings['concurrency-level'] > 1 && running > healthy && (recent?.medianMs ?? 0) > SLOW_MS
+function isCrowded(service: ServiceCondition): boolean {
+  const { recent } = service
+  // If every client leaves before its answer, only their delay is known.
+  return areInstancesShared(service) && (recent?.medianMs ?? recent?.delay?.medianMs ?? 0) > SLOW_MS
 }
 
 function adviseOnCrowd(service: ServiceCondition): string | false {
-  const { autoTune, capacity, settings } = service.facts
+  if (mayBeTuned(service)) return 'set auto-tune, so that Waiter finds how many to send'
+  const { capacity, settings } = service.facts
   const mayGrow = service.healthy < settings['max-instances'] && settings['single-instance'] !== true
-  const lower = mayGrow && limitOfCapacity(capacity) === undefined && `lower ${quote(service, 'concurrency-level')}`
-  if (autoTune === 'on')
-    return lower
-      ? `wait for auto-tune to find that out, or ${lower}`
-      : 'auto-tune will give each instance fewer at a time'
-  if (autoTune === 'possible') return 'set auto-tune, so that Waiter finds how many to send'
-  return lower && `${lower}, so that more instances start`
+  const mayHelp = mayGrow && limitOfCapacity(capacity) === undefined
+  return mayHelp && `lower ${quote(service, 'concurrency-level')}, so that more instances start`
 }

@@ -31,6 +31,8 @@ export interface Supply {
   readonly healthy: number
   /** The reason why the first or further instances do not start. */
   readonly obstacle?: Fault | undefined
+  /** Set if `auto-tune` keeps requests waiting. */
+  readonly isHeld?: true
 }
 
 /** The parameters that findings quote. */
@@ -59,7 +61,7 @@ export interface TroubleFacts {
   /** True if the queue has not been empty for several seconds. */
   readonly isQueueStanding?: boolean | undefined
   readonly obstacle?: Fault | undefined
-  /** Only the policy `adaptive` measures it. */
+  /** Only `auto-tune` measures it. A leader of release 0.4.0 does so without the key too, and reports no `hold`. */
   readonly capacity?: CapacityFinding | undefined
   /** Absent if the service has turned `auto-tune` off, or its policy does not support the key. */
   readonly autoTune?: 'on' | 'possible' | undefined
@@ -97,6 +99,8 @@ export interface ServiceCondition {
   readonly waiting: number
   readonly recent: RecentTraffic | null
   readonly facts: TroubleFacts
+  /** Set only for an answer to a user who may read the service's logs. Otherwise, no sentence names a route. */
+  readonly showsRoutes?: boolean | undefined
 }
 
 /** The token through which a service is looked at. The leader describes services without one. */

@@ -1,5 +1,5 @@
 import { countOf } from '@waiter/base'
-import { explainCapacity } from './capacity-troubles.ts'
+import { explainCapacity, withAutoTune } from './capacity-troubles.ts'
 import type { ServiceCondition, TokenContext } from './facts.ts'
 import { explainFault, isLackOfRoom } from './faults.ts'
 import {
@@ -8,10 +8,11 @@ import {
   explainFullInstances,
   explainSessions,
   type Queueing,
+  withQueueing,
 } from './queue-troubles.ts'
 import { explainResponses } from './response-troubles.ts'
 import { explainSplitSessions } from './split-sessions.ts'
-import { areMany, logsCommand, type Patient, sentences, type Trouble } from './trouble.ts'
+import { areMany, type Finding, logsCommand, type Patient, sentences, type Trouble } from './trouble.ts'
 
 /** Finds the causes for which the requests of one service wait or fail, the most important first. */
 export function findTroubles(service: ServiceCondition, context?: TokenContext): readonly Trouble[] {
@@ -21,15 +22,26 @@ export function findTroubles(service: ServiceCondition, context?: TokenContext):
   const losses = [explainLostHosts(patient), explainCrash(patient), explainUnhealthy(patient)].filter(
     one => one !== undefined,
   )
+  const supply = explainSupply(patient, queueing, losses)
   const troubles = [
-    ...explainSupply(patient, queueing, losses),
+    ...supply,
     explainSessions(patient),
     explainSick(patient),
     explainSplitSessions(patient),
     ...explainResponses(patient, facts.crash === undefined ? [] : ['broken', 'connect']),
     explainLostPlatform(patient),
   ].filter(one => one !== undefined)
-  return troubles.sort((a, b) => Number(b.isUrgent) - Number(a.isUrgent) || b.weight - a.weight)
+  troubles.sort((a, b) => Number(b.isUrgent) - Number(a.isUrgent) || b.weight - a.weight)
+  const held = queueing.hold && supply.find(one => one !== undefined && !losses.includes(one))
+  return held === undefined ? troubles : putFirst(held, troubles)
+}
+
+/** A row shows only the first trouble, so that one also tells of the trouble that it has displaced. */
+function putFirst(held: Trouble, troubles: readonly Trouble[]): readonly Trouble[] {
+  const [displaced] = troubles
+  if (displaced === undefined || displaced === held) return troubles
+  const reason = sentences(held.reason, displaced.isUrgent && displaced.reason)
+  return [{ ...held, reason, isUrgent: displaced.isUrgent }, ...troubles.filter(one => one !== held)]
 }
 
 /** Gives the queue's effects to the one cause that explains them best, and returns it with the losses of instances. */
@@ -39,21 +51,23 @@ function explainSupply(
   losses: readonly Trouble[],
 ): readonly (Trouble | undefined)[] {
   const { obstacle, isHopeless, isQueueStanding } = patient.facts
-  const { supply, text, weight, hasManyErrors } = queueing
-  const withEffects = (trouble: Trouble): Trouble => ({
-    ...trouble,
-    reason: sentences(trouble.reason, text),
-    weight: trouble.weight + weight,
-  })
+  const { supply, text, weight, hasManyErrors, isLasting } = queueing
+  const withEffects = (trouble: Trouble): Trouble =>
+    withQueueing({ ...trouble, weight: trouble.weight + weight }, patient, queueing)
   // Room for further instances would be of no use to a service that they do not help.
   const lack = obstacle ?? supply.obstacle
-  const capacity = supply.healthy > 0 && lack && isLackOfRoom(lack) ? explainCapacity(patient) : undefined
+  const isFull = supply.healthy > 0 && lack !== undefined && isLackOfRoom(lack)
+  const tuned = (finding: Finding): Finding => (isFull ? withAutoTune(patient, finding, isLasting) : finding)
+  const capacity = isFull ? explainCapacity(patient) : undefined
   if (capacity !== undefined)
-    return [withEffects({ ...capacity, isUrgent: hasManyErrors || isQueueStanding === true, weight: 0 }), ...losses]
+    return [
+      withEffects({ ...tuned(capacity), isUrgent: hasManyErrors || isQueueStanding === true, weight: 0 }),
+      ...losses,
+    ]
   if (obstacle !== undefined) {
     const finding = explainFault(obstacle, patient)
     if (isHopeless) return [{ ...finding, isUrgent: true, weight: Number.MAX_SAFE_INTEGER }, ...losses]
-    return [withEffects({ ...finding, isUrgent: true, weight: 0 }), ...losses]
+    return [withEffects({ ...tuned(finding), isUrgent: true, weight: 0 }), ...losses]
   }
   if (supply.obstacle !== undefined) {
     const finding = explainFault(supply.obstacle, patient)

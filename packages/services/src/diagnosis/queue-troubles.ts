@@ -3,6 +3,7 @@ import { countOf } from '@waiter/base'
 import { describeGrowth, explainCapacity, withAutoTune } from './capacity-troubles.ts'
 import type { Supply } from './facts.ts'
 import { explainFault } from './faults.ts'
+import { adviseOnHold, describeHold, type Hold, holdOf, isOfInstances, WAY_OUT } from './hold-troubles.ts'
 import {
   areMany,
   areNotable,
@@ -36,6 +37,8 @@ export interface Queueing {
   readonly weight: number
   /** The supply that the effects stem from: the present one while requests wait. */
   readonly supply: Supply
+  /** The limit of `auto-tune` that the effects stem from. */
+  readonly hold: Hold | undefined
 }
 
 export function examineQueue(patient: Patient): Queueing {
@@ -44,15 +47,23 @@ export function examineQueue(patient: Patient): Queueing {
   const refused = Math.max(0, (recent?.refused ?? 0) - pinned)
   const [lost, total] = [refused + left, (recent?.requests ?? 0) + left]
   const hasErrors = areNotable(lost, total)
+  const present = holdOf(patient)
+  // A limit that is still opening holds for a moment. The queue of a cold start has stood and lost requests before that.
+  const isMoment = present?.evidence === 'opening' && !(hasErrors && facts.lastRefusal?.healthy !== 0)
+  const hold = isMoment ? undefined : present
   return {
+    hold,
     text: sentences(
-      waiting > 0 && `${countOf(waiting, 'request')} ${waiting === 1 ? 'waits' : 'wait'}.`,
+      waiting > 0 &&
+        hold?.waiting !== waiting &&
+        !isMoment &&
+        `${countOf(waiting, 'request')} ${waiting === 1 ? 'waits' : 'wait'}.`,
       hasErrors && `Of ${countOf(total, 'request')} in the last minute, ${describeLosses(patient, refused)}.`,
     ),
-    isLasting: hasErrors || facts.isQueueStanding === true,
+    isLasting: hasErrors || (facts.isQueueStanding === true && !isMoment),
     hasManyErrors: areMany(lost, total),
     weight: lost + waiting,
-    supply: (waiting === 0 && hasErrors && facts.lastRefusal) || { healthy, obstacle: facts.obstacle },
+    supply: ((waiting === 0 || isMoment) && hasErrors && facts.lastRefusal) || { healthy, obstacle: facts.obstacle },
   }
 }
 
@@ -71,20 +82,48 @@ function describeLosses(patient: Patient, refused: number): string {
 
 /** Explains queueing at healthy instances that no obstacle keeps from growing in number. */
 export function explainFullInstances(patient: Patient, queueing: Queueing): Trouble | undefined {
-  const { text, isLasting, hasManyErrors, weight, supply } = queueing
+  const { text, isLasting, hasManyErrors, weight, supply, hold } = queueing
   const isAtLimit = supply.healthy >= patient.facts.settings['max-instances']
-  if (text === '' || !(isAtLimit || isLasting)) return undefined
+  const limitsRoutes = hold !== undefined && !isOfInstances(hold)
+  if ((text === '' && hold === undefined) || !(isAtLimit || isLasting || limitsRoutes)) return undefined
   const capacity = explainCapacity(patient)
-  const finding = capacity ?? withAutoTune(patient, isAtLimit ? explainLimit(patient) : explainLag(patient))
+  const finding = withAutoTune(patient, capacity ?? explainWait(patient, queueing, isAtLimit), isLasting)
   // A queue at a limit does not go away by itself, whereas one that waits for more instances does.
-  const isUrgent = hasManyErrors || ((isAtLimit || capacity !== undefined) && patient.facts.isQueueStanding === true)
-  return { ...finding, reason: sentences(finding.reason, text), isUrgent, weight }
+  const isStuck = isAtLimit || capacity !== undefined || limitsRoutes
+  const isUrgent = hasManyErrors || (isStuck && patient.facts.isQueueStanding === true)
+  return withQueueing({ ...finding, isUrgent, weight }, patient, queueing)
+}
+
+/** Completes the reason for a queue: a hold of `auto-tune` comes first, and the effects on requests last. */
+export function withQueueing(trouble: Trouble, patient: Patient, { hold, text }: Queueing): Trouble {
+  return { ...trouble, reason: sentences(hold && describeHold(hold, patient), trouble.reason, text) }
+}
+
+function explainWait(patient: Patient, { hold, supply }: Queueing, isAtLimit: boolean): Finding {
+  if (isAtLimit && hold?.evidence !== 'opening') return explainLimit(patient)
+  if (hold !== undefined)
+    return { cause: 'auto-tune', reason: describeScaling(patient), ...adviseOnHold(hold, patient) }
+  if (supply.isHeld)
+    return {
+      cause: 'auto-tune',
+      reason: 'Waiter held requests back because of auto-tune.',
+      remedy: WAY_OUT,
+      command: null,
+    }
+  return explainLag(patient)
 }
 
 /** Returns true if Waiter itself gives instances fewer requests than `concurrency-level`, so that raising it is useless. */
-function isLevelLearned({ running, healthy, facts }: Patient): boolean {
+function isLevelLearned(patient: Patient): boolean {
+  const { running, healthy, facts } = patient
   const level = facts.settings['concurrency-level']
-  return facts.autoTune === 'on' && level > 1 && running < healthy * level
+  const isTuned = facts.autoTune === 'on' && facts.hasAffinity !== true
+  return holdOf(patient) !== undefined || (isTuned && level > 1 && running < healthy * level)
+}
+
+function describeScaling(patient: Patient): string {
+  const { healthy, wanted } = patient
+  return sentences(wanted > healthy && `It is scaling up from ${healthy} to ${wanted}.`, describeHeldStarts(patient))
 }
 
 function describeSlots(patient: Patient): string {
@@ -104,11 +143,13 @@ function describeStartTime({ facts: { startSeconds = 0 } }: Patient): string | f
 
 function explainLimit(patient: Patient): Finding {
   const { settings, capacity: { growth } = {} } = patient.facts
-  const patience = adviseOnQueue(patient)?.remedy
+  const isHeld = holdOf(patient) !== undefined
+  const patience = isHeld ? WAY_OUT : adviseOnQueue(patient)?.remedy
+  const slots = isHeld ? '' : `, and ${describeSlots(patient)}`
   if (settings['single-instance'] === true)
     return {
       cause: 'concurrency-level',
-      reason: `single-instance allows only one instance, and ${describeSlots(patient)}.`,
+      reason: `single-instance allows only one instance${slots}.`,
       ...raiseConcurrency(patient, sentences('Make requests faster.', patience)),
     }
   const raise = growth?.hasHelped
@@ -118,7 +159,7 @@ function explainLimit(patient: Patient): Finding {
   return {
     cause: 'max-instances',
     reason: sentences(
-      `The service has reached ${quote(patient, 'max-instances')}, and ${describeSlots(patient)}.`,
+      `The service has reached ${quote(patient, 'max-instances')}${slots}.`,
       growth && describeGrowth(growth),
     ),
     ...changing(patient, 'max-instances', Math.min(INSTANCES_MAX, 2 * settings['max-instances']), remedy),
@@ -126,16 +167,17 @@ function explainLimit(patient: Patient): Finding {
 }
 
 function explainLag(patient: Patient): Finding {
-  const { healthy, wanted, facts } = patient
+  const { waiting, facts } = patient
   const reason = sentences(
     `Requests come faster than instances start, and ${describeSlots(patient)}.`,
     describeStartTime(patient),
-    wanted > healthy && `It is scaling up from ${healthy} to ${wanted}.`,
-    describeHeldStarts(patient),
+    describeScaling(patient),
   )
-  const keepReady = facts.capacity?.growth?.hasHelped
+  const forBursts = facts.capacity?.growth?.hasHelped
     ? 'To have instances ready for bursts, raise min-instances.'
     : 'If more instances help, min-instances keeps them ready for bursts.'
+  // Requests that wait beside free slots are held by Waiter, even if the leader gives no evidence.
+  const keepReady = waiting > 0 && isLevelLearned(patient) ? WAY_OUT : forBursts
   const queue = adviseOnQueue(patient, sentences(!isLevelLearned(patient) && RAISE_CONCURRENCY, keepReady))
   return { reason, ...(queue ?? { cause: 'concurrency-level', ...raiseConcurrency(patient, keepReady) }) }
 }

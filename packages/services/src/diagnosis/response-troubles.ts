@@ -1,6 +1,7 @@
 // Explains requests that reached an instance, or had its slot, and then failed.
 import { countOf } from '@waiter/base'
 import type { FailureKind } from '../versions/failure-kinds.ts'
+import { withAutoTuneForCrowd } from './capacity-troubles.ts'
 import {
   areMany,
   areNotable,
@@ -26,15 +27,19 @@ const EXPLANATIONS = {
     command: logsCommand(patient),
   }),
   'response-timeout': (share, patient) =>
-    explainTimeout(patient, 'socket-timeout-ms', `Instances did not answer ${share} within`),
+    withAutoTuneForCrowd(
+      patient,
+      explainTimeout(patient, 'socket-timeout-ms', `Instances did not answer ${share} within`),
+    ),
   'stream-timeout': (share, patient) =>
     explainTimeout(patient, 'streaming-timeout-ms', `Instances stalled in the body of ${share} for longer than`),
-  'client-response-timeout': (share, patient) => ({
-    cause: 'client-timeout',
-    reason: `Instances did not answer ${share} within the time that the request's own header allows.`,
-    remedy: 'Clients must raise x-waiter-timeout or x-waiter-total-timeout, or the application must answer faster.',
-    command: logsCommand(patient),
-  }),
+  'client-response-timeout': (share, patient) =>
+    withAutoTuneForCrowd(patient, {
+      cause: 'client-timeout',
+      reason: `Instances did not answer ${share} within the time that the request's own header allows.`,
+      remedy: 'Clients must raise x-waiter-timeout or x-waiter-total-timeout, or the application must answer faster.',
+      command: logsCommand(patient),
+    }),
   broken: (share, patient) => ({
     cause: 'broken-responses',
     reason: `Instances closed the connection, or sent an invalid response, for ${share}.`,

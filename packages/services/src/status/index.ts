@@ -1,6 +1,7 @@
 /** Builds status reports by joining tokens with the leader's state of their services. */
 
 export type { Finding } from '../diagnosis/trouble.ts'
+export { planRun, type RunPlan, refuseRun } from '../tasks/plan-run.ts'
 export { writesOf } from '../versions/former-versions.ts'
 export type * from './answers.ts'
 export type * from './certificate-status.ts'
@@ -17,6 +18,7 @@ export {
 } from './history-axis.ts'
 export { listOperatedServices } from './operated-services.ts'
 export { planSuccession } from './plan-succession.ts'
+export { hasRouteNames, mayInspectRoutes } from './route-access.ts'
 export { compareRows, historyOf, rowOfService, rowOfToken } from './rows.ts'
 export { describeSchedule, type ScheduleStatus } from './schedule-status.ts'
 export type * from './service-status.ts'
@@ -31,4 +33,3 @@ export {
 } from './token-versions.ts'
 export { describeTrafficElsewhere } from './traffic-elsewhere.ts'
 export type * from './usage-history.ts'
-export { planRun, type RunPlan, refuseRun } from '../tasks/plan-run.ts'

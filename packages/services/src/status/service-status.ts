@@ -41,6 +41,10 @@ export interface ServiceStatus {
   readonly otherPort?: number | undefined
   /** Present while the service has trouble. Leaders of earlier releases omit it. */
   readonly facts?: TroubleFacts | undefined
+  /** The other users whose variables the service has. Present only if `facts` names routes, to decide who sees them. */
+  readonly envOwners?: readonly string[] | undefined
+  /** Never sent. A router sets it on a copy, for an answer to a user who may read the service's logs. */
+  readonly showsRoutes?: boolean | undefined
   /** True if only tokens have led to the service, and none does any more. */
   readonly isSuperseded?: true | undefined
   /** True while a single instance serves on for its job, of this service or of the version that it replaces. */

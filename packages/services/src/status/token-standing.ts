@@ -45,6 +45,8 @@ export interface TokenStanding {
   readonly versions: readonly VersionStanding[]
   /** The services of the versions, and then the superseded ones that have left the token's history. */
   readonly services: readonly ServiceStatus[]
+  /** The services whose routes may be named. Set only on a copy, for an answer to a user who may read their logs. */
+  readonly showsRoutesOf?: readonly ServiceId[] | undefined
   readonly latest: VersionStanding
   /** The version that gets the requests. */
   readonly chosen: VersionStanding

@@ -17,9 +17,13 @@ export function troublesOf(service: ServiceStatus, context?: TokenContext): read
 
 /** Finds the troubles of one version of a token, with remedies that name the token. */
 export function troublesOfVersion(
-  { token, record, latest, timeouts, justRaised }: TokenStanding,
+  { token, record, latest, timeouts, justRaised, showsRoutesOf }: TokenStanding,
   { service, serviceId }: VersionStanding,
 ): readonly Trouble[] {
   const isUpdatable = serviceId === latest.serviceId && record['kubernetes-object'] === undefined
-  return service === undefined ? [] : troublesOf(service, { token, isUpdatable, timeouts, justRaised })
+  if (service === undefined) return []
+  return troublesOf(
+    { ...service, showsRoutes: showsRoutesOf?.includes(service.id) },
+    { token, isUpdatable, timeouts, justRaised },
+  )
 }
