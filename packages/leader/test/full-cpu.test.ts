@@ -18,7 +18,7 @@ function observe(obstacles: object, snapshot: object) {
   return seen[0]
 }
 
-t.test('H14 full cores count unless an instance is being replaced', async t => {
+t.test('H13 full cores count unless an instance is being replaced', async t => {
   t.equal(observe({ filledCores: 2 }, {}).filledCores, 2)
   t.equal(observe({ filledCores: 2 }, { expiredHealthy: 1 }).filledCores, 0)
   t.equal(observe({ filledCores: 2 }, { expiredUnhealthy: 1 }).filledCores, 0)

@@ -5,14 +5,16 @@ const PAUSE_SECONDS_MAX = 160
 export class Backoff {
   dueAt = 0
   readonly #firstSeconds: number
+  readonly #mostSeconds: number
   #count = 0
 
-  constructor(firstSeconds: number) {
+  constructor(firstSeconds: number, mostSeconds: number = PAUSE_SECONDS_MAX) {
+    this.#mostSeconds = mostSeconds
     this.#firstSeconds = firstSeconds
   }
 
   postpone(now: number): void {
-    this.dueAt = now + Math.min(PAUSE_SECONDS_MAX, this.#firstSeconds * 2 ** this.#count)
+    this.dueAt = now + Math.min(this.#mostSeconds, this.#firstSeconds * 2 ** this.#count)
     this.#count += 1
   }
 

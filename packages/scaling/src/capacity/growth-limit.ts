@@ -1,4 +1,4 @@
-/** Decides how many instances a service may have now (rules H10 and H13). */
+/** Decides how many instances a service may have now (rules H10, H13 and H14). */
 import type { ScaleSpec } from '../scaling-policy.ts'
 import { BACKLOG_SECONDS, type InstanceTrials, STEP_FACTORS } from './instance-trials.ts'
 import type { Level } from './level.ts'

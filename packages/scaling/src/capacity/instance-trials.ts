@@ -5,16 +5,18 @@ import type { Level } from './level.ts'
 import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
 import { Rate } from './rate.ts'
-import { sumOf } from './route-history.ts'
+import { longestBaseOf, sumOf } from './route-history.ts'
 import type { Sample } from './sample.ts'
-import { usualInFlightOf } from './steering.ts'
+import { type Steering, usualInFlightOf } from './steering.ts'
 import { Trial, type TrialVerdict } from './trial.ts'
-import { MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+import { HEADROOM, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** A step multiplies the instances by the first factor at most, which `workers` needs. After a failure, it takes the second. */
 export const STEP_FACTORS = { most: 4, least: 1.5 } as const
 /** Instances are planned to work off a queue in this time. A shorter one costs `full-database` starts that do not help. */
 export const BACKLOG_SECONDS = 4
+/** A trial that keeps this share of the throughput shows that a queue does no harm, as in `cpu-and-wait`. */
+const BEARING_GAIN = 0.9
 
 export class InstanceTrials {
   trial: Trial | undefined
@@ -43,35 +45,41 @@ export class InstanceTrials {
       this.#used = Math.max(1, Math.round(inFlight / Math.max(1, fullest)))
     const verdict = this.trial?.observe(seen, limiter)
     if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, limiter, level, now)
-    else if (this.trial !== undefined) return
-    else if (limiter.isStalled) this.#begin('stall', seen, limiter, level, now)
-    if (verdict !== undefined || steering === undefined || completed === undefined) return
-
-    const admitted = limiter.limit + inFlight - sumOf(routes, ({ work }) => work.inFlight)
-    if (this.finding?.hasHelped && steering.isFull && SLOW * admitted < level.value * healthy)
-      level.learn(admitted / healthy, now)
+    if (verdict !== undefined || this.trial !== undefined) return
+    if (limiter.isStalled) this.#begin('stall', seen, limiter, level, now)
+    if (steering === undefined) return
+    // A deep queue behind the router takes long to drain, and its clients are leaving meanwhile.
+    const isLosing = this.#left.perSecond > 1 || routes.some(route => route.isLosing)
+    if (limiter.last !== undefined && limiter.unmeasuredSeconds > MOMENT_SECONDS && isLosing)
+      this.#begin(limiter.last, seen, limiter, level, now)
+    if (completed === undefined) return
     const isByLevel = inFlight >= PACE * level.value * healthy
     if (isByLevel) this.#used = healthy
-    // Throughput that has fallen in a crowd says too little about what the old instances can give.
-    const isFair = completed.work * (1 + 1.5 / Math.sqrt(completed.answers)) > PACE * limiter.bestWork
-    const isDue = isByLevel
-      ? completed.slowdown < SLOW || steering.isFull
-      : isFair && (steering.isFull || !steering.isProven)
-    if (isDue) this.#begin(completed, seen, limiter, level, now)
+    if (isDue(completed, steering, limiter.bestWork, isByLevel)) this.#begin(completed, seen, limiter, level, now)
   }
 
   #begin(last: Sample | 'stall', seen: Observation, limiter: Limiter, level: Level, now: number): void {
     if (now < this.#pauses.dueAt || seen.filledCores > 0) return
-    const { routes } = limiter
+    const { routes, steering } = limiter
     const from = Math.min(seen.healthy, this.#used)
     const to = last === 'stall' ? from + 1 : Math.ceil(from * this.#chooseFactor(last, limiter))
     if (to <= from) return
     const ofOthers = seen.outstanding - seen.waiting - sumOf(routes, ({ work }) => work.inFlight)
     const others = Math.max(0, Math.min(ofOthers, ...routes.map(route => route.usualOthers)))
-    const each = Math.max(1, last === 'stall' ? usualInFlightOf(routes) : limiter.limit) / from
+    const byKnee = steering?.isProven && steering.isFull ? HEADROOM * steering.knee : NONE
+    const each = Math.max(1, last === 'stall' ? usualInFlightOf(routes) : Math.min(limiter.limit, byKnee)) / from
     const before =
       last === 'stall' ? last : { throughput: last.throughput, work: Math.max(last.work, limiter.bestWork) }
-    this.trial = new Trial({ from, to, each, others, before, knownLevel: level.value })
+    // A stall says nothing against a level that the instances have worked with.
+    const isAtLevel = last === 'stall' && from > 1 && seen.fullest >= seen.concurrencyLevel
+    this.trial = new Trial({
+      from,
+      to,
+      each,
+      others,
+      before,
+      knownLevel: isAtLevel ? seen.concurrencyLevel : level.value,
+    })
     this.atMost = to
   }
 
@@ -88,14 +96,14 @@ export class InstanceTrials {
     const offered = sumOf(routes, route =>
       route.base === undefined ? 0 : route.arrivals.perSecond * route.baseSeconds,
     )
-    const needed = 1.1 * Math.max(offered / work, (arrivals + backlog) / throughput)
+    const needed = 1.1 * Math.max(offered / longestBaseOf(routes) / work, (arrivals + backlog) / throughput)
     if (!isShort || !(needed > 1.1)) return 1
     return Math.max(STEP_FACTORS.least, Math.min(needed, this.finding?.hasHelped === false ? 0 : STEP_FACTORS.most))
   }
 
   #apply(
     trial: Trial,
-    { hasHelped, useful, sample }: TrialVerdict,
+    { hasHelped, isSure, useful, gain, sample }: TrialVerdict,
     seen: Observation,
     limiter: Limiter,
     level: Level,
@@ -115,10 +123,20 @@ export class InstanceTrials {
     this.atMost = useful
     if (hasGrown) this.#pauses.reset()
     if (!hasHelped) this.#pauses.postpone(now)
-    // A stall may also have ended by itself.
-    if (hasGrown) level.learn(trial.level, now, trial.isStall && level.value === NONE)
+    // The new instances may not have been warm yet.
+    if (!hasHelped && hasGrown && trial.filledCores === 0) this.#pauses.dueAt = now + MOMENT_SECONDS
+    if (hasGrown && (isSure || level.value === NONE)) level.learn(trial.level, now, !isSure)
     const inFlight = hasHelped ? Math.min(sample.inFlight, trial.level * useful) : 0
     limiter.resume(hasGrown ? Math.max(trial.each * useful, inFlight) : limiter.limit, hasGrown)
-    if (hasHelped && !trial.isStall) this.#begin(sample, seen, limiter, level, now)
+    if (limiter.steering !== undefined) limiter.steering.bearsQueue = !hasHelped && gain > BEARING_GAIN
+    if (hasHelped && isSure) this.#begin(sample, seen, limiter, level, now)
   }
+}
+
+/** Returns true if a trial can be compared with this sample. @param isByLevel true if all instances are at their level */
+function isDue(sample: Sample, { isFull, isProven }: Steering, bestWork: number, isByLevel: boolean): boolean {
+  if (isByLevel) return sample.slowdown < SLOW || isFull
+  // Throughput that has fallen in a crowd says too little about what the old instances can give.
+  const isFair = sample.isLasting || sample.work * (1 + 1.5 / Math.sqrt(sample.answers)) > PACE * bestWork
+  return isFair && (isFull || !isProven)
 }

@@ -34,6 +34,12 @@ export class Knee {
     )
   }
 
+  /** Gives this share of the chances back to all candidates. */
+  doubt(share: number): void {
+    for (const [index, knee] of KNEES.entries())
+      this.#chances[index]! += share * (evenChanceOf(knee) - this.#chances[index]!)
+  }
+
   /** Returns the knee below which the true one lies with this chance. It may be infinite. */
   quantile(chance: number): number {
     let sum = 0
@@ -45,8 +51,7 @@ export class Knee {
   }
 
   /**
-   * Takes a sample, and returns the factor by which the base latency has probably changed. The next `slowdown` must be
-   * relative to that new base.
+   * Takes a sample, and returns the factor by which the base latency has probably changed.
    *
    * @param error the standard error of the logarithm of `slowdown`
    * @param jumps the multiple of the usual chance that the base has jumped
@@ -68,13 +73,16 @@ export class Knee {
       this.#variances[index] = gain * noise + stayed * (1 - stayed) * ((noise / spread) * surprise) ** 2
       return fit * this.#chances[index]!
     })
-    const [sum, doubt] = [fits.reduce((a, b) => a + b), Math.min(1, DOUBT_PER_SECOND * seconds)]
-    for (const [index, knee] of KNEES.entries())
-      this.#chances[index] = ((1 - doubt) * fits[index]!) / sum + doubt * evenChanceOf(knee)
-    const base = this.#bases[KNEES.indexOf(this.quantile(0.5))]!
-    for (const index of KNEES.keys()) this.#bases[index]! -= base
+    const sum = fits.reduce((a, b) => a + b)
+    for (const [index, fit] of fits.entries()) this.#chances[index] = fit / sum
+    this.doubt(Math.min(1, DOUBT_PER_SECOND * seconds))
     this.#inFlight = inFlight
-    return Math.exp(base)
+    return Math.exp(this.#bases[KNEES.indexOf(this.quantile(0.5))]!)
+  }
+
+  /** Follows a change of the base latency by this factor. */
+  rebase(factor: number): void {
+    for (const index of KNEES.keys()) this.#bases[index]! -= Math.log(factor)
   }
 }
 

@@ -7,7 +7,7 @@ import { FIRST_LIMIT, Limiter } from './limiter.ts'
 import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
 import { RouteHistory, sumOf } from './route-history.ts'
-import { HEADROOM, NONE } from './tuning.ts'
+import { HEADROOM, NONE, SLOW } from './tuning.ts'
 
 /** The limit on the routes that are remembered, and the time for which an idle one is. */
 const ROUTES_MAX = 128
@@ -101,7 +101,7 @@ export class Learner {
   }
 
   #learn(seen: Observation): void {
-    const { healthy, outstanding, waiting, fullest, seconds } = seen
+    const { healthy, outstanding, waiting, fullest } = seen
     const [{ level }, now] = [this, this.#now]
     const routes = this.#followRoutes(seen)
     const suspects = routes.filter(route => route.isSuspect)
@@ -115,9 +115,9 @@ export class Learner {
     if (limiter !== undefined) {
       this.#trials ??= new InstanceTrials()
       const isDraining = healthy > 1 && fullest > HEADROOM * this.#slotsEach + 1
-      if (!this.#trials.trial?.isRunning) limiter.observe(routes, seconds, healthy, isDraining)
+      if (!this.#trials.trial?.isRunning) limiter.observe(routes, seen, isDraining)
       this.#trials.observe(seen, limiter, level, now)
-      if (limiter.isOver) this.#endLimit(limiter)
+      if (limiter.isOver) this.#endLimit(limiter, seen)
     }
     const accepted = this.#refusals.observe(seen, Math.min(this.#slotsEach, this.#limiter?.limit ?? NONE), now)
     if (accepted !== undefined) level.learnFromRefusals(accepted, now)
@@ -137,12 +137,15 @@ export class Learner {
     return [...known.values()]
   }
 
-  #endLimit({ hasLostClients }: Limiter): void {
+  #endLimit({ routes, limit, steering }: Limiter, { healthy, requested, outstanding }: Observation): void {
     const [trial, { level }] = [this.#trials?.trial, this]
-    if (trial !== undefined) level.learn(trial.level, this.#now, true)
-    // Work for clients that have left takes workers but no slots, so full instances would keep losing clients.
-    else if (hasLostClients && level.value < NONE && !level.isRefused)
-      level.learn(level.value / Math.sqrt(HEADROOM), this.#now)
+    const spread = (limit + outstanding - sumOf(routes, ({ work }) => work.inFlight)) / healthy
+    // Other routes may have filled the instances, and then the first test of this level shows it.
+    if (trial !== undefined && requested > trial.plan.from && level.value === NONE)
+      level.learn(trial.level, this.#now, true)
+    // An even spread has ended the queue. With more slots, the oldest instances would get all requests again.
+    else if (steering?.isProven && healthy > 1 && spread < level.value && level.value < NONE)
+      level.learn(Math.max(spread, level.value / SLOW), this.#now)
     this.#limiter = undefined
     this.#trials = undefined
   }

@@ -56,7 +56,7 @@ export class Level {
     const sample = this.#sample
     this.#sample = new Sample()
     if (this.#test !== undefined) {
-      const isSlower = sample.slowdown > SLOW ** (1 / FEW) * this.#test.before.slowdown
+      const isSlower = sample.latency > SLOW ** (1 / FEW) * this.#test.before.latency
       this.#endTest(!isSlower && (this.isUnsure || HEADROOM * sample.inFlight > this.value), now)
     } else if (this.isUnsure && !isUsed) this.learn(NONE, now)
     else if (isUsed && now >= this.#pauses.dueAt) this.#test = { before: sample, troubled: routes.filter(isTroubled) }
@@ -91,6 +91,6 @@ function isTroubled(route: RouteHistory): boolean {
 
 /** A sample lasts for several requests in a row, so that instances fill. It is shorter while requests wait for its result. */
 function isComplete({ answers, seconds, inFlight, throughput }: Sample, isUrgent: boolean): boolean {
-  const [rounds, least] = isUrgent ? [2, MANY] : [FEW, 3 * MANY]
-  return seconds >= MEMORY_SECONDS || (answers >= least && seconds >= (rounds * inFlight) / throughput)
+  if (seconds >= MEMORY_SECONDS) return true
+  return answers >= MANY && seconds >= (isUrgent ? (2 * inFlight) / throughput : MEMORY_SECONDS / 2)
 }

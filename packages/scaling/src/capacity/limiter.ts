@@ -3,11 +3,22 @@
  * `Opening` raises the limit while there is no evidence, and `Steering` takes over when there is (rules H3 to H8).
  */
 import { clamp } from '../policies/decision.ts'
-import { HARMLESS_SECONDS, OPENING_FACTORS, Opening } from './opening.ts'
+import type { Observation } from './observation.ts'
+import { OPENING_FACTORS, Opening, type Reference } from './opening.ts'
 import { longestBaseOf, type RouteHistory, sumOf } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { Steering, usualInFlightOf } from './steering.ts'
-import { FEW, HEADROOM, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import {
+  FEW,
+  HARMLESS_SECONDS,
+  HEADROOM,
+  MEMORY_SECONDS,
+  MOMENT_SECONDS,
+  NONE,
+  PACE,
+  SILENCE_SECONDS,
+  SLOW,
+} from './tuning.ts'
 
 /** So many requests of a cold start go first, and show the base latency. More would flood a small `full-database`. */
 export const FIRST_LIMIT = 4
@@ -23,11 +34,13 @@ export class Limiter {
   isHolding = false
   /** True once the limit has had no reason for a while. */
   isOver = false
-  hasLostClients = false
   /** The sample that the last observation has completed. */
   completed: Sample | undefined
   /** The most `work` of a recent sample, less its error. */
   bestWork = 0
+  /** The last sample, and the time since it ended. */
+  last: Sample | undefined
+  unmeasuredSeconds = 0
   ageSeconds = 0
   #sample = new Sample()
   /** False while the answers still belong to requests that were sent under an earlier limit. */
@@ -77,7 +90,7 @@ export class Limiter {
   }
 
   /** @param isDraining true while some instance still has far more requests than its slots */
-  observe(all: readonly RouteHistory[], seconds: number, healthy: number, isDraining: boolean): void {
+  observe(all: readonly RouteHistory[], { seconds, healthy, filledCores }: Observation, isDraining: boolean): void {
     this.routes = all.filter(route => route.isSuspect || this.#keeps(route))
     this.completed = undefined
     const report = new Sample().add(this.routes, seconds)
@@ -93,7 +106,7 @@ export class Limiter {
       sample !== undefined &&
       sample.seconds > 0 &&
       phase?.isComplete(sample, phase instanceof Opening ? inFlight : this.limit)
-    if (isComplete) this.#judge(sample, inFlight)
+    if (isComplete) this.#judge(sample, inFlight, filledCores > 0)
     this.limit = Math.max(this.limit, healthy)
   }
 
@@ -114,11 +127,11 @@ export class Limiter {
     const { routes, phase } = this
     const waiting = sumOf(routes, ({ work }) => work.waiting)
     this.ageSeconds += seconds
+    this.unmeasuredSeconds += seconds
     this.#changedSeconds += seconds
     this.#silentSeconds = answers > 0 ? 0 : this.#silentSeconds + seconds
     this.isHolding = waiting > 0 && HEADROOM * inFlight + 1 >= this.limit
     this.#wasHolding ||= this.isHolding
-    this.hasLostClients ||= routes.some(route => route.isLosing)
     const abandoned = this.#abandoned
     abandoned.now = abandoned.now * Math.exp(-seconds / abandoned.lifeSeconds) + dropped
     if (seconds > 0) abandoned.mean += ((abandoned.now - abandoned.mean) * seconds) / (this.#sample.seconds + seconds)
@@ -143,31 +156,44 @@ export class Limiter {
     // Even a queue would have given an answer by then.
     const throughput = phase instanceof Opening ? phase.before.throughput : 0
     const queueSeconds = throughput > 0 ? clamp(baseSeconds, FEW * baseSeconds, inFlight / throughput) : baseSeconds
-    const leastSeconds = this.isStalled ? MEMORY_SECONDS / 2 : this.isCold ? SILENCE_SECONDS : MOMENT_SECONDS
+    const isLeft = baseSeconds > 0 && routes.some(({ work }) => work.left > 0)
+    const leastSeconds = !this.isOpening
+      ? MEMORY_SECONDS / 2
+      : this.isCold && !isLeft
+        ? SILENCE_SECONDS
+        : MOMENT_SECONDS
     if (Math.min(this.#silentSeconds, this.#changedSeconds) < Math.max(leastSeconds, SLOW * queueSeconds)) return
     if (phase instanceof Opening) phase.restart()
-    this.#change(Math.max(limit, inFlight) * (this.isCold ? OPENING_FACTORS.quick : SLOW))
+    this.#change(Math.max(limit, inFlight) * (this.isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW))
   }
 
-  #judge(sample: Sample, inFlight: number): void {
+  #judge(sample: Sample, inFlight: number, isCpuFull: boolean): void {
     const [{ phase, routes }, wasHolding] = [this, this.#wasHolding]
     this.#sample = new Sample()
     this.#wasHolding = this.isHolding
     this.#abandoned.lifeSeconds = clamp(SILENCE_SECONDS, MOMENT_SECONDS, sample.latency)
     this.completed = sample
+    this.last = sample
+    this.unmeasuredSeconds = 0
     const work = sample.work / (1 + 1 / Math.sqrt(sample.answers))
     this.bestWork = Math.max(work, this.bestWork * Math.exp(-sample.seconds / MEMORY_SECONDS))
     if (phase instanceof Opening) {
       this.#applyOpening(phase, sample, inFlight)
       return
     }
-    const verdict = phase?.judge(sample, routes, this.#abandoned.mean, wasHolding)
-    if (verdict !== 'refuted') {
+    const verdict = phase?.judge(sample, routes, this.#abandoned.mean, wasHolding, isCpuFull)
+    if (typeof verdict !== 'string') {
       if (verdict !== undefined) this.#change(verdict)
       return
     }
     for (const route of routes) route.excuse(Math.max(1, sample.slowdown))
-    this.#open(Math.max(SLOW * sample.inFlight, phase?.isProven ? 0 : (phase?.cause?.inFlight ?? 0)))
+    const cause = verdict === 'costly' ? phase?.cause : undefined
+    const best = cause ?? sample
+    this.#open(Math.max(SLOW * sample.inFlight, best.inFlight), {
+      throughput: best.throughput,
+      slowdown: 1,
+      inFlight: sample.inFlight,
+    })
   }
 
   #applyOpening(opening: Opening, sample: Sample, inFlight: number): void {
@@ -175,18 +201,20 @@ export class Limiter {
     if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
     else if (verdict !== 'queue') this.#change(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
     if (verdict !== 'queue') return
+    const longest = longestBaseOf(this.routes)
     // One route says nothing about another, so those that are well go free.
     const troubled = this.routes.filter(route => route.isSlow || route.isSilent || route.isLosing)
     if (troubled.length > 0) this.routes = troubled
-    const floor = opening.hasHeld && !sample.isLasting ? 0 : usualInFlightOf(this.routes)
+    const usual = opening.hasHeld && !sample.isLasting ? 0 : usualInFlightOf(this.routes)
+    const floor = Math.max(usual, Math.max(sample.work, opening.hasHeld ? this.bestWork : 0) * longest)
     const isBaseKnown = opening.isCold || sample.throughput > PACE * sumOf(this.routes, route => route.usualThroughput)
     const { steering, limit } = Steering.begin(sample, floor, isBaseKnown)
     this.phase = steering
     this.#change(limit)
   }
 
-  #open(limit: number): void {
-    this.phase = new Opening(false)
+  #open(limit: number, before?: Reference): void {
+    this.phase = new Opening(false, before)
     this.#change(limit)
   }
 

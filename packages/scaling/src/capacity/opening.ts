@@ -1,18 +1,21 @@
 /** Raises a limit for which there is no evidence yet, until it holds nothing back or a queue shows itself (rules H3 and H4). */
 import { type RouteHistory, sumOf } from './route-history.ts'
 import type { Sample } from './sample.ts'
-import { FEW, HEADROOM, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import { FEW, HARMLESS_SECONDS, HEADROOM, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
-/** A shorter wait behind the router loses no client, and `healthy` has it whenever its dependency is slow. */
-export const HARMLESS_SECONDS = 0.25
+/** Latency has lengthened if it has grown by this factor. The dependency of `slow-dependency` varies by less. */
+const LENGTHENING = 1.25
 
 /** `queue` and `no-queue` are verdicts on slow routes. A number is the factor by which the requests in flight may grow. */
 export type OpeningVerdict = 'queue' | 'no-queue' | number
 
 /** What the next sample is compared with. */
 export type Reference = Pick<Sample, 'throughput' | 'slowdown' | 'inFlight'>
+
+/** How a sample differs from the one before it. A strike is a sample that looks like a queue. */
+type Signs = Record<'hasRisen' | 'isSlow' | 'isLosing' | 'isLengthening' | 'isStrike' | 'isWaiting', boolean>
 
 const NO_REFERENCE: Reference = { throughput: 0, slowdown: NONE, inFlight: 0 }
 
@@ -27,10 +30,14 @@ export class Opening {
   /** The samples in a row that looked like a queue. */
   #strikes = 0
   #hasPaused = false
+  #steadySamples = 0
+  /** The throughput when the suspicion began. */
+  readonly #firstThroughput: number
 
   constructor(isCold: boolean, before: Reference = NO_REFERENCE, roundSeconds?: number) {
     this.isCold = isCold
     this.before = before
+    this.#firstThroughput = before.throughput
     this.roundSeconds = roundSeconds
   }
 
@@ -49,39 +56,51 @@ export class Opening {
   }
 
   judge(sample: Sample, routes: readonly RouteHistory[], isHolding: boolean): OpeningVerdict {
-    const { throughput, slowdown, inFlight, latency, answers } = sample
+    const { throughput, slowdown, inFlight, latency } = sample
     const { before, hasHeld } = this
+    const signs = this.#readSigns(sample, routes)
+    this.#strikes = signs.isStrike ? this.#strikes + 1 : 0
+    this.before = { throughput: Math.max(throughput, hasHeld ? PACE * before.throughput : 0), slowdown, inFlight }
+    this.roundSeconds = signs.isLengthening
+      ? Math.min(latency, HEADROOM * this.roundSeconds!)
+      : Math.min(latency, signs.isSlow ? NONE : sample.seconds)
+    this.hasHeld ||= signs.isWaiting
+    if (signs.isLosing && isLossInQueue(sample, routes, before, signs.hasRisen)) return 'queue'
+    if (signs.isStrike && this.#isSure(sample, routes, before, signs.isLosing, hasHeld)) return 'queue'
+    if (!isHolding) return this.#judgeUnlimited(sample, routes, before, signs)
+    // The first answers after a rise are the quickest. So if throughput has not followed, one more sample must show why.
+    this.#hasPaused = !this.#hasPaused && !signs.hasRisen && (hasHeld || signs.isStrike)
+    if (!this.#hasPaused) return chooseFactor(sample, signs.hasRisen)
+    this.before = { ...before, slowdown, throughput: Math.max(throughput, before.throughput) }
+    return 1
+  }
+
+  #readSigns(sample: Sample, routes: readonly RouteHistory[]): Signs {
+    const { throughput, slowdown, inFlight, answers } = sample
+    const { before } = this
     const hasRisen = throughput > before.throughput * (1.1 + 1.5 / Math.sqrt(answers))
     const isSlow = routes.some(route => route.isSlow)
     const isLosing = sample.dropped > 0 && routes.some(route => route.isLosing)
     // A dependency that has become slow stays as slow. In a queue, latency keeps rising with the requests in flight.
-    const isPushed = hasHeld && inFlight > HEADROOM * before.inFlight
-    const isLengthening =
-      slowdown > before.slowdown * Math.max(Math.sqrt(HEADROOM), isPushed ? 0 : Math.exp(2 * sample.error))
+    const isPushed = this.hasHeld && inFlight > HEADROOM * before.inFlight
+    const isLengthening = slowdown > before.slowdown * Math.max(LENGTHENING, isPushed ? 0 : Math.exp(2 * sample.error))
     const isPiling =
       sample.isLasting && sample.waitSeconds > 1 && inFlight > HEADROOM * sumOf(routes, route => route.usualInFlight)
     const isStrike = isSlow && (isPiling || (!hasRisen && (isLengthening || isLosing || (isPushed && this.isCold))))
     const isWaiting = routes.some(({ work }) => work.waiting > 0)
-    this.#strikes = isStrike ? this.#strikes + 1 : 0
-    this.before = { throughput, slowdown, inFlight }
-    this.roundSeconds = isLengthening
-      ? Math.min(latency, HEADROOM * this.roundSeconds!)
-      : Math.min(latency, isSlow ? NONE : sample.seconds)
-    this.hasHeld ||= isWaiting
-    if (isLosing && (sample.dropped > answers ? slowdown > HEADROOM : !hasRisen && before.inFlight > 0 && latency > 1))
-      return 'queue'
-    if (isStrike && this.#isSure(sample, routes, before, isLosing, hasHeld)) return 'queue'
-    if (!isHolding) {
-      const isSteady =
-        !isLengthening && inFlight < Math.sqrt(HEADROOM) * before.inFlight && HEADROOM * slowdown > before.slowdown
-      return isSlow && isSteady && !isWaiting && !isLosing && !sample.isLasting ? 'no-queue' : 1
-    }
-    // The first answers after a rise are the quickest. So if throughput has not followed, one more sample must show why.
-    this.#hasPaused = !this.#hasPaused && !hasRisen && (hasHeld || isStrike)
-    if (this.#hasPaused) this.before = { ...before, slowdown, throughput: Math.max(throughput, before.throughput) }
-    if (this.#hasPaused) return 1
-    const isQuick = slowdown < 1.1 ? hasRisen || sample.isLasting : hasRisen && slowdown < 1.5 && latency < 1
-    return isQuick ? OPENING_FACTORS.quick : OPENING_FACTORS.careful
+    return { hasRisen, isSlow, isLosing, isLengthening, isStrike, isWaiting }
+  }
+
+  /** Routes that have settled at a higher latency are merely slow, unless their own load has brought them there. */
+  #judgeUnlimited(sample: Sample, routes: readonly RouteHistory[], before: Reference, signs: Signs): OpeningVerdict {
+    const isSteady =
+      !signs.isLengthening &&
+      sample.inFlight < Math.sqrt(HEADROOM) * before.inFlight &&
+      HEADROOM * sample.slowdown > before.slowdown
+    if (!signs.isSlow || !isSteady || signs.isWaiting || signs.isLosing || sample.isLasting) return 1
+    const isByLoad = this.#firstThroughput > PACE * sumOf(routes, route => route.usualThroughput)
+    if (!isByLoad) return 'no-queue'
+    return sample.waitSeconds > HARMLESS_SECONDS && ++this.#steadySamples > 1 ? 'queue' : 1
   }
 
   /** Throughput that has fallen by itself may be about to recover, so such a strike needs a second one. */
@@ -98,4 +117,15 @@ export class Opening {
     const hasHurt = hasHeld && sample.throughput < PACE * before.throughput
     return hasHurt || sample.throughput > PACE * sumOf(routes, route => route.usualThroughput)
   }
+}
+
+/** Clients that leave show a queue even if the base latency was measured in it. */
+function isLossInQueue(sample: Sample, routes: readonly RouteHistory[], before: Reference, hasRisen: boolean): boolean {
+  if (sample.dropped > sample.answers) return sample.slowdown > HEADROOM
+  return !hasRisen && before.inFlight > 0 && sample.latency > 1 && !routes.every(route => route.isExcused)
+}
+
+function chooseFactor({ slowdown, latency, isLasting }: Sample, hasRisen: boolean): number {
+  const isQuick = slowdown < 1.1 ? hasRisen || isLasting : hasRisen && slowdown < 1.5 && latency < 1
+  return isQuick ? OPENING_FACTORS.quick : OPENING_FACTORS.careful
 }

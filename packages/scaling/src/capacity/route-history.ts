@@ -34,6 +34,8 @@ export class RouteHistory {
   /** The answers that the base rests on, and the time that the usual figures rest on. */
   #baseAnswers = 0
   #usualSeconds = 0
+  readonly #usualBusy = new Rate()
+  readonly #usualSends = new Rate()
   #silentSeconds = 0
   #evenSeconds = NONE
   #excusedSeconds = 0
@@ -58,6 +60,11 @@ export class RouteHistory {
     return this.#evenSeconds <= SILENCE_SECONDS
   }
 
+  /** True if requests usually stay far longer than the answers take, as streams do, or long requests among quick ones. */
+  get isLasting(): boolean {
+    return this.#usualBusy.perSecond > FEW * this.#usualSends.perSecond + 1
+  }
+
   get isSlow(): boolean {
     return this.recentSeconds > SLOW * this.baseSeconds && !this.isUneven
   }
@@ -71,6 +78,11 @@ export class RouteHistory {
     return this.#lost > FEW / 2
   }
 
+  /** True if the route has lately lost clients although its requests did not queue. */
+  get isExcused(): boolean {
+    return this.#excusedSeconds > 0
+  }
+
   /** True if the route's requests may be queueing. A request that is merely long is no reason to think so. */
   get isSuspect(): boolean {
     const { inFlight } = this.work
@@ -78,7 +90,7 @@ export class RouteHistory {
     if (!this.isLosing || this.isUneven) return false
     // The base may be unknown, or may have been measured in a queue. Then only the clients that leave show the queue.
     if (this.base !== undefined && this.recentSeconds < SILENCE_SECONDS) return false
-    return 2 * this.#lost > inFlight || (this.recentSeconds > 1 && inFlight > CROWD && this.#excusedSeconds <= 0)
+    return 2 * this.#lost > inFlight || (this.recentSeconds > 1 && inFlight > CROWD && !this.isExcused)
   }
 
   get #isCrowded(): boolean {
@@ -103,10 +115,20 @@ export class RouteHistory {
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
     this.#lost = clamp(0, 2 * FEW + inFlight, lost)
     if (answers > 0) this.#readAnswers(allInFlight, isLimited)
-    if (this.base === undefined || this.isSlow || this.isSilent || seconds === 0) return
+    if (this.isSlow || this.isSilent || seconds === 0) return
+    this.#usualBusy.add(work.inFlightSeconds, seconds, MEMORY_SECONDS)
+    this.#usualSends.add(
+      work.sends * (this.base === undefined ? 1 : Math.max(this.baseSeconds, this.recentSeconds)),
+      seconds,
+      MEMORY_SECONDS,
+    )
+    if (this.base === undefined) return
     this.#usualSeconds = Math.min(MEMORY_SECONDS, this.#usualSeconds + seconds)
     const share = Math.min(1, seconds / this.#usualSeconds)
-    if (inFlight < this.usualInFlight || this.recentSeconds < HEADROOM * this.baseSeconds)
+    if (
+      inFlight < this.usualInFlight ||
+      (this.recentSeconds < HEADROOM * this.baseSeconds && (answers > 0 || this.isLasting))
+    )
       this.usualInFlight += share * (inFlight - this.usualInFlight)
     this.usualThroughput += share * (answers / seconds - this.usualThroughput)
   }
@@ -114,7 +136,7 @@ export class RouteHistory {
   /** Multiplies the base latency. */
   rebase(factor: number): void {
     if (this.base === undefined) return
-    this.base += Math.log(factor)
+    this.base = Math.max(Math.log(LATENCY_OFFSET_SECONDS), this.base + Math.log(factor))
     this.#baseAnswers = Math.max(this.#baseAnswers, MANY)
   }
 

@@ -1,4 +1,4 @@
-import { FIRST_VARIANCE, type RouteHistory } from './route-history.ts'
+import { FIRST_VARIANCE, longestBaseOf, type RouteHistory } from './route-history.ts'
 import { FEW } from './tuning.ts'
 
 /** What some routes have achieved together during one period. Latencies are geometric means, which tails hardly move. */
@@ -6,9 +6,10 @@ export class Sample {
   seconds = 0
   answers = 0
   dropped = 0
-  #sends = 0
+  /** True if the requests of some route usually stay far longer than its answers take. */
+  isLasting = false
   #inFlightSeconds = 0
-  #baseSeconds = 0
+  #weighted = 0
   #logSeconds = 0
   #logSlowdown = 0
   #variance = 0
@@ -21,9 +22,9 @@ export class Sample {
     return this.answers / this.seconds
   }
 
-  /** The requests in flight that this throughput needs without a queue. Unlike throughput, it weighs routes by their cost. */
+  /** The throughput in answers of the slowest route. Quicker ones count less, so a change of the mix hardly moves it. */
   get work(): number {
-    return this.#baseSeconds / this.seconds
+    return this.#weighted / this.seconds
   }
 
   /** This and the next three are not numbers without answers. */
@@ -45,28 +46,23 @@ export class Sample {
     return Math.sqrt(this.#variance) / this.answers
   }
 
-  /** True if requests stay far longer than the answers took, as streams do, or long requests among quick ones. */
-  get isLasting(): boolean {
-    const explained = Math.max(this.#sends, this.answers) * this.latency
-    return this.dropped === 0 && this.#inFlightSeconds > FEW * explained
-  }
-
   /** The requests in flight for each one that makes progress, if the base latency is right. */
   get crowding(): number {
-    if (this.isLasting) return 1 / Math.max(1 / FEW, 1 - (this.throughput * this.waitSeconds) / this.inFlight)
+    const queued = (this.throughput * Math.max(0, this.waitSeconds)) / this.inFlight
     // The slowest requests are missing from the latency, because their clients have left.
-    return this.slowdown * (1 + this.dropped / this.answers)
+    return (this.isLasting ? 1 / Math.max(1 / FEW, 1 - queued) : this.slowdown) * (1 + this.dropped / this.answers)
   }
 
   /** Adds the last observation of these routes. */
   add(routes: readonly RouteHistory[], seconds: number): this {
+    const longest = longestBaseOf(routes)
     this.seconds += seconds
-    for (const { work, base = 0, variance, isUneven } of routes) {
+    for (const { work, base = 0, variance, isUneven, isLasting } of routes) {
+      this.isLasting ||= isLasting
       this.answers += work.answers
       this.dropped += work.dropped
-      this.#sends += work.sends
       this.#inFlightSeconds += work.inFlightSeconds
-      this.#baseSeconds += work.answers * Math.exp(base)
+      if (work.answers > 0) this.#weighted += (work.answers * Math.exp(base)) / longest
       this.#logSeconds += work.logSeconds
       this.#logSlowdown += isUneven ? 0 : work.logSeconds - work.answers * base
       this.#variance += work.answers * (isUneven ? Math.min(FIRST_VARIANCE, variance) : variance)
@@ -76,7 +72,6 @@ export class Sample {
 
   /** Follows a change of the routes' base latency by this factor. */
   rebase(factor: number): void {
-    this.#baseSeconds *= factor
     this.#logSlowdown -= this.answers * Math.log(factor)
   }
 }

@@ -24,6 +24,10 @@ export interface TrialPlan {
 
 export interface TrialVerdict {
   readonly hasHelped: boolean
+  /** False if the queue may have ended by itself. */
+  readonly isSure: boolean
+  /** The factor by which the work has changed. */
+  readonly gain: number
   /** The instances that add answers. */
   readonly useful: number
   readonly sample: Sample
@@ -33,12 +37,15 @@ export class Trial {
   readonly plan: TrialPlan
   /** True once a further instance gets requests. The trial then sets the slots, and the limiter waits. */
   isRunning = false
+  /** The cores that the instances have filled meanwhile. An instance may have only one thread, so each core needs one. */
+  filledCores = 0
   each: number
   throughputBefore: number
   #workBefore: number
   /** The requests in flight grow by this factor at first, and then step by step. A shared bottleneck may not bear more. */
   #factor = SLOW
   #sample = new Sample()
+  #startSeconds = 0
   #seconds = 0
   #answers = 0
 
@@ -68,10 +75,14 @@ export class Trial {
   }
 
   /** Returns the verdict, if there is one yet. */
-  observe({ healthy, requested, seconds }: Observation, limiter: Limiter): TrialVerdict | undefined {
+  observe({ healthy, requested, seconds, filledCores }: Observation, limiter: Limiter): TrialVerdict | undefined {
+    this.filledCores = Math.max(this.filledCores, filledCores)
     if (!this.isRunning) this.#followLimiter(limiter)
-    this.isRunning ||= healthy > this.plan.from
-    if (healthy <= this.plan.from || healthy < Math.min(requested, this.plan.to)) return undefined
+    this.isRunning = healthy > this.plan.from
+    if (!this.isRunning) return undefined
+    // An instance that does not come must not keep the limiter waiting.
+    this.#startSeconds += seconds
+    if (healthy < Math.min(requested, this.plan.to) && this.#startSeconds < MEMORY_SECONDS) return undefined
     const sample = this.#sample.add(limiter.routes, seconds)
     this.#seconds += seconds
     const isSilent = sample.answers === 0 && sample.seconds > Math.max(2 * SILENCE_SECONDS, FEW / this.throughputBefore)
@@ -81,7 +92,7 @@ export class Trial {
     this.#sample = new Sample()
     if (!this.isStall) return this.#judge(sample, healthy, limiter, isSilent)
     const hasHelped = sample.answers >= FEW
-    return { hasHelped, useful: hasHelped ? healthy : this.plan.from, sample }
+    return { hasHelped, isSure: false, useful: hasHelped ? healthy : this.plan.from, gain: 0, sample }
   }
 
   /** While the instances start, the limiter goes on measuring the old ones. */
@@ -100,15 +111,14 @@ export class Trial {
     // By Little's law, more requests in flight at the base latency are more answers. This shows it sooner for long ones.
     const isPrompt =
       answers >= FEW &&
+      (sample.isLasting || sample.throughput > this.throughputBefore) &&
       slowdown < HEADROOM * Math.exp(sample.error) &&
       (dropped === 0 || sample.latency < SILENCE_SECONDS)
     const hasScaled = gain > halfway || (this.#seconds > 1 && isPrompt && sample.inFlight > halfway * this.each * from)
-    const isRelieved =
-      dropped === 0 &&
-      gain > 1.1 &&
-      this.#seconds > MOMENT_SECONDS &&
-      sumOf(routes, ({ work }) => work.waiting) <= healthy
-    if ((isOpen && hasScaled) || isRelieved) return { hasHelped: true, useful: healthy, sample }
+    if (isOpen && hasScaled) return { hasHelped: true, isSure: true, useful: healthy, gain, sample }
+    const hasQueue = dropped > 0 || sumOf(routes, ({ work }) => work.waiting) > healthy
+    if (!hasQueue && this.#seconds > MOMENT_SECONDS && (isPrompt || gain > 1.1))
+      return { hasHelped: true, isSure: isPrompt && gain > 1.1, useful: healthy, gain, sample }
 
     const roundsSeconds = 2 * Math.min(MEMORY_SECONDS, longestBaseOf(routes))
     const isMeasured = (sample.seconds > roundsSeconds || dropped > 0) && answers + dropped >= FEW && !sample.isLasting
@@ -123,7 +133,9 @@ export class Trial {
     if (!hasHurt && !(isWarm && this.#seconds > MOMENT_SECONDS)) return undefined
     return {
       hasHelped: false,
-      useful: Math.min(healthy, Math.max(from, Math.ceil(from * gain - NEGLIGIBLE_SHARE))),
+      isSure: true,
+      gain,
+      useful: Math.min(healthy, Math.ceil(Math.max(from, from * gain - NEGLIGIBLE_SHARE, this.filledCores))),
       sample,
     }
   }

@@ -14,6 +14,8 @@ export const MANY = 20
 export const SILENCE_SECONDS = 0.45
 /** Most clients bear a wait of this length, so no step of `workers` waits longer for more answers. */
 export const MOMENT_SECONDS = 2
+/** A shorter wait behind the router loses no client, and `healthy` has it whenever its dependency is slow. */
+export const HARMLESS_SECONDS = 0.25
 /** Averages and verdicts last about this long, which bridges the gaps in the overload of `shrinking-database`. */
 export const MEMORY_SECONDS = 10
 

@@ -98,6 +98,11 @@ export class Machine<Request> {
     instance.jobs.push({ request, usesPool, hasBegun: false, call, cpuLeft, waitLeft, queryLeft })
   }
 
+  /** Ends a request whose client has left. Only a stream notices that, when it writes. */
+  cancel(instance: Instance<Request>, request: Request): void {
+    instance.jobs = instance.jobs.filter(job => job.request !== request)
+  }
+
   advance(seconds: number, dependencySpeed: number, now: number): void {
     this.#admit(now)
     const { threads, starts, queries } = this.#countActive()

@@ -94,7 +94,8 @@ export class WorldRouter implements Door {
     this.news.dropped += 1
     const isDropped = waited >= PATIENCE.least && waited <= PATIENCE.most && visit.route.form !== 'download'
     if (counter !== undefined) counter.counts[isDropped ? 'dropped' : 'left'] += 1
-    if (this.#setup.freesSlots) this.#release(ticket)
+    if (visit.route.form === 'stream') this.#machine.cancel(this.#slots.get(ticket)!, ticket)
+    if (this.#setup.freesSlots || visit.route.form === 'stream') this.#release(ticket)
   }
 
   /** A stream answers its client as soon as it has a worker. */
