@@ -18,5 +18,6 @@ export const QUEUE_ROWS: LimitSection['rows'] = [
     'the rest share the route `other`',
     FIXED,
   ],
+  ['routes of a service that `auto-tune` remembers', '128', 'idle ones are forgotten at once, not after 5 min', FIXED],
   ['clients that take turns on a route, in a router', count(ROUTE_CLIENTS_MAX), 'the rest count as one client', FIXED],
 ]

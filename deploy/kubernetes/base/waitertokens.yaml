@@ -75,7 +75,7 @@ spec:
                   type: string
                   maxLength: 256
                 auto-tune:
-                  description: "With adaptive: Waiter finds out how many requests to send at once. Default: false."
+                  description: "With adaptive: Waiter limits routes whose requests queue, and tests if more instances help. Default: false."
                   type: boolean
                 backend-proto:
                   description: "What instances speak: http, https, or HTTP/2 with TLS (h2) or without (h2c). Default: http."

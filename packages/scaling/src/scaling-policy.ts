@@ -61,7 +61,7 @@ export interface ScaleSpec {
   readonly price?: number | undefined
   /** For the `adaptive` policy: the cost of a start in addition to its duration, in instance-seconds. */
   readonly wear?: number | undefined
-  /** `adaptive`: further instances are not known to add answers, so it plans and keeps no credit for them. */
+  /** `adaptive`: further instances could not begin soon or may add no answers, so it plans and keeps no credit for them. */
   readonly usefulInstances?: number | undefined
   readonly kpa?: Partial<KpaSettings> | undefined
 }

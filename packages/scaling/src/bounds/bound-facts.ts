@@ -11,7 +11,7 @@ export interface BoundFacts {
   readonly effective: EffectiveDescription
   /** The scaling parameters as the service describes them, but with the level that `auto-tune` has learned. */
   readonly spec: ScaleSpec
-  /** How many instances are known to add answers, or may be tried next. */
+  /** How many instances the hosts can begin soon. With `auto-tune`, also how many add answers or may be tried next. */
   readonly growthLimit?: GrowthLimit | undefined
   /** Undefined until the leader knows the service's tokens. */
   readonly scalesToZero: boolean | undefined

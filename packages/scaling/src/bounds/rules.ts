@@ -270,7 +270,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'useful-instances',
     summary:
-      'With `adaptive`: at most the instances that were seen to add answers, and the next step. No more while they only work for clients that have left.',
+      'With `adaptive`: at most 16, or twice those that have begun to start if that is more. With `auto-tune`, requests that Waiter holds back get more only in steps that add answers.',
     find: ({ growthLimit }) => growthLimit && { atMost: growthLimit.atMost, reason: GROWTH_REASONS[growthLimit.cause] },
   },
 ]

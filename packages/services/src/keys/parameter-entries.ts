@@ -77,7 +77,7 @@ export const PARAMETER_ENTRIES = {
     ...OVERRIDABLE,
     check: booleanValue,
     about:
-      'With `adaptive`: Waiter [finds out](scaling-policies.md#auto-tune) how many requests to send at once. Default: `false`.',
+      'With `adaptive`: Waiter [limits routes whose requests queue](scaling-policies.md#auto-tune), and tests if more instances help. Default: `false`.',
   },
   'backend-proto': {
     since: '0.1.0',
