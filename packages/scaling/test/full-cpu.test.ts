@@ -1,73 +1,66 @@
+/** Services that fill the cores of their hosts. `packages/leader` tests when the leader says so. */
+import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { Ceiling } from '../src/capacity/ceiling.ts'
-import { CpuHold } from '../src/capacity/cpu-hold.ts'
-import { Growth } from '../src/capacity/growth.ts'
+import { TunedGrowth } from '../src/capacity/growth-limit.ts'
+import { InstanceTrials } from '../src/capacity/instance-trials.ts'
+import { Level } from '../src/capacity/level.ts'
+import { answered, seenOf } from './observations.ts'
+import { run, within } from './world.ts'
 
-const NONE = Number.POSITIVE_INFINITY
-const full = (begun: number, more = {}) => ({
-  fullCpu: { begun, cores: 2 },
-  healthy: begun,
-  requested: begun,
-  waiting: 9,
-  ...more,
-})
+const routes = [answered(10, 0.1, { waiting: 900 })]
 
-/** Returns a function that lets some seconds pass, and returns the last limit. */
-function startHold() {
-  const hold = new CpuHold()
-  let now = 0
-  return (seconds: number, seen: object, step?: object) =>
-    Array.from({ length: seconds }, () => hold.limit({ ...seen, seconds: 1 }, step, ++now)).at(-1)
-}
-
-t.test('H14 starts that have begun go on, and the hold outlasts a dip', async t => {
-  const pass = startHold()
-  t.equal(pass(1, full(4, { healthy: 2 })), 4)
-  t.equal(pass(1, full(2, { fullCpu: undefined })), 4)
-  t.equal(pass(1, full(2, { fullCpu: undefined })), NONE)
-  t.equal(pass(1, full(1)), 1)
-  t.equal(pass(1, full(1, { fullCpu: undefined })), NONE, 'but not with fewer instances than cores')
-})
-
-t.test('H14 an instance that crashes under the hold is replaced', async t => {
-  const pass = startHold()
-  t.equal(pass(1, full(4, { requested: 12 })), 4)
-  t.equal(pass(1, full(3, { requested: 4 })), 4)
-})
-
-t.test('H14 further instances are tried now and then', async t => {
-  const pass = startHold()
-  const earlier = { from: 2, to: 8, hasHelped: true }
-  const flat = { from: 4, to: 6, hasHelped: false }
-  t.equal(pass(60, full(4, { waiting: 0 })), 4, 'a trial needs a queue')
-  t.equal(pass(39, full(4), earlier), 4)
-  t.equal(pass(2, full(4), earlier), 6, 'an earlier step proves nothing')
-  t.equal(pass(1, full(6), flat), 6)
-  t.equal(pass(77, full(3), flat), 3, 'instances that have stopped do not come back')
-  t.equal(pass(1, full(3), flat), 5)
-  t.equal(pass(1, full(5), { from: 3, to: 5, hasHelped: true }), NONE, 'a trial that helps ends the hold')
-})
-
-t.test('H14 a verdict leaves an instance for each core that the service has filled', async t => {
-  const sample = { seconds: 1, answers: 200, time: 0.1, instances: 4, starts: 0, isQueued: true }
-  const capWith = (fullCpu?: object) => {
-    const growth = new Growth(4)
-    const seen = { healthy: 4, requested: 4, control: 'level', fullCpu }
-    for (let now = 0; now < 5; now++) growth.review(sample, { usefulInstances: { middle: 1, high: 1 } }, seen, now)
-    return growth.cap
-  }
-  t.strictSame([capWith(), capWith({ cores: 2 }), capWith({ cores: 16 })], [1, 2, 4])
-})
-
-t.test('H14 the ceiling rises slowly on full cores, and only with auto-tune', async t => {
-  for (const [control, fullCpu, limit] of [
-    ['level', { begun: 4 }, 36],
-    ['level', undefined, 58],
-    ['ceiling', { begun: 4 }, NONE],
+t.test('H13 on full cores, starts that have begun go on, and no further one begins', async t => {
+  for (const [healthy, requested, held, atMost] of [
+    [2, 2, 0, 2],
+    [2, 4, 0, 4],
+    [2, 12, 9, 3],
+    [4, 12, 8, 4],
   ] as const) {
-    const seen = { control, fullCpu, healthy: 4, pending: 29, waiting: 9, seconds: 1 }
-    const ceiling = new Ceiling(seen)
-    ceiling.update(seen, undefined, true, false)
-    t.equal(ceiling.limit, limit)
+    const capacity = new ServiceCapacity()
+    capacity.observe(seenOf({ routes, healthy, requested, held, filledCores: 2 }))
+    t.strictSame(capacity.growthLimit, { atMost, cause: 'full-cpu' })
   }
 })
+
+t.test('H13 a failed trial leaves an instance for each core that the service fills', async t => {
+  const trials = new InstanceTrials()
+  trials.finding = { from: 1, to: 4, answersBefore: 100, answersAfter: 100, hasHelped: false }
+  trials.atMost = 1
+  const learned = { level: new Level(), limiter: undefined, trials, others: 0 }
+  const limitOn = (filledCores: number) =>
+    new TunedGrowth().limit(seenOf({ routes, healthy: 4, filledCores }), learned)?.atMost
+  t.strictSame([1, 2, 2.5, 16].map(limitOn), [1, 2, 3, 4])
+})
+
+t.test('H13 a cold service whose requests fill the cores gets few instances, and goes on answering', async t => {
+  const { states, instancesMax, rate } = run({
+    application: { cpuSeconds: 0.02, waitSeconds: 0.3, startCpuSeconds: 0.8, warmUp: { requests: 20, factor: 3 } },
+    load: [{ seconds: 25, rate: 180 }],
+  })
+  t.ok(states.some(({ growthLimit }) => growthLimit?.cause === 'full-cpu'))
+  within(t, instancesMax, [2, 6], 'instances')
+  within(t, rate(0, 22), [40, 100], 'answers a second')
+})
+
+t.test('H13 a burst on two cores gets few instances', async t => {
+  const application = { cpuSeconds: 0.03, startWaitSeconds: 2 }
+  const { waits, instancesMax } = run({
+    application,
+    load: [{ seconds: 10, rate: 0.1, burst: 200 }],
+    patienceSeconds: 60,
+  })
+  within(t, Math.max(...waits()), [0, 12], 'longest wait')
+  within(t, instancesMax, [1, 6], 'instances')
+})
+
+for (const isAutoTuned of [false, true])
+  t.test(`H14 a burst on one core wants at most 16 instances, with auto-tune ${isAutoTuned}`, async t => {
+    const application = { cpuSeconds: 0.02, startCpuSeconds: 0.5, startWaitSeconds: 0 }
+    const burst = { seconds: 1, rate: 1, burst: 1_500 }
+    const options = { cores: 1, isAutoTuned, spec: { concurrencyLevel: isAutoTuned ? 250 : 1 } }
+    for (const [name, load] of Object.entries({ cold: [burst], warm: [{ seconds: 10, rate: 5 }, burst] })) {
+      const { instancesMax, share } = run({ application, load, patienceSeconds: 180 }, options)
+      within(t, instancesMax, [1, 16], name)
+      t.equal(share(), 1)
+    }
+  })

@@ -1,55 +1,125 @@
+/** How many instances a service may have, and the trials that raise that number. */
+import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { Growth } from '../src/capacity/growth.ts'
-import { limitGrowth } from '../src/capacity/growth-limit.ts'
-import { seenOf } from './observations.ts'
+import { Backoff } from '../src/capacity/backoff.ts'
+import { limitByHosts } from '../src/capacity/growth-limit.ts'
+import { answered, NONE, repeat, seenOf, workOf } from './observations.ts'
+import { SPEC } from './simulate.ts'
+import { DATABASE, ONE_WORKER, run, type State, within } from './world.ts'
 
-t.test('H13 a service grows beyond what its arrivals need only while requests wait', async t => {
-  const estimate = { baseSeconds: 0.05, instancesFor: () => ({ low: 4, high: 4 }), room: {}, usefulInstances: {} }
-  const facts = {
-    estimate,
-    arrivals: {},
-    growth: new Growth(8),
-    pulse: {},
-    level: 1,
-    filled: 2,
-    sinceBacklogSeconds: 60,
+/** Returns the states in which a trial has just ended. */
+function verdictsOf(states: readonly State[]) {
+  return states.flatMap(({ at, finding: { growth } }, index) =>
+    growth !== undefined && growth !== states[index - 1]?.finding.growth ? [{ at, ...growth }] : [],
+  )
+}
+
+t.test('H9 a pause doubles up to its limit, and begins anew after a reset', async t => {
+  for (const [backoff, expected] of [
+    [new Backoff(10), [10, 20, 40, 80, 160, 160]],
+    [new Backoff(1, 10), [1, 2, 4, 8, 10, 10]],
+  ] as const) {
+    const pause = () => {
+      backoff.postpone(1_000)
+      return backoff.dueAt - 1_000
+    }
+    t.strictSame(expected.map(pause), expected)
+    backoff.reset()
+    t.strictSame([backoff.dueAt, pause()], [0, expected[0]])
   }
-  const limitOf = (healthy, waiting) =>
-    limitGrowth({ ...facts, seen: seenOf({ healthy, requested: healthy, waiting }) })
-  t.strictSame(limitOf(5, 0), { atMost: 6, cause: 'enough' })
-  t.strictSame(limitOf(8, 0), { atMost: 8, cause: 'enough' })
-  t.equal(limitOf(8, 1).cause, 'step')
 })
 
-t.test('H7 with auto-tune, a first start allows fewer instances, and clients that leave justify none', async t => {
-  const facts = { arrivals: { steady: 0, lasting: 0 }, requestSeconds: 0, growth: new Growth(1), pulse: {}, level: 1 }
-  const afterThreeSeconds = control =>
-    limitGrowth({ ...facts, coldSeconds: 3, seen: seenOf({ control, healthy: 0, waiting: 999 }) }).atMost
-  t.strictSame(['level', 'ceiling'].map(afterThreeSeconds), [4, 16])
-  const instancesFor = rate => ({ low: rate / 10, high: rate / 10 })
-  const estimate = { instancesFor, room: { high: 4 }, usefulInstances: {} }
-  const busy = { ...facts, estimate, arrivals: { lasting: 60 }, growth: new Growth(4) }
-  const seen = seenOf({ healthy: 4, requested: 4, waiting: 160 })
+t.test('H9 trials that help multiply the instances by 1.5 to 4, and follow each other at once', async t => {
+  const verdicts = verdictsOf(run({ ...ONE_WORKER, load: [{ seconds: 15, rate: 120 }] }).states)
+  for (const { from, to, hasHelped, answersBefore, answersAfter } of verdicts.slice(0, 2)) {
+    within(t, to / from, [1.5, 4], `from ${from}`)
+    t.ok(hasHelped && answersAfter > answersBefore)
+  }
+  within(t, verdicts[1]!.at - verdicts[0]!.at, [0, 6], 'seconds between the verdicts')
+})
+
+t.test('H9 instances that add no answers stop, are reported, and are tried ever more rarely', async t => {
+  const { states, at, during } = run({ dependency: DATABASE, load: [{ seconds: 100, rate: 130 }] })
+  const verdicts = verdictsOf(states)
   t.strictSame(
-    [0, 40].map(left => limitGrowth({ ...busy, seen, pulse: { left } }).atMost),
-    [12, 8],
+    verdicts.slice(0, 4).map(({ hasHelped }) => hasHelped),
+    [false, false, false, false],
+  )
+  for (const [index, pause] of [10, 20, 40].entries()) {
+    within(t, verdicts[index + 1]!.at - verdicts[index]!.at, [pause, pause + 10], `pause ${index}`)
+    t.equal(at(verdicts[index]!.at + 8).growthLimit?.cause, 'no-gain')
+    within(t, at(verdicts[index]!.at + 8).requested, [1, 2], 'instances')
+  }
+  t.ok(during(10, 100).some(({ finding }) => finding.ceiling !== undefined))
+})
+
+t.test('H10 requests that a limit holds back justify no instance', async t => {
+  const capacity = new ServiceCapacity()
+  repeat(0.5, () => capacity.observe(seenOf({ routes: [workOf({ inFlight: 4, waiting: 5_000 })] })))
+  t.strictSame(capacity.growthLimit, { atMost: 1, cause: 'more-slots' })
+  t.equal(capacity.narrow(SPEC).maxInstances, 1)
+  t.equal(capacity.narrow({ ...SPEC, minInstances: 3 }).maxInstances, 3, "the service's minimum still holds")
+})
+
+t.test('H10 there is no trial without a queue, or while the instances keep pace', async t => {
+  for (const sketch of [
+    { ...ONE_WORKER, load: [{ seconds: 30, rate: 4 }] },
+    { dependency: DATABASE, load: [{ seconds: 30, rate: 40 }] },
+  ]) {
+    const { states, instancesMax } = run(sketch)
+    t.strictSame([instancesMax, verdictsOf(states)], [1, []])
+  }
+})
+
+t.test('H10 before the first healthy instance, 2 are allowed, and twice as many every 2 s up to 16', async t => {
+  const capacity = new ServiceCapacity()
+  const limits = [0, 2, 2, 2, 2, 60].map(seconds => {
+    capacity.observe(seenOf({ seconds, healthy: 0, routes: [workOf({ waiting: 5_000 })] }))
+    return capacity.growthLimit
+  })
+  t.strictSame(
+    limits,
+    [2, 4, 8, 16, 16, 16].map(atMost => ({ atMost, cause: 'first-start' })),
   )
 })
 
-t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {
-  const seen = seenOf({ control: 'ceiling', concurrencyLevel: 1, pending: 1, waiting: 600 })
-  const arrivals = { steady: 0, lasting: 300, peak: 300 }
-  const times = { requestSeconds: 0.05, coldSeconds: 0.3, sinceBacklogSeconds: 0, now: 1 }
-  const limit = limitGrowth({ seen, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 })
-  t.equal(limit.atMost, Math.ceil(1.3 * 300 * 0.05))
-  const held = { ...seen, requested: 4, held: 2 }
-  t.equal(limitGrowth({ seen: held, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 }).atMost, 16)
+t.test('H10 a new service with short requests gets at most 16 instances, however slowly they start', async t => {
+  for (const startWaitSeconds of [2, 12]) {
+    const sketch = { application: { waitSeconds: 0.1, startWaitSeconds }, load: [{ seconds: 14, rate: 200 }] }
+    const { states } = run({ ...sketch, patienceSeconds: 60 }, { spec: { concurrencyLevel: 10 } })
+    const starting = states.filter(({ healthy }) => healthy === 0).map(({ requested }) => requested)
+    within(t, Math.max(...starting), [1, 16], `a start of ${startWaitSeconds} s`)
+  }
 })
 
-t.test('H7 a start goes on when its request moves from the router into a busy instance', async t => {
-  const estimate = { baseSeconds: 1, instancesFor: () => ({ low: 4, high: 4 }), room: { high: 4 }, usefulInstances: {} }
-  const facts = { estimate, arrivals: {}, growth: new Growth(2), pulse: {}, level: 1, sinceBacklogSeconds: 2 }
-  const limitOf = (pending, waiting) =>
-    limitGrowth({ ...facts, seen: seenOf({ healthy: 4, requested: 5, pending, waiting }) }).atMost
-  t.strictSame([limitOf(4, 1), limitOf(5, 0), limitOf(4, 0)], [5, 5, 4])
+t.test('H14 a service may have 16 instances, or twice as many as have begun to start', async t => {
+  for (const [requested, held, filledCores, atMost] of [
+    [0, 0, 0, 16],
+    [8, 0, 0, 16],
+    [16, 0, 0, 32],
+    [16, 14, 0, 16],
+    [40, 10, 0, 60],
+    [40, 10, 2, 30],
+    [40, 0, 2, 80],
+    [16, 4, 1, 16],
+  ] as const) {
+    const seen = { requested, held, filledCores }
+    t.strictSame(limitByHosts(seen), { atMost, cause: 'hosts' }, JSON.stringify(seen))
+  }
+})
+
+t.test('H14 without auto-tune, a token always has the slots of its concurrency-level', async t => {
+  const capacity = new ServiceCapacity()
+  const stall = workOf({ inFlight: 200, waiting: 50, dropped: 5 })
+  repeat(3, () => capacity.observe(seenOf({ routes: [answered(10, 0.1)] })))
+  repeat(3, () => capacity.observe(seenOf({ routes: [stall] })))
+  t.ok(capacity.slots < 200, 'with the key, this stall is limited')
+  for (const healthy of [1, 0, 3]) {
+    capacity.observe(seenOf({ routes: [stall], healthy, filledCores: 2, isTuned: false }))
+    const { slots, level, routeLimit, finding, growthLimit, isLosingClients } = capacity
+    t.strictSame(
+      [slots, level, routeLimit, finding, growthLimit, isLosingClients],
+      [NONE, NONE, undefined, {}, { atMost: 16, cause: 'hosts' }, false],
+    )
+  }
 })

@@ -359,7 +359,7 @@ void t.test('A18 the service time is right for short requests, also between larg
   }
 })
 
-/** Returns the most instances in the first `seconds` of a new service that gets 200 requests a second for 20 s. */
+/** Returns the numbers of instances in the first `seconds` of a new service that gets 200 requests a second for 20 s. */
 function surpriseNewService(durationSeconds: number, startSeconds: number, seconds: number) {
   const builder = new WorkloadBuilder()
   for (let request = 0; request < 4_000; request++) builder.add('', request / 200, durationSeconds)
@@ -369,16 +369,18 @@ function surpriseNewService(durationSeconds: number, startSeconds: number, secon
     ...{ startSeconds, startSpread: 0, idleTimeoutSeconds: Number.POSITIVE_INFINITY, seed: 1 },
     onChange: (at, decision) => void (at <= seconds && changes.push(decision)),
   })
-  return Math.max(...changes.map(({ scaleTo }) => scaleTo))
+  return changes.map(({ scaleTo }) => scaleTo)
 }
 
-void t.test('H7 a new service with short requests gets few instances, however slowly they start', async t => {
-  for (const startSeconds of [2, 5, 12, 60]) t.ok(surpriseNewService(0.1, startSeconds, startSeconds) <= 16)
+void t.test('H14 a new service at most doubles its instances beyond 16, however slowly they start', async t => {
+  for (const startSeconds of [2, 5, 12, 60]) {
+    const counts = surpriseNewService(0.1, startSeconds, startSeconds)
+    t.ok(counts.length > 0 && counts.every((count, index) => count <= Math.max(16, 2 * (counts[index - 1] ?? 0))))
+  }
 })
 
-void t.test('H9 a new service with slow requests gets more instances before the first answer', async t => {
-  t.equal(surpriseNewService(30, 12, 12), 16)
-  t.ok(surpriseNewService(30, 12, 16) > 100)
+void t.test('H14 a new service with slow requests gets more instances before the first answer', async t => {
+  t.ok(Math.max(...surpriseNewService(30, 12, 16)) > 100)
 })
 
 void t.test('P3 the reason for a stop in a pause names the instance', async t => {

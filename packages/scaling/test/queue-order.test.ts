@@ -30,6 +30,7 @@ t.test('Q1 many clients that give up change the order quickly, and a few among p
     ['one gives up now and then', { left: 1 }, 15_000, undefined],
     ['a page with 20 requests is closed in a long queue', { left: 20, waiting: 500 }, 100_000, undefined],
     ['no request waits', { left: 10, waiting: 0 }, 50, undefined],
+    ['limited routes lose clients (H8)', { isLosing: true }, 50, 50],
   ]
   for (const [name, figures, everyMs, expected] of rows)
     t.equal(msUntilChange(IN_ORDER, figures, everyMs), expected, name)

@@ -1,0 +1,64 @@
+/** What holds for any observations, however unlikely they are. */
+import { type Observation, ServiceCapacity } from '@waiter/scaling'
+import fc from 'fast-check'
+import t from 'tap'
+import { answered, NONE, seenOf } from './observations.ts'
+
+const RUNS = { seed: 1, numRuns: process.env.TEST_LONG ? 3_000 : 300 }
+const count = fc.oneof(fc.constant(0), fc.nat(5), fc.nat(300))
+const work = fc.record({
+  route: fc.constantFrom('/a', '/b', '/c'),
+  latency: fc.constantFrom(0, 0.001, 0.1, 1, 9),
+  ...{ answers: count, arrivals: count, inFlight: count, waiting: count },
+  ...{ dropped: count, left: count, refusals: count, crowd: count },
+})
+
+/** An observation, and how often it repeats. */
+const period = fc
+  .record({
+    works: fc.uniqueArray(work, { selector: ({ route }) => route }),
+    seconds: fc.constantFrom(0, 0.1, 0.25, 3),
+    ...{ healthy: fc.nat(9), starting: fc.nat(2), held: fc.nat(2), filledCores: fc.constantFrom(0, 0, 0, 2) },
+    times: fc.constantFrom(1, 1, 3, 10),
+  })
+  .map(({ works, starting, times, ...rest }): Observation[] => {
+    const routes = works.map(({ latency, crowd, ...counts }) => {
+      const sends = counts.answers + counts.refusals
+      const crowds = { crowdAtRefusals: counts.refusals * crowd, crowdAtSends: (counts.refusals + sends) * (crowd / 2) }
+      const inFlightSeconds = counts.inFlight * rest.seconds
+      return answered(counts.answers, latency, { ...counts, ...crowds, sends, inFlightSeconds })
+    })
+    return new Array(times).fill(seenOf({ ...rest, routes, requested: rest.healthy + starting + rest.held }))
+  })
+const history = fc.array(period, { maxLength: 25, size: 'max' }).map(periods => periods.flat())
+
+t.test('H5 whatever is observed, no order is NaN, and each is at least 1', async t => {
+  const property = fc.property(history, observations => {
+    const capacity = new ServiceCapacity()
+    for (const seen of observations) {
+      capacity.observe(seen)
+      const { slots, level, routeLimit, growthLimit } = capacity
+      const orders = { slots, level, inFlight: routeLimit?.inFlight ?? 1, atMost: growthLimit?.atMost ?? 1 }
+      for (const [name, value] of Object.entries(orders)) if (!(value >= 1)) throw new Error(`${name} is ${value}`)
+    }
+  })
+  t.doesNotThrow(() => fc.assert(property, { ...RUNS, endOnFailure: true }))
+})
+
+t.test('H6 H11 whatever was observed, all limits end after the load has gone', async t => {
+  const property = fc.property(history, fc.integer({ min: 1, max: 9 }), (observations, healthy) => {
+    const capacity = new ServiceCapacity()
+    for (const seen of observations) capacity.observe(seen)
+    const idle = (times: number, seconds: number) => {
+      for (let time = 0; time < times; time++) capacity.observe(seenOf({ seconds, healthy }))
+    }
+    idle(60, 1)
+    if (capacity.routeLimit !== undefined || capacity.slots < capacity.level || capacity.nextSeconds < NONE)
+      throw new Error(`a limit outlasts a minute: ${JSON.stringify([capacity.slots, capacity.routeLimit])}`)
+    idle(60, 10)
+    const { slots, level, growthLimit, isLosingClients } = capacity
+    if (slots < NONE || level < NONE || growthLimit?.cause !== 'hosts' || isLosingClients)
+      throw new Error(`a limit outlasts 11 minutes: ${JSON.stringify({ slots, level, growthLimit, isLosingClients })}`)
+  })
+  t.doesNotThrow(() => fc.assert(property, { ...RUNS, endOnFailure: true }))
+})

@@ -1,0 +1,101 @@
+/** Ordinary kinds of traffic that the learner of 0.4.0 served badly. */
+import type { Route } from '@waiter/scaling/simulator'
+import t from 'tap'
+import { NONE } from './observations.ts'
+import { median, run, runThrice, within } from './world.ts'
+
+const PAGE: Route = { name: 'page', path: '/page', waitSeconds: 0.02, spread: 0.3, rate: 20 }
+const steady = (seconds: number) => [{ seconds, rate: 1 }]
+
+for (const isAutoTuned of [false, true])
+  t.test(`H7 H14 a service recovers from a database pause of 15 s, with auto-tune ${isAutoTuned}`, async t => {
+    const load = [
+      { seconds: 15, rate: 20 },
+      { seconds: 15, rate: 20, dependencySpeed: 0 },
+      { seconds: 35, rate: 20 },
+    ]
+    for (const [application, concurrencyLevel] of [
+      [{}, 250],
+      [{ workers: 4 }, 4],
+    ] as const) {
+      const sketch = { application, dependency: { querySeconds: 0.1, parallel: 20 }, load }
+      const { share, at } = run(sketch, { isAutoTuned, spec: { concurrencyLevel } })
+      within(t, share(15, 25), [0, 0], 'timely in the pause')
+      within(t, share(45), [0.98, 1], `timely afterwards, at level ${concurrencyLevel}`)
+      t.equal(at(64).finding.hold, undefined)
+    }
+  })
+
+t.test('H2 60 long polls on an idle server hold no page back, and start no second instance', async t => {
+  for (const path of ['/poll', '/page'])
+    for (const fromSeconds of [0, 10]) {
+      const polls = { name: 'polls', path, clients: 60, waitSeconds: 20, fromSeconds }
+      const { waits, share, instancesMax } = run({ routes: [PAGE, polls], load: steady(55) })
+      within(t, Math.max(...waits(3, NONE, 'page')), [0, 0.2], `longest page beside ${path} from ${fromSeconds} s`)
+      t.strictSame([share(), instancesMax], [1, 1])
+    }
+})
+
+t.test('H2 a route that is stuck on a full database never limits the healthy one', async t => {
+  const stuck = { name: 'stuck', path: '/search', querySeconds: 0.2, spread: 0.3, rate: 50, fromSeconds: 10 }
+  const dependency = { querySeconds: 0.2, parallel: 4, loss: 0.01 }
+  const sketch = { dependency, routes: [PAGE, stuck], load: steady(50) }
+  const { share, during } = run(sketch)
+  within(t, share(0, NONE, 'page'), [0.99, 1], 'timely pages')
+  t.strictSame([...new Set(during(10, 50).flatMap(({ routeLimit }) => routeLimit?.routes ?? []))], ['/search'])
+  // Until the limit has drained the queue, stuck requests hold the workers that pages need.
+  const shares = runThrice({ ...sketch, application: { workers: 16 } }).map(one => one.share(30, NONE, 'page'))
+  within(t, median(shares), [0.9, 1], 'timely pages with 16 workers')
+})
+
+t.test('H9 a server that sends its heads early gets further instances', async t => {
+  const chat: Route = { ...PAGE, form: 'early-head', waitSeconds: 0.4, usesPool: true, rate: 30 }
+  const { share, at } = run({ application: { pool: 4 }, routes: [chat], load: steady(40) })
+  within(t, at(39).healthy, [3, 10], 'instances')
+  within(t, share(20), [0.95, 1], 'timely')
+})
+
+t.test('H12 a server that answers 429 when it is full gets further instances', async t => {
+  const application = { refusal: { beyond: 4, status: 429 } } as const
+  const { share, at } = run({ application, routes: [{ ...PAGE, waitSeconds: 0.4, rate: 30 }], load: steady(40) })
+  within(t, at(39).level, [3, 4], 'level')
+  within(t, at(39).healthy, [3, 10], 'instances')
+  within(t, share(20), [0.95, 1], 'timely')
+})
+
+t.test('H9 8 workers with 5 % slow requests get further instances', async t => {
+  for (const path of ['/report', '/page']) {
+    const routes = [
+      { ...PAGE, rate: 76 },
+      { name: 'slow', path, waitSeconds: 4, spread: 0.3, rate: 4 },
+    ]
+    const runs = runThrice({ application: { workers: 8 }, routes, load: steady(60) })
+    within(t, median(runs.map(({ at }) => at(59).healthy)), [3, 12], `instances with ${path}`)
+    for (const { name } of routes)
+      within(t, median(runs.map(({ share }) => share(30, NONE, name))), [0.9, 1], `timely of ${name}`)
+  }
+})
+
+t.test('H12 a rate limit for one user changes nothing', async t => {
+  for (const path of ['/api', '/page']) {
+    const user = { name: 'user', path, waitSeconds: 0.02, rate: 40, perSecondMax: 10, isOneClient: true }
+    const routes = [{ ...PAGE, waitSeconds: 0.2 }, user]
+    const { states, share, waits, instancesMax } = run({ routes, load: steady(40) })
+    within(t, share(0, NONE, 'user'), [0.15, 0.35], 'the user is refused')
+    t.ok(states.every(({ level }) => level === NONE))
+    t.strictSame([share(0, NONE, 'page'), instancesMax], [1, 1])
+    within(t, Math.max(...waits(3, NONE, 'page')), [0, 1], 'longest page')
+  }
+})
+
+t.test('H10 a cold start of an async server starts no second instance', async t => {
+  for (const [rate, waitSeconds, startWaitSeconds] of [
+    [20, 0.02, 0.2],
+    [100, 0.1, 1],
+    [50, 1, 1],
+  ] as const) {
+    const application = { waitSeconds, startWaitSeconds, spread: 0.3 }
+    const { share, at, instancesMax } = run({ application, load: [{ seconds: 15, rate }], patienceSeconds: 10 })
+    t.strictSame([instancesMax, share(), at(14).limit], [1, 1, NONE], `${rate} a second of ${waitSeconds} s`)
+  }
+})

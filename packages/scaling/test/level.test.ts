@@ -1,0 +1,115 @@
+/** How a level is learned, tested and forgotten. */
+import { type RouteWork, ServiceCapacity } from '@waiter/scaling'
+import t from 'tap'
+import { Level } from '../src/capacity/level.ts'
+import { Refusals } from '../src/capacity/refusals.ts'
+import { RouteHistory } from '../src/capacity/route-history.ts'
+import { answered, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
+import { median, ONE_WORKER, run, within } from './world.ts'
+
+/** Keeps the slots of four instances full, each of which works on so many requests at once. Returns when tests began. */
+function fill(level: Level, workers: number, seconds: number, isLimited = false): number[] {
+  const route = new RouteHistory(workOf())
+  const tests: number[] = []
+  let now = 0
+  repeat(seconds, () => {
+    const slots = Math.min(250, level.slots)
+    const work = answered(4 * Math.min(slots, workers), 0.1 * Math.max(1, slots / workers), { waiting: 10 })
+    now += TICK
+    level.observe(seenOf({ routes: [work], healthy: 4 }), [feed(route, TICK, work)], isLimited, now)
+    if (level.slots > level.value && level.slots > slots) tests.push(now)
+  })
+  return tests
+}
+
+function levelOf(value: number, isUnsure = false): Level {
+  const level = new Level()
+  level.learn(value, 0, isUnsure)
+  return level
+}
+
+t.test('H11 a trial that helps teaches the level, and the policy plans with it', async t => {
+  const { states, at, share, waits } = run(ONE_WORKER)
+  t.ok(states.some(({ finding }) => finding.growth?.hasHelped))
+  within(t, at(20).level, [1, 4], 'level')
+  within(t, at(20).healthy, [6, 20], 'instances')
+  within(t, share(), [0.95, 1], 'timely')
+  within(t, median(waits(15)), [0.09, 0.25], 'requests do not queue inside an instance while others are idle')
+  t.equal(at(20).finding.ceiling, undefined, 'instances help, so there is no bottleneck to report')
+})
+
+t.test('H11 a level doubles for as long as its tests pass', async t => {
+  const rows = [
+    { from: 4, workers: 4, expected: 4 },
+    { from: 4, workers: 16, expected: 16 },
+    { from: 4, workers: NONE, expected: NONE },
+    { from: 4, workers: 4, isUnsure: true, expected: 4 },
+    { from: 4, workers: 8, isUnsure: true, expected: NONE },
+  ]
+  for (const row of rows) {
+    const level = levelOf(row.from, row.isUnsure)
+    fill(level, row.workers, 60)
+    t.equal(level.value, row.expected, JSON.stringify(row))
+  }
+})
+
+t.test('H11 the pauses between failed tests double, and there is no test under a limit', async t => {
+  const tests = fill(levelOf(4), 4, 200)
+  const pauses = tests.slice(1).map((at, index) => at - tests[index]!)
+  within(t, pauses.length, [3, 6], 'pauses')
+  for (const index of [1, 2]) within(t, pauses[index]! / pauses[index - 1]!, [1.7, 2.3], `pause ${index}`)
+  t.strictSame(fill(levelOf(4), 4, 60, true), [])
+})
+
+t.test('H11 a level goes when one instance has been enough for 10 minutes', async t => {
+  for (const [outstanding, now, expected] of [
+    [4, 590, 4],
+    [4, 610, NONE],
+    [5, 610, 4],
+  ] as const) {
+    const level = levelOf(4)
+    level.observe(seenOf({ outstanding }), [], false, now)
+    t.equal(level.value, expected, `${outstanding} requests after ${now} s`)
+  }
+})
+
+/** A tick in which 5 of 25 requests are refused. The crowds are the requests that their instance already had. */
+function refusing(atRefusals: number, atOthers: number, inFlight: number): RouteWork {
+  const crowds = { crowdAtRefusals: 5 * atRefusals, crowdAtSends: 5 * atRefusals + 20 * atOthers }
+  return answered(20, 0.1, { inFlight, sends: 25, refusals: 5, ...crowds })
+}
+
+t.test('H11 a new version inherits the level, and nothing else', async t => {
+  const [old, next] = [new ServiceCapacity(), new ServiceCapacity()]
+  repeat(5, () => old.observe(seenOf({ routes: [answered(20, 0.1)] })))
+  repeat(3, () => old.observe(seenOf({ routes: [old.slots > 20 ? refusing(20, 12, 20) : answered(20, 0.1)] })))
+  repeat(5, () => old.observe(seenOf({ routes: [workOf({ inFlight: 20, waiting: 50, dropped: 2 })] })))
+  t.match([old.level, old.finding], [Number, { isStalled: true }])
+  next.inherit(old)
+  next.observe(seenOf({ healthy: 2 }))
+  t.strictSame([next.level, next.slots, next.finding, next.isLosingClients], [20, 40, {}, false])
+})
+
+t.test('H12 refusals teach a level only near the highest count, and only if fewer slots end them', async t => {
+  const calm = answered(20, 0.1)
+  const rows = [
+    { name: 'a full instance', before: refusing(20, 12, 20), checked: calm, hasChecked: true, level: 20 },
+    { name: 'fewer slots do not help', before: refusing(20, 12, 20), hasChecked: true },
+    { name: 'refusals at any count', before: refusing(12, 12, 20), checked: calm },
+    { name: 'far below the highest count', before: refusing(20, 12, 20), checked: calm, peak: 60 },
+    { name: 'all slots are in use anyway', before: refusing(20, 12, 20), checked: calm, slots: 20 },
+    { name: 'no refusals', before: calm },
+  ]
+  for (const { name, before, checked = before, peak = 0, slots = 250, hasChecked = false, level } of rows) {
+    const refusals = new Refusals()
+    const found = { hasChecked: false, level: undefined as number | undefined }
+    let now = 0
+    refusals.observe(seenOf({ fullest: peak }), slots, now)
+    repeat(3, () => {
+      now += TICK
+      found.level ??= refusals.observe(seenOf({ routes: [refusals.check ? checked : before] }), slots, now)
+      found.hasChecked ||= refusals.check !== undefined
+    })
+    t.strictSame(found, { hasChecked, level }, name)
+  }
+})

@@ -1,0 +1,63 @@
+/** The simulator's world itself, with one instance and no learner. */
+import type { Route } from '@waiter/scaling/simulator'
+import t from 'tap'
+import { NONE } from './observations.ts'
+import { DATABASE, run, type Sketch, within } from './world.ts'
+
+/** The instance is ready when these requests arrive together. */
+const wave = (name: string, count: number, rest: Partial<Route>): Route => ({
+  ...{ name, path: `/${name}`, waves: { count, everySeconds: 99 }, fromSeconds: 1 },
+  ...rest,
+})
+const runFixed = (sketch: Omit<Sketch, 'load'>, concurrencyLevel = 250) =>
+  run(
+    { load: [{ seconds: 10, rate: 1 }], ...sketch },
+    { isAutoTuned: false, spec: { minInstances: 1, maxInstances: 1, concurrencyLevel } },
+  )
+const tenths = (waits: readonly number[]) => waits.map(seconds => Math.round(10 * seconds) / 10)
+
+t.test('each route has its own times, and only those that use the pool wait for it', async t => {
+  const routes = [wave('pooled', 3, { waitSeconds: 0.5, usesPool: true }), wave('free', 3, { waitSeconds: 0.2 })]
+  const { waits } = runFixed({ application: { pool: 1 }, routes })
+  t.strictSame(tenths(waits(0, NONE, 'pooled')), [0.5, 1, 1.5])
+  t.strictSame(tenths(waits(0, NONE, 'free')), [0.2, 0.2, 0.2])
+})
+
+t.test('an early head is no answer, but the first event of a stream is, and both keep their slot', async t => {
+  for (const [form, expected] of [
+    ['early-head', [1, 2]],
+    ['stream', [0, 1]],
+  ] as const) {
+    const { waits, at } = runFixed({ routes: [wave('chat', 2, { form, waitSeconds: 1 })] }, 1)
+    t.strictSame(tenths(waits()), expected, form)
+    t.strictSame([at(1.5).inFlight, at(1.5).waiting], [1, 1])
+  }
+})
+
+t.test('a full instance and a rate limit refuse the requests beyond them', async t => {
+  const application = { refusal: { beyond: 3, status: 503 } } as const
+  t.equal(runFixed({ application, routes: [wave('page', 10, { waitSeconds: 0.5 })] }).share(), 0.3)
+  t.equal(runFixed({ routes: [wave('page', 10, { waitSeconds: 0.5, perSecondMax: 4 })] }).share(), 0.4)
+})
+
+t.test('work goes on after its client has left, and keeps its slot only at a server with workers', async t => {
+  const routes = [wave('page', 6, { waitSeconds: 1, usesPool: true, patienceSeconds: 0.5 })]
+  for (const [application, inFlight] of [
+    [{ workers: 1 }, 4],
+    [{ pool: 1 }, 0],
+  ] as const) {
+    const { share, at, abandonedUntil } = runFixed({ application, routes })
+    t.strictSame([share(), at(3.5).inFlight, abandonedUntil.length], [1 / 6, inFlight, 1])
+    within(t, abandonedUntil[0]!, [6.8, 7.2], 'end of the abandoned work')
+  }
+})
+
+t.test('U3 equal seeds give equal results in the world, and others do not', async t => {
+  const sketch = { application: { spread: 0.5 }, dependency: DATABASE, load: [{ seconds: 5, rate: 130 }] }
+  const [first, again, other] = [1, 1, 2].map(seed => {
+    const { results, states, instanceSeconds } = run(sketch, { seed, hostKind: 'noisy' })
+    return JSON.stringify({ results, states, instanceSeconds })
+  })
+  t.ok(first === again)
+  t.ok(first !== other)
+})
