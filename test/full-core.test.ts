@@ -6,7 +6,7 @@ import { SKIPS_LONG_TESTS } from './support/long-tests.ts'
 import { describeService, postToken } from './support/services.ts'
 
 const BURST = 1_500
-const INSTANCES_MAX = 32
+const INSTANCES_MAX = 16
 const PATIENCE_MS = 180_000
 /** A start takes 0.5 s of CPU time, and a request for `/work` 20 ms. */
 const SERVER = `const usedMs = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000
