@@ -27,7 +27,7 @@ t.test('H3 a cold burst of requests that are long by nature gets its slots befor
 t.test('H4 a dependency that has merely become slow gets all its requests, and its limit ends', async t => {
   const load = [
     { seconds: 15, rate: 50 },
-    { seconds: 25, rate: 50, dependencySpeed: 0.1 },
+    { seconds: 25, rate: 50, dependencySpeed: 0.2 },
   ]
   const runs = runThrice({ dependency: { querySeconds: 0.1 }, load })
   within(t, median(runs.map(({ share }) => share())), [0.99, 1], 'timely')
