@@ -160,6 +160,8 @@ export class RouteHistory {
     if (quickest <= this.base + Math.log(SLOW) && this.#recent - quickest > Math.log(UNEVEN_FACTOR))
       this.#evenSeconds = 0
     const isQuick = quickest <= this.base + Math.log(HEADROOM) / 2
+    // A queue only delays requests. So if they are far quicker than the base, that was measured in a bad time.
+    if (this.#recent < this.base - Math.log(FEW)) this.rebase(HEADROOM * Math.exp(this.#recent - this.base))
     if (isQuick) this.usualOthers = allInFlight - inFlight
     if (!isLimited || this.#baseAnswers < MANY / 2) this.#followBase(this.base, isQuick)
   }
