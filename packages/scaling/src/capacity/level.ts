@@ -56,7 +56,11 @@ export class Level {
     const sample = this.#sample
     this.#sample = new Sample()
     if (this.#test !== undefined) {
-      const isSlower = sample.latency > SLOW ** (1 / FEW) * this.#test.before.latency
+      const { before } = this.#test
+      // The answers of a growing queue are late, so the requests in flight for each answer show it first.
+      const isSlower =
+        sample.latency > SLOW ** (1 / FEW) * before.latency ||
+        sample.inFlight / sample.throughput > (HEADROOM * before.inFlight) / before.throughput
       this.#endTest(!isSlower && (this.isUnsure || HEADROOM * sample.inFlight > this.value), now)
     } else if (this.isUnsure && !isUsed) this.learn(NONE, now)
     else if (isUsed && now >= this.#pauses.dueAt) this.#test = { before: sample, troubled: routes.filter(isTroubled) }
