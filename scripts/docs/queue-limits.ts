@@ -2,6 +2,7 @@ import { createServicesConfig } from '@waiter/services'
 import { LEADER_ROUTES_MAX } from '../../packages/leader/src/services/route-totals.ts'
 import { ROUTE_CLIENTS_MAX } from '../../packages/router/src/routes/client-table.ts'
 import { ROUTES_MAX } from '../../packages/router/src/routes/route-table.ts'
+import { REMEMBERED_ROUTES_MAX } from '../../packages/scaling/src/capacity/learner.ts'
 import { count, FIXED, type LimitSection } from './limit-cells.ts'
 
 /** The limits on the requests that wait for a service. */
@@ -18,6 +19,11 @@ export const QUEUE_ROWS: LimitSection['rows'] = [
     'the rest share the route `other`',
     FIXED,
   ],
-  ['routes of a service that `auto-tune` remembers', '128', 'idle ones are forgotten at once, not after 5 min', FIXED],
+  [
+    'routes of a service that `auto-tune` remembers',
+    count(REMEMBERED_ROUTES_MAX),
+    'idle ones are forgotten at once, not after 5 min',
+    FIXED,
+  ],
   ['clients that take turns on a route, in a router', count(ROUTE_CLIENTS_MAX), 'the rest count as one client', FIXED],
 ]

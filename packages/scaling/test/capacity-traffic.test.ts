@@ -99,3 +99,21 @@ t.test('H10 a cold start of an async server starts no second instance', async t 
     t.strictSame([instancesMax, share(), at(14).limit], [1, 1, NONE], `${rate} a second of ${waitSeconds} s`)
   }
 })
+
+t.test('H4 a dependency that becomes ten times as slow is not taken for a queue', async t => {
+  const load = [
+    { seconds: 15, rate: 50 },
+    { seconds: 15, rate: 50, dependencySpeed: 0.1 },
+  ]
+  for (const seed of [1, 11, 16]) {
+    const { share, instancesMax } = run({ dependency: { querySeconds: 0.1, parallel: 1e6 }, load }, { seed })
+    t.strictSame([share(), instancesMax], [1, 1], `seed ${seed}`)
+  }
+})
+
+t.test('H3 a cold callee notices its queue, although its caller opens slowly', async t => {
+  const page: Route = { ...PAGE, waitSeconds: 0.005, call: { to: 'callee', waitSeconds: 0.25 }, rate: 50 }
+  const callee = { startCpuSeconds: 0.1, startWaitSeconds: 0.2, workers: 4 }
+  const shares = runThrice({ routes: [page], callee, load: steady(40) }).map(one => one.share(20))
+  within(t, median(shares), [0.95, 1], 'timely')
+})

@@ -113,3 +113,14 @@ t.test('H12 refusals teach a level only near the highest count, and only if fewe
     t.strictSame(found, { hasChecked, level }, name)
   }
 })
+
+t.test('H11 a test fails if requests pile up, although the answers so far were quick', async t => {
+  const [level, route] = [levelOf(4), new RouteHistory(workOf())]
+  let now = 0
+  repeat(30, () => {
+    const work = answered(2, 0.8, { inFlight: 4 * level.slots, waiting: 10 })
+    now += TICK
+    level.observe(seenOf({ routes: [work], healthy: 4 }), [feed(route, TICK, work)], false, now)
+  })
+  t.equal(level.value, 4)
+})

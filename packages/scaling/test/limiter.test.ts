@@ -48,7 +48,7 @@ t.test('H3 a route that gives no answer in the first 0.9 s goes free', async t =
   const polls = workOf({ inFlight: 4, waiting: 100 })
   const capacity = pass(new ServiceCapacity(), 0.8, polls)
   within(t, capacity.slots, [4, 20], 'before')
-  pass(capacity, 0.3, polls)
+  pass(capacity, 0.4, polls)
   t.strictSame([capacity.slots, capacity.routeLimit], [NONE, undefined])
 })
 

@@ -63,3 +63,10 @@ t.test('H4 the latency of an excused route becomes its base', async t => {
   t.notOk(feed(route, 5, answered(10, 1)).isSuspect)
   t.ok(feed(route, 2, answered(10, 5)).isSuspect, 'a later queue is still found')
 })
+
+t.test('H1 a base that was taken in a bad time falls at once', async t => {
+  const route = feed(calmRoute(), 1, answered(10, 1))
+  route.excuse(10)
+  within(t, route.baseSeconds, [1, 1.2], 'excused')
+  within(t, feed(route, 0.5, answered(10, 0.1)).baseSeconds, [0.1, 0.3], 'afterwards')
+})

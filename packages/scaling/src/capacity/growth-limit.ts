@@ -43,7 +43,9 @@ export function limitByHosts({
   filledCores,
 }: Pick<Observation, 'requested' | 'held' | 'filledCores'>): GrowthLimit {
   const begun = requested - held
-  return { atMost: Math.max(FIRST_INSTANCES_MAX, filledCores > 0 && held > 0 ? begun : 2 * begun), cause: 'hosts' }
+  // One start that never begins must not end all growth.
+  const whileHeld = filledCores > 0 ? begun : Math.max(requested, Math.floor(HEADROOM * begun))
+  return { atMost: Math.max(FIRST_INSTANCES_MAX, held > 0 ? whileHeld : 2 * begun), cause: 'hosts' }
 }
 
 /** Adds a limit to what a policy is told. The service's own minimum still holds. */

@@ -39,8 +39,10 @@ export class InstanceTrials {
     )
     // A trial ends with the suspicion that began it, unless other routes may have filled the instances.
     const plan = this.trial?.plan
-    if (limiter.isOpening && plan !== undefined && plan.before !== 'stall' && plan.others < plan.each * plan.from)
-      this.trial = this.atMost = undefined
+    if (limiter.isOpening && plan !== undefined && plan.before !== 'stall' && plan.others < plan.each * plan.from) {
+      this.trial = undefined
+      this.atMost = healthy
+    }
     if (limiter.isOpening && this.trial === undefined)
       this.#used = Math.max(1, Math.round(inFlight / Math.max(1, fullest)))
     const verdict = this.trial?.observe(seen, limiter)
@@ -59,7 +61,8 @@ export class InstanceTrials {
   }
 
   #begin(last: Sample | 'stall', seen: Observation, limiter: Limiter, level: Level, now: number): void {
-    if (now < this.#pauses.dueAt || seen.filledCores > 0) return
+    // Starts take CPU time from the old instances, so any trial would seem to help.
+    if (now < this.#pauses.dueAt || seen.filledCores > 0 || seen.requested > seen.healthy) return
     const { routes, steering } = limiter
     const from = Math.min(seen.healthy, this.#used)
     const to = last === 'stall' ? from + 1 : Math.ceil(from * this.#chooseFactor(last, limiter))

@@ -10,7 +10,7 @@ import { RouteHistory, sumOf } from './route-history.ts'
 import { HEADROOM, NONE, SLOW } from './tuning.ts'
 
 /** The limit on the routes that are remembered, and the time for which an idle one is. */
-const ROUTES_MAX = 128
+export const REMEMBERED_ROUTES_MAX = 128
 const IDLE_SECONDS_MAX = 300
 
 const NO_ANSWERS = { answers: 0, logSeconds: 0, quickestSeconds: NONE, dropped: 0, left: 0 }
@@ -132,7 +132,7 @@ export class Learner {
       const isLimited =
         limiter !== undefined && (limiter.isCold || !limiter.isOpening) && limiter.routes.includes(history)
       history.observe(news.get(route) ?? { route, ...IDLE }, seconds, outstanding - waiting, isLimited)
-      if (history.idleSeconds > (known.size > ROUTES_MAX ? 0 : IDLE_SECONDS_MAX)) known.delete(route)
+      if (history.idleSeconds > (known.size > REMEMBERED_ROUTES_MAX ? 0 : IDLE_SECONDS_MAX)) known.delete(route)
     }
     return [...known.values()]
   }

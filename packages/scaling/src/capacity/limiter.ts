@@ -139,7 +139,10 @@ export class Limiter {
     const isNeeded = (this.isOpening ? this.isHolding : hasQueue) || routes.some(route => route.isSuspect)
     this.#needlessSeconds = isNeeded ? 0 : this.#needlessSeconds + seconds
     const roundSeconds = phase instanceof Opening ? Math.min(MOMENT_SECONDS, phase.roundSeconds ?? 0) : undefined
-    this.isOver = this.#needlessSeconds > (roundSeconds === undefined ? MEMORY_SECONDS : SILENCE_SECONDS + roundSeconds)
+    // The caller of a `chain` is opening too, so its requests come later, and would be taken for the usual load.
+    const isEarly = this.isCold && routes.length > 0 && this.ageSeconds < 2 * MOMENT_SECONDS
+    this.isOver =
+      !isEarly && this.#needlessSeconds > (roundSeconds === undefined ? MEMORY_SECONDS : SILENCE_SECONDS + roundSeconds)
   }
 
   /** Clients that leave silent instances lower the limit. Any other silence raises it, so no limit can sustain one (rule H7). */

@@ -5,6 +5,8 @@ import { FEW, HARMLESS_SECONDS, HEADROOM, NONE, PACE, SILENCE_SECONDS, SLOW } fr
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
+/** Throughput follows if it grows with this power of the requests in flight. The first rounds of `async` are that uneven. */
+const FOLLOWING_POWER = 0.75
 /** Latency has lengthened if it has grown by this factor. The dependency of `slow-dependency` varies by less. */
 const LENGTHENING = 1.25
 
@@ -27,8 +29,8 @@ export class Opening {
   before: Reference
   /** The time after which more requests in flight show in the throughput. */
   roundSeconds: number | undefined
-  /** The samples in a row that looked like a queue. */
-  #strikes = 0
+  /** For how long the samples have kept looking like a queue after the first that did. */
+  #strikeSeconds: number | undefined
   #hasPaused = false
   #steadySamples = 0
   /** The throughput when the suspicion began. */
@@ -59,7 +61,7 @@ export class Opening {
     const { throughput, slowdown, inFlight, latency } = sample
     const { before, hasHeld } = this
     const signs = this.#readSigns(sample, routes)
-    this.#strikes = signs.isStrike ? this.#strikes + 1 : 0
+    this.#strikeSeconds = signs.isStrike ? (this.#strikeSeconds ?? -sample.seconds) + sample.seconds : undefined
     this.before = { throughput: Math.max(throughput, hasHeld ? PACE * before.throughput : 0), slowdown, inFlight }
     this.roundSeconds = signs.isLengthening
       ? Math.min(latency, HEADROOM * this.roundSeconds!)
@@ -86,7 +88,14 @@ export class Opening {
     const isLengthening = slowdown > before.slowdown * Math.max(LENGTHENING, isPushed ? 0 : Math.exp(2 * sample.error))
     const isPiling =
       sample.isLasting && sample.waitSeconds > 1 && inFlight > HEADROOM * sumOf(routes, route => route.usualInFlight)
-    const isStrike = isSlow && (isPiling || (!hasRisen && (isLengthening || isLosing || (isPushed && this.isCold))))
+    const isFollowing =
+      isPushed &&
+      before.inFlight > 0 &&
+      throughput / before.throughput > (inFlight / before.inFlight) ** FOLLOWING_POWER
+    const isStrike =
+      isSlow &&
+      inFlight > SLOW &&
+      (isPiling || (!hasRisen && !isFollowing && (isLengthening || isLosing || (isPushed && this.isCold))))
     const isWaiting = routes.some(({ work }) => work.waiting > 0)
     return { hasRisen, isSlow, isLosing, isLengthening, isStrike, isWaiting }
   }
@@ -103,7 +112,7 @@ export class Opening {
     return sample.waitSeconds > HARMLESS_SECONDS && ++this.#steadySamples > 1 ? 'queue' : 1
   }
 
-  /** Throughput that has fallen by itself may be about to recover, so such a strike needs a second one. */
+  /** Throughput that has fallen by itself may be about to recover, so such strikes must last for a round of answers. */
   #isSure(
     sample: Sample,
     routes: readonly RouteHistory[],
@@ -113,8 +122,9 @@ export class Opening {
   ): boolean {
     if (sample.dropped === 0 && sample.waitSeconds < HARMLESS_SECONDS / (this.isCold ? OPENING_FACTORS.quick : 1))
       return false
-    if (this.isCold || isLosing || this.#strikes > 1) return true
-    const hasHurt = hasHeld && sample.throughput < PACE * before.throughput
+    if (this.isCold || isLosing || this.#strikeSeconds! > Math.min(1, sample.latency)) return true
+    const hasHurt =
+      hasHeld && sample.inFlight > HEADROOM * before.inFlight && sample.throughput < PACE * before.throughput
     return hasHurt || sample.throughput > PACE * sumOf(routes, route => route.usualThroughput)
   }
 }

@@ -121,7 +121,9 @@ export class Trial {
       return { hasHelped: true, isSure: isPrompt && gain > 1.1, useful: healthy, gain, sample }
 
     const roundsSeconds = 2 * Math.min(MEMORY_SECONDS, longestBaseOf(routes))
-    const isMeasured = (sample.seconds > roundsSeconds || dropped > 0) && answers + dropped >= FEW && !sample.isLasting
+    // The clients that leave at first belong to the old queue, and the new instances have not answered a round yet.
+    const hasRounds = (dropped > 0 ? this.#seconds : sample.seconds) > roundsSeconds
+    const isMeasured = hasRounds && answers + dropped >= FEW && !sample.isLasting
     const hasHurt = isSilent || (isMeasured && gain < PACE && sample.throughput < this.throughputBefore)
     // Instances that give some more answers get twice the time to warm up.
     const patience = gain > HEADROOM ? 2 : 1
