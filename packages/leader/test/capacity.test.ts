@@ -144,6 +144,8 @@ t.test('a new version under load begins with the size of the one that it replace
   const w = await overload(t, TUNED)
   const definition = await update(w, TUNED)
   t.ok(w.count(definition) < CLIENTS / LEVEL, 'the queue alone would call for more instances')
+  // A trial may add an instance to the old version meanwhile.
+  w.scheduler.isHealthyAtOnce = true
   for (const { instanceId } of w.scheduler.running(definition.id)) w.scheduler.setState(instanceId, 'healthy')
   await w.load(500)
   t.match(w.view(definition.id)?.summary.successions, [{ kind: 'ready' }])

@@ -117,3 +117,20 @@ t.test('H3 a cold callee notices its queue, although its caller opens slowly', a
   const shares = runThrice({ routes: [page], callee, load: steady(40) }).map(one => one.share(20))
   within(t, median(shares), [0.95, 1], 'timely')
 })
+
+t.test('H9 a pause of 4 s starts no second instance, and teaches no level', async t => {
+  const load = [
+    { seconds: 10, rate: 60 },
+    { seconds: 4, rate: 60, dependencySpeed: 0 },
+    { seconds: 10, rate: 60 },
+  ]
+  const { states, instancesMax, share } = run({ dependency: { querySeconds: 0.02, parallel: 1e6 }, load })
+  t.ok(states.some(({ finding }) => finding.isStalled))
+  t.strictSame([instancesMax, Math.min(...states.map(({ level }) => level)), share(15)], [1, NONE, 1])
+})
+
+t.test('H4 a new route of long downloads is not taken for a queue', async t => {
+  const downloads: Route = { ...PAGE, name: 'downloads', path: '/file', waitSeconds: 2.2, spread: 0.7, rate: 15 }
+  const routes = [PAGE, { ...downloads, form: 'download', fromSeconds: 5 } as const]
+  within(t, median(runThrice({ routes, load: steady(30) }).map(one => one.instancesMax)), [1, 1], 'instances')
+})

@@ -98,16 +98,26 @@ t.test('H12 refusals teach a level only near the highest count, and only if fewe
     { name: 'refusals at any count', before: refusing(12, 12, 20), checked: calm },
     { name: 'far below the highest count', before: refusing(20, 12, 20), checked: calm, peak: 60 },
     { name: 'all slots are in use anyway', before: refusing(20, 12, 20), checked: calm, slots: 20 },
+    { name: 'a busy route is spared', before: refusing(20, 12, 20), checked: calm, others: [{ ...calm, route: '/b' }] },
     { name: 'no refusals', before: calm },
   ]
-  for (const { name, before, checked = before, peak = 0, slots = 250, hasChecked = false, level } of rows) {
+  for (const {
+    name,
+    before,
+    checked = before,
+    peak = 0,
+    slots = 250,
+    hasChecked = false,
+    level,
+    others = [],
+  } of rows) {
     const refusals = new Refusals()
     const found = { hasChecked: false, level: undefined as number | undefined }
     let now = 0
     refusals.observe(seenOf({ fullest: peak }), slots, now)
     repeat(3, () => {
       now += TICK
-      found.level ??= refusals.observe(seenOf({ routes: [refusals.check ? checked : before] }), slots, now)
+      found.level ??= refusals.observe(seenOf({ routes: [refusals.check ? checked : before, ...others] }), slots, now)
       found.hasChecked ||= refusals.check !== undefined
     })
     t.strictSame(found, { hasChecked, level }, name)

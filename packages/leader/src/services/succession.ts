@@ -93,13 +93,15 @@ export class Succession {
   computeWanted(): number {
     const { successor, predecessor, request } = this
     if (predecessor === undefined) return this.#wanted
+    const { capacity } = predecessor
     const size = computeSuccessorSize({
       predecessor: {
         target: predecessor.lastDecision?.target ?? predecessor.requested,
         // A queue that more instances could not shorten calls for none.
         outstanding: Math.min(
           predecessor.usage().outstanding,
-          (predecessor.capacity?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) * predecessor.level,
+          (capacity?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) * predecessor.level,
+          capacity?.finding.growth?.hasHelped === false ? capacity.slots : Number.POSITIVE_INFINITY,
         ),
         spec: scaleSpecOf(predecessor.definition.effective, { isStale: false }),
       },

@@ -1,4 +1,4 @@
-import { type BackoffLimits, md5, type Millis, WaiterError, type WorkQueue } from '@waiter/base'
+import { type BackoffLimits, type Millis, md5, WaiterError, type WorkQueue } from '@waiter/base'
 import {
   changeStepRun,
   findUnfinishedRun,

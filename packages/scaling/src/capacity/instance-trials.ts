@@ -39,7 +39,11 @@ export class InstanceTrials {
     )
     // A trial ends with the suspicion that began it, unless other routes may have filled the instances.
     const plan = this.trial?.plan
-    if (limiter.isOpening && plan !== undefined && plan.before !== 'stall' && plan.others < plan.each * plan.from) {
+    if (
+      limiter.isOpening &&
+      plan !== undefined &&
+      (plan.before === 'stall' ? !this.trial!.isRunning : plan.others < plan.each * plan.from)
+    ) {
       this.trial = undefined
       this.atMost = healthy
     }
@@ -48,7 +52,8 @@ export class InstanceTrials {
     const verdict = this.trial?.observe(seen, limiter)
     if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, limiter, level, now)
     if (verdict !== undefined || this.trial !== undefined) return
-    if (limiter.isStalled) this.#begin('stall', seen, limiter, level, now)
+    // Most stalls are a pause of a dependency, and end by themselves.
+    if (limiter.stalledSeconds >= MOMENT_SECONDS) this.#begin('stall', seen, limiter, level, now)
     if (steering === undefined) return
     // A deep queue behind the router takes long to drain, and its clients are leaving meanwhile.
     const isLosing = this.#left.perSecond > 1 || routes.some(route => route.isLosing)
@@ -128,6 +133,8 @@ export class InstanceTrials {
     if (!hasHelped) this.#pauses.postpone(now)
     // The new instances may not have been warm yet.
     if (!hasHelped && hasGrown && trial.filledCores === 0) this.#pauses.dueAt = now + MOMENT_SECONDS
+    // The stall may have ended by itself, so it teaches no level. The limit opens with the next answer.
+    if (trial.isStall && hasHelped) return
     if (hasGrown && (isSure || level.value === NONE)) level.learn(trial.level, now, !isSure)
     const inFlight = hasHelped ? Math.min(sample.inFlight, trial.level * useful) : 0
     limiter.resume(hasGrown ? Math.max(trial.each * useful, inFlight) : limiter.limit, hasGrown)

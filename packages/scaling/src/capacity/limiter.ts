@@ -42,6 +42,7 @@ export class Limiter {
   last: Sample | undefined
   unmeasuredSeconds = 0
   ageSeconds = 0
+  stalledSeconds = 0
   #sample = new Sample()
   /** False while the answers still belong to requests that were sent under an earlier limit. */
   #isFresh = true
@@ -95,7 +96,7 @@ export class Limiter {
     this.completed = undefined
     const report = new Sample().add(this.routes, seconds)
     const inFlight = sumOf(this.routes, ({ work }) => work.inFlight)
-    this.#followQueue(report, inFlight)
+    this.#followQueue(report, inFlight, all.length > 0)
     if (report.answers === 0) this.#watchSilence(report, inFlight)
     else if (this.isStalled) this.#open(Math.max(FIRST_LIMIT, SLOW * this.limit))
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
@@ -123,12 +124,13 @@ export class Limiter {
     return this.routes.includes(route)
   }
 
-  #followQueue({ seconds, answers, dropped }: Sample, inFlight: number): void {
+  #followQueue({ seconds, answers, dropped }: Sample, inFlight: number, hasRoutes: boolean): void {
     const { routes, phase } = this
     const waiting = sumOf(routes, ({ work }) => work.waiting)
     this.ageSeconds += seconds
     this.unmeasuredSeconds += seconds
     this.#changedSeconds += seconds
+    this.stalledSeconds = this.isStalled ? this.stalledSeconds + seconds : 0
     this.#silentSeconds = answers > 0 ? 0 : this.#silentSeconds + seconds
     this.isHolding = waiting > 0 && HEADROOM * inFlight + 1 >= this.limit
     this.#wasHolding ||= this.isHolding
@@ -140,7 +142,7 @@ export class Limiter {
     this.#needlessSeconds = isNeeded ? 0 : this.#needlessSeconds + seconds
     const roundSeconds = phase instanceof Opening ? Math.min(MOMENT_SECONDS, phase.roundSeconds ?? 0) : undefined
     // The caller of a `chain` is opening too, so its requests come later, and would be taken for the usual load.
-    const isEarly = this.isCold && routes.length > 0 && this.ageSeconds < 2 * MOMENT_SECONDS
+    const isEarly = this.isCold && (routes.length > 0 || !hasRoutes) && this.ageSeconds < 2 * MOMENT_SECONDS
     this.isOver =
       !isEarly && this.#needlessSeconds > (roundSeconds === undefined ? MEMORY_SECONDS : SILENCE_SECONDS + roundSeconds)
   }

@@ -94,7 +94,7 @@ export class Opening {
       throughput / before.throughput > (inFlight / before.inFlight) ** FOLLOWING_POWER
     const isStrike =
       isSlow &&
-      inFlight > SLOW &&
+      inFlight > Math.max(SLOW, isLosing ? 0 : PACE * before.inFlight) &&
       (isPiling || (!hasRisen && !isFollowing && (isLengthening || isLosing || (isPushed && this.isCold))))
     const isWaiting = routes.some(({ work }) => work.waiting > 0)
     return { hasRisen, isSlow, isLosing, isLengthening, isStrike, isWaiting }
@@ -108,7 +108,8 @@ export class Opening {
       HEADROOM * sample.slowdown > before.slowdown
     if (!signs.isSlow || !isSteady || signs.isWaiting || signs.isLosing || sample.isLasting) return 1
     const isByLoad = this.#firstThroughput > PACE * sumOf(routes, route => route.usualThroughput)
-    if (!isByLoad) return 'no-queue'
+    // The first answers of a new route are its quickest, so its latency rises for a while without any queue.
+    if (!isByLoad || !routes.some(route => route.isSlow && route.hasFirmBase)) return 'no-queue'
     return sample.waitSeconds > HARMLESS_SECONDS && ++this.#steadySamples > 1 ? 'queue' : 1
   }
 

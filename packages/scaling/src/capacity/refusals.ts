@@ -1,8 +1,8 @@
 /** Tells the refusals of a full instance from those of a rate limit, which come at any number in flight (rule H12). */
 import { Backoff } from './backoff.ts'
-import type { Observation } from './observation.ts'
+import type { Observation, RouteWork } from './observation.ts'
 import { sumOf } from './route-history.ts'
-import { FEW, MEMORY_SECONDS, SILENCE_SECONDS } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, SILENCE_SECONDS } from './tuning.ts'
 
 /** A full instance refuses at this share of its highest count or more. The `limited-user` of `healthy` stays below. */
 const FULL_SHARE = 0.9
@@ -24,6 +24,8 @@ export class Refusals {
   /** These are sums that fade, over the refusals and over all requests since refusals began. */
   #refused = { count: 0, crowd: 0, fullest: 0 }
   #sent = { count: 0, crowd: 0 }
+  /** The same sums for each route. */
+  readonly #byRoute = new Map<string, { sends: number; refusals: number }>()
   #peak = 0
   readonly #pauses = new Backoff(MEMORY_SECONDS / 2)
 
@@ -45,7 +47,10 @@ export class Refusals {
     const keptSends = refused.count < 1 / 2 ? 0 : kept
     sent.count = keptSends * sent.count + sends
     sent.crowd = keptSends * sent.crowd + sumOf(routes, route => route.crowdAtSends)
-    if (count === 0 || refused.count < 2 * FEW - 1 || now < this.#pauses.dueAt) return undefined
+    const sparesRoutes = this.#followRoutes(routes, keptSends)
+    // The few refusals of a `limited-user` may all fall into one burst.
+    const needed = refused.count > sent.count / (2 * FEW) ? 2 * FEW - 1 : MANY
+    if (count === 0 || refused.count < needed || sparesRoutes || now < this.#pauses.dueAt) return undefined
     // Each router counts only its own requests in the crowd.
     const [crowd, atRefusal] = [refused.crowd / refused.count, Math.max(refused.crowd, refused.fullest) / refused.count]
     const atOthers = (sent.crowd - refused.crowd) / Math.max(1, sent.count - refused.count)
@@ -59,6 +64,22 @@ export class Refusals {
         sends: 0,
       }
     return undefined
+  }
+
+  /** Returns true if some routes are spared. A full instance would refuse their requests too. */
+  #followRoutes(routes: readonly RouteWork[], kept: number): boolean {
+    for (const [route, sums] of this.#byRoute) {
+      sums.sends *= kept
+      sums.refusals *= kept
+      if (sums.sends < 1 / MANY) this.#byRoute.delete(route)
+    }
+    if (kept === 0) return false
+    for (const { route, sends, refusals } of routes) {
+      const sums = this.#byRoute.get(route) ?? { sends: 0, refusals: 0 }
+      this.#byRoute.set(route, { sends: sums.sends + sends, refusals: sums.refusals + refusals })
+    }
+    const spared = sumOf([...this.#byRoute.values()], ({ sends, refusals }) => (refusals < 1 / 2 ? sends : 0))
+    return (spared * this.#refused.count) / Math.max(1, this.#sent.count - spared) > FEW
   }
 
   #review(check: Check, refusals: number, sends: number, now: number): number | undefined {

@@ -51,6 +51,11 @@ export class RouteHistory {
     return Math.exp(this.base ?? NONE)
   }
 
+  /** False while the base rests on only a few answers. */
+  get hasFirmBase(): boolean {
+    return this.#baseAnswers >= MANY / 2
+  }
+
   get recentSeconds(): number {
     return Math.exp(this.#recent)
   }
@@ -163,7 +168,7 @@ export class RouteHistory {
     // A queue only delays requests. So if they are far quicker than the base, that was measured in a bad time.
     if (this.#recent < this.base - Math.log(FEW)) this.rebase(HEADROOM * Math.exp(this.#recent - this.base))
     if (isQuick) this.usualOthers = allInFlight - inFlight
-    if (!isLimited || this.#baseAnswers < MANY / 2) this.#followBase(this.base, isQuick)
+    if (!isLimited || !this.hasFirmBase) this.#followBase(this.base, isQuick)
   }
 
   /** Two reports in a row differ by chance, and hardly by a trend. One jump must not count for much. */
