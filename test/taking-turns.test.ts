@@ -2,9 +2,9 @@ import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { describeService, postToken } from './support/services.ts'
 
-/** Numbers its answers. `/hold` keeps its slot until the client leaves. */
+/** Numbers its answers. `/hold` keeps its slot until the client leaves. An answer outlasts the time in which a router may reuse a borrowed slot. */
 const SERVER = `let count = 0
-require("http").createServer((q, s) => q.url === "/hold" ? s.write("held") : setTimeout(() => s.end(String(++count)), 20)).listen(process.env.PORT)`
+require("http").createServer((q, s) => q.url === "/hold" ? s.write("held") : setTimeout(() => s.end(String(++count)), 120)).listen(process.env.PORT)`
 const BACKLOG = 40
 
 const waiter = await startWaiter({ args: ['--nodes', '3'] })
