@@ -221,8 +221,8 @@ t.test('routers get the hold with its routes, and no sentence of the leader name
   const { w } = await fillOneRoute(t)
   const { changed } = JSON.parse(w.leader.status.read({ epoch: '', revision: 0 }))
   const [status]: ServiceStatus[] = changed
+  t.strictSame(status.envOwners, [])
   t.hasStrict(status, {
-    envOwners: [],
     needsAttention: true,
     facts: { capacity: { hold: { routes: ['GET /report'] } } },
   })

@@ -35,7 +35,7 @@ function resultOf(goodFrom: Record<string, number>, abandonedUntil: number[] = [
 t.test('a case depends only on its seed', async t => {
   for (const draw of [drawHealthy, drawFaults, ...FULL_KINDS.map(kind => (seed: number) => drawFull(kind, seed))]) {
     t.strictSame(draw(1), draw(1))
-    t.notSame(draw(1).scenario.routes, draw(2).scenario.routes)
+    t.strictNotSame(draw(1).scenario.routes, draw(2).scenario.routes)
   }
 })
 
