@@ -7,7 +7,7 @@ import { listSeeds, type Part } from './part.ts'
 
 /** At most this many cases are drawn for each one that counts. */
 const DRAWS_MAX = 10
-/** So many cases run for each one that is missing, because some will not count. */
+/** The benchmark runs this many cases for each one that it still needs, because some will not count. */
 const SURPLUS = 1.5
 /** The machine is too busy if so many cases have fallen behind, and no further ones are drawn. */
 const BEHIND_MAX = 8

@@ -1,7 +1,7 @@
 import type { ArenaOptions, Match } from './arena.ts'
 import type { Contestant } from './contestants.ts'
 
-/** What the command line says about the cases. */
+/** The command-line options that select the cases. */
 export interface Choice {
   readonly seed: number
   readonly cases: number

@@ -1,6 +1,6 @@
 import type { Route } from '@waiter/scaling/simulator'
 
-/** What a request costs. It travels as JSON in the header `x-work`, so that the path does not tell it. */
+/** The cost of a request. It travels as JSON in the header `x-work`, so that the path does not reveal it. */
 export interface Work {
   readonly cpuSeconds: number
   readonly waitSeconds: number

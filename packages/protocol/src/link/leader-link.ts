@@ -212,7 +212,7 @@ export interface OutcomeRow {
   readonly hangingMs: number
   /** True if another instance has since answered a request for the same URL as one of them. */
   readonly isOvertaken: boolean
-  /** Those of `failed` that a full instance would cause too: 503, or a failure after a wait. Absent before 0.5.0. */
+  /** The failures that a full instance would cause too: 503, or a failure after a wait. Absent before 0.5.0. */
   readonly overloads?: number | undefined
   /**
    * The requests that were refused, broke off, timed out, or got 503 without `Retry-After`, also within sessions. It

@@ -3,7 +3,7 @@ export const OTHER_ROUTE = 'other'
 /** The limit on the routes that one limit covers. Further ones are not held. */
 export const LIMITED_ROUTES_MAX = 64
 
-/** What has happened to the requests of one route in some period. `RouteWork` (packages/scaling) explains the fields. */
+/** The request counts of one route in some period. `RouteWork` (packages/scaling) explains the fields. */
 export interface RouteNews {
   inFlightSeconds: number
   arrivals: number
@@ -26,7 +26,7 @@ export interface RouteRow extends Readonly<RouteNews> {
   readonly waiting: number
 }
 
-/** What the leader tells one router about the routes of a service with `auto-tune`. */
+/** The leader's orders to one router for the routes of a service with `auto-tune`. */
 export interface RouteOrders {
   /** True if the policy is not `adaptive`, so that `auto-tune` has no effect. */
   readonly hasOtherPolicy: boolean

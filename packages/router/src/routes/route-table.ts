@@ -9,7 +9,7 @@ import { keyOfRoute, RouteNamer } from './route-name.ts'
 export const ROUTES_MAX = 16
 /** A route without requests is forgotten after this time. */
 const IDLE_MS = 10_000
-/** So many requests without a place displace even the busiest route, while it has no open request. */
+/** After this many requests have found the table full, even the busiest route is evicted if it has no open request. */
 const WEIGHT_MAX = 64
 
 const namer = new RouteNamer()

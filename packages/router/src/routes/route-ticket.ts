@@ -16,7 +16,7 @@ export function isRefusal(status: number, grpcStatus?: string): boolean {
   return status === 429 || status === 503 || grpcStatus === '8' || grpcStatus === '14'
 }
 
-/** What all tickets of a service share. */
+/** The state that all tickets of a service share. */
 export interface TicketOffice {
   readonly crowds: Map<InstanceId, number>
   readonly lagMs: number

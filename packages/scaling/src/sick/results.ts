@@ -14,7 +14,7 @@ export interface Outcomes {
   readonly failed: number
   /** The good answers within sessions, and late ones. They speak for their instance, but against no other. */
   readonly otherAnswers: number
-  /** Those of `failed` that a full instance would cause too. Routers of 0.4.0 report none. */
+  /** The failures in `failed` that a full instance would cause too. Routers of 0.4.0 report none. */
   readonly overloads?: number | undefined
   /** The failures that count without a comparison. For routers of 0.4.0, `failed` stands in. */
   readonly faults?: number | undefined
@@ -32,7 +32,7 @@ export interface Hang {
 export class Results {
   /** The present series of requests, in which nearly all have failed. */
   failed = 0
-  /** Those of `failed` that a full instance would cause too. */
+  /** The failures in `failed` that a full instance would cause too. */
   overloads = 0
   #answered = 0
   answeredAtMs: Millis = Number.NEGATIVE_INFINITY

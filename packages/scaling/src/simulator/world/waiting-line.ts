@@ -17,7 +17,7 @@ export interface Ticket {
   hasBody: boolean
 }
 
-/** The requests of one route of the scenario, in their order. Those that wait no longer are skipped. */
+/** The requests of one route of the scenario, in their order. Requests that have stopped waiting are skipped. */
 export class Flow {
   readonly route: Route
   /** The counts of all routes with this path. */
