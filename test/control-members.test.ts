@@ -84,9 +84,11 @@ t.test('a control node that lost its log rejoins as a new member', async t => {
   const heir = leaderId === 'node-2' ? 'node-3' : 'node-2'
   const transfer = (node: string) =>
     second.request({ method: 'POST', path: `/cluster/transfer-leader?node=${node}`, port: second.ports[2] ?? 0 })
-  // On a very busy machine the others may have elected another one before it is looked at.
+  // On a very busy machine, Raft may give a transfer up, or elect another node soon after it.
   const members = await eventually(async () => {
-    t.equal((await transfer(heir)).status, 200)
+    const { status } = await transfer(heir)
+    if (status === 503) throw new Error(`${heir} has not taken over`)
+    t.equal(status, 200)
     const seen = await untilLed(second)
     const told = await second.api('/cluster/members')
     return seen.leaderId === heir && told.leader === heir ? told : undefined
