@@ -52,6 +52,16 @@ t.test('work goes on after its client has left, and keeps its slot only at a ser
   }
 })
 
+t.test('requests that wait for the pool do not load the dependency', async t => {
+  const routes = [wave('page', 20, { querySeconds: 0.1, usesPool: true })]
+  const { waits } = runFixed({
+    application: { pool: 2 },
+    dependency: { querySeconds: 0.1, parallel: 2, loss: 1 },
+    routes,
+  })
+  within(t, Math.max(...waits()), [0.9, 1.1], 'the last of ten rounds')
+})
+
 t.test('U3 equal seeds give equal results in the world, and others do not', async t => {
   const sketch = { application: { spread: 0.5 }, dependency: DATABASE, load: [{ seconds: 5, rate: 130 }] }
   const [first, again, other] = [1, 1, 2].map(seed => {

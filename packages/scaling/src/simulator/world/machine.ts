@@ -131,16 +131,17 @@ export class Machine<Request> {
 
   /** Counts the threads that want a core, the starts among them, and the queries at the dependency. */
   #countActive(): { threads: number; starts: number; queries: number } {
-    const { workers } = this.#application
+    const { workers, pool = Number.POSITIVE_INFINITY } = this.#application
     let threads = 0
     let starts = 0
     let queries = 0
     for (const { state, startCpuLeft, jobs, sickness } of this.instances) {
       if (state === 'starting' && startCpuLeft > 0) starts += 1
       const working = sickness === undefined ? Math.min(jobs.length, workers ?? jobs.length) : 0
-      let computing = 0
+      let [computing, poolLeft] = [0, pool]
       for (let index = 0; index < working; index++) {
         const job = jobs[index]!
+        if (job.usesPool && poolLeft-- <= 0) continue
         if (job.cpuLeft > NOTHING) computing += 1
         else if (job.waitLeft <= NOTHING && job.queryLeft > NOTHING) queries += 1
       }
