@@ -38,7 +38,7 @@ t.test('each end of a request counts for its route', async t => {
     [
       'a stream',
       [fake => sendHead(fake, 200, STREAM), fake => targetOf(fake).onResponseBody?.()],
-      { ...answer, inFlight: 1 },
+      { ...answer, inFlight: 1, streams: 1 },
     ],
     [
       'an ended stream',
@@ -77,7 +77,7 @@ t.test('each end of a request counts for its route', async t => {
     w.nowMs += 2_000
     for (const step of steps) step(fake)
     const sent = { ...createRouteNews(), arrivals: 1, sends: 1, inFlightSeconds: 2 }
-    t.strictSame(routesOf(w), [{ route: 'GET /w?db', inFlight: 0, waiting: 0, ...sent, ...expected }], name)
+    t.strictSame(routesOf(w), [{ route: 'GET /w?db', inFlight: 0, streams: 0, waiting: 0, ...sent, ...expected }], name)
   }
 })
 
@@ -168,7 +168,7 @@ t.test('a new leader gets the requests of routes, but no old news', async t => {
   w.request().end(completed(200))
   w.nowMs += 9_000
   t.strictSame(w.table.collectLoads(true)[0]?.routes, [
-    { route: 'GET /', inFlight: 1, waiting: 0, ...createRouteNews() },
+    { route: 'GET /', inFlight: 1, streams: 0, waiting: 0, ...createRouteNews() },
   ])
 })
 

@@ -7,7 +7,7 @@ export const NONE: number = Number.POSITIVE_INFINITY
 export const TICK = 0.1
 
 export function workOf(changes: Partial<RouteWork> = {}): RouteWork {
-  const counts = { inFlight: 0, waiting: 0, arrivals: 0, inFlightSeconds: TICK * (changes.inFlight ?? 0) }
+  const counts = { inFlight: 0, streams: 0, waiting: 0, arrivals: 0, inFlightSeconds: TICK * (changes.inFlight ?? 0) }
   const ends = { answers: 0, logSeconds: 0, quickestSeconds: NONE, dropped: 0, left: 0 }
   return { route: '/', ...counts, ...ends, sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0, ...changes }
 }

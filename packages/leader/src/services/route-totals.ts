@@ -9,6 +9,7 @@ export const LEADER_ROUTES_MAX = 64
 interface Total {
   readonly route: string
   inFlight: number
+  streams: number
   waiting: number
   news: RouteNews
 }
@@ -17,6 +18,7 @@ interface Total {
 interface Part {
   readonly total: Total
   readonly inFlight: number
+  readonly streams: number
   readonly waiting: number
 }
 
@@ -40,12 +42,13 @@ export class RouteTotals {
         total.news.inFlightSeconds -= (inFlight * (nowMs - before.atMs)) / 1_000
     const parts: Part[] = []
     for (const row of rows) {
-      const { inFlight, waiting } = row
+      const { inFlight, streams, waiting } = row
       const total = this.#totalOf(row.route)
       addRouteNews(total.news, row)
       total.inFlight += inFlight
+      total.streams += streams
       total.waiting += waiting
-      if (inFlight + waiting > 0) parts.push({ total, inFlight, waiting })
+      if (inFlight + waiting > 0) parts.push({ total, inFlight, streams, waiting })
     }
     if (parts.length > 0) this.#parts.set(routerId, { parts, atMs: nowMs })
   }
@@ -53,8 +56,9 @@ export class RouteTotals {
   /** Forgets the requests of a router. */
   drop(routerId: RouterId, nowMs: Millis): void {
     this.#advance(nowMs)
-    for (const { total, inFlight, waiting } of this.#parts.get(routerId)?.parts ?? []) {
+    for (const { total, inFlight, streams, waiting } of this.#parts.get(routerId)?.parts ?? []) {
       total.inFlight -= inFlight
+      total.streams -= streams
       total.waiting -= waiting
     }
     this.#parts.delete(routerId)
@@ -75,8 +79,8 @@ export class RouteTotals {
     this.#advance(nowMs)
     const routes: RouteWork[] = []
     for (const total of this.#totals.values()) {
-      const { route, inFlight, waiting, news } = total
-      routes.push({ route, inFlight, waiting, ...news, inFlightSeconds: Math.max(0, news.inFlightSeconds) })
+      const { route, inFlight, streams, waiting, news } = total
+      routes.push({ route, inFlight, streams, waiting, ...news, inFlightSeconds: Math.max(0, news.inFlightSeconds) })
       total.news = createRouteNews()
       // A correction that exceeds this period's time is taken from the next one.
       if (news.inFlightSeconds < 0)
@@ -90,7 +94,7 @@ export class RouteTotals {
     const known = this.#totals.get(route)
     if (known !== undefined) return known
     if (this.#totals.size >= LEADER_ROUTES_MAX && route !== OTHER_ROUTE) return this.#totalOf(OTHER_ROUTE)
-    const total = { route, inFlight: 0, waiting: 0, news: createRouteNews() }
+    const total = { route, inFlight: 0, streams: 0, waiting: 0, news: createRouteNews() }
     this.#totals.set(route, total)
     return total
   }

@@ -38,6 +38,15 @@ export class WorkTotals {
     this.#answerMs = 0
     this.#left = 0
     this.#dropped = 0
-    return { route: OTHER_ROUTE, inFlight, waiting, inFlightSeconds: inFlight * seconds, arrivals, ...ends, ...sends }
+    return {
+      route: OTHER_ROUTE,
+      inFlight,
+      streams: 0,
+      waiting,
+      inFlightSeconds: inFlight * seconds,
+      arrivals,
+      ...ends,
+      ...sends,
+    }
   }
 }

@@ -86,7 +86,7 @@ export class ModelRoutes {
     for (const { route } of this.waiting) this.#newsOf(route)
     const rows = [...this.#news].map(([route, news]) => {
       const count = (visits: Visit[]): number => visits.filter(visit => visit.route === route).length
-      return { route, inFlight: count(this.running), waiting: count(this.waiting), ...news }
+      return { route, inFlight: count(this.running), streams: 0, waiting: count(this.waiting), ...news }
     })
     this.#news.clear()
     for (const { route } of this.running) this.#newsOf(route)

@@ -23,6 +23,7 @@ export interface RouteRow extends Readonly<RouteNews> {
   /** The name is users' data, and must not reach logs, metrics or gossip. */
   readonly route: string
   readonly inFlight: number
+  readonly streams: number
   readonly waiting: number
 }
 

@@ -10,6 +10,8 @@ export class RouteMeter {
   news: RouteNews = createRouteNews()
   /** The requests that wait or are in flight. */
   open = 0
+  /** The event streams in flight that have been answered. */
+  streams = 0
   /** How much the route is used. `RouteTable` keeps the heavier ones. */
   weight = 0
   usedAtMs = 0
@@ -31,10 +33,10 @@ export class RouteMeter {
   /** Returns the figures and begins anew. Undefined if the route has neither requests nor news. */
   take(nowMs: number): RouteRow | undefined {
     this.addInFlight(0, nowMs)
-    const { news, open } = this
+    const { news, open, streams } = this
     const { arrivals, inFlightSeconds, answers, refusals, left } = news
     if (open + arrivals + inFlightSeconds + answers + refusals + left === 0) return undefined
     this.news = createRouteNews()
-    return { route: this.name, inFlight: this.#inFlight, waiting: open - this.#inFlight, ...news }
+    return { route: this.name, inFlight: this.#inFlight, streams, waiting: open - this.#inFlight, ...news }
   }
 }

@@ -35,6 +35,8 @@ export class RouteTicket {
   #isStream = false
   /** True once the present attempt has counted as an answer, a refusal or a failure. */
   #isJudged = false
+  /** True while the request is among its route's `streams`. */
+  #isStreaming = false
   #isClosed = false
 
   constructor(meter: RouteMeter, client: Client, office: TicketOffice) {
@@ -85,6 +87,8 @@ export class RouteTicket {
       news.answers += 1
       news.logSeconds += Math.log(seconds + LATENCY_FLOOR_SECONDS)
       if (seconds < news.quickestSeconds) news.quickestSeconds = seconds
+      this.#isStreaming = this.#isStream && this.#instanceId !== undefined
+      if (this.#isStreaming) this.#meter.streams += 1
     }
     this.#isJudged = true
   }
@@ -124,6 +128,8 @@ export class RouteTicket {
     const instanceId = this.#instanceId
     if (instanceId === undefined) return
     this.#instanceId = undefined
+    if (this.#isStreaming) this.#meter.streams -= 1
+    this.#isStreaming = false
     const { crowds } = this.#office
     const crowd = crowds.get(instanceId)! - 1
     if (crowd === 0) crowds.delete(instanceId)

@@ -10,6 +10,8 @@ export interface RouteWork {
    * and asynchronous work count only until their head.
    */
   readonly inFlight: number
+  /** Those of them that are event streams and have had their answer. */
+  readonly streams: number
   /** The requests in routers, which wait for the limit of their route or for a slot. */
   readonly waiting: number
   /** The integral of `inFlight` over time. */

@@ -1,11 +1,12 @@
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from '../capacity/observation.ts'
 
-type Counts = { -readonly [Key in Exclude<keyof RouteWork, 'route' | 'inFlight' | 'waiting'>]: number }
+type Counts = { -readonly [Key in Exclude<keyof RouteWork, 'route' | 'inFlight' | 'streams' | 'waiting'>]: number }
 
 /** Counts the requests of one route of a simulated service between two decisions, as a router does. */
 export class RouteCounter {
   readonly route: string
   inFlight = 0
+  streams = 0
   waiting = 0
   counts: Counts = noCounts()
 
@@ -20,9 +21,9 @@ export class RouteCounter {
   }
 
   take(): RouteWork {
-    const { route, inFlight, waiting, counts } = this
+    const { route, inFlight, streams, waiting, counts } = this
     this.counts = noCounts()
-    return { route, inFlight, waiting, ...counts }
+    return { route, inFlight, streams, waiting, ...counts }
   }
 }
 

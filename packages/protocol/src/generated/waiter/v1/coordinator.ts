@@ -243,6 +243,7 @@ export interface RouteLoad {
   sends: number;
   crowdAtSends: number;
   crowdAtRefusals: number;
+  streams: number;
 }
 
 /** See `OutcomeRow` (packages/protocol). */
@@ -2447,6 +2448,7 @@ function createBaseRouteLoad(): RouteLoad {
     sends: 0,
     crowdAtSends: 0,
     crowdAtRefusals: 0,
+    streams: 0,
   };
 }
 
@@ -2493,6 +2495,9 @@ export const RouteLoad: MessageFns<RouteLoad> = {
     }
     if (message.crowdAtRefusals !== 0) {
       writer.uint32(113).double(message.crowdAtRefusals);
+    }
+    if (message.streams !== 0) {
+      writer.uint32(120).uint32(message.streams);
     }
     return writer;
   },
@@ -2620,6 +2625,14 @@ export const RouteLoad: MessageFns<RouteLoad> = {
             }
 
             message.crowdAtRefusals = reader.double();
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.streams = reader.uint32();
             continue;
           }
         }
