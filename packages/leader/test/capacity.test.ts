@@ -22,7 +22,7 @@ t.test('the totals of all routers are added up to one route, and each is taken o
   const loads = new ServiceLoads()
   report(loads, 'a', 0, { answers: 3, answerMs: 3_000, left: 2 }, true)
   report(loads, 'b', 0, { answers: 1, answerMs: 5_000, left: 1, dropped: 1 }, true)
-  const work = { route: 'other', inFlight: 3, waiting: 6, inFlightSeconds: 6, arrivals: 7 }
+  const work = { route: 'other', inFlight: 3, streams: 0, waiting: 6, inFlightSeconds: 6, arrivals: 7 }
   t.hasStrict(loads.work.take(LOAD, 7, 2), { ...work, answers: 4, quickestSeconds: 2, left: 2, dropped: 1 })
   t.hasStrict(loads.work.take(LOAD, 7, 2), { ...work, answers: 0, logSeconds: 0, left: 0, dropped: 0 })
 })
@@ -141,9 +141,10 @@ t.test('a version with a lower level gets no instances for the slots that auto-t
 })
 
 t.test('a new version under load begins with the size of the one that it replaces', async t => {
-  const w = await overload(t, TUNED)
-  const definition = await update(w, TUNED)
-  t.ok(w.count(definition) < CLIENTS / LEVEL, 'the queue alone would call for more instances')
+  const keys = { ...TUNED, 'concurrency-level': 80 }
+  const w = await overload(t, keys)
+  const definition = await update(w, keys)
+  t.ok(w.count(definition) < CLIENTS / 80, 'the queue alone would call for more instances')
   // A trial may add an instance to the old version meanwhile.
   w.scheduler.isHealthyAtOnce = true
   for (const { instanceId } of w.scheduler.running(definition.id)) w.scheduler.setState(instanceId, 'healthy')
@@ -267,13 +268,13 @@ t.test('each order of the learner reaches the router in the review that makes it
   const [kinds, late] = [new Set<string>(), new Set<string>()]
   w.afterStep = () => {
     if (capacity === undefined) return
-    const { slots, routeLimit, isLosingClients } = capacity
+    const { slots, slotsEach, routeLimit, isLosingClients } = capacity
     const orders = w.front.routeOrders.get(id)
     const check = (kind: string, isOrdered: boolean, isObeyed: boolean): void => {
       if (isOrdered) kinds.add(kind)
       if (!isObeyed) late.add(kind)
     }
-    check('slots', slots < 2 * LEVEL, w.slots() === Math.max(2, Math.min(2 * LEVEL, slots)))
+    check('slots', slots < 2 * LEVEL, w.slots() === Math.max(2, Math.min(2 * LEVEL, 2 * slotsEach, slots)))
     check('routes', routeLimit !== undefined, (orders?.inFlight ?? 0) === (routeLimit?.inFlight ?? 0))
     check('order', isLosingClients, !isLosingClients || w.front.isNewestFirst.get(id) === true)
   }

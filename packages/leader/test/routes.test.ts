@@ -13,6 +13,7 @@ const WORK = { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, an
 const rowOf = (route: string, changes: Partial<RouteRow> = {}): RouteRow => ({
   route,
   inFlight: 0,
+  streams: 0,
   waiting: 0,
   ...createRouteNews(),
   ...changes,
@@ -21,13 +22,13 @@ const rowOf = (route: string, changes: Partial<RouteRow> = {}): RouteRow => ({
 t.test('the figures of all routers are summed, and requests count as constant until the next report', async t => {
   const totals = new RouteTotals()
   totals.set('r1', [rowOf('a', { inFlight: 2, answers: 1, quickestSeconds: 3 }), rowOf('b', { left: 1 })], 0)
-  totals.set('r2', [rowOf('a', { inFlight: 1, waiting: 4, answers: 2, quickestSeconds: 2 })], 0)
+  totals.set('r2', [rowOf('a', { inFlight: 1, streams: 1, waiting: 4, answers: 2, quickestSeconds: 2 })], 0)
   t.strictSame(totals.take(1_000), [
-    rowOf('a', { inFlight: 3, waiting: 4, answers: 3, quickestSeconds: 2, inFlightSeconds: 3 }),
+    rowOf('a', { inFlight: 3, streams: 1, waiting: 4, answers: 3, quickestSeconds: 2, inFlightSeconds: 3 }),
     rowOf('b', { left: 1 }),
   ])
   totals.set('r1', [rowOf('a', { inFlightSeconds: 3.5 })], 2_000)
-  t.strictSame(totals.take(2_000), [rowOf('a', { inFlight: 1, waiting: 4, inFlightSeconds: 2.5 })])
+  t.strictSame(totals.take(2_000), [rowOf('a', { inFlight: 1, streams: 1, waiting: 4, inFlightSeconds: 2.5 })])
   totals.drop('r2', 3_000)
   t.strictSame(totals.take(4_000), [rowOf('a', { inFlightSeconds: 1 })])
   t.ok(totals.isEmpty)

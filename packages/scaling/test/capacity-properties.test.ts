@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { answered, NONE, seenOf } from './observations.ts'
 
-const RUNS = { seed: 1, numRuns: process.env.TEST_LONG ? 3_000 : 300 }
+const RUNS = { seed: 1, numRuns: process.env.TEST_LONG ? 3_000 : 700 }
 const count = fc.oneof(fc.constant(0), fc.nat(5), fc.nat(300))
 const work = fc.record({
   route: fc.constantFrom('/a', '/b', '/c'),
@@ -26,7 +26,13 @@ const period = fc
       const sends = counts.answers + counts.refusals
       const crowds = { crowdAtRefusals: counts.refusals * crowd, crowdAtSends: (counts.refusals + sends) * (crowd / 2) }
       const inFlightSeconds = counts.inFlight * rest.seconds
-      return answered(counts.answers, latency, { ...counts, ...crowds, sends, inFlightSeconds })
+      return answered(counts.answers, latency, {
+        ...counts,
+        ...crowds,
+        streams: Math.min(counts.inFlight, crowd >> 4),
+        sends,
+        inFlightSeconds,
+      })
     })
     return new Array(times).fill(seenOf({ ...rest, routes, requested: rest.healthy + starting + rest.held }))
   })
@@ -37,8 +43,8 @@ t.test('H5 whatever is observed, no order is NaN, and each is at least 1', async
     const capacity = new ServiceCapacity()
     for (const seen of observations) {
       capacity.observe(seen)
-      const { slots, level, routeLimit, growthLimit } = capacity
-      const orders = { slots, level, inFlight: routeLimit?.inFlight ?? 1, atMost: growthLimit?.atMost ?? 1 }
+      const { slots, slotsEach, level, routeLimit, growthLimit } = capacity
+      const orders = { slots, slotsEach, level, inFlight: routeLimit?.inFlight ?? 1, atMost: growthLimit?.atMost ?? 1 }
       for (const [name, value] of Object.entries(orders)) if (!(value >= 1)) throw new Error(`${name} is ${value}`)
     }
   })
@@ -53,7 +59,7 @@ t.test('H6 H11 whatever was observed, all limits end after the load has gone', a
       for (let time = 0; time < times; time++) capacity.observe(seenOf({ seconds, healthy }))
     }
     idle(60, 1)
-    if (capacity.routeLimit !== undefined || capacity.slots < capacity.level || capacity.nextSeconds < NONE)
+    if (capacity.routeLimit !== undefined || capacity.slots < NONE || capacity.nextSeconds < NONE)
       throw new Error(`a limit outlasts a minute: ${JSON.stringify([capacity.slots, capacity.routeLimit])}`)
     idle(60, 10)
     const { slots, level, growthLimit, isLosingClients } = capacity

@@ -2,7 +2,7 @@
 import type { Route } from '@waiter/scaling/simulator'
 import t from 'tap'
 import { NONE } from './observations.ts'
-import { median, run, runThrice, within } from './world.ts'
+import { median, ONE_WORKER, run, runThrice, within } from './world.ts'
 
 const PAGE: Route = { name: 'page', path: '/page', waitSeconds: 0.02, spread: 0.3, rate: 20 }
 const steady = (seconds: number) => [{ seconds, rate: 1 }]
@@ -133,4 +133,28 @@ t.test('H4 a new route of long downloads is not taken for a queue', async t => {
   const downloads: Route = { ...PAGE, name: 'downloads', path: '/file', waitSeconds: 2.2, spread: 0.7, rate: 15 }
   const routes = [PAGE, { ...downloads, form: 'download', fromSeconds: 5 } as const]
   within(t, median(runThrice({ routes, load: steady(30) }).map(one => one.instancesMax)), [1, 1], 'instances')
+})
+
+t.test('H7 a pool recovers from a pause, although quick requests share the route of the stuck ones', async t => {
+  const query: Route = { name: 'query', path: '/page', querySeconds: 0.4, spread: 0.3, usesPool: true, rate: 9 }
+  const load = [...steady(20), { seconds: 20, rate: 1, dependencySpeed: 0 }, ...steady(60)]
+  const sketch = {
+    application: { pool: 4 },
+    dependency: { querySeconds: 0.4 },
+    routes: [query, { ...PAGE, rate: 5 }],
+    load,
+  }
+  within(t, median(runThrice(sketch).map(one => one.share(75))), [0.99, 1], 'timely afterwards')
+})
+
+t.test('H11 a new leader keeps the instances that a level needs', async t => {
+  const events = [{ atSeconds: 20, kind: 'new-leader' }] as const
+  const { during, share } = run({ ...ONE_WORKER, load: [{ seconds: 70, rate: 60 }], events })
+  within(t, Math.min(...during(20, 70).map(({ healthy }) => healthy)), [6, 20], 'fewest instances')
+  t.equal(share(15), 1)
+})
+
+t.test('H11 instances that run anyway share the requests of a server with one worker', async t => {
+  const { waits } = run({ ...ONE_WORKER, load: [{ seconds: 90, rate: 25 }] }, { spec: { minInstances: 6 } })
+  within(t, Math.max(...waits(30)), [0.1, 2], 'longest request')
 })

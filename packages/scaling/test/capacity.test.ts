@@ -55,12 +55,12 @@ t.test('H5 the limit stays a little above the knee of a full database, and dips 
   }
 })
 
-t.test('H5 the limit is at least the number of healthy instances', async t => {
+t.test('H5 the limit may leave instances idle if they share a bottleneck, but keeps four of them busy', async t => {
   const sketch = { dependency: { ...DATABASE, parallel: 2 }, load: [{ seconds: 20, rate: 80 }] }
   const limits = run(sketch, { spec: { minInstances: 8 } })
     .during(5, 20)
     .map(({ limit }) => limit)
-  within(t, Math.min(...limits), [8, 16], 'lowest limit')
+  within(t, Math.min(...limits), [4, 12], 'lowest limit')
 })
 
 t.test('H5 a full database that changes its speed is neither flooded nor starved', async t => {
@@ -105,7 +105,7 @@ const pause = (seconds: number) => ({
 t.test('H7 work for clients that have left gets few instances, and the service recovers from the stall', async t => {
   const { during, share, instancesMax } = run({ ...pause(8), retries: 2 })
   t.ok(during(15, 20).some(({ finding }) => finding.isStalled))
-  within(t, instancesMax, [1, 4], 'instances')
+  within(t, instancesMax, [1, 5], 'instances')
   within(t, share(40), [0.98, 1], 'timely')
 })
 

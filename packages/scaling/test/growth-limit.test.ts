@@ -3,6 +3,7 @@ import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
 import { Backoff } from '../src/capacity/backoff.ts'
 import { limitByHosts } from '../src/capacity/growth-limit.ts'
+import { StepAudit } from '../src/capacity/step-audit.ts'
 import { answered, NONE, repeat, seenOf, workOf } from './observations.ts'
 import { SPEC } from './simulate.ts'
 import { DATABASE, ONE_WORKER, run, type State, within } from './world.ts'
@@ -89,6 +90,21 @@ t.test('H10 a new service with short requests gets at most 16 instances, however
     const { states } = run({ ...sketch, patienceSeconds: 60 }, { spec: { concurrencyLevel: 10 } })
     const starting = states.filter(({ healthy }) => healthy === 0).map(({ requested }) => requested)
     within(t, Math.max(...starting), [1, 16], `a start of ${startWaitSeconds} s`)
+  }
+})
+
+t.test('H10 while requests wait, a further step needs more answers, or a pause', async t => {
+  for (const [answers, seconds, atMost] of [
+    [8, 3, 32],
+    [2, 3, 8],
+    [2, 25, 16],
+  ] as const) {
+    const audit = new StepAudit()
+    const pass = (healthy: number, count: number) =>
+      audit.observe(seenOf({ routes: [answered(count, 0.1, { waiting: 99 })], healthy }))
+    repeat(3, () => pass(2, 2))
+    repeat(seconds, () => pass(8, answers))
+    t.equal(pass(8, answers), atMost, `${answers} answers in each tick for ${seconds} s`)
   }
 })
 

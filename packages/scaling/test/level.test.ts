@@ -44,7 +44,8 @@ t.test('H11 a level doubles for as long as its tests pass', async t => {
     { from: 4, workers: 16, expected: 16 },
     { from: 4, workers: NONE, expected: NONE },
     { from: 4, workers: 4, isUnsure: true, expected: 4 },
-    { from: 4, workers: 8, isUnsure: true, expected: NONE },
+    { from: 4, workers: 8, isUnsure: true, expected: 8 },
+    { from: 4, workers: NONE, isUnsure: true, expected: NONE },
   ]
   for (const row of rows) {
     const level = levelOf(row.from, row.isUnsure)
@@ -79,15 +80,71 @@ function refusing(atRefusals: number, atOthers: number, inFlight: number): Route
   return answered(20, 0.1, { inFlight, sends: 25, refusals: 5, ...crowds })
 }
 
-t.test('H11 a new version inherits the level, and nothing else', async t => {
-  const [old, next] = [new ServiceCapacity(), new ServiceCapacity()]
-  repeat(5, () => old.observe(seenOf({ routes: [answered(20, 0.1)] })))
-  repeat(3, () => old.observe(seenOf({ routes: [old.slots > 20 ? refusing(20, 12, 20) : answered(20, 0.1)] })))
-  repeat(5, () => old.observe(seenOf({ routes: [workOf({ inFlight: 20, waiting: 50, dropped: 2 })] })))
-  t.match([old.level, old.finding], [Number, { isStalled: true }])
-  next.inherit(old)
-  next.observe(seenOf({ healthy: 2 }))
-  t.strictSame([next.level, next.slots, next.finding, next.isLosingClients], [20, 40, {}, false])
+/** A service whose instance refuses any requests beyond 20. */
+function refusedAt20(): ServiceCapacity {
+  const capacity = new ServiceCapacity()
+  repeat(5, () => capacity.observe(seenOf({ routes: [answered(20, 0.1)] })))
+  repeat(3, () =>
+    capacity.observe(seenOf({ routes: [capacity.slotsEach > 20 ? refusing(20, 12, 20) : answered(20, 0.1)] })),
+  )
+  return capacity
+}
+
+t.test('H11 a new version and a new leader begin with the level', async t => {
+  const [old, version, leader] = [refusedAt20(), new ServiceCapacity(), new ServiceCapacity()]
+  t.strictSame(old.learned, { level: 20, accepted: 20 })
+  version.inherit(old)
+  leader.recall(old.learned!)
+  for (const next of [version, leader]) {
+    next.observe(seenOf({ healthy: 2 }))
+    t.strictSame([next.level, next.slotsEach, next.finding], [20, 20, {}])
+  }
+})
+
+t.test('H12 an instance is tested beyond what it accepts only after 10,000 answers', async t => {
+  const capacity = refusedAt20()
+  let answers = 0
+  for (; answers < 20_000 && capacity.slotsEach === 20; answers += 40)
+    capacity.observe(seenOf({ routes: [answered(40, 0.1)], healthy: 2 }))
+  within(t, answers, [9_000, 13_000], 'answers before the test')
+})
+
+t.test('H12 the level goes if refusals go on while no instance is full, unless clients are leaving', async t => {
+  for (const [dropped, expected] of [
+    [0, NONE],
+    [2, 20],
+  ] as const) {
+    const capacity = refusedAt20()
+    repeat(2, () => capacity.observe(seenOf({ routes: [{ ...refusing(8, 8, 8), dropped }] })))
+    t.equal(capacity.level, expected, `${dropped} clients leave`)
+  }
+})
+
+t.test('H12 a check of refusals does not pass in a pause, in which nothing is sent', async t => {
+  const refusals = new Refusals()
+  const found: (number | undefined)[] = []
+  let now = 0
+  const pass = (work: RouteWork) => {
+    now += TICK
+    found.push(refusals.observe(seenOf({ routes: [work] }), 250, now))
+  }
+  while (refusals.check === undefined && now < 5) pass(refusing(20, 12, 20))
+  t.ok(refusals.check)
+  repeat(3, () => pass(workOf({ inFlight: 20 })))
+  repeat(0.5, () => pass(refusing(20, 12, 20)))
+  t.strictSame([...new Set(found)], [undefined])
+})
+
+t.test('H11 the level falls if long requests take all workers, so that a quick route loses clients', async t => {
+  for (const [polls, expected] of [
+    [4, 4],
+    [0, 12],
+  ] as const) {
+    const level = levelOf(12)
+    const pages = feed(feed(new RouteHistory(workOf()), 5, answered(4, 0.05)), TICK, answered(4, 0.05, { dropped: 1 }))
+    level.observe(seenOf({ healthy: 2, fullest: 12 }), [pages, new RouteHistory(workOf({ inFlight: polls }))], false, 1)
+    t.equal(level.value, expected, `${polls} long requests`)
+  }
 })
 
 t.test('H12 refusals teach a level only near the highest count, and only if fewer slots end them', async t => {

@@ -46,7 +46,9 @@ t.test('H3 a cold start begins at 4 for all routes, and a new leader with what i
 
 t.test('H3 a route that gives no answer in the first 0.9 s goes free', async t => {
   const polls = workOf({ inFlight: 4, waiting: 100 })
-  const capacity = pass(new ServiceCapacity(), 0.8, polls)
+  const capacity = new ServiceCapacity()
+  capacity.observe(seenOf({ routes: [polls], healthy: 0 }))
+  pass(capacity, 0.8, polls)
   within(t, capacity.slots, [4, 20], 'before')
   pass(capacity, 0.4, polls)
   t.strictSame([capacity.slots, capacity.routeLimit], [NONE, undefined])
@@ -58,35 +60,51 @@ t.test('H4 a limit opens by 3 while latency stays, and by 1.7 once it lengthens'
     [0.19, 1.7],
   ] as const) {
     const { sample, routes } = sampleOf(answered(30, latency, { waiting: 50 }))
-    t.equal(new Opening(true).judge(sample, routes, true), factor)
+    t.equal(new Opening('cold-start').judge(sample, routes, true), factor)
   }
 })
 
 t.test('H4 the evidence of a queue is longer latency without more throughput, or clients that leave', async t => {
-  const rows: readonly (readonly [name: string, RouteWork, isQueue: boolean])[] = [
-    ['latency lengthens, throughput stays', answered(10, 1), true],
-    ['throughput rises too', answered(30, 1), false],
-    ['a wait of 0.2 s', answered(10, 0.3), false],
-    ['clients leave slow instances', answered(2, 1, { dropped: 3 }), true],
+  const rows: readonly (readonly [name: string, RouteWork, verdict: string | undefined])[] = [
+    ['latency lengthens, throughput stays', answered(10, 1), 'queue'],
+    ['far more requests arrive than end', answered(10, 1, { arrivals: 40 }), 'overload'],
+    ['throughput rises too', answered(30, 1), undefined],
+    ['a wait of 0.2 s', answered(10, 0.3), undefined],
+    ['clients leave slow instances', answered(2, 1, { dropped: 3 }), 'queue'],
   ]
-  for (const [name, work, isQueue] of rows) {
+  for (const [name, work, expected] of rows) {
     const { sample, routes } = sampleOf(work)
-    const opening = new Opening(false, { throughput: 100, slowdown: 1, inFlight: 10 })
-    t.equal(opening.judge(sample, routes, true) === 'queue', isQueue, name)
+    const verdict = new Opening('suspicion', { work: 11, slowdown: 1, inFlight: 10 }).judge(sample, routes, true)
+    t.equal(typeof verdict === 'string' ? verdict : undefined, expected, name)
   }
 })
 
-t.test('H6 a new limit is given up if it costs throughput, but only in its first 1.5 s', async t => {
-  const cause = sampleOf(answered(10, 1)).sample
-  const judge = (steering: Steering, work: RouteWork) => {
-    const { sample, routes } = sampleOf(work)
-    return steering.judge(sample, routes, 0, true, false)
+function steerFrom(work: RouteWork, isOverload: boolean) {
+  const steering = new Steering({ cause: sampleOf(work).sample, floor: 10, isOverload, isBaseKnown: true })
+  const judge = (next: RouteWork, wasHolding = true) => {
+    const { sample, routes } = sampleOf(next)
+    return steering.judge(sample, routes, { wasHolding, isCpuFull: false, isStarting: false })
   }
+  return { steering, judge }
+}
+
+t.test('H5 a queue that is no overload counts only if latency follows the limit down and up', async t => {
+  const queue = steerFrom(answered(10, 1), false)
+  queue.judge(answered(10, 0.6))
+  t.ok(queue.steering.isExperiment, 'one sample is not enough')
+  queue.judge(answered(10, 1.2))
+  t.notOk(queue.steering.isExperiment)
+  const slow = steerFrom(answered(10, 1), false)
+  const verdicts = [answered(6, 1), answered(12, 1)].map(work => slow.judge(work, false))
+  t.ok(verdicts.includes('no-queue'), `a slow dependency gives ${verdicts}`)
+})
+
+t.test('H6 a new limit is given up if it costs throughput, but only in its first 1.5 s', async t => {
   const [costly, harmless] = [answered(2, 1), answered(10, 0.2)]
-  t.equal(judge(Steering.begin(cause, 10, true).steering, costly), 'costly')
-  const { steering } = Steering.begin(cause, 10, true)
-  for (const second of [1, 2]) t.type(judge(steering, harmless), 'number', `second ${second}`)
-  t.not(judge(steering, costly), 'costly')
+  t.equal(steerFrom(answered(10, 1), true).judge(costly), 'costly')
+  const { judge } = steerFrom(answered(10, 1), true)
+  for (const second of [1, 2]) t.type(judge(harmless), 'number', `second ${second}`)
+  t.not(judge(costly), 'costly')
 })
 
 t.test('H7 a silence raises a limit that holds requests back, and never lowers it', async t => {
@@ -94,23 +112,60 @@ t.test('H7 a silence raises a limit that holds requests back, and never lowers i
   const limits = [capacity.slots]
   repeat(10, () => limits.push(pass(capacity, TICK, workOf({ inFlight: capacity.slots, waiting: 500 })).slots))
   t.ok(limits.every((limit, index) => limit >= (limits[index - 1] ?? 0)))
-  within(t, limits.at(-1)! / limits[0]!, [4, 1_000], 'growth')
+  within(t, limits.at(-1)! / limits[0]!, [4, 30], 'growth')
 })
 
-t.test('H7 the limit falls while clients leave silent instances, and the first answer ends that', async t => {
+const STALL = workOf({ inFlight: 30, waiting: 50, dropped: 2 })
+
+t.test('H7 the limit falls while clients leave silent instances, and answers end that', async t => {
   const capacity = pass(warm(), 1, workOf({ inFlight: 30 }))
-  const stall = workOf({ inFlight: 30, waiting: 50, dropped: 2 })
-  within(t, pass(capacity, 8, stall).slots, [1, 3], 'in the stall')
+  t.equal(pass(capacity, 8, STALL).slots, 1)
   t.match(capacity.finding, { isStalled: true, hold: { evidence: 'stall' } })
   t.ok(capacity.isLosingClients)
-  pass(capacity, TICK, answered(1, 0.1, { inFlight: 4, waiting: 50 }))
+  pass(capacity, 0.5, answered(1, 0.1, { waiting: 50 }))
   t.equal(capacity.finding.isStalled, undefined)
-  within(t, capacity.slots, [4, NONE], 'after the first answer')
+  within(t, capacity.slots, [4, NONE], 'after the answers')
 })
 
-t.test('H9 a stall tries one further instance', async t => {
-  const capacity = pass(warm(), 8, workOf({ inFlight: 30, waiting: 5_000, dropped: 2 }))
-  t.equal(capacity.growthLimit?.atMost, 2)
+t.test('H7 a stall also ends if requests end with errors, and no client leaves for 15 s', async t => {
+  const capacity = pass(pass(warm(), 8, STALL), 14, workOf({ inFlight: 1, arrivals: 1, sends: 1 }))
+  t.ok(capacity.finding.isStalled)
+  t.notOk(pass(capacity, 2, workOf({ inFlight: 1, arrivals: 1, sends: 1 })).finding.isStalled)
+})
+
+t.test('H7 a stall holds back no more quick requests than are stuck on their route, and only for a minute', async t => {
+  const mixed = answered(9, 0.01, { inFlight: 30, arrivals: 10, sends: 10, dropped: 1, waiting: 1 })
+  const capacity = pass(pass(new ServiceCapacity(), 10, answered(10, 0.01)), 10, mixed)
+  t.ok(capacity.finding.isStalled)
+  within(t, capacity.slots, [25, 28], 'the limit on 30 stuck requests')
+  t.notOk(pass(capacity, 60, mixed).finding.isStalled)
+})
+
+t.test('H7 a new version and a new leader go on holding a stalled route back', async t => {
+  const [version, leader] = [new ServiceCapacity(), new ServiceCapacity()]
+  version.inherit(pass(warm(), 8, STALL))
+  version.observe(seenOf({ healthy: 0 }))
+  for (const [name, next] of Object.entries({ version, leader })) {
+    repeat(1.5, () => pass(next, TICK, workOf({ inFlight: Math.min(4, next.slots), waiting: 100 })))
+    t.equal(next.slots, 4, name)
+  }
+})
+
+t.test('H9 a stall gets a spare instance after 4 s, unless another route answers', async t => {
+  const [stall, page] = [{ ...STALL, waiting: 5_000 }, answered(5, 0.02, { route: '/page' })]
+  t.equal(pass(warm(), 4, stall).growthLimit?.atMost, 1)
+  t.equal(pass(warm(), 8, stall).growthLimit?.atMost, 2)
+  t.equal(pass(warm(page), 8, stall, page).growthLimit?.atMost, 1)
+})
+
+t.test('H5 streams that have had their answer never use up a limit', async t => {
+  const streams = { streams: 40, inFlight: 70, inFlightSeconds: 70 * TICK }
+  const capacity = pass(pass(new ServiceCapacity(), 10, answered(10, 0.1, { streams: 40, inFlight: 50 })), 8, {
+    ...STALL,
+    ...streams,
+  })
+  t.ok(capacity.finding.isStalled)
+  within(t, capacity.slots, [41, 45], 'limit')
 })
 
 t.test('H8 the limit is given as slots only while no other route has requests', async t => {

@@ -19,8 +19,9 @@ export function updateRouteOrders(service: ManagedService): readonly RouterId[] 
   const { definition, scaler, capacity, subscribers, loads } = service
   if (definition.effective['auto-tune'] !== true) return NOBODY
   const hasOtherPolicy = scaler.isChosen && scaler.policyName !== 'adaptive'
-  const allSlots = service.healthyCount * definition.effective['concurrency-level']
-  const hasFewerSlots = capacity !== undefined && capacity.slots < allSlots
+  const described = definition.effective['concurrency-level']
+  const hasFewerInAll = capacity !== undefined && capacity.slots < service.healthyCount * described
+  const hasFewerSlots = hasFewerInAll || (service.healthyCount > 0 && service.slotsEach < described)
   const limit = capacity?.routeLimit
   const limitedRoutes = limit?.routes.slice(0, LIMITED_ROUTES_MAX) ?? []
   const demands = limit === undefined ? NO_ENTRIES : loads.demandOn(limitedRoutes)

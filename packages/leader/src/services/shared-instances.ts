@@ -15,20 +15,19 @@ export class SharedInstances {
 
   /** Passes the healthy instances to the slot ledger if they have changed. */
   update(service: ManagedService, expired: Expired, nowMs: Millis): void {
-    const { definition, loads, sick, lost, ledger } = service
+    const { definition, loads, sick, lost, ledger, slotsEach } = service
     const full = findFullInstances(definition.effective, loads)
     const slotsInAll = service.capacity?.slots ?? Number.POSITIVE_INFINITY
-    const key = `${full.join()} ${sick.key} ${slotsInAll}`
+    const key = `${full.join()} ${sick.key} ${slotsInAll} ${slotsEach}`
     if (this.#expired === expired && this.#key === key && lost.isEmpty) return
     this.#key = key
     this.#expired = expired
-    const slots = definition.effective['concurrency-level']
-    const shared = lost.choose(listServing(service), slots, loads, nowMs)
+    const shared = lost.choose(listServing(service), slotsEach, loads, nowMs)
     const rowOf = (record: TrackedInstance, index: number): LedgerInstance => {
       const { instanceId, hostContact } = record.reported
       const treatment = sick.treatmentOf(instanceId)
       return ledgerInstanceOf(record, {
-        slots: slotsOfInstance(slotsInAll, index, shared.length, slots),
+        slots: slotsOfInstance(slotsInAll, index, shared.length, slotsEach),
         // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
         expired: expired.ids.has(instanceId) || hostContact !== undefined || treatment === 'last-choice',
         isTested: treatment === 'test',

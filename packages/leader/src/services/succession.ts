@@ -101,7 +101,9 @@ export class Succession {
         outstanding: Math.min(
           predecessor.usage().outstanding,
           (capacity?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) * predecessor.level,
-          capacity?.finding.growth?.hasHelped === false ? capacity.slots : Number.POSITIVE_INFINITY,
+          capacity?.finding.growth?.hasHelped === false
+            ? Math.min(capacity.slots, Math.max(1, predecessor.healthyCount) * capacity.slotsEach)
+            : Number.POSITIVE_INFINITY,
         ),
         spec: scaleSpecOf(predecessor.definition.effective, { isStale: false }),
       },

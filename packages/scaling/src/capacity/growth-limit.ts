@@ -1,12 +1,16 @@
 /** Decides how many instances a service may have now (rules H10, H13 and H14). */
 import type { ScaleSpec } from '../scaling-policy.ts'
-import { BACKLOG_SECONDS, type InstanceTrials, STEP_FACTORS } from './instance-trials.ts'
+import type { Learned } from './describe-finding.ts'
+import { BACKLOG_SECONDS, STEP_FACTORS } from './instance-trials.ts'
 import type { Level } from './level.ts'
 import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
+import { OPENING_FACTORS } from './opening.ts'
 import { Rate } from './rate.ts'
-import { sumOf } from './route-history.ts'
-import { HEADROOM, MOMENT_SECONDS, NONE } from './tuning.ts'
+import type { RouteHistory } from './route-history.ts'
+import { StepAudit } from './step-audit.ts'
+import { sumOf, totalOf } from './sums.ts'
+import { FITTING_LEVEL_MAX, HEADROOM, MOMENT_SECONDS, NONE } from './tuning.ts'
 
 /** Why a service gets no more than a certain number of instances now. */
 export const GROWTH_REASONS = {
@@ -25,15 +29,6 @@ const FIRST_INSTANCES_MAX = 16
 export interface GrowthLimit {
   readonly atMost: number
   readonly cause: keyof typeof GROWTH_REASONS
-}
-
-/** What `auto-tune` has found. The limiter and the trials are undefined unless routes are limited. */
-export interface Learned {
-  readonly level: Level
-  readonly limiter: Limiter | undefined
-  readonly trials: InstanceTrials | undefined
-  /** The requests that the limiter does not hold back. */
-  readonly others: number
 }
 
 /** Asks for no more instances than hosts can begin soon. That delays no start, so it applies without `auto-tune` too. */
@@ -61,30 +56,39 @@ export class TunedGrowth {
   readonly #arrivals = new Rate()
   readonly #sends = new Rate()
   readonly #inFlight = new Rate()
+  readonly #audit = new StepAudit()
 
-  /** Returns undefined if nothing that was learned limits the instances. */
-  limit(seen: Observation, learned: Learned): GrowthLimit | undefined {
-    const { seconds, routes, healthy, requested, held, outstanding, waiting, filledCores } = seen
+  /**
+   * Returns undefined if nothing that was learned limits the instances.
+   *
+   * @param others the requests that the limiter does not hold back
+   */
+  limit(seen: Observation, learned: Learned, routes: readonly RouteHistory[], others: number): GrowthLimit | undefined {
+    const { healthy, requested, held, filledCores, concurrencyLevel } = seen
+    this.#count(seen)
+    const byAnswers = this.#audit.observe(seen)
+    if (healthy === 0) {
+      // One large instance may turn out to be enough for any queue. But the longer a start takes, the more a second step costs.
+      const forStart = Math.max(FITTING_LEVEL_MAX / concurrencyLevel, 2 ** (1 + this.#coldSeconds / MOMENT_SECONDS))
+      return { atMost: Math.max(requested, Math.min(FIRST_INSTANCES_MAX, Math.floor(forStart))), cause: 'first-start' }
+    }
+    if (filledCores > 0) {
+      // An instance may have only one thread, so a failed trial leaves one for each core.
+      const { finding, atMost = NONE } = learned.trials ?? {}
+      const useful = finding === undefined ? NONE : Math.max(Math.ceil(filledCores), atMost)
+      return { atMost: Math.min(useful, Math.max(healthy, requested - held)), cause: 'full-cpu' }
+    }
+    const limit = limitWhileHolding(seen, learned, others) ?? this.#limitByLevel(seen, learned.level)
+    const audited = audit(byAnswers, seen, learned, routes)
+    return audited < (limit?.atMost ?? NONE) ? { atMost: audited, cause: 'step' } : limit
+  }
+
+  #count({ seconds, routes, healthy, outstanding, waiting }: Observation): void {
+    const [arrivals, sends] = [sumOf(routes, route => route.arrivals), sumOf(routes, route => route.sends)]
     this.#coldSeconds = healthy === 0 && waiting > 0 ? this.#coldSeconds + seconds : 0
-    this.#arrivals.add(
-      sumOf(routes, route => route.arrivals),
-      seconds,
-      1,
-    )
-    this.#sends.add(
-      sumOf(routes, route => route.sends),
-      seconds,
-      MOMENT_SECONDS,
-    )
+    this.#arrivals.add(arrivals, seconds, 1)
+    this.#sends.add(sends, seconds, MOMENT_SECONDS)
     this.#inFlight.add((outstanding - waiting) * seconds, seconds, MOMENT_SECONDS)
-    // One instance may turn out to be enough for any queue. But the longer a start takes, the more a second step costs.
-    const forStart = Math.min(FIRST_INSTANCES_MAX, Math.floor(2 ** (1 + this.#coldSeconds / MOMENT_SECONDS)))
-    if (healthy === 0) return { atMost: Math.max(requested, forStart), cause: 'first-start' }
-    if (filledCores === 0) return limitWhileHolding(seen, learned) ?? this.#limitByLevel(seen, learned.level)
-    // An instance may have only one thread, so a failed trial leaves one for each core.
-    const { finding, atMost = NONE } = learned.trials ?? {}
-    const useful = finding === undefined ? NONE : Math.max(Math.ceil(filledCores), atMost)
-    return { atMost: Math.min(useful, Math.max(healthy, requested - held)), cause: 'full-cpu' }
   }
 
   /** A learned level gets the instances that the arrivals need, in steps. The policy would plan for the whole queue. */
@@ -98,20 +102,43 @@ export class TunedGrowth {
   }
 }
 
+/** Applies `StepAudit` where the learner may be wrong. Long requests need instances without adding answers soon. */
+function audit(
+  atMost: number,
+  seen: Observation,
+  { level, limiter }: Learned,
+  routes: readonly RouteHistory[],
+): number {
+  if (level.value === NONE && !routes.some(route => route.isSuspect || route.isLosing)) return NONE
+  const isLong = (route: RouteHistory): boolean => route.isLasting || route.baseSeconds >= MOMENT_SECONDS
+  const long = routes.filter(route => isLong(route) && !limiter?.routes.includes(route))
+  const forLong = (totalOf(long, 'inFlight') + totalOf(long, 'waiting')) / Math.min(level.value, seen.concurrencyLevel)
+  return Math.max(seen.requested, atMost, Math.ceil(forLong) + 1)
+}
+
 /** The requests that a limit holds back justify no instance, except in a trial. */
-function limitWhileHolding(seen: Observation, { limiter, trials, level, others }: Learned): GrowthLimit | undefined {
+function limitWhileHolding(seen: Observation, learned: Learned, others: number): GrowthLimit | undefined {
+  const [{ requested, waiting, concurrencyLevel }, { limiter, trials, level }] = [seen, learned]
   if (limiter === undefined || trials === undefined) return undefined
-  const { requested, outstanding, waiting, concurrencyLevel } = seen
+  const { isCold, isOpening } = limiter
   const hasFailed = trials.finding?.hasHelped === false
-  const isHolding =
-    limiter.isHolding || (waiting > 0 && !limiter.isOpening) || limiter.routes.some(route => route.isSuspect)
-  if (!isHolding && !hasFailed && trials.trial === undefined) return undefined
-  const admitted =
-    Math.min(limiter.limit, outstanding) / concurrencyLevel + others / Math.min(level.value, concurrencyLevel)
-  const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(admitted))
+  const hasSuspects = limiter.routes.some(route => route.isSuspect)
+  if (isCold && !hasSuspects && concurrencyLevel <= FITTING_LEVEL_MAX) return undefined
+  const isHolding = limiter.isHolding || hasSuspects || (waiting > 0 && (isCold || !isOpening))
+  if (!isHolding && !hasFailed && trials.wanted === undefined) return undefined
+  const needed = admittedBy(limiter, seen) / concurrencyLevel + others / Math.min(level.value, concurrencyLevel)
+  const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed))
   if (trials.trial !== undefined) return { atMost, cause: 'step' }
-  return {
-    atMost,
-    cause: limiter.isStalled ? 'stall' : hasFailed ? 'no-gain' : limiter.isOpening ? 'more-slots' : 'step',
-  }
+  return { atMost, cause: limiter.stall ? 'stall' : hasFailed ? 'no-gain' : isOpening ? 'more-slots' : 'step' }
+}
+
+/** Returns the requests of the limited routes that need slots. Without evidence, those are what the arrivals bring. */
+function admittedBy({ routes, limit, isOpening, isCold }: Limiter, { outstanding }: Observation): number {
+  if (!isOpening) return Math.min(limit, outstanding)
+  const offeredBy = ({ base, baseSeconds, arrivals, work }: RouteHistory): number =>
+    base === undefined
+      ? Math.min(work.inFlight + work.waiting, limit)
+      : (arrivals.perSecond + work.waiting / MOMENT_SECONDS) * baseSeconds
+  const offered = HEADROOM * sumOf(routes, offeredBy)
+  return Math.min(outstanding, isCold ? Math.min(offered, OPENING_FACTORS.quick * limit) : Math.max(offered, limit))
 }

@@ -1,152 +1,158 @@
-/** Decides when limited routes get a trial of more instances, and applies its verdict (rules H9 and H10). */
+/** Decides when limited routes get more instances, and applies the verdicts of those trials (rules H9 and H10). */
 import type { CapacityFinding } from '@waiter/services'
+import { clamp } from '../policies/decision.ts'
 import { Backoff } from './backoff.ts'
 import type { Level } from './level.ts'
 import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
 import { Rate } from './rate.ts'
-import { longestBaseOf, sumOf } from './route-history.ts'
 import type { Sample } from './sample.ts'
-import { type Steering, usualInFlightOf } from './steering.ts'
+import type { Steering } from './steering.ts'
+import { sumOf, totalOf, workOf } from './sums.ts'
 import { Trial, type TrialVerdict } from './trial.ts'
-import { HEADROOM, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+import { FEW, HEADROOM, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
-/** A step multiplies the instances by the first factor at most, which `workers` needs. After a failure, it takes the second. */
+/** A step multiplies the instances by the first factor at most, which `workers` needs. The second one hides in its noise. */
 export const STEP_FACTORS = { most: 4, least: 1.5 } as const
 /** Instances are planned to work off a queue in this time. A shorter one costs `full-database` starts that do not help. */
 export const BACKLOG_SECONDS = 4
-/** A trial that keeps this share of the throughput shows that a queue does no harm, as in `cpu-and-wait`. */
-const BEARING_GAIN = 0.9
 
 export class InstanceTrials {
   trial: Trial | undefined
-  /** The most instances. It is undefined until the first trial. */
+  /** The most instances. It is undefined until the first trial or spare instance. */
   atMost: number | undefined
+  /** The instances that the policy must ask for, until a verdict says whether they are needed. */
+  wanted: number | undefined
   finding: CapacityFinding['growth']
-  /** The instances over which the limited requests are spread. By default, they fill the oldest ones first. */
-  #used = 1
+  readonly #limiter: Limiter
+  readonly #level: Level
   readonly #pauses = new Backoff(MEMORY_SECONDS)
   readonly #left = new Rate()
+  /** The steps of spare instances that are left, and when a route without a limit last answered promptly. */
+  readonly #spares = { pauses: new Backoff(MEMORY_SECONDS), stepsLeft: FEW, answeredAt: 0 }
 
-  observe(seen: Observation, limiter: Limiter, level: Level, now: number): void {
-    const { healthy, outstanding, waiting, fullest } = seen
-    const { routes, steering, completed } = limiter
-    const inFlight = outstanding - waiting
-    this.#left.add(
-      sumOf(routes, ({ work }) => work.left),
-      seen.seconds,
-      1,
-    )
-    // A trial ends with the suspicion that began it, unless other routes may have filled the instances.
-    const plan = this.trial?.plan
-    if (
-      limiter.isOpening &&
-      plan !== undefined &&
-      (plan.before === 'stall' ? !this.trial!.isRunning : plan.others < plan.each * plan.from)
-    ) {
-      this.trial = undefined
-      this.atMost = healthy
-    }
-    if (limiter.isOpening && this.trial === undefined)
-      this.#used = Math.max(1, Math.round(inFlight / Math.max(1, fullest)))
-    const verdict = this.trial?.observe(seen, limiter)
-    if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, limiter, level, now)
-    if (verdict !== undefined || this.trial !== undefined) return
-    // Most stalls are a pause of a dependency, and end by themselves.
-    if (limiter.stalledSeconds >= MOMENT_SECONDS) this.#begin('stall', seen, limiter, level, now)
-    if (steering === undefined) return
-    // A deep queue behind the router takes long to drain, and its clients are leaving meanwhile.
-    const isLosing = this.#left.perSecond > 1 || routes.some(route => route.isLosing)
-    if (limiter.last !== undefined && limiter.unmeasuredSeconds > MOMENT_SECONDS && isLosing)
-      this.#begin(limiter.last, seen, limiter, level, now)
-    if (completed === undefined) return
-    const isByLevel = inFlight >= PACE * level.value * healthy
-    if (isByLevel) this.#used = healthy
-    if (isDue(completed, steering, limiter.bestWork, isByLevel)) this.#begin(completed, seen, limiter, level, now)
+  constructor(limiter: Limiter, level: Level) {
+    this.#limiter = limiter
+    this.#level = level
   }
 
-  #begin(last: Sample | 'stall', seen: Observation, limiter: Limiter, level: Level, now: number): void {
+  observe(seen: Observation, now: number): void {
+    const limiter = this.#limiter
+    const { routes, steering, stall, completed, last } = limiter
+    this.#left.add(totalOf(routes, 'left'), seen.seconds, 1)
+    if (steering === undefined) this.#abandon(seen.healthy)
+    if (stall !== undefined) this.#addSpares(seen, stall.seconds, now)
+    const verdict = this.trial?.observe(seen, limiter)
+    if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, now)
+    if (verdict !== undefined || this.trial !== undefined || steering === undefined || steering.isExperiment) return
+    // A deep queue behind the router takes long to drain, and its clients are leaving meanwhile.
+    const isLosing = this.#left.perSecond > 1 || routes.some(route => route.isLosing)
+    if (last !== undefined && limiter.unmeasuredSeconds > MOMENT_SECONDS && isLosing) this.#begin(last, seen, now)
+    if (completed === undefined) return
+    this.#raiseLevel(steering, completed, seen, now)
+    if (this.#isDue(steering, completed)) this.#begin(completed, seen, now)
+  }
+
+  /** A trial ends with the suspicion that began it, unless other routes may have filled the instances. */
+  #abandon(healthy: number): void {
+    const [plan, isStalled] = [this.trial?.plan, this.#limiter.stall !== undefined]
+    if (plan === undefined || (!isStalled && plan.others >= plan.each * plan.from)) return
+    this.trial = undefined
+    this.atMost = isStalled ? plan.from : healthy
+    this.wanted = isStalled ? undefined : healthy
+  }
+
+  /**
+   * Most stalls are a pause of a dependency, and end by themselves. But if no route answers, other requests may have
+   * taken all workers. A verdict from before the stall no longer holds.
+   */
+  #addSpares({ healthy, requested, outstanding, routes }: Observation, stalledSeconds: number, now: number): void {
+    const [spares, limited] = [this.#spares, this.#limiter.routes]
+    const isFree = (name: string): boolean => !limited.some(({ work }) => work.route === name)
+    if (routes.some(work => work.quickestSeconds < SILENCE_SECONDS && isFree(work.route))) spares.answeredAt = now
+    if (stalledSeconds < 2 * MOMENT_SECONDS) return
+    this.#pauses.dueAt = 0
+    this.finding = undefined
+    const dueAt = Math.max(spares.pauses.dueAt, spares.answeredAt + MOMENT_SECONDS)
+    if (now < dueAt || requested > healthy || spares.stepsLeft === 0) return
+    spares.stepsLeft -= 1
+    spares.pauses.postpone(now)
+    const from = Math.min(healthy, this.atMost ?? NONE)
+    const others = outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting')
+    this.atMost = from + clamp(1, STEP_FACTORS.most - 1, Math.floor(others / from / 2))
+    this.wanted = this.atMost
+  }
+
+  /** The level may have been measured while the instances warmed up. A limit that finds no queue shows a higher one. */
+  #raiseLevel({ isFull, knee }: Steering, sample: Sample, seen: Observation, now: number): void {
+    if (isFull || sample.isLasting || seen.requested > seen.healthy || this.finding?.hasHelped === false) return
+    const level = Math.round((Math.sqrt(HEADROOM) * knee + this.#countOthers(seen)) / seen.healthy)
+    if (level > this.#level.value && !this.#level.isRefused) this.#level.learn(level, now)
+  }
+
+  /** Returns true if a trial can be compared with this sample. Only the first one may go ahead of the proof of a queue. */
+  #isDue({ isFull, isProven }: Steering, { work, count, isLasting }: Sample): boolean {
+    // Throughput that has fallen in a crowd says too little about what the old instances can give.
+    const isFair = isLasting || work * (1 + 1.5 / Math.sqrt(count)) > PACE * this.#limiter.bestWork
+    return isFair && (isFull || (!isProven && this.finding === undefined))
+  }
+
+  #begin(before: Sample, seen: Observation, now: number): void {
+    const { healthy: from, requested, outstanding, waiting, filledCores } = seen
     // Starts take CPU time from the old instances, so any trial would seem to help.
-    if (now < this.#pauses.dueAt || seen.filledCores > 0 || seen.requested > seen.healthy) return
-    const { routes, steering } = limiter
-    const from = Math.min(seen.healthy, this.#used)
-    const to = last === 'stall' ? from + 1 : Math.ceil(from * this.#chooseFactor(last, limiter))
+    if (now < this.#pauses.dueAt || filledCores > 0 || requested > from) return
+    const [{ routes, steering, limit, bestWork }, level] = [this.#limiter, this.#level]
+    // Many instances grow by a large step only if they are known to be full.
+    const isAtLevel = !level.isUnsure && outstanding - waiting >= PACE * level.value * from
+    const most = isAtLevel ? NONE : Math.max(from + STEP_FACTORS.most - 1, STEP_FACTORS.least * from)
+    const to = Math.ceil(Math.min(most, from * this.#chooseFactor(before)))
     if (to <= from) return
-    const ofOthers = seen.outstanding - seen.waiting - sumOf(routes, ({ work }) => work.inFlight)
-    const others = Math.max(0, Math.min(ofOthers, ...routes.map(route => route.usualOthers)))
-    const byKnee = steering?.isProven && steering.isFull ? HEADROOM * steering.knee : NONE
-    const each = Math.max(1, last === 'stall' ? usualInFlightOf(routes) : Math.min(limiter.limit, byKnee)) / from
-    const before =
-      last === 'stall' ? last : { throughput: last.throughput, work: Math.max(last.work, limiter.bestWork) }
-    // A stall says nothing against a level that the instances have worked with.
-    const isAtLevel = last === 'stall' && from > 1 && seen.fullest >= seen.concurrencyLevel
-    this.trial = new Trial({
-      from,
-      to,
-      each,
-      others,
-      before,
-      knownLevel: isAtLevel ? seen.concurrencyLevel : level.value,
-    })
+    const others = Math.min(this.#countOthers(seen), ...routes.map(route => Math.max(0, route.usualOthers)))
+    const each = Math.max(1, Math.min(limit, HEADROOM * steering!.knee) / from)
+    this.trial = new Trial({ from, to, each, others, before, best: bestWork / before.work })
     this.atMost = to
+    this.wanted = to
   }
 
   /** Returns the factor by which the instances should grow, or 1 if they keep pace. */
-  #chooseFactor({ throughput, work }: Sample, { routes, limit, steering }: Limiter): number {
-    const waiting = sumOf(routes, route => route.work.waiting)
+  #chooseFactor({ throughput, work }: Sample): number {
+    const [{ routes, limit, steering }, { finding }] = [this.#limiter, this]
+    const waiting = totalOf(routes, 'waiting')
     const arrivals = sumOf(routes, route => route.arrivals.perSecond)
-    const isShort = steering?.isProven
-      ? waiting > 0
-      : throughput < PACE * arrivals || routes.some(route => route.isLosing)
-    const queued = waiting + Math.max(0, sumOf(routes, route => route.work.inFlight) - limit)
+    const isShort =
+      steering!.isProven || finding !== undefined
+        ? waiting > 0
+        : throughput < PACE * arrivals || routes.some(route => route.isLosing)
+    const queued = waiting + Math.max(0, totalOf(routes, 'inFlight') - limit)
     // Clients that leave shorten the queue too.
     const backlog = Math.max(0, queued / BACKLOG_SECONDS - this.#left.perSecond)
-    const offered = sumOf(routes, route =>
-      route.base === undefined ? 0 : route.arrivals.perSecond * route.baseSeconds,
-    )
-    const needed = 1.1 * Math.max(offered / longestBaseOf(routes) / work, (arrivals + backlog) / throughput)
+    const offered = workOf(routes, route => route.arrivals.perSecond)
+    const needed = 1.1 * Math.max(offered / work, (arrivals + backlog) / throughput)
     if (!isShort || !(needed > 1.1)) return 1
-    return Math.max(STEP_FACTORS.least, Math.min(needed, this.finding?.hasHelped === false ? 0 : STEP_FACTORS.most))
+    if (finding?.hasHelped === false) return SLOW
+    return clamp(finding === undefined ? SLOW : STEP_FACTORS.least, STEP_FACTORS.most, needed)
   }
 
-  #apply(
-    trial: Trial,
-    { hasHelped, isSure, useful, gain, sample }: TrialVerdict,
-    seen: Observation,
-    limiter: Limiter,
-    level: Level,
-    now: number,
-  ): void {
-    const { from } = trial.plan
+  #apply(trial: Trial, { hasHelped, isSure, useful, sample }: TrialVerdict, seen: Observation, now: number): void {
+    const [{ from }, level] = [trial.plan, this.#level]
     const hasGrown = useful > from
-    this.finding = {
-      from,
-      to: seen.healthy,
-      answersBefore: trial.throughputBefore,
-      answersAfter: sample.throughput,
-      hasHelped,
-    }
+    const [answersBefore, answersAfter] = [trial.throughputBefore, sample.throughput]
+    this.finding = { from, to: seen.healthy, answersBefore, answersAfter, hasHelped }
     this.trial = undefined
-    this.#used = useful
+    this.wanted = undefined
     this.atMost = useful
     if (hasGrown) this.#pauses.reset()
     if (!hasHelped) this.#pauses.postpone(now)
     // The new instances may not have been warm yet.
     if (!hasHelped && hasGrown && trial.filledCores === 0) this.#pauses.dueAt = now + MOMENT_SECONDS
-    // The stall may have ended by itself, so it teaches no level. The limit opens with the next answer.
-    if (trial.isStall && hasHelped) return
-    if (hasGrown && (isSure || level.value === NONE)) level.learn(trial.level, now, !isSure)
-    const inFlight = hasHelped ? Math.min(sample.inFlight, trial.level * useful) : 0
-    limiter.resume(hasGrown ? Math.max(trial.each * useful, inFlight) : limiter.limit, hasGrown)
-    if (limiter.steering !== undefined) limiter.steering.bearsQueue = !hasHelped && gain > BEARING_GAIN
-    if (hasHelped && isSure) this.#begin(sample, seen, limiter, level, now)
+    if (hasGrown && (isSure || level.isUnsure || level.value === NONE)) level.learn(trial.level, now, !isSure)
+    this.#limiter.settle(Math.max(1, (trial.each * useful) / Math.sqrt(HEADROOM)), sample)
+    // Without a proof, more slots on the old instances might have helped as much.
+    if (hasHelped && isSure && this.#limiter.steering?.isProven) this.#begin(sample, seen, now)
   }
-}
 
-/** Returns true if a trial can be compared with this sample. @param isByLevel true if all instances are at their level */
-function isDue(sample: Sample, { isFull, isProven }: Steering, bestWork: number, isByLevel: boolean): boolean {
-  if (isByLevel) return sample.slowdown < SLOW || isFull
-  // Throughput that has fallen in a crowd says too little about what the old instances can give.
-  const isFair = sample.isLasting || sample.work * (1 + 1.5 / Math.sqrt(sample.answers)) > PACE * bestWork
-  return isFair && (isFull || !isProven)
+  /** Returns the requests in flight on routes without a limit. */
+  #countOthers({ outstanding, waiting }: Observation): number {
+    return Math.max(0, outstanding - waiting - totalOf(this.#limiter.routes, 'inFlight'))
+  }
 }

@@ -1,13 +1,15 @@
 /** What `auto-tune` knows about one service. The package's README explains how the parts work together. */
 import type { CapacityFinding } from '@waiter/services'
+import { describeFinding, type Learned } from './describe-finding.ts'
 import { type GrowthLimit, TunedGrowth } from './growth-limit.ts'
 import { InstanceTrials } from './instance-trials.ts'
-import { Level } from './level.ts'
+import { type LearnedLevel, Level } from './level.ts'
 import { FIRST_LIMIT, Limiter } from './limiter.ts'
 import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
-import { RouteHistory, sumOf } from './route-history.ts'
-import { HEADROOM, NONE, SLOW } from './tuning.ts'
+import { RouteHistory } from './route-history.ts'
+import { totalOf } from './sums.ts'
+import { FEW, HEADROOM, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** The limit on the routes that are remembered, and the time for which an idle one is. */
 export const REMEMBERED_ROUTES_MAX = 128
@@ -15,12 +17,13 @@ const IDLE_SECONDS_MAX = 300
 
 const NO_ANSWERS = { answers: 0, logSeconds: 0, quickestSeconds: NONE, dropped: 0, left: 0 }
 const NO_SENDS = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0 }
-const IDLE = { inFlight: 0, waiting: 0, inFlightSeconds: 0, arrivals: 0, ...NO_ANSWERS, ...NO_SENDS }
+const IDLE = { inFlight: 0, streams: 0, waiting: 0, inFlightSeconds: 0, arrivals: 0, ...NO_ANSWERS, ...NO_SENDS }
 
 /** What routers and the scaling policy are told. Infinite numbers leave `concurrency-level` as it is. */
 export interface Orders {
-  /** The slots of all instances together. */
+  /** The slots of all instances together, and the most that one of them may have. */
   readonly slots: number
+  readonly slotsEach: number
   /** The slots of one instance with which the policy should plan. */
   readonly level: number
   readonly routeLimit: RouteLimit | undefined
@@ -31,6 +34,13 @@ export interface Orders {
   readonly isWatching: boolean
 }
 
+/** The routes that an earlier version was holding back. Without a queue's limit, they were stalled or about to be. */
+interface Held {
+  readonly routes: readonly string[]
+  readonly limit: number | undefined
+  readonly isMixed: boolean
+}
+
 export class Learner {
   readonly level: Level = new Level()
   readonly #routes = new Map<string, RouteHistory>()
@@ -38,56 +48,68 @@ export class Learner {
   readonly #growth = new TunedGrowth()
   #limiter: Limiter | undefined
   #trials: InstanceTrials | undefined
+  #inherited: Held | undefined
   #now = 0
-  /** False until the present instances have been observed, as after a cold start or a change of leader. */
-  #isWarm = false
+  /** `cold` while no instance is healthy. A learner that is still `new` when it finds some belongs to a new leader. */
+  #state: 'new' | 'cold' | 'warm' = 'new'
   /** The slots of one instance under the last orders. */
   #slotsEach: number = NONE
   #waiting = 0
+  /** The suspicions in a row at which one instance had most requests, and the time of the last one. */
+  #lopsided = { count: 0, at: 0 }
 
   get finding(): CapacityFinding {
-    const [limiter, growth] = [this.#limiter, this.#trials?.finding]
-    const cause = limiter?.steering?.cause
-    const hasCeiling = cause !== undefined && growth?.hasHelped === false && limiter!.limit < cause.inFlight
-    const hold = this.#describeHold()
-    return {
-      ...(growth && { growth }),
-      ...(hasCeiling && {
-        ceiling: { slots: limiter!.limit, slotsBefore: Math.round(cause.inFlight), answers: cause.throughput },
-      }),
-      ...(limiter?.isStalled && { isStalled: true }),
-      ...(hold && { hold }),
+    return describeFinding(this.#learned, this.#state === 'warm' ? this.#waiting : 0)
+  }
+
+  get #learned(): Learned {
+    return { level: this.level, limiter: this.#limiter, trials: this.#trials }
+  }
+
+  /** Begins with the level of an earlier version of the service, and with its limit, because the dependencies are the same. */
+  inherit(earlier: Learner): void {
+    if (this.#routes.size > 0) return
+    const [{ learned }, limiter] = [earlier.level, earlier.#limiter]
+    if (learned !== undefined) this.recall(learned)
+    this.#inherited = undefined
+    if (limiter === undefined) return
+    const { routes, steering, stall, isHolding } = limiter
+    if (!(stall || (steering && isHolding) || routes.some(route => route.isSilent || route.isLosing))) return
+    this.#inherited = {
+      routes: routes.map(({ work }) => work.route),
+      limit: steering && limiter.limit,
+      isMixed: steering === undefined || routes.some(route => route.isMixed || route.isScattered),
     }
   }
 
-  /** Begins with the level of an earlier version of the service. */
-  inherit({ level }: Learner): void {
-    if (this.#routes.size > 0 || level.isUnsure) return
-    if (level.isRefused) this.level.learnFromRefusals(level.value, this.#now)
-    else this.level.learn(level.value, this.#now)
+  recall(learned: LearnedLevel): void {
+    this.level.recall(learned, this.#now)
   }
 
   observe(seen: Observation): Orders {
-    const { healthy, waiting } = seen
+    const { healthy, outstanding, waiting } = seen
     this.#now += seen.seconds
     this.#waiting = waiting
     if (healthy === 0) this.#forgetInstances()
-    else this.#learn(this.#isWarm ? seen : { ...seen, seconds: 0 })
+    else this.#learn(this.#state === 'warm' ? seen : { ...seen, seconds: 0 })
     const [limiter, trials, { level }] = [this.#limiter, this.#trials, this]
-    const [limited, trial] = [limiter?.routes ?? [], trials?.trial]
-    const others = Math.max(0, seen.outstanding - sumOf(limited, ({ work }) => work.inFlight + work.waiting))
+    const limited = limiter?.routes ?? []
+    const others = Math.max(0, outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting'))
     const { slots, routeLimit } = this.#limitRequests(seen, others)
-    this.#slotsEach = Math.min(seen.concurrencyLevel, slots / Math.max(1, healthy))
+    const slotsEach = Math.min(
+      limiter?.steering ? level.slotsToSteer : level.slots,
+      this.#refusals.check?.slots ?? NONE,
+    )
+    this.#slotsEach = Math.min(seen.concurrencyLevel, slotsEach, slots / Math.max(1, healthy))
+    // The policy wants the instances of a trial only if the requests seem to fill them.
+    const toFill = trials?.wanted === undefined ? NONE : Math.max(1, Math.floor(outstanding / trials.wanted))
     return {
       slots,
+      slotsEach,
       routeLimit,
-      // The policy wants the instances of a trial only if the requests seem to fill them.
-      level:
-        trial === undefined
-          ? level.value
-          : Math.min(trial.level, Math.max(1, Math.floor(seen.outstanding / trial.plan.to))),
-      growthLimit: this.#growth.limit(seen, { level, limiter, trials, others }),
-      isLosingClients: limiter?.isStalled === true || (waiting > 0 && limited.some(route => route.isLosing)),
+      level: Math.min(trials?.trial?.level ?? level.value, toFill),
+      growthLimit: this.#growth.limit(seen, this.#learned, [...this.#routes.values()], others),
+      isLosingClients: limiter?.stall !== undefined || (waiting > 0 && limited.some(route => route.isLosing)),
       isWatching: waiting > 0 || limiter !== undefined || this.#refusals.check !== undefined,
     }
   }
@@ -97,30 +119,25 @@ export class Learner {
     this.#limiter = undefined
     this.#trials = undefined
     this.#refusals.check = undefined
-    this.#isWarm = false
+    this.#state = 'cold'
   }
 
   #learn(seen: Observation): void {
-    const { healthy, outstanding, waiting, fullest } = seen
     const [{ level }, now] = [this, this.#now]
     const routes = this.#followRoutes(seen)
     const suspects = routes.filter(route => route.isSuspect)
-    if (!this.#isWarm)
-      this.#limiter = Limiter.forColdStart(
-        Math.max(outstanding - waiting, level.value < NONE ? healthy * level.value : 0),
-      )
-    else if (suspects.length > 0) this.#limiter ??= Limiter.forSuspects(suspects)
-    this.#isWarm = true
+    if (this.#state !== 'warm') this.#limiter = this.#beginLimit(routes, seen)
+    else if (suspects.length > 0) this.#limiter ??= this.#suspect(suspects, seen)
+    this.#state = 'warm'
     const limiter = this.#limiter
     if (limiter !== undefined) {
-      this.#trials ??= new InstanceTrials()
-      const isDraining = healthy > 1 && fullest > HEADROOM * this.#slotsEach + 1
-      if (!this.#trials.trial?.isRunning) limiter.observe(routes, seen, isDraining)
-      this.#trials.observe(seen, limiter, level, now)
-      if (limiter.isOver) this.#endLimit(limiter, seen)
+      this.#trials ??= new InstanceTrials(limiter, level)
+      limiter.observe(routes, seen, this.#isDraining(seen))
+      this.#trials.observe(seen, now)
+      if (limiter.isOver) this.#endLimit(limiter, this.#trials, seen)
     }
     const accepted = this.#refusals.observe(seen, Math.min(this.#slotsEach, this.#limiter?.limit ?? NONE), now)
-    if (accepted !== undefined) level.learnFromRefusals(accepted, now)
+    if (accepted !== undefined) level.learnCeiling(accepted, now)
     level.observe(seen, routes, this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0), now)
   }
 
@@ -137,55 +154,61 @@ export class Learner {
     return [...known.values()]
   }
 
-  #endLimit({ routes, limit, steering }: Limiter, { healthy, requested, outstanding }: Observation): void {
-    const [trial, { level }] = [this.#trials?.trial, this]
-    const spread = (limit + outstanding - sumOf(routes, ({ work }) => work.inFlight)) / healthy
-    // Other routes may have filled the instances, and then the first test of this level shows it.
-    if (trial !== undefined && requested > trial.plan.from && level.value === NONE)
-      level.learn(trial.level, this.#now, true)
-    // An even spread has ended the queue. With more slots, the oldest instances would get all requests again.
-    else if (steering?.isProven && healthy > 1 && spread < level.value && level.value < NONE)
-      level.learn(Math.max(spread, level.value / SLOW), this.#now)
+  /** Returns the limit for instances that this learner sees for the first time. */
+  #beginLimit(routes: readonly RouteHistory[], seen: Observation): Limiter {
+    const [{ healthy, outstanding, waiting, concurrencyLevel }, inherited] = [seen, this.#inherited]
+    const [inFlight, level] = [outstanding - waiting, this.level.value]
+    this.#inherited = undefined
+    // Requests wait beside free slots only if the last leader has limited their route.
+    const hasFreeSlots = this.#state === 'new' && inFlight < PACE * healthy * Math.min(level, concurrencyLevel)
+    const held = routes.filter(
+      ({ work }) => inherited?.routes.includes(work.route) || (hasFreeSlots && work.waiting > FEW * FEW),
+    )
+    if (held.length === 0) return Limiter.forColdStart(Math.max(inFlight, level < NONE ? healthy * level : 0))
+    if (inherited?.isMixed !== false) for (const route of held) route.mix()
+    return Limiter.forHeld(held, inherited?.limit ?? totalOf(held, 'inFlight'))
+  }
+
+  /** Requests fill the oldest instances first. A route that is slow only for that reason is a suspect again and again. */
+  #suspect(suspects: readonly RouteHistory[], { healthy, fullest, outstanding, waiting }: Observation): Limiter {
+    const isLopsided = fullest * healthy > SLOW * PACE * (outstanding - waiting) && suspects.some(route => route.isSlow)
+    const count = isLopsided ? (this.#now < this.#lopsided.at + MEMORY_SECONDS ? this.#lopsided.count : 0) + 1 : 0
+    this.#lopsided = { count, at: this.#now }
+    return Limiter.forSuspects(suspects)
+  }
+
+  /** Several instances may be what has ended the queue. They stay until tests of a level show whether they are needed. */
+  #endLimit({ steering, last }: Limiter, { trial, wanted, finding }: InstanceTrials, seen: Observation): void {
+    const hasSpread =
+      this.#lopsided.count >= FEW - 1 || wanted !== undefined || (steering?.isProven && finding === undefined)
+    const each = Math.ceil(Math.max(seen.outstanding, HEADROOM * (last?.inFlight ?? 0)) / seen.healthy)
+    if (hasSpread && seen.requested > 1 && this.level.value === NONE)
+      this.level.learn(trial?.level ?? each, this.#now, true)
+    if (hasSpread) this.#lopsided.count = 0
     this.#limiter = undefined
     this.#trials = undefined
   }
 
-  /** Slots are exact across routers, so they serve as the limit while no other route has requests. */
-  #limitRequests({ healthy }: Observation, others: number): Pick<Orders, 'slots' | 'routeLimit'> {
-    const [limiter, trial] = [this.#limiter, this.#trials?.trial]
-    const each = Math.min(this.level.slots, this.#refusals.check?.slots ?? NONE)
-    const slots = each * Math.max(1, healthy)
-    if (healthy === 0) return { slots: each < NONE ? each : FIRST_LIMIT, routeLimit: undefined }
-    if (limiter === undefined) return { slots, routeLimit: undefined }
-    if (trial?.isRunning) return { slots: trial.slotsFor(healthy, limiter.limit, others), routeLimit: undefined }
-    const { routes, limit } = limiter
-    const isAlone = routes.length === 0 ? limiter.ageSeconds === 0 : others === 0 && routes.length === this.#routes.size
-    if (isAlone || routes.length === 0)
-      return { slots: isAlone ? Math.min(slots, limit) : slots, routeLimit: undefined }
-    return { slots, routeLimit: { routes: routes.map(({ work }) => work.route), inFlight: limit } }
+  /** Returns true while some instance still has far more requests than its slots. */
+  #isDraining({ healthy, fullest }: Observation): boolean {
+    return healthy > 1 && fullest > HEADROOM * this.#slotsEach + 1
   }
 
-  #describeHold(): CapacityFinding['hold'] {
-    const [limiter, { level }] = [this.#limiter, this]
-    const routes = limiter?.routes.filter(({ work }) => work.waiting > 0) ?? []
-    if (limiter === undefined || routes.length === 0 || !(limiter.isHolding || this.#trials?.trial?.isRunning))
-      return this.#waiting > 0 && this.#isWarm && level.value < NONE
-        ? { evidence: level.isRefused ? 'refusals' : 'level', routes: [], atMost: level.value, waiting: this.#waiting }
-        : undefined
-    routes.sort((a, b) => b.work.waiting - a.work.waiting)
-    const cause = limiter.steering?.cause
-    return {
-      evidence: limiter.isStalled ? 'stall' : limiter.isOpening ? 'opening' : 'queue',
-      routes: routes.map(({ work }) => work.route),
-      atMost: limiter.limit,
-      waiting: sumOf(routes, ({ work }) => work.waiting),
-      ...(cause && {
-        crowd: {
-          inFlight: Math.round(cause.inFlight),
-          seconds: cause.latency,
-          baseSeconds: cause.latency / cause.slowdown,
-        },
-      }),
-    }
+  /** Slots are exact across routers, so they serve as the limit while no other route has requests. */
+  #limitRequests(seen: Observation, others: number): Pick<Orders, 'slots' | 'routeLimit'> {
+    const [{ healthy }, limiter] = [seen, this.#limiter]
+    const asSlots = (slots: number) => ({ slots, routeLimit: undefined })
+    if (healthy === 0) return asSlots(this.level.value < NONE ? NONE : FIRST_LIMIT)
+    if (limiter === undefined) return asSlots(NONE)
+    const { routes, limit, isOpening } = limiter
+    const withOthers = Math.ceil(limit + HEADROOM * others)
+    // The requests of one overfilled instance would use up a limit on routes, and the other instances would get none.
+    if (!isOpening && this.#isDraining(seen)) return asSlots(withOthers)
+    if (routes.length === 0) return asSlots(limiter.ageSeconds === 0 ? limit : NONE)
+    if (others === 0 && routes.length === this.#routes.size && limit >= healthy) return asSlots(limit)
+    // By default, requests fill the oldest instances first. Few slots spread them evenly.
+    const isSpread = healthy > 1 && (!isOpening || this.#trials?.wanted !== undefined)
+    const routeLimit = { routes: routes.map(({ work }) => work.route), inFlight: limit }
+    return { slots: isSpread ? withOthers + healthy : NONE, routeLimit }
   }
 }

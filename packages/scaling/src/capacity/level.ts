@@ -3,39 +3,82 @@ import { Backoff } from './backoff.ts'
 import type { Observation } from './observation.ts'
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { FEW, HEADROOM, MANY, MEMORY_SECONDS, NONE, SLOW } from './tuning.ts'
+import { sumOf, totalOf } from './sums.ts'
+import { FEW, FITTING_LEVEL_MAX, HEADROOM, MANY, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** A level is forgotten when one instance has been enough for so long. `workers` then keeps it through a short sleep. */
 const KEPT_SECONDS = 600
-/** A test of a level that `refusals` has shown costs requests, so the first one comes this late. */
-const REFUSAL_PAUSE_SECONDS = 120
+/** A test beyond what an instance accepts costs `refusals` a few requests, so one is made only after so many answers. */
+const CEILING_ANSWERS = 10_000
+/** A test fails if requests take longer by this factor. With a larger one, the level of `workers` would creep up. */
+const SLOWER = 1.19
+
+/** What one instance of a service has been seen to take. It holds nothing about users, so a leader may store it. */
+export interface LearnedLevel {
+  /** The requests that one instance works on at once. */
+  readonly level: number
+  /** An instance fails any requests beyond these. */
+  readonly accepted?: number | undefined
+  /** True until a test has shown that the service needs this level. */
+  readonly isUnsure?: boolean | undefined
+}
 
 export class Level {
   /** It is infinite if instances have shown no limit. */
   value: number = NONE
-  /** True if refusals have shown it. */
-  isRefused = false
-  /** True if the service may have recovered by itself. The level then goes unless its first test confirms it. */
+  /** True if the service may have recovered by itself. The level then goes unless a test confirms it. */
   isUnsure = false
+  #accepted: number = NONE
   #test: { readonly before: Sample; readonly troubled: readonly RouteHistory[] } | undefined
   #sample = new Sample()
   #pauses = new Backoff(0)
+  /** The answers since a test last failed. */
+  #answers = 0
+  #strayRefusals = 0
   #usedAt = 0
+  #blockedAt: number = -NONE
+
+  get learned(): LearnedLevel | undefined {
+    const [{ value: level, isUnsure }, accepted] = [this, this.#accepted]
+    return level === NONE ? undefined : { level, ...(accepted < NONE && { accepted }), ...(isUnsure && { isUnsure }) }
+  }
+
+  /** True if an instance would fail further requests. */
+  get isRefused(): boolean {
+    return this.value < NONE && this.value >= this.#accepted
+  }
 
   /** The slots of one instance. A test doubles them. */
   get slots(): number {
-    return this.#test === undefined ? this.value : SLOW * this.value
+    if (this.#test === undefined) return this.value
+    return this.isRefused ? SLOW * this.value : this.slotsToSteer
+  }
+
+  /** The slots of one instance while a limit looks for the knee, which may lie above the level. */
+  get slotsToSteer(): number {
+    return Math.min(SLOW * this.value, this.#accepted)
   }
 
   learn(value: number, now: number, isUnsure = false): void {
-    this.#set(value, now, MEMORY_SECONDS / 2)
+    this.value = Math.max(1, Math.round(Math.min(value, this.#accepted)))
     this.isUnsure = isUnsure
-    if (isUnsure) this.#pauses.reset()
+    this.#test = undefined
+    this.#sample = new Sample()
+    this.#usedAt = now
+    this.#pauses = new Backoff(MEMORY_SECONDS / 2)
+    if (!isUnsure) this.#pauses.postpone(now)
   }
 
-  learnFromRefusals(value: number, now: number): void {
-    this.#set(value, now, REFUSAL_PAUSE_SECONDS)
-    this.isRefused = true
+  /** Learns that an instance fails any requests beyond these. */
+  learnCeiling(accepted: number, now: number): void {
+    this.recall({ level: accepted, accepted }, now)
+  }
+
+  recall({ level, accepted = NONE, isUnsure }: LearnedLevel, now: number): void {
+    this.#accepted = accepted
+    this.#answers = 0
+    this.#strayRefusals = 0
+    this.learn(level, now, isUnsure)
   }
 
   /** @param isLimited true while a limit is at work, under which a test would show nothing */
@@ -44,48 +87,77 @@ export class Level {
     const { healthy, waiting, outstanding, fullest } = seen
     const isUsed = healthy > 0 && outstanding > this.value
     if (isUsed) this.#usedAt = now
+    this.#watchWorkers(routes, fullest, now)
+    const isRefuted = this.#countStrayRefusals(routes, fullest, seen.seconds) > MANY
     const test = this.#test
+    const isRefusing = fullest > this.value && routes.some(({ work }) => work.refusals > 0)
+    if (test !== undefined && isRefusing) this.#accepted = Math.min(this.#accepted, fullest)
     const hurts = (route: RouteHistory): boolean =>
       (route.work.refusals > 0 && fullest >= this.value) || (isTroubled(route) && !test?.troubled.includes(route))
-    if (now > this.#usedAt + KEPT_SECONDS || this.value >= seen.concurrencyLevel) this.learn(NONE, now)
-    else if (isLimited || healthy === 0 || (test !== undefined && routes.some(hurts))) this.#endTest(false, now)
-    else if (isComplete(this.#sample.add(routes, seen.seconds), waiting > 0)) this.#review(routes, isUsed, now)
+    if (isRefuted || now > this.#usedAt + KEPT_SECONDS || this.value >= seen.concurrencyLevel)
+      this.recall({ level: NONE }, now)
+    // A silence may be a pause of a dependency, so it confirms nothing.
+    else if (isLimited || healthy === 0 || (test !== undefined && routes.some(hurts)))
+      this.#endTest(routes.some(route => route.isSilent) ? 'void' : 'failed', now)
+    else if (isComplete(this.#sample.add(routes, seen.seconds), waiting > 0, this.isUnsure))
+      this.#review(routes, isUsed, now)
+  }
+
+  /** A rate limit may have passed for a full instance. It goes on refusing requests while no instance is full. */
+  #countStrayRefusals(routes: readonly RouteHistory[], fullest: number, seconds: number): number {
+    // Requests whose clients have left fill an instance too.
+    const isCalm =
+      this.isRefused && fullest < PACE * this.value && !routes.some(route => route.isLosing || isTroubled(route))
+    const refusals = isCalm ? sumOf(routes, ({ work }) => (work.answers > 0 ? work.refusals : 0)) : 0
+    this.#strayRefusals = this.#strayRefusals * Math.exp(-seconds / MEMORY_SECONDS) + refusals
+    return this.#strayRefusals
+  }
+
+  /** If a quick route loses a few clients beside long requests, those have taken all workers of one instance. */
+  #watchWorkers(routes: readonly RouteHistory[], fullest: number, now: number): void {
+    if (this.value === 1 || this.value > FITTING_LEVEL_MAX || now < this.#blockedAt + MEMORY_SECONDS) return
+    const isBlocked = ({ work, answers, arrivals, baseSeconds }: RouteHistory): boolean =>
+      work.dropped > 0 && baseSeconds < 1 && 2 * answers.perSecond > arrivals.perSecond
+    const longRoutes = routes.filter(route => route.baseSeconds > MEMORY_SECONDS / 2)
+    const long = totalOf(longRoutes, 'inFlight')
+    if (long < 2 || fullest < Math.min(this.value, long) || !routes.some(isBlocked)) return
+    this.#blockedAt = now
+    this.learnCeiling(Math.min(long, Math.ceil(this.value / SLOW)), now)
   }
 
   #review(routes: readonly RouteHistory[], isUsed: boolean, now: number): void {
     const sample = this.#sample
     this.#sample = new Sample()
-    if (this.#test !== undefined) {
-      const { before } = this.#test
-      // The answers of a growing queue are late, so the requests in flight for each answer show it first.
-      const isSlower =
-        sample.latency > SLOW ** (1 / FEW) * before.latency ||
-        sample.inFlight / sample.throughput > (HEADROOM * before.inFlight) / before.throughput
-      this.#endTest(!isSlower && (this.isUnsure || HEADROOM * sample.inFlight > this.value), now)
-    } else if (this.isUnsure && !isUsed) this.learn(NONE, now)
-    else if (isUsed && now >= this.#pauses.dueAt) this.#test = { before: sample, troubled: routes.filter(isTroubled) }
+    this.#answers += sample.answers
+    const isDue = now >= this.#pauses.dueAt && (!this.isRefused || this.#answers > CEILING_ANSWERS)
+    if (this.#test !== undefined) this.#endTest(this.#hasPassed(sample, this.#test.before) ? 'passed' : 'failed', now)
+    else if (this.isUnsure && !isUsed) this.learn(NONE, now)
+    else if (isUsed && isDue) this.#test = { before: sample, troubled: routes.filter(isTroubled) }
+  }
+
+  #hasPassed({ answers, latency, inFlight, throughput }: Sample, before: Sample): boolean {
+    // The answers of a growing queue are late, so the requests in flight for each answer show it first.
+    const isSlower =
+      latency > SLOWER * before.latency || inFlight / throughput > (SLOWER * before.inFlight) / before.throughput
+    // Long polls alone would not show a queue within a sample.
+    const isTelling = answers >= FEW && latency < MEMORY_SECONDS / 2
+    return !isSlower && isTelling && (this.isUnsure || HEADROOM * inFlight > this.value)
   }
 
   /** After a test that has passed, the next one is due at once. */
-  #endTest(hasPassed: boolean, now: number): void {
+  #endTest(result: 'passed' | 'failed' | 'void', now: number): void {
     this.#sample = new Sample()
     if (this.#test === undefined) return
-    if (hasPassed) this.value = this.isUnsure ? NONE : this.slots
-    if (hasPassed) this.#pauses.reset()
-    else this.#pauses.postpone(now)
+    if (result === 'passed') {
+      this.value = this.slots
+      if (this.value > this.#accepted) this.#accepted = NONE
+      this.#pauses.reset()
+    } else {
+      this.#answers = 0
+      this.#pauses.postpone(now)
+    }
     this.#test = undefined
-    this.isUnsure = false
-  }
-
-  #set(value: number, now: number, pauseSeconds: number): void {
-    this.value = Math.max(1, Math.round(value))
-    this.isRefused = false
-    this.isUnsure = false
-    this.#test = undefined
-    this.#sample = new Sample()
-    this.#usedAt = now
-    this.#pauses = new Backoff(pauseSeconds)
-    this.#pauses.postpone(now)
+    this.isUnsure &&= result !== 'failed'
   }
 }
 
@@ -94,7 +166,11 @@ function isTroubled(route: RouteHistory): boolean {
 }
 
 /** A sample lasts for several requests in a row, so that instances fill. It is shorter while requests wait for its result. */
-function isComplete({ answers, seconds, inFlight, throughput }: Sample, isUrgent: boolean): boolean {
+function isComplete({ answers, seconds, inFlight, throughput }: Sample, isUrgent: boolean, isUnsure: boolean): boolean {
   if (seconds >= MEMORY_SECONDS) return true
-  return answers >= MANY && seconds >= (isUrgent ? (2 * inFlight) / throughput : MEMORY_SECONDS / 2)
+  // A level that nothing has confirmed must not keep a quiet service waiting.
+  return (
+    answers >= (isUrgent && isUnsure ? FEW : MANY) &&
+    seconds >= (isUrgent ? (2 * inFlight) / throughput : MEMORY_SECONDS / 2)
+  )
 }

@@ -1,15 +1,17 @@
 /**
- * Limits the requests in flight of the routes that are suspected of queueing, for as long as the suspicion lasts.
- * `Opening` raises the limit while there is no evidence, and `Steering` takes over when there is (rules H3 to H8).
+ * Limits the requests in flight of the routes that are suspected of queueing, for as long as the suspicion lasts. It
+ * collects a sample at each limit, and moves between the phases `Opening`, `Steering` and `Stall` (rules H3 to H8).
  */
-import { clamp } from '../policies/decision.ts'
 import type { Observation } from './observation.ts'
 import { OPENING_FACTORS, Opening, type Reference } from './opening.ts'
-import { longestBaseOf, type RouteHistory, sumOf } from './route-history.ts'
+import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { Steering, usualInFlightOf } from './steering.ts'
+import { Stall } from './stall.ts'
+import { type Circumstances, DIP_SHARE, Steering } from './steering.ts'
+import { longestBaseOf, sumOf, totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
 import {
   FEW,
+  FITTING_LEVEL_MAX,
   HARMLESS_SECONDS,
   HEADROOM,
   MEMORY_SECONDS,
@@ -22,204 +24,278 @@ import {
 
 /** So many requests of a cold start go first, and show the base latency. More would flood a small `full-database`. */
 export const FIRST_LIMIT = 4
-/** In a silence, a limit leaves room for the usual requests of this time. `stall` must work them off afterwards. */
-const ROOM_SECONDS = 1
+
+type Phase = Opening | Steering | Stall
 
 export class Limiter {
-  routes: readonly RouteHistory[] = []
+  routes: readonly RouteHistory[]
   limit: number
-  /** There is no phase during a stall. */
-  phase: Opening | Steering | undefined
   /** True while requests wait because of the limit. */
   isHolding = false
   /** True once the limit has had no reason for a while. */
   isOver = false
   /** The sample that the last observation has completed. */
   completed: Sample | undefined
-  /** The most `work` of a recent sample, less its error. */
-  bestWork = 0
   /** The last sample, and the time since it ended. */
   last: Sample | undefined
   unmeasuredSeconds = 0
   ageSeconds = 0
-  stalledSeconds = 0
+  #phase: Phase
   #sample = new Sample()
+  /** The recent sample with the most work, and the share of that which is beyond doubt. */
+  #best: { readonly sample: Sample; share: number } | undefined
   /** False while the answers still belong to requests that were sent under an earlier limit. */
   #isFresh = true
   #wasHolding = false
+  /** True once a stall or a proven queue has shown that the instances can be flooded. */
+  #hasQueued = false
+  /** The healthy instances and the streams at the last observation. */
+  #before = { healthy: NONE, streams: 0 }
+  #phaseSeconds = 0
   #changedSeconds = 0
   #silentSeconds = 0
   #needlessSeconds = 0
-  /** The requests on which instances probably still work without a client: now, and on average in this sample. */
-  #abandoned = { now: 0, mean: 0, lifeSeconds: 1 }
 
-  private constructor(limit: number, opening: Opening) {
+  private constructor(limit: number, opening: Opening, routes: readonly RouteHistory[] = []) {
     this.limit = Math.round(limit)
-    this.phase = opening
+    this.#phase = opening
+    this.routes = routes
   }
 
   /** Limits all routes of instances that have shown nothing yet, so that a backlog does not flood them. */
   static forColdStart(atLeast: number): Limiter {
-    return new Limiter(Math.max(FIRST_LIMIT, atLeast), new Opening(true))
+    return new Limiter(Math.max(FIRST_LIMIT, atLeast), new Opening('cold-start'))
+  }
+
+  /** Goes on with the routes that an earlier leader or version was holding back. */
+  static forHeld(routes: readonly RouteHistory[], limit: number): Limiter {
+    return new Limiter(Math.max(FIRST_LIMIT, limit), new Opening('suspicion'), routes)
   }
 
   /** Begins above the requests that the suspects have in flight, so that a wrong suspicion holds none of them back. */
   static forSuspects(routes: readonly RouteHistory[]): Limiter {
-    const inFlight = sumOf(routes, ({ work }) => work.inFlight)
-    const throughput = sumOf(routes, route => route.answers.perSecond)
-    const missing = sumOf(routes, route => route.usualThroughput) - OPENING_FACTORS.quick * throughput
-    const limit = Math.max(HEADROOM * inFlight + FEW, usualInFlightOf(routes) + ROOM_SECONDS * missing)
+    const inFlight = totalOf(routes, 'inFlight')
     const [slowest] = routes.some(route => route.isSilent || route.base === undefined) ? [] : routes
     const slowdown = slowest === undefined ? NONE : slowest.recentSeconds / slowest.baseSeconds
-    return new Limiter(limit, new Opening(false, { throughput, slowdown, inFlight }, slowest?.recentSeconds))
+    const before = { work: workOf(routes, route => route.answers.perSecond), slowdown, inFlight }
+    return new Limiter(HEADROOM * inFlight + FEW, new Opening('suspicion', before, slowest?.recentSeconds))
   }
 
   get steering(): Steering | undefined {
-    return this.phase instanceof Steering ? this.phase : undefined
+    return this.#phase instanceof Steering ? this.#phase : undefined
+  }
+
+  get stall(): Stall | undefined {
+    return this.#phase instanceof Stall ? this.#phase : undefined
   }
 
   get isOpening(): boolean {
-    return this.phase instanceof Opening
+    return this.#phase instanceof Opening
   }
 
   get isCold(): boolean {
-    return this.phase instanceof Opening && this.phase.isCold
+    return this.#phase instanceof Opening && this.#phase.isCold
   }
 
-  get isStalled(): boolean {
-    return this.phase === undefined
+  get bestWork(): number {
+    return this.#best === undefined ? 0 : this.#best.sample.work * this.#best.share
   }
 
   /** @param isDraining true while some instance still has far more requests than its slots */
-  observe(all: readonly RouteHistory[], { seconds, healthy, filledCores }: Observation, isDraining: boolean): void {
-    this.routes = all.filter(route => route.isSuspect || this.#keeps(route))
+  observe(all: readonly RouteHistory[], seen: Observation, isDraining: boolean): void {
+    const { seconds, healthy, requested, filledCores } = seen
     this.completed = undefined
+    this.#chooseRoutes(all)
+    this.#makeRoom(seen)
     const report = new Sample().add(this.routes, seconds)
-    const inFlight = sumOf(this.routes, ({ work }) => work.inFlight)
+    const inFlight = totalOf(this.routes, 'inFlight')
     this.#followQueue(report, inFlight, all.length > 0)
-    if (report.answers === 0) this.#watchSilence(report, inFlight)
-    else if (this.isStalled) this.#open(Math.max(FIRST_LIMIT, SLOW * this.limit))
+    if (this.stall !== undefined) this.#followStall(this.stall, report)
+    else if (report.dropped > 0 && this.#isStalling(inFlight)) this.#beginStall()
+    else if (report.answers === 0) this.#watchSilence(inFlight)
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     this.#isFresh ||= this.isOpening || hasDrained
-    const [{ phase }, sample] = [this, this.#isFresh ? this.#sample.add(this.routes, seconds) : undefined]
-    const isComplete =
-      report.answers > 0 &&
-      sample !== undefined &&
-      sample.seconds > 0 &&
-      phase?.isComplete(sample, phase instanceof Opening ? inFlight : this.limit)
-    if (isComplete) this.#judge(sample, inFlight, filledCores > 0)
-    this.limit = Math.max(this.limit, healthy)
+    if (this.#isFresh) this.#measure(report, inFlight, { isCpuFull: filledCores > 0, isStarting: requested > healthy })
+    // Streams that have had their answer do not queue, and must not keep all other requests out.
+    const streams = totalOf(this.routes, 'streams')
+    this.limit = Math.max(this.limit, this.isOpening ? healthy : Math.min(FEW, healthy), streams && streams + 2)
   }
 
-  /** Goes on after a trial of instances. @param hasHelped true if that has moved the knee to about this limit */
-  resume(limit: number, hasHelped: boolean): void {
-    if (hasHelped) this.phase = Steering.resume(limit)
-    this.#change(limit)
-    this.#isFresh = false
+  /** Raises the limit for a trial of instances. */
+  raise(limit: number): void {
+    if (limit > this.limit) this.#change(limit)
   }
 
-  /** A route that has not answered in the first moments of a cold start has long requests, and goes free. */
-  #keeps(route: RouteHistory): boolean {
-    if (this.isCold) return route.base !== undefined || this.ageSeconds < 2 * SILENCE_SECONDS
-    return this.routes.includes(route)
+  /** Takes the sample of a trial's verdict as the last one. */
+  settle(knee: number, sample: Sample): void {
+    this.steering?.settle(knee, sample)
+    this.last = sample
+    this.unmeasuredSeconds = 0
   }
 
-  #followQueue({ seconds, answers, dropped }: Sample, inFlight: number, hasRoutes: boolean): void {
-    const { routes, phase } = this
-    const waiting = sumOf(routes, ({ work }) => work.waiting)
+  /** A route whose answers take longer than the first moments of a cold start goes free, unless it is a suspect. */
+  #chooseRoutes(all: readonly RouteHistory[]): void {
+    const [known, { isCold }] = [this.routes, this]
+    const isKept = (route: RouteHistory): boolean =>
+      isCold
+        ? this.ageSeconds < 2 * SILENCE_SECONDS ||
+          route.baseSeconds < (known.includes(route) ? NONE : 2 * SILENCE_SECONDS)
+        : known.includes(route)
+    this.routes = all.filter(route => route.isSuspect || isKept(route))
+    const joined = sumOf(this.routes, route => (known.includes(route) ? 0 : route.work.inFlight))
+    if (joined > 0 && known.length > 0 && !isCold && this.stall === undefined) this.#change(this.limit + joined)
+  }
+
+  /** A limit without evidence keeps neither new instances of a fitting level idle, nor requests out because of streams. */
+  #makeRoom({ healthy, concurrencyLevel }: Observation): void {
+    const [before, streams] = [this.#before, totalOf(this.routes, 'streams')]
+    this.#before = { healthy, streams }
+    if (this.isCold) this.limit += Math.max(0, streams - before.streams)
+    if (this.isOpening && !this.#hasQueued && concurrencyLevel <= FITTING_LEVEL_MAX)
+      this.limit += concurrencyLevel * Math.max(0, healthy - before.healthy)
+  }
+
+  #followQueue({ seconds, answers }: Sample, inFlight: number, hasRoutes: boolean): void {
+    const [{ routes }, phase] = [this, this.#phase]
+    const waiting = totalOf(routes, 'waiting')
     this.ageSeconds += seconds
     this.unmeasuredSeconds += seconds
+    this.#phaseSeconds += seconds
     this.#changedSeconds += seconds
-    this.stalledSeconds = this.isStalled ? this.stalledSeconds + seconds : 0
     this.#silentSeconds = answers > 0 ? 0 : this.#silentSeconds + seconds
     this.isHolding = waiting > 0 && HEADROOM * inFlight + 1 >= this.limit
     this.#wasHolding ||= this.isHolding
-    const abandoned = this.#abandoned
-    abandoned.now = abandoned.now * Math.exp(-seconds / abandoned.lifeSeconds) + dropped
-    if (seconds > 0) abandoned.mean += ((abandoned.now - abandoned.mean) * seconds) / (this.#sample.seconds + seconds)
     const hasQueue = waiting > 1 + HARMLESS_SECONDS * sumOf(routes, route => route.answers.perSecond)
     const isNeeded = (this.isOpening ? this.isHolding : hasQueue) || routes.some(route => route.isSuspect)
     this.#needlessSeconds = isNeeded ? 0 : this.#needlessSeconds + seconds
-    const roundSeconds = phase instanceof Opening ? Math.min(MOMENT_SECONDS, phase.roundSeconds ?? 0) : undefined
+    const keptSeconds =
+      phase instanceof Opening ? SILENCE_SECONDS + Math.min(MOMENT_SECONDS, phase.roundSeconds ?? 0) : MEMORY_SECONDS
     // The caller of a `chain` is opening too, so its requests come later, and would be taken for the usual load.
     const isEarly = this.isCold && (routes.length > 0 || !hasRoutes) && this.ageSeconds < 2 * MOMENT_SECONDS
-    this.isOver =
-      !isEarly && this.#needlessSeconds > (roundSeconds === undefined ? MEMORY_SECONDS : SILENCE_SECONDS + roundSeconds)
+    this.isOver = !isEarly && this.#needlessSeconds > keptSeconds
   }
 
-  /** Clients that leave silent instances lower the limit. Any other silence raises it, so no limit can sustain one (rule H7). */
-  #watchSilence({ dropped }: Sample, inFlight: number): void {
-    const { routes, phase, limit } = this
-    const baseSeconds = longestBaseOf(routes)
-    if (dropped > 0 && this.#silentSeconds > Math.max(1, SLOW * baseSeconds) && routes.some(route => route.isLosing)) {
-      if (!this.isStalled) this.#change(Math.min(PACE * limit, usualInFlightOf(routes) + 1))
-      else if (this.#changedSeconds > MOMENT_SECONDS) this.#change(limit / FEW)
-      this.phase = undefined
+  /** A limit that has just been cut gets time to work first. */
+  #isStalling(inFlight: number): boolean {
+    const isCutting = inFlight > HEADROOM * this.limit + 1 || this.#phaseSeconds < 2 * MOMENT_SECONDS
+    if (this.isOpening ? this.#phaseSeconds < 1 : isCutting) return false
+    return this.routes.some(route => route.losses.isStalled)
+  }
+
+  #beginStall(): void {
+    this.routes = this.routes.filter(isTroubled)
+    this.#hasQueued = true
+    const stall = new Stall(this.routes)
+    this.#enter(stall, Math.min(this.limit, stall.limit + totalOf(this.routes, 'streams')))
+  }
+
+  #followStall(stall: Stall, report: Sample): void {
+    const [{ routes }, streams] = [this, totalOf(this.routes, 'streams')]
+    const verdict = stall.observe(routes, report, this.limit)
+    this.limit = Math.max(1, Math.round(stall.limit)) + streams
+    if (verdict === undefined) return
+    if (verdict === 'queue') {
+      this.last = stall.sample
+      this.#steer(stall.sample, stall.sample.work, true, false)
       return
     }
-    if (!this.isHolding || inFlight > HEADROOM * limit) return
-    // Even a queue would have given an answer by then.
-    const throughput = phase instanceof Opening ? phase.before.throughput : 0
-    const queueSeconds = throughput > 0 ? clamp(baseSeconds, FEW * baseSeconds, inFlight / throughput) : baseSeconds
-    const isLeft = baseSeconds > 0 && routes.some(({ work }) => work.left > 0)
-    const leastSeconds = !this.isOpening
-      ? MEMORY_SECONDS / 2
-      : this.isCold && !isLeft
-        ? SILENCE_SECONDS
-        : MOMENT_SECONDS
-    if (Math.min(this.#silentSeconds, this.#changedSeconds) < Math.max(leastSeconds, SLOW * queueSeconds)) return
-    if (phase instanceof Opening) phase.restart()
-    this.#change(Math.max(limit, inFlight) * (this.isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW))
+    for (const route of routes) {
+      if (verdict === 'futile') route.losses.giveUp()
+      else if (route.losses.hasQuickAnswers || route.isMixed) route.mix()
+      route.losses.forget()
+    }
+    this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams)) + streams)
   }
 
-  #judge(sample: Sample, inFlight: number, isCpuFull: boolean): void {
-    const [{ phase, routes }, wasHolding] = [this, this.#wasHolding]
+  /** A silence that no client leaves raises the limit, so that no limit can sustain one. It does so ever more slowly. */
+  #watchSilence(inFlight: number): void {
+    const [{ routes, limit, isCold }, phase] = [this, this.#phase]
+    if (!this.isHolding || inFlight > HEADROOM * limit) return
+    const baseSeconds = longestBaseOf(routes)
+    const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
+    // Even a queue would have given an answer by then.
+    const dueSeconds = Math.max(leastSeconds, (isCold ? 2 * FEW : SLOW) * baseSeconds, this.#silentSeconds / 2)
+    if (Math.min(this.#silentSeconds, this.#changedSeconds) < dueSeconds) return
+    if (phase instanceof Opening) phase.restart()
+    const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
+    const [now, factor] = [Math.max(limit, inFlight), isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW]
+    this.#change(Math.min(factor * now, now + FEW + MOMENT_SECONDS * usual))
+  }
+
+  #measure(report: Sample, inFlight: number, circumstances: Omit<Circumstances, 'wasHolding'>): void {
+    const [{ routes }, phase, wasHolding] = [this, this.#phase, this.#wasHolding]
+    if (phase instanceof Stall) return
+    const sample = this.#sample.add(routes, report.seconds)
+    if (phase instanceof Opening) phase.follow(routes, report.seconds)
+    if (report.answers === 0 || sample.seconds === 0) return
+    if (!phase.isComplete(sample, phase instanceof Opening ? inFlight : this.limit)) return
+    this.#complete(sample)
+    if (phase instanceof Opening) this.#applyOpening(phase, sample, inFlight)
+    else this.#applySteering(phase, sample, { ...circumstances, wasHolding })
+  }
+
+  #complete(sample: Sample): void {
+    const share = 1 / (1 + 1 / Math.sqrt(sample.count))
     this.#sample = new Sample()
     this.#wasHolding = this.isHolding
-    this.#abandoned.lifeSeconds = clamp(SILENCE_SECONDS, MOMENT_SECONDS, sample.latency)
     this.completed = sample
     this.last = sample
     this.unmeasuredSeconds = 0
-    const work = sample.work / (1 + 1 / Math.sqrt(sample.answers))
-    this.bestWork = Math.max(work, this.bestWork * Math.exp(-sample.seconds / MEMORY_SECONDS))
-    if (phase instanceof Opening) {
-      this.#applyOpening(phase, sample, inFlight)
-      return
-    }
-    const verdict = phase?.judge(sample, routes, this.#abandoned.mean, wasHolding, isCpuFull)
-    if (typeof verdict !== 'string') {
-      if (verdict !== undefined) this.#change(verdict)
-      return
-    }
-    for (const route of routes) route.excuse(Math.max(1, sample.slowdown))
-    const cause = verdict === 'costly' ? phase?.cause : undefined
-    const best = cause ?? sample
-    this.#open(Math.max(SLOW * sample.inFlight, best.inFlight), {
-      throughput: best.throughput,
-      slowdown: 1,
-      inFlight: sample.inFlight,
-    })
+    if (this.#best !== undefined) this.#best.share *= Math.exp(-sample.seconds / MEMORY_SECONDS)
+    if (sample.work * share >= this.bestWork) this.#best = { sample, share }
   }
 
   #applyOpening(opening: Opening, sample: Sample, inFlight: number): void {
+    // A base that was measured in an earlier queue would hide the next one.
+    if (this.#hasQueued && sample.crowding * Math.exp(sample.error) < PACE)
+      for (const route of this.routes) route.rebase(sample.crowding)
     const verdict = opening.judge(sample, this.routes, this.isHolding)
-    if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
-    else if (verdict !== 'queue') this.#change(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
-    if (verdict !== 'queue') return
-    const longest = longestBaseOf(this.routes)
-    // One route says nothing about another, so those that are well go free.
-    const troubled = this.routes.filter(route => route.isSlow || route.isSilent || route.isLosing)
-    if (troubled.length > 0) this.routes = troubled
-    const usual = opening.hasHeld && !sample.isLasting ? 0 : usualInFlightOf(this.routes)
-    const floor = Math.max(usual, Math.max(sample.work, opening.hasHeld ? this.bestWork : 0) * longest)
-    const isBaseKnown = opening.isCold || sample.throughput > PACE * sumOf(this.routes, route => route.usualThroughput)
-    const { steering, limit } = Steering.begin(sample, floor, isBaseKnown)
-    this.phase = steering
-    this.#change(limit)
+    if (typeof verdict === 'number') this.#change(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
+    else if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
+    else if (verdict === 'harmless') for (const route of this.routes) route.tolerate()
+    else {
+      // One route says nothing about another, so those that are known to be well go free.
+      const troubled = this.routes.filter(
+        route => isTroubled(route) || (route.base !== undefined && !route.hasFirmBase),
+      )
+      if (troubled.length > 0) this.routes = troubled
+      const usual = opening.hasHeld && !sample.isLasting ? 0 : usualInFlightOf(this.routes)
+      const isBaseKnown = opening.isCold || sample.work > PACE * usualWorkOf(this.routes)
+      this.#steer(sample, Math.max(usual, sample.work), verdict === 'overload', isBaseKnown)
+    }
+  }
+
+  #applySteering(steering: Steering, sample: Sample, circumstances: Circumstances): void {
+    const verdict = steering.judge(sample, this.routes, circumstances)
+    this.#hasQueued ||= steering.isFull && !steering.isExperiment
+    if (typeof verdict === 'number') this.#change(verdict)
+    if (typeof verdict !== 'string') return
+    for (const route of this.routes)
+      if (verdict === 'unclear') route.tolerate()
+      else route.excuse(Math.max(1, sample.slowdown))
+    const { inFlight, work } = verdict === 'costly' ? steering.cause : sample
+    this.#open(Math.max(SLOW * sample.inFlight, inFlight), { work, slowdown: 1, inFlight: sample.inFlight })
+  }
+
+  /** An overload is cut to its knee at once. Any other queue gets a dip that a healthy route bears. */
+  #steer(cause: Sample, work: number, isOverload: boolean, isBaseKnown: boolean): void {
+    const { routes } = this
+    // Clients that leave may mean that the base includes a queue. The answers of one second are safe in any case.
+    const isBaseSafe = cause.isLasting || !routes.some(route => route.isLosing)
+    const floor = isBaseSafe ? work : Math.min(work, Math.max(1, cause.count / cause.seconds))
+    const steering = new Steering({ cause, floor, isOverload, isBaseKnown })
+    const [inFlight, streams] = [Math.max(totalOf(routes, 'inFlight'), cause.inFlight), totalOf(routes, 'streams')]
+    const dip = Math.min(this.limit, streams + DIP_SHARE * (inFlight - streams) + 1)
+    this.#enter(steering, isOverload ? steering.firstLimit : dip)
   }
 
   #open(limit: number, before?: Reference): void {
-    this.phase = new Opening(false, before)
+    this.#enter(new Opening(this.#hasQueued ? 'queue' : 'suspicion', before), limit)
+  }
+
+  #enter(phase: Phase, limit: number): void {
+    this.#phase = phase
+    this.#phaseSeconds = 0
     this.#change(limit)
   }
 
@@ -230,4 +306,8 @@ export class Limiter {
     this.#sample = new Sample()
     this.#isFresh = factor < Math.sqrt(HEADROOM)
   }
+}
+
+function isTroubled(route: RouteHistory): boolean {
+  return route.isSlow || route.isSilent || route.isLosing
 }

@@ -1,7 +1,8 @@
 /** Raises a limit for which there is no evidence yet, until it holds nothing back or a queue shows itself (rules H3 and H4). */
-import { type RouteHistory, sumOf } from './route-history.ts'
-import type { Sample } from './sample.ts'
-import { FEW, HARMLESS_SECONDS, HEADROOM, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import type { RouteHistory } from './route-history.ts'
+import { Sample } from './sample.ts'
+import { totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
+import { FEW, HARMLESS_SECONDS, HEADROOM, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
@@ -9,131 +10,195 @@ export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
 const FOLLOWING_POWER = 0.75
 /** Latency has lengthened if it has grown by this factor. The dependency of `slow-dependency` varies by less. */
 const LENGTHENING = 1.25
+/** A sample with a larger standard error shows no queue. The long tails of `healthy` give such samples. */
+const ERROR_MAX = 0.3
+/** This multiple of the usual requests in flight is a flood, as in `heavy-client`. A slow dependency of `healthy` gives less. */
+const FLOOD_FACTOR = 15
+/** The dependencies of `healthy` catch up with their arrivals after a pause or a slowdown within so many latencies. */
+const CATCH_UP_LATENCIES = 1.5
 
-/** `queue` and `no-queue` are verdicts on slow routes. A number is the factor by which the requests in flight may grow. */
-export type OpeningVerdict = 'queue' | 'no-queue' | number
+/**
+ * `overload` is a queue that cannot wait for an experiment, and `queue` is one that can. `no-queue` and `harmless` end
+ * the suspicion. A number is the factor by which the requests in flight may grow.
+ */
+export type OpeningVerdict = 'overload' | 'queue' | 'no-queue' | 'harmless' | number
+
+/** Why the limit is open. After a cold start, a stall or a proven queue, a backlog lets Waiter decide how many requests are in flight. */
+export type Origin = 'cold-start' | 'queue' | 'suspicion'
 
 /** What the next sample is compared with. */
-export type Reference = Pick<Sample, 'throughput' | 'slowdown' | 'inFlight'>
+export type Reference = Pick<Sample, 'work' | 'slowdown' | 'inFlight'>
 
 /** How a sample differs from the one before it. A strike is a sample that looks like a queue. */
-type Signs = Record<'hasRisen' | 'isSlow' | 'isLosing' | 'isLengthening' | 'isStrike' | 'isWaiting', boolean>
+type Signs = Record<
+  'hasRisen' | 'hasHurt' | 'isSlow' | 'isLosing' | 'isLengthening' | 'isStrike' | 'isLossInQueue',
+  boolean
+>
 
-const NO_REFERENCE: Reference = { throughput: 0, slowdown: NONE, inFlight: 0 }
+type Routes = readonly RouteHistory[]
+
+const NO_REFERENCE: Reference = { work: 0, slowdown: NONE, inFlight: 0 }
 
 export class Opening {
-  /** True if requests have waited for the first instance. Waiter then decides how many are in flight. */
-  readonly isCold: boolean
+  readonly origin: Origin
   /** True once requests have waited in routers during a sample. */
   hasHeld = false
-  before: Reference
   /** The time after which more requests in flight show in the throughput. */
   roundSeconds: number | undefined
+  /** The samples since the limit last rose, and the one with the most work. */
+  #before: readonly Reference[]
+  #best = NO_REFERENCE
+  /** Everything since the first slow sample, which itself may hold the moment at which a dependency became slow. */
+  #since: Sample | undefined
   /** For how long the samples have kept looking like a queue after the first that did. */
   #strikeSeconds: number | undefined
-  #hasPaused = false
   #steadySamples = 0
-  /** The throughput when the suspicion began. */
-  readonly #firstThroughput: number
+  /** The work when the suspicion began. */
+  readonly #firstWork: number
 
-  constructor(isCold: boolean, before: Reference = NO_REFERENCE, roundSeconds?: number) {
-    this.isCold = isCold
-    this.before = before
-    this.#firstThroughput = before.throughput
+  constructor(origin: Origin, before: Reference = NO_REFERENCE, roundSeconds?: number) {
+    this.origin = origin
+    this.#before = [before]
+    this.#firstWork = before.work
     this.roundSeconds = roundSeconds
   }
 
-  /** Forgets the last sample, because nothing has been answered since. */
+  get isCold(): boolean {
+    return this.origin === 'cold-start'
+  }
+
+  /** Forgets the samples, because nothing has been answered since. */
   restart(): void {
-    this.before = NO_REFERENCE
+    this.#before = [NO_REFERENCE]
+    this.#best = NO_REFERENCE
     this.roundSeconds = undefined
   }
 
+  follow(routes: Routes, seconds: number): void {
+    this.#since?.add(routes, seconds)
+  }
+
   /** A sample ends with a whole round of answers, or when that is overdue. */
-  isComplete({ answers, dropped, seconds, slowdown, latency }: Sample, inFlight: number): boolean {
+  isComplete(sample: Sample, inFlight: number): boolean {
+    const { dropped, seconds, slowdown, latency } = sample
+    // Streams and uploads keep their places, so the round would never end.
+    const answers = sample.isLasting && seconds > SILENCE_SECONDS ? sample.answers : sample.count
     this.roundSeconds ??= latency
     if (answers >= Math.max(FEW, inFlight) || (dropped >= FEW && dropped > answers)) return true
-    const isOverdue = seconds >= (this.isCold ? SLOW : 1) * this.roundSeconds
-    return isOverdue && (answers >= FEW - 1 || (slowdown < SLOW && seconds > SILENCE_SECONDS))
+    const dueSeconds = Math.max(
+      this.roundSeconds,
+      this.isCold ? SLOW * Math.min(SILENCE_SECONDS, this.roundSeconds) : 0,
+    )
+    return seconds >= dueSeconds && (answers >= FEW - 1 || (slowdown < SLOW && seconds > SILENCE_SECONDS))
   }
 
-  judge(sample: Sample, routes: readonly RouteHistory[], isHolding: boolean): OpeningVerdict {
-    const { throughput, slowdown, inFlight, latency } = sample
-    const { before, hasHeld } = this
+  judge(sample: Sample, routes: Routes, isHolding: boolean): OpeningVerdict {
+    const { slowdown, latency, seconds } = sample
+    const [before, { hasHeld }] = [this.#before, this]
     const signs = this.#readSigns(sample, routes)
-    this.#strikeSeconds = signs.isStrike ? (this.#strikeSeconds ?? -sample.seconds) + sample.seconds : undefined
-    this.before = { throughput: Math.max(throughput, hasHeld ? PACE * before.throughput : 0), slowdown, inFlight }
+    this.#strikeSeconds = signs.isStrike ? (this.#strikeSeconds ?? -seconds) + seconds : undefined
+    this.#before = [sample]
+    if (sample.work >= PACE * this.#best.work) this.#best = sample
     this.roundSeconds = signs.isLengthening
       ? Math.min(latency, HEADROOM * this.roundSeconds!)
-      : Math.min(latency, signs.isSlow ? NONE : sample.seconds)
-    this.hasHeld ||= signs.isWaiting
-    if (signs.isLosing && isLossInQueue(sample, routes, before, signs.hasRisen)) return 'queue'
-    if (signs.isStrike && this.#isSure(sample, routes, before, signs.isLosing, hasHeld)) return 'queue'
-    if (!isHolding) return this.#judgeUnlimited(sample, routes, before, signs)
-    // The first answers after a rise are the quickest. So if throughput has not followed, one more sample must show why.
-    this.#hasPaused = !this.#hasPaused && !signs.hasRisen && (hasHeld || signs.isStrike)
-    if (!this.#hasPaused) return chooseFactor(sample, signs.hasRisen)
-    this.before = { ...before, slowdown, throughput: Math.max(throughput, before.throughput) }
-    return 1
+      : Math.min(latency, signs.isSlow ? NONE : seconds)
+    this.hasHeld ||= totalOf(routes, 'waiting') > 0
+    if (signs.isSlow && !signs.hasRisen && isFlood(sample, routes)) return 'overload'
+    if (signs.isLossInQueue || (signs.isStrike && this.#isSure(sample, routes, signs, hasHeld)))
+      return (isHolding && this.origin !== 'suspicion') || this.#isOverloaded(sample, routes) ? 'overload' : 'queue'
+    if (this.#since === undefined || slowdown < SLOW) this.#since = new Sample()
+    if (!isHolding) return this.#judgeUnlimited(sample, routes, before.at(-1)!, signs)
+    return this.#chooseStep(sample, before, signs, hasHeld)
   }
 
-  #readSigns(sample: Sample, routes: readonly RouteHistory[]): Signs {
-    const { throughput, slowdown, inFlight, answers } = sample
-    const { before } = this
-    const hasRisen = throughput > before.throughput * (1.1 + 1.5 / Math.sqrt(answers))
+  /** Returns the factor for a limit that holds requests back. */
+  #chooseStep(sample: Sample, before: readonly Reference[], signs: Signs, hasHeld: boolean): number {
+    const { latency, slowdown } = sample
+    // Long rounds leave time for only a few steps.
+    const isAsQuick = latency > 1 && before[0]!.inFlight > 0 && slowdown < Math.sqrt(HEADROOM) * before[0]!.slowdown
+    if (signs.hasRisen) return isAsQuick ? OPENING_FACTORS.quick : chooseFactor(sample, true)
+    // The first answers after a rise are the quickest. So if throughput has not followed, one more sample must show why.
+    const mustPause = before.length === 1 && (hasHeld || signs.isStrike)
+    if (mustPause) this.#before = [...before, sample]
+    return mustPause || sample.dropped > sample.answers ? 1 : chooseFactor(sample, false)
+  }
+
+  #readSigns(sample: Sample, routes: Routes): Signs {
+    const { work, slowdown, inFlight, count } = sample
+    const [first, last] = [this.#before[0]!, this.#before.at(-1)!]
+    const workBefore = Math.max(first.work, last.work, this.hasHeld ? PACE * this.#best.work : 0)
+    const hasRisen = work > workBefore * (1.1 + 1.5 / Math.sqrt(count))
     const isSlow = routes.some(route => route.isSlow)
-    const isLosing = sample.dropped > 0 && routes.some(route => route.isLosing)
+    const hasLosses = routes.some(route => route.isLosing)
+    const isLosing = sample.isLosing && hasLosses
+    const isPushed = this.hasHeld && inFlight > HEADROOM * first.inFlight
     // A dependency that has become slow stays as slow. In a queue, latency keeps rising with the requests in flight.
-    const isPushed = this.hasHeld && inFlight > HEADROOM * before.inFlight
-    const isLengthening = slowdown > before.slowdown * Math.max(LENGTHENING, isPushed ? 0 : Math.exp(2 * sample.error))
+    const isLengthening = slowdown > last.slowdown * Math.max(LENGTHENING, isPushed ? 0 : Math.exp(2 * sample.error))
     const isPiling =
-      sample.isLasting && sample.waitSeconds > 1 && inFlight > HEADROOM * sumOf(routes, route => route.usualInFlight)
-    const isFollowing =
-      isPushed &&
-      before.inFlight > 0 &&
-      throughput / before.throughput > (inFlight / before.inFlight) ** FOLLOWING_POWER
+      sample.isLasting && sample.waitSeconds > 1 && (hasLosses || inFlight > HEADROOM * usualInFlightOf(routes))
+    const isFollowing = isPushed && work / workBefore > (inFlight / first.inFlight) ** FOLLOWING_POWER
     const isStrike =
       isSlow &&
-      inFlight > Math.max(SLOW, isLosing ? 0 : PACE * before.inFlight) &&
+      inFlight > Math.max(SLOW, isLosing ? 0 : PACE * first.inFlight) &&
       (isPiling || (!hasRisen && !isFollowing && (isLengthening || isLosing || (isPushed && this.isCold))))
-    const isWaiting = routes.some(({ work }) => work.waiting > 0)
-    return { hasRisen, isSlow, isLosing, isLengthening, isStrike, isWaiting }
+    // Clients that leave show a queue even if the base latency was measured in it.
+    const isLossInQueue =
+      isLosing &&
+      !hasRisen &&
+      first.inFlight > 0 &&
+      sample.latency > 1 &&
+      !routes.every(route => route.losses.isExcused)
+    const hasHurt = isPushed && work < PACE * workBefore
+    return { hasRisen, hasHurt, isSlow, isLosing, isLengthening, isStrike, isLossInQueue }
   }
 
   /** Routes that have settled at a higher latency are merely slow, unless their own load has brought them there. */
-  #judgeUnlimited(sample: Sample, routes: readonly RouteHistory[], before: Reference, signs: Signs): OpeningVerdict {
+  #judgeUnlimited(sample: Sample, routes: Routes, before: Reference, signs: Signs): OpeningVerdict {
     const isSteady =
       !signs.isLengthening &&
       sample.inFlight < Math.sqrt(HEADROOM) * before.inFlight &&
       HEADROOM * sample.slowdown > before.slowdown
-    if (!signs.isSlow || !isSteady || signs.isWaiting || signs.isLosing || sample.isLasting) return 1
-    const isByLoad = this.#firstThroughput > PACE * sumOf(routes, route => route.usualThroughput)
+    if (!signs.isSlow || !isSteady || signs.isLosing || sample.isLasting || totalOf(routes, 'waiting') > 0) return 1
+    if (sample.waitSeconds < HARMLESS_SECONDS) return 'harmless'
+    const isByLoad = this.#firstWork > PACE * usualWorkOf(routes)
     // The first answers of a new route are its quickest, so its latency rises for a while without any queue.
     if (!isByLoad || !routes.some(route => route.isSlow && route.hasFirmBase)) return 'no-queue'
-    return sample.waitSeconds > HARMLESS_SECONDS && ++this.#steadySamples > 1 ? 'queue' : 1
+    return ++this.#steadySamples > 1 && sample.error < ERROR_MAX ? 'queue' : 1
   }
 
   /** Throughput that has fallen by itself may be about to recover, so such strikes must last for a round of answers. */
-  #isSure(
-    sample: Sample,
-    routes: readonly RouteHistory[],
-    before: Reference,
-    isLosing: boolean,
-    hasHeld: boolean,
-  ): boolean {
-    if (sample.dropped === 0 && sample.waitSeconds < HARMLESS_SECONDS / (this.isCold ? OPENING_FACTORS.quick : 1))
-      return false
-    if (this.isCold || isLosing || this.#strikeSeconds! > Math.min(1, sample.latency)) return true
-    const hasHurt =
-      hasHeld && sample.inFlight > HEADROOM * before.inFlight && sample.throughput < PACE * before.throughput
-    return hasHurt || sample.throughput > PACE * sumOf(routes, route => route.usualThroughput)
+  #isSure(sample: Sample, routes: Routes, { isLosing, hasHurt }: Signs, hasHeld: boolean): boolean {
+    if (isLosing) return true
+    const isFirstLook = this.isCold && !sample.isScattered
+    if (sample.waitSeconds < HARMLESS_SECONDS / (isFirstLook ? OPENING_FACTORS.quick : 1)) return false
+    // The first answers of long requests are their quickest, so their latency rises for a long time.
+    const isYoung = sample.latency > MOMENT_SECONDS && !routes.some(route => route.isSlow && route.hasFirmBase)
+    if (isYoung && !isBehind(sample, routes)) return false
+    const mayBeVague = sample.isLasting || (isFirstLook && hasHeld) || isBehind(sample, routes)
+    if (sample.error > ERROR_MAX && (sample.isScattered || !mayBeVague)) return false
+    if (this.isCold || hasHurt || this.#strikeSeconds! > Math.min(1, sample.latency)) return true
+    return sample.work > PACE * usualWorkOf(routes)
+  }
+
+  #isOverloaded(sample: Sample, routes: Routes): boolean {
+    // In a growing queue, more requests are in flight than the answers explain.
+    const isGrowing = sample.gap > 0.5 + 2 * sample.error && sample.work > SLOW * usualWorkOf(routes)
+    if (isBehind(sample, routes) || sample.isTooSlow || (isGrowing && !sample.isLasting)) return true
+    return this.#since !== undefined && isBehind(this.#since, routes)
   }
 }
 
-/** Clients that leave show a queue even if the base latency was measured in it. */
-function isLossInQueue(sample: Sample, routes: readonly RouteHistory[], before: Reference, hasRisen: boolean): boolean {
-  if (sample.dropped > sample.answers) return sample.slowdown > HEADROOM
-  return !hasRisen && before.inFlight > 0 && sample.latency > 1 && !routes.every(route => route.isExcused)
+/** Returns true if instances finish fewer requests than arrive, and neither chance nor a dependency's hiccup explains it. */
+function isBehind(sample: Sample, routes: Routes): boolean {
+  const { seconds, count, answers, growth } = sample
+  const hasLasted = seconds > CATCH_UP_LATENCIES * Math.max(1, sample.latency)
+  if (sample.work < PACE * usualWorkOf(routes) && !(hasLasted && seconds > CATCH_UP_LATENCIES ** 2)) return false
+  const chance = 2 * Math.sqrt(count) + (hasLasted ? count / FEW + 2 : count)
+  return growth > (chance * answers) / count || (sample.isLosing && seconds > SLOW)
+}
+
+function isFlood({ inFlight }: Sample, routes: Routes): boolean {
+  return routes.some(route => route.isLosing) && inFlight > FLOOD_FACTOR * (1 + usualInFlightOf(routes))
 }
 
 function chooseFactor({ slowdown, latency, isLasting }: Sample, hasRisen: boolean): number {

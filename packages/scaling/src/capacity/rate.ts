@@ -3,8 +3,9 @@ export class Rate {
   #count = 0
   #seconds = 0
 
+  /** It is never negative, although a single count may be. */
   get perSecond(): number {
-    return this.#seconds > 0 ? this.#count / this.#seconds : 0
+    return this.#seconds > 0 ? Math.max(0, this.#count / this.#seconds) : 0
   }
 
   /** @param overSeconds the average covers about this time */

@@ -1,13 +1,16 @@
 /** Tells the refusals of a full instance from those of a rate limit, which come at any number in flight (rule H12). */
+import { clamp } from '../policies/decision.ts'
 import { Backoff } from './backoff.ts'
 import type { Observation, RouteWork } from './observation.ts'
-import { sumOf } from './route-history.ts'
+import { sumOf } from './sums.ts'
 import { FEW, MANY, MEMORY_SECONDS, SILENCE_SECONDS } from './tuning.ts'
 
 /** A full instance refuses at this share of its highest count or more. The `limited-user` of `healthy` stays below. */
 const FULL_SHARE = 0.9
 /** Routers have this long to show that fewer slots end the refusals. No instance starts meanwhile, which `refusals` bears. */
 const CHECK_SECONDS = 1
+/** A quiet service of `faults` has few refusals, so they are remembered long. Those of a past flood must soon fade. */
+const MEMORY = { requests: 100, secondsMin: 30, secondsMax: 120, refusals: 50 }
 
 interface Check {
   readonly beganAt: number
@@ -27,7 +30,7 @@ export class Refusals {
   /** The same sums for each route. */
   readonly #byRoute = new Map<string, { sends: number; refusals: number }>()
   #peak = 0
-  readonly #pauses = new Backoff(MEMORY_SECONDS / 2)
+  readonly #pauses = new Backoff(MEMORY_SECONDS / 2, 2 * MEMORY_SECONDS)
 
   /**
    * Returns the requests that one instance accepts, once fewer slots have ended its refusals.
@@ -37,8 +40,10 @@ export class Refusals {
   observe({ routes, seconds, fullest }: Observation, slots: number, now: number): number | undefined {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
     if (this.check !== undefined) return this.#review(this.check, count, sends, now)
-    const [kept, refused, sent] = [Math.exp(-seconds / MEMORY_SECONDS), this.#refused, this.#sent]
-    this.#peak = Math.max(fullest, this.#peak * kept ** (1 / FEW))
+    const age = clamp(seconds / MEMORY.secondsMax, seconds / MEMORY.secondsMin, sends / MEMORY.requests)
+    const kept = Math.exp(-age - count / MEMORY.refusals)
+    const [refused, sent] = [this.#refused, this.#sent]
+    this.#peak = Math.max(fullest, this.#peak * Math.exp(-seconds / (FEW * MEMORY_SECONDS)))
     // While all slots are in use, the count is the same for every request, and proves nothing.
     if (count > 0 && fullest >= slots) return undefined
     refused.count = kept * refused.count + count
@@ -54,7 +59,9 @@ export class Refusals {
     // Each router counts only its own requests in the crowd.
     const [crowd, atRefusal] = [refused.crowd / refused.count, Math.max(refused.crowd, refused.fullest) / refused.count]
     const atOthers = (sent.crowd - refused.crowd) / Math.max(1, sent.count - refused.count)
-    const dependsOnCrowd = crowd > 0 && crowd - atOthers >= (FULL_SHARE * crowd) / atRefusal
+    // An instance that refuses most requests is always nearly full. Otherwise a large crowd differs more by chance.
+    const margin = Math.max(FULL_SHARE, (1 / 2 - refused.count / sent.count) * Math.sqrt(atRefusal))
+    const dependsOnCrowd = crowd > 0 && crowd - atOthers >= (margin * crowd) / atRefusal
     if (dependsOnCrowd && atRefusal >= Math.min(this.#peak - 1, FULL_SHARE * this.#peak))
       this.check = {
         beganAt: now,
@@ -86,10 +93,14 @@ export class Refusals {
     if (now < check.beganAt + SILENCE_SECONDS / 2) return undefined
     check.refusals += refusals
     check.sends += sends
-    if (now < check.beganAt + CHECK_SECONDS) return undefined
+    // A check in which hardly any refusal was to be expected proves nothing yet, as in a pause of a dependency.
+    const isTelling = check.share * check.sends >= 2
+    if (now < check.beganAt + (isTelling ? CHECK_SECONDS : MEMORY_SECONDS)) return undefined
     this.check = undefined
     this.#refused = { count: 0, crowd: 0, fullest: 0 }
-    if (FEW * check.refusals <= check.share * check.sends) return check.slots
+    this.#sent = { count: 0, crowd: 0 }
+    this.#byRoute.clear()
+    if (FEW * check.refusals < check.share * check.sends) return check.slots
     this.#pauses.postpone(now)
     return undefined
   }

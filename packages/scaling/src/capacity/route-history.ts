@@ -1,8 +1,9 @@
 /** Knows what is usual for one route, and whether its requests may be queueing behind the router now (rules H1 and H2). */
 import { clamp } from '../policies/decision.ts'
+import { Losses } from './losses.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, HEADROOM, MANY, MEMORY_SECONDS, NONE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import { FEW, HEADROOM, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The variance of the logarithm of a latency, until it is measured. With less, the tails of `healthy` pass for queues. */
 export const FIRST_VARIANCE = 0.3
@@ -10,8 +11,10 @@ export const FIRST_VARIANCE = 0.3
 const CROWD = 6
 /** A queue delays every request. So an answer that is this much quicker than the others refutes one, as in `polls`. */
 const UNEVEN_FACTOR = 10
-/** A route that was slow without a queue may lose clients for this long before it is tested again, as `slow-calls` does. */
-const EXCUSED_SECONDS = 300
+/** A larger variance than this takes several kinds of requests, such as `slow-calls` among pages. */
+const MIXTURE_VARIANCE = 1.8
+/** After a stall has shown several kinds of requests, a route is measured by stays for this long. `faults` recur sooner. */
+const MIXED_SECONDS = 600
 
 export class RouteHistory {
   work: RouteWork
@@ -20,12 +23,15 @@ export class RouteHistory {
   variance: number = FIRST_VARIANCE
   readonly arrivals: Rate = new Rate()
   readonly answers: Rate = new Rate()
+  readonly losses: Losses = new Losses()
   /** The requests in flight, the throughput, and the requests of other routes in flight, while this one was not slow. */
   usualInFlight = 0
   usualThroughput = 0
   usualOthers = 0
   /** For how long the route has had no request. */
   idleSeconds = 0
+  /** The requests that arrived in the last observation, less those that ended at an instance. */
+  growth = 0
   /** The logarithm of the latency of the last few answers. */
   #recent = 0
   #last = { mean: 0, answers: 0, reports: 2 }
@@ -36,11 +42,13 @@ export class RouteHistory {
   #usualSeconds = 0
   readonly #usualBusy = new Rate()
   readonly #usualSends = new Rate()
+  /** So many requests in flight were slow, but harmless. */
+  #tolerated = 0
   #silentSeconds = 0
   #evenSeconds = NONE
-  #excusedSeconds = 0
-  /** The clients that have lately left an instance, less a share of the answers. */
-  #lost = 0
+  #mixedSeconds = 0
+  /** The integral of the requests in flight since the last answer. */
+  #staySeconds = 0
 
   constructor(work: RouteWork) {
     this.work = work
@@ -62,12 +70,22 @@ export class RouteHistory {
 
   /** True if the route has just had a quick answer among slow ones. */
   get isUneven(): boolean {
-    return this.#evenSeconds <= SILENCE_SECONDS
+    return !this.isMixed && this.#evenSeconds <= SILENCE_SECONDS
+  }
+
+  /** True if the latencies differ so much that their mean says little. */
+  get isScattered(): boolean {
+    return !this.isMixed && this.variance > MIXTURE_VARIANCE
+  }
+
+  /** True while the mean _stay_, which is the requests in flight divided by the throughput, stands for each latency. */
+  get isMixed(): boolean {
+    return this.#mixedSeconds > 0
   }
 
   /** True if requests usually stay far longer than the answers take, as streams do, or long requests among quick ones. */
   get isLasting(): boolean {
-    return this.#usualBusy.perSecond > FEW * this.#usualSends.perSecond + 1
+    return !this.isMixed && this.#usualBusy.perSecond > FEW * this.#usualSends.perSecond + 1
   }
 
   get isSlow(): boolean {
@@ -78,64 +96,39 @@ export class RouteHistory {
     return this.#silentSeconds > Math.max(SILENCE_SECONDS, SLOW * this.baseSeconds)
   }
 
-  /** True if several clients have lately left while an instance had their request. */
   get isLosing(): boolean {
-    return this.#lost > FEW / 2
-  }
-
-  /** True if the route has lately lost clients although its requests did not queue. */
-  get isExcused(): boolean {
-    return this.#excusedSeconds > 0
+    return this.losses.isLosing
   }
 
   /** True if the route's requests may be queueing. A request that is merely long is no reason to think so. */
   get isSuspect(): boolean {
-    const { inFlight } = this.work
-    if (this.isSlow || this.isSilent) return this.isLosing || this.#isCrowded
-    if (!this.isLosing || this.isUneven) return false
+    const [{ inFlight }, { isStalled, isLosing, isExcused }] = [this.work, this.losses]
+    if (isStalled) return true
+    if (this.isSlow || this.isSilent)
+      return isLosing || isCrowd(inFlight, Math.max(this.usualInFlight, this.#tolerated))
     // The base may be unknown, or may have been measured in a queue. Then only the clients that leave show the queue.
-    if (this.base !== undefined && this.recentSeconds < SILENCE_SECONDS) return false
-    return 2 * this.#lost > inFlight || (this.recentSeconds > 1 && inFlight > CROWD && !this.isExcused)
-  }
-
-  get #isCrowded(): boolean {
-    return this.work.inFlight > this.usualInFlight + 2 * Math.sqrt(this.usualInFlight) + CROWD
+    return isLosing && !isExcused && !this.isUneven && this.recentSeconds > 1 && inFlight > CROWD
   }
 
   /** @param isLimited true while a limit finds the base latency, which this class then leaves alone */
-  observe(work: RouteWork, seconds: number, allInFlight: number, isLimited: boolean): void {
-    const { arrivals, answers, inFlight, waiting, dropped } = work
+  observe(reported: RouteWork, seconds: number, allInFlight: number, isLimited: boolean): void {
+    const work = this.#measure(reported, seconds)
+    const { arrivals, answers, inFlight, waiting } = work
     const overSeconds = clamp(
       SILENCE_SECONDS / 3,
       MEMORY_SECONDS,
       this.base === undefined ? 1 : SLOW * this.baseSeconds,
     )
+    this.growth = arrivals - work.sends + inFlight - this.work.inFlight
     this.work = work
-    this.arrivals.add(arrivals, seconds, Math.max(SILENCE_SECONDS, overSeconds))
+    this.losses.observe(reported, seconds)
+    this.arrivals.add(arrivals - work.refusals, seconds, Math.max(SILENCE_SECONDS, overSeconds))
     this.answers.add(answers, seconds, overSeconds)
     this.idleSeconds = arrivals + inFlight + waiting > 0 ? 0 : this.idleSeconds + seconds
-    this.#silentSeconds = answers > 0 || inFlight === 0 ? 0 : this.#silentSeconds + seconds
+    this.#silentSeconds = answers > 0 || inFlight === work.streams ? 0 : this.#silentSeconds + seconds
     this.#evenSeconds += seconds
-    this.#excusedSeconds -= seconds
-    const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
-    this.#lost = clamp(0, 2 * FEW + inFlight, lost)
     if (answers > 0) this.#readAnswers(allInFlight, isLimited)
-    if (this.isSlow || this.isSilent || seconds === 0) return
-    this.#usualBusy.add(work.inFlightSeconds, seconds, MEMORY_SECONDS)
-    this.#usualSends.add(
-      work.sends * (this.base === undefined ? 1 : Math.max(this.baseSeconds, this.recentSeconds)),
-      seconds,
-      MEMORY_SECONDS,
-    )
-    if (this.base === undefined) return
-    this.#usualSeconds = Math.min(MEMORY_SECONDS, this.#usualSeconds + seconds)
-    const share = Math.min(1, seconds / this.#usualSeconds)
-    if (
-      inFlight < this.usualInFlight ||
-      (this.recentSeconds < HEADROOM * this.baseSeconds && (answers > 0 || this.isLasting))
-    )
-      this.usualInFlight += share * (inFlight - this.usualInFlight)
-    this.usualThroughput += share * (answers / seconds - this.usualThroughput)
+    if (!this.isSlow && !this.isSilent && seconds > 0) this.#followUsual(seconds)
   }
 
   /** Multiplies the base latency. */
@@ -148,10 +141,56 @@ export class RouteHistory {
   /** Ends a suspicion: the route is slower by this factor, but its requests do not queue. */
   excuse(slowdown: number): void {
     this.rebase(slowdown)
-    if (this.isLosing) this.#excusedSeconds = EXCUSED_SECONDS
+    this.losses.excuse()
     this.usualInFlight = this.work.inFlight
     this.#recent = this.base ?? 0
-    this.#lost = 0
+  }
+
+  /** Ends a suspicion until the route has still more requests in flight. It keeps the base, so a slow rise is noticed. */
+  tolerate(): void {
+    this.#tolerated = this.work.inFlight
+  }
+
+  /** Measures stays from now on. Quick answers would hide the stuck requests among them. */
+  mix(): void {
+    if (!this.isMixed) {
+      this.base = undefined
+      this.variance = FIRST_VARIANCE
+      this.usualInFlight = 0
+      this.#baseAnswers = 0
+      this.#usualSeconds = 0
+      this.#staySeconds = 0
+    }
+    this.#mixedSeconds = MIXED_SECONDS
+  }
+
+  /** Replaces the latencies of a mixed route by stays. */
+  #measure(work: RouteWork, seconds: number): RouteWork {
+    this.#mixedSeconds -= seconds
+    this.#staySeconds += work.inFlightSeconds
+    if (work.answers === 0) return work
+    const stay = this.#staySeconds / work.answers
+    this.#staySeconds = 0
+    if (!this.isMixed) return work
+    return { ...work, quickestSeconds: stay, logSeconds: work.answers * Math.log(stay + LATENCY_OFFSET_SECONDS) }
+  }
+
+  #followUsual(seconds: number): void {
+    const { answers, inFlight, inFlightSeconds, sends } = this.work
+    const latency = this.base === undefined ? 1 : Math.max(this.baseSeconds, this.recentSeconds)
+    this.#tolerated *= Math.exp(-seconds)
+    this.#usualBusy.add(inFlightSeconds, seconds, MEMORY_SECONDS)
+    this.#usualSends.add(sends * latency, seconds, MEMORY_SECONDS)
+    if (this.base === undefined) return
+    this.#usualSeconds = Math.min(MEMORY_SECONDS, this.#usualSeconds + seconds)
+    const share = Math.min(1, seconds / this.#usualSeconds)
+    // The first answers of a flood are quick too, so only a firm base can vouch for more requests in flight.
+    const isVouched = this.isLasting || (answers > 0 && (this.hasFirmBase || this.baseSeconds > MOMENT_SECONDS))
+    if (inFlight < this.usualInFlight || (isVouched && this.recentSeconds < HEADROOM * this.baseSeconds))
+      this.usualInFlight += share * (inFlight - this.usualInFlight)
+    // More answers than arrivals only work off a backlog.
+    this.usualThroughput +=
+      share * (Math.min(this.answers.perSecond, HEADROOM * this.arrivals.perSecond) - this.usualThroughput)
   }
 
   #readAnswers(allInFlight: number, isLimited: boolean): void {
@@ -168,7 +207,8 @@ export class RouteHistory {
     // A queue only delays requests. So if they are far quicker than the base, that was measured in a bad time.
     if (this.#recent < this.base - Math.log(FEW)) this.rebase(HEADROOM * Math.exp(this.#recent - this.base))
     if (isQuick) this.usualOthers = allInFlight - inFlight
-    if (!isLimited || !this.hasFirmBase) this.#followBase(this.base, isQuick)
+    const isCalm = !isLimited && !this.isLosing && !isCrowd(inFlight, this.usualInFlight)
+    if (!isLimited || !this.hasFirmBase) this.#followBase(this.base, isQuick, isCalm)
   }
 
   /** Two reports in a row differ by chance, and hardly by a trend. One jump must not count for much. */
@@ -179,10 +219,10 @@ export class RouteHistory {
   }
 
   /** The base follows only answers between two quick ones, or it would follow a growing queue. */
-  #followBase(base: number, isQuick: boolean): void {
+  #followBase(base: number, isQuick: boolean, isCalm: boolean): void {
     const [{ work }, before] = [this, this.#doubtful]
     const all = { answers: before.answers + work.answers, logSeconds: before.logSeconds + work.logSeconds }
-    const isSettled = isQuick || (all.answers >= MANY && !this.#isCrowded && !this.isLosing)
+    const isSettled = isQuick || (isCalm && all.answers >= MANY)
     this.#doubtful = isSettled ? { answers: 0, logSeconds: 0 } : all
     if (!isSettled) return
     const { answers, logSeconds } = before.answers < MANY ? all : work
@@ -191,14 +231,6 @@ export class RouteHistory {
   }
 }
 
-/** Adds up a figure of several routes. */
-export function sumOf<Item>(items: readonly Item[], read: (item: Item) => number): number {
-  let sum = 0
-  for (const item of items) sum += read(item)
-  return sum
-}
-
-/** Returns the longest base latency of the routes that have answered, or 0. */
-export function longestBaseOf(routes: readonly RouteHistory[]): number {
-  return Math.max(0, ...routes.map(route => (route.base === undefined ? 0 : route.baseSeconds)))
+function isCrowd(inFlight: number, usual: number): boolean {
+  return inFlight > usual + 2 * Math.sqrt(usual) + CROWD
 }

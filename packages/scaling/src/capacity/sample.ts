@@ -1,77 +1,158 @@
-import { FIRST_VARIANCE, longestBaseOf, type RouteHistory } from './route-history.ts'
-import { FEW } from './tuning.ts'
+import { LATENCY_OFFSET_SECONDS } from './observation.ts'
+import { FIRST_VARIANCE, type RouteHistory } from './route-history.ts'
+import { sumOf } from './sums.ts'
+import { FEW, HARMLESS_SECONDS, IMPATIENT_SECONDS, NONE, SLOW } from './tuning.ts'
 
-/** What some routes have achieved together during one period. Latencies are geometric means, which tails hardly move. */
+/** What one route has achieved. Answers that came beside a far quicker one are `uneven`, and count as prompt. */
+interface Part {
+  readonly route: RouteHistory
+  answers: number
+  uneven: number
+  logSeconds: number
+  evenLogSeconds: number
+  inFlightSeconds: number
+}
+
+/**
+ * What some routes have achieved together during one period. A route's latency is a geometric mean, which tails hardly
+ * move. Routes count by the time that they take, so many quick answers do not hide a route that fills the instances.
+ * Figures that rest on base latencies follow later changes of those, so that two samples can always be compared.
+ */
 export class Sample {
   seconds = 0
   answers = 0
   dropped = 0
-  /** True if the requests of some route usually stay far longer than its answers take. */
+  /** The requests that have arrived, less those that have ended at an instance. */
+  growth = 0
+  /** True if that holds for some route. */
   isLasting = false
-  #inFlightSeconds = 0
-  #weighted = 0
-  #logSeconds = 0
-  #logSlowdown = 0
-  #variance = 0
+  isScattered = false
+  #quickestSeconds: number = NONE
+  readonly #parts: Part[] = []
 
+  /** It is never 0, because its logarithm is used. */
   get inFlight(): number {
-    return this.#inFlightSeconds / this.seconds
+    return Math.max(LATENCY_OFFSET_SECONDS, this.#sum(part => part.inFlightSeconds) / this.seconds)
   }
 
   get throughput(): number {
     return this.answers / this.seconds
   }
 
-  /** The throughput in answers of the slowest route. Quicker ones count less, so a change of the mix hardly moves it. */
+  /** The requests in flight that would give this throughput without a queue. */
   get work(): number {
-    return this.#weighted / this.seconds
+    return this.#sum(baseSecondsOf) / this.seconds
   }
 
-  /** This and the next three are not numbers without answers. */
+  /** The answers of the routes that fill the instances. They tell how much chance is in `work`. */
+  get count(): number {
+    const weighted = this.#sum(part => part.answers * part.inFlightSeconds)
+    return weighted / this.#sum(part => part.inFlightSeconds) || this.answers
+  }
+
+  /** True if so many clients have left that a long tail does not explain it. */
+  get isLosing(): boolean {
+    return this.dropped >= FEW - 1 && (FEW - 1) * this.dropped > this.answers
+  }
+
+  /** True if requests take far longer than usual, and longer than most clients wait. */
+  get isTooSlow(): boolean {
+    return this.latency > IMPATIENT_SECONDS && this.slowdown > FEW && !this.isLasting && !this.isScattered
+  }
+
+  /** This and all further figures are not numbers without answers. */
   get latency(): number {
-    return Math.exp(this.#logSeconds / this.answers)
+    return this.#sum(part => secondsOf(part) ** 2 / (part.answers || 1)) / this.#sum(secondsOf)
   }
 
   /** The latency as a multiple of the base latency. */
   get slowdown(): number {
-    return Math.exp(this.#logSlowdown / this.answers)
+    return this.#sum(evenSecondsOf) / this.#sum(baseSecondsOf)
   }
 
+  /** A queue delays every request. Long requests among short ones raise only the mean. */
   get waitSeconds(): number {
-    return this.latency * (1 - 1 / this.slowdown)
+    return Math.min(this.latency * (1 - 1 / this.slowdown), this.isLasting ? SLOW * this.#quickestSeconds : NONE)
   }
 
   /** The standard error of the logarithm of the latency. */
   get error(): number {
-    return Math.sqrt(this.#variance) / this.answers
+    const varianceOf = ({ route, uneven }: Part): number => Math.min(route.variance, uneven > 0 ? FIRST_VARIANCE : NONE)
+    const variance = this.#sum(part => (secondsOf(part) ** 2 * varianceOf(part)) / (part.answers || 1))
+    return Math.sqrt(variance) / this.#sum(secondsOf)
   }
 
-  /** The requests in flight for each one that makes progress, if the base latency is right. */
+  /**
+   * The logarithm of the requests in flight, divided by those that the answers explain by Little's law. It is positive
+   * while the slower requests have not ended yet, or if their clients have left.
+   */
+  get gap(): number {
+    const explained = this.#sum(part => secondsOf(part) * Math.exp(Math.min(1, part.route.variance) / 2))
+    return Math.log((this.inFlight * this.seconds + this.answers * LATENCY_OFFSET_SECONDS) / explained)
+  }
+
+  /**
+   * The requests in flight for each one that makes progress, if the base latency is right. After a change of the limit,
+   * the latency lags behind and Little's law runs ahead, so the truth lies between them.
+   */
   get crowding(): number {
-    const queued = (this.throughput * Math.max(0, this.waitSeconds)) / this.inFlight
-    // The slowest requests are missing from the latency, because their clients have left.
-    return (this.isLasting ? 1 / Math.max(1 / FEW, 1 - queued) : this.slowdown) * (1 + this.dropped / this.answers)
+    if (!this.isLasting) return this.isScattered ? this.inFlight / this.work : this.slowdown * Math.exp(this.gap / 2)
+    const queued = this.waitSeconds > HARMLESS_SECONDS / 2 ? this.#sum(evenSecondsOf) / this.seconds - this.work : 0
+    return (1 + this.dropped / this.answers) / Math.max(1 / FEW, 1 - Math.max(0, queued) / this.inFlight)
+  }
+
+  /** The standard error of the logarithm of `crowding`. */
+  get crowdingError(): number {
+    if (this.isLasting) return this.error
+    return this.isScattered ? Math.sqrt(1.5 / this.count) : Math.hypot(this.error, this.gap / 3)
   }
 
   /** Adds the last observation of these routes. */
   add(routes: readonly RouteHistory[], seconds: number): this {
-    const longest = longestBaseOf(routes)
     this.seconds += seconds
-    for (const { work, base = 0, variance, isUneven, isLasting } of routes) {
-      this.isLasting ||= isLasting
-      this.answers += work.answers
-      this.dropped += work.dropped
-      this.#inFlightSeconds += work.inFlightSeconds
-      if (work.answers > 0) this.#weighted += (work.answers * Math.exp(base)) / longest
-      this.#logSeconds += work.logSeconds
-      this.#logSlowdown += isUneven ? 0 : work.logSeconds - work.answers * base
-      this.#variance += work.answers * (isUneven ? Math.min(FIRST_VARIANCE, variance) : variance)
+    for (const route of routes) {
+      const [{ answers, dropped, logSeconds, quickestSeconds, inFlightSeconds }, part] = [
+        route.work,
+        this.#partOf(route),
+      ]
+      this.isLasting ||= route.isLasting
+      this.isScattered ||= route.isScattered
+      this.answers += answers
+      this.dropped += dropped
+      this.growth += route.growth
+      this.#quickestSeconds = Math.min(this.#quickestSeconds, quickestSeconds)
+      part.answers += answers
+      part.logSeconds += logSeconds
+      part.inFlightSeconds += inFlightSeconds
+      if (route.isUneven) part.uneven += answers
+      else part.evenLogSeconds += logSeconds
     }
     return this
   }
 
-  /** Follows a change of the routes' base latency by this factor. */
-  rebase(factor: number): void {
-    this.#logSlowdown -= this.answers * Math.log(factor)
+  #partOf(route: RouteHistory): Part {
+    const known = this.#parts.find(part => part.route === route)
+    if (known !== undefined) return known
+    this.#parts.push({ route, answers: 0, uneven: 0, logSeconds: 0, evenLogSeconds: 0, inFlightSeconds: 0 })
+    return this.#parts.at(-1)!
   }
+
+  #sum(read: (part: Part) => number): number {
+    return sumOf(this.#parts, read)
+  }
+}
+
+/** Returns the time that all answers of a route have taken. */
+function secondsOf({ answers, logSeconds }: Part): number {
+  return answers && answers * Math.exp(logSeconds / answers)
+}
+
+/** Returns the same, but counts uneven answers at the base latency. */
+function evenSecondsOf({ route, answers, uneven, evenLogSeconds }: Part): number {
+  return answers && answers * Math.exp((evenLogSeconds + uneven * (route.base ?? 0)) / answers)
+}
+
+/** Returns the time that they would have taken without a queue. */
+function baseSecondsOf({ route, answers }: Part): number {
+  return route.base === undefined ? 0 : answers * route.baseSeconds
 }

@@ -6,6 +6,7 @@ import type { CapacityFinding } from '@waiter/services'
 import type { ScaleSpec } from '../scaling-policy.ts'
 import { type GrowthLimit, limitByHosts, narrowSpec } from './growth-limit.ts'
 import { Learner, type Orders } from './learner.ts'
+import type { LearnedLevel } from './level.ts'
 import type { Observation, RouteLimit } from './observation.ts'
 import { NONE } from './tuning.ts'
 
@@ -20,6 +21,11 @@ export class ServiceCapacity {
   /** The slots of all instances together, if they are to be fewer than `concurrency-level` gives. */
   get slots(): number {
     return this.#orders?.slots ?? NONE
+  }
+
+  /** The most slots of one instance, if they are fewer than that. */
+  get slotsEach(): number {
+    return this.#orders?.slotsEach ?? NONE
   }
 
   /** The slots of one instance with which the scaling policy should plan, if they are fewer than that. */
@@ -48,6 +54,17 @@ export class ServiceCapacity {
   /** Adds these limits to what a policy is told. */
   narrow(spec: ScaleSpec): ScaleSpec {
     return { ...narrowSpec(spec, this.growthLimit), concurrencyLevel: Math.min(spec.concurrencyLevel, this.level) }
+  }
+
+  /** What should outlast this leader. It is undefined while instances have shown no limit. */
+  get learned(): LearnedLevel | undefined {
+    return this.#learner?.level.learned
+  }
+
+  /** Begins with what an earlier leader has learned. Call it before the first observation. */
+  recall(learned: LearnedLevel): void {
+    this.#learner ??= new Learner()
+    this.#learner.recall(learned)
   }
 
   /** Begins with what an earlier version of the service has shown. */

@@ -1,7 +1,8 @@
 /** Keeps a limit just above the knee of a queue, and gives the limit up if it does not earn its place (rules H5 and H6). */
 import { Backoff } from './backoff.ts'
+import { Experiment } from './experiment.ts'
 import { Knee } from './knee.ts'
-import { type RouteHistory, sumOf } from './route-history.ts'
+import type { RouteHistory } from './route-history.ts'
 import type { Sample } from './sample.ts'
 import {
   FEW,
@@ -15,156 +16,169 @@ import {
   SLOW,
 } from './tuning.ts'
 
+/** A dip keeps this share of the requests in flight. A shallower one would hide in the noise of the host `noisy`. */
+export const DIP_SHARE = 0.6
 /** For this long, a new limit must keep the throughput that there was without it. Later, `shrinking-database` may have shrunk. */
 const AUDIT_SECONDS = 1.5
-/** So many requests may wait behind the router if that costs nothing. They bridge the routers' delays in `cpu-and-wait`. */
-const BORNE_REQUESTS = 8
 /** A surge gives this share of the chances back to all knees. With less, `rise` would not believe what it shows. */
 const SURGE_DOUBT = 0.15
-/** A dip keeps this share of the requests in flight. A shallower one would hide in the noise of the host `noisy`. */
-const DIP_SHARE = 0.6
 /** A sample is long enough if its latency has this standard error. `full-database` then gives one in a round or two. */
 const ERROR_MAX = 0.13
 /** The knee is probably between the quantiles at this chance and at its complement. A wider range costs `workers` dips. */
 const UNLIKELY = 0.2
 
+/** The limit must go if the requests do not queue, if no experiment can tell, or if it is `costly` in throughput. */
+export type SteeringVerdict = 'no-queue' | 'unclear' | 'costly'
+
+export interface Beginning {
+  /** The sample that was taken for a queue. */
+  readonly cause: Sample
+  /** So many requests are known to have been in flight without a queue. */
+  readonly floor: number
+  readonly isOverload: boolean
+  /** False if a dependency may have become slow at the same time. */
+  readonly isBaseKnown: boolean
+}
+
+/** What else happened during a sample. */
+export interface Circumstances {
+  /** True if requests have waited because of the limit. */
+  readonly wasHolding: boolean
+  /** Full cores and starts take CPU time from the requests, which says nothing about the limit. */
+  readonly isCpuFull: boolean
+  readonly isStarting: boolean
+}
+
 export class Steering {
-  /** False until fewer requests in flight have given as many answers. */
-  isProven: boolean
+  readonly cause: Sample
+  /** The limit with which an overload begins. */
+  readonly firstLimit: number
   /** The requests in flight that make progress, as far as they were tried. */
   knee: number
-  /** True if the last sample probably had a queue. */
+  /** True if the last sample probably had a queue, and if any sample has had one. */
   isFull = false
-  /** True once a trial has shown that a queue behind the router costs no throughput. */
-  bearsQueue = false
-  /** The sample that was taken for a queue. A limit that no trial of instances has set must keep its throughput. */
-  cause: Sample | undefined
-  readonly #belief: Knee
+  isProven = false
+  #experiment: Experiment | undefined
+  #belief: Knee
   #samplesToDip = FEW - 1
   #seconds = 0
-  #auditedUntil: number
+  #auditedUntil: number = AUDIT_SECONDS
   #last: Sample | undefined
   readonly #surges = new Backoff(1, MEMORY_SECONDS)
 
-  private constructor(knee: number, belief: Knee, cause: Sample | undefined) {
-    this.knee = knee
-    this.#belief = belief
-    this.cause = cause
-    this.isProven = cause === undefined
-    this.#surges.postpone(0)
-    this.#auditedUntil = cause === undefined ? 0 : AUDIT_SECONDS
-  }
-
-  /**
-   * Begins with the sample in which requests seemed to queue. Returns the first limit too.
-   *
-   * @param floor so many requests are known to have been in flight without a queue
-   * @param isBaseKnown false if a dependency may have become slow at the same time
-   */
-  static begin(
-    sample: Sample,
-    floor: number,
-    isBaseKnown: boolean,
-  ): { readonly steering: Steering; readonly limit: number } {
-    const { inFlight, error, seconds } = sample
+  constructor({ cause, floor, isOverload, isBaseKnown }: Beginning) {
+    const { inFlight, crowding, error, seconds, isLasting, isScattered } = cause
     const knee = Math.min(DIP_SHARE * inFlight, floor)
-    const belief = new Knee(DIP_SHARE * inFlight)
-    belief.learn(inFlight, inFlight / knee, error + UNLIKELY, seconds, isBaseKnown ? FEW : 2 * MANY)
-    const limit = Math.max(leastAfter(sample), Math.min(DIP_SHARE * inFlight, HEADROOM * knee))
-    return { steering: new Steering(knee, belief, sample), limit }
+    const isTrusted = isOverload && isBaseKnown
+    const doubt = Math.max(UNLIKELY, isLasting ? 0 : Math.abs(cause.gap) / 3)
+    this.cause = cause
+    this.firstLimit = Math.max(leastAfter(cause), Math.min(DIP_SHARE * inFlight, HEADROOM * knee))
+    this.knee = isTrusted && !isLasting ? knee : Math.max(knee, this.firstLimit / HEADROOM)
+    this.#experiment = isOverload ? undefined : new Experiment(cause)
+    this.#belief = new Knee(DIP_SHARE * inFlight)
+    this.#belief.learn(inFlight, crowding, error + doubt, seconds, isTrusted && !isScattered ? FEW : 2 * MANY)
+    this.#surges.postpone(0)
   }
 
-  /** Begins anew at this limit, because further instances have moved the knee. */
-  static resume(limit: number): Steering {
-    return new Steering(limit, new Knee(SLOW * limit), undefined)
+  /** True until an experiment has confirmed a queue that is no overload. No instance may start for it before that. */
+  get isExperiment(): boolean {
+    return this.#experiment !== undefined
   }
 
-  isComplete({ answers, dropped, seconds, latency, error }: Sample, limit: number): boolean {
-    if (seconds < latency || answers + dropped < FEW) return false
-    const isPrecise = error < ERROR_MAX && 2 * answers >= Math.min(MANY, FEW * limit)
-    return isPrecise || seconds > (dropped > answers ? SILENCE_SECONDS : MOMENT_SECONDS)
+  /** Further instances may have moved the knee by this factor. */
+  expect(factor: number): void {
+    this.#belief.expect(factor)
+    this.isFull = false
+    this.#auditedUntil = 0
+    this.#last = undefined
+    this.#samplesToDip = FEW
+    this.#surges.reset()
   }
 
-  /**
-   * Returns the next limit, or undefined to keep it. The limit must go if it is `refuted`, because the requests do not
-   * queue, or if it is `costly` in throughput.
-   *
-   * @param abandoned the requests on which instances probably still worked, although their clients had left
-   * @param wasHolding true if requests have waited because of the limit during the sample
-   */
+  /** A trial has shown about where the knee is. The base latency may have changed in any way meanwhile. */
+  settle(knee: number, { answers, inFlight, crowding, error, seconds }: Sample): void {
+    this.knee = knee
+    this.#belief = new Knee(SLOW * knee, knee / SLOW)
+    if (answers > 0 && crowding > 0) this.#belief.learn(inFlight, crowding, error + UNLIKELY, seconds, 10 * MANY)
+  }
+
+  isComplete({ count, dropped, seconds, latency, error, inFlight, isLasting }: Sample, limit: number): boolean {
+    if (seconds < latency || count + dropped < FEW) return false
+    const hasRound = (isLasting || count >= PACE * inFlight) && 2 * count >= Math.min(MANY, FEW * limit)
+    return (hasRound && error < ERROR_MAX) || seconds > (dropped > count ? SILENCE_SECONDS : MOMENT_SECONDS)
+  }
+
+  /** Returns the next limit, or undefined to keep it. */
   judge(
     sample: Sample,
     routes: readonly RouteHistory[],
-    abandoned: number,
-    wasHolding: boolean,
-    isCpuFull: boolean,
-  ): number | 'refuted' | 'costly' | undefined {
-    const { inFlight, dropped, answers, latency } = sample
-    if (sample.isLasting) return this.#judgeLasting(sample, wasHolding)
-    // Starts take CPU time from the requests, which is not the limit's fault.
+    { wasHolding, isCpuFull, isStarting }: Circumstances,
+  ): number | SteeringVerdict | undefined {
+    const { inFlight, dropped } = sample
     if (this.#seconds < this.#auditedUntil && wasHolding && !isCpuFull && this.#hasCost(sample)) return 'costly'
+    this.#seconds += sample.seconds
+    if (sample.isLasting) return this.#judgeLasting(sample, wasHolding)
     const belief = this.#belief
-    const found = belief.learn(inFlight + abandoned, sample.crowding, sample.error, sample.seconds)
-    // A base that no sample has shown would make every later one look like a queue.
-    const factor = Math.max(found, Math.min(1, sample.slowdown))
-    for (const one of [belief, sample, ...routes]) one.rebase(factor)
+    const found = belief.learn(inFlight, sample.crowding, sample.crowdingError, sample.seconds)
     const [low, middle, high] = [belief.quantile(UNLIKELY), belief.quantile(0.5), belief.quantile(1 - UNLIKELY)]
+    const isFree = low > inFlight && !isStarting
+    // The base rises only with a sample that has no queue. Otherwise it would come to include the queue.
+    const factor = isFree ? found : Math.min(1, found)
+    for (const one of [belief, this.#experiment, ...routes]) one?.rebase(factor)
     this.knee = Math.min(middle, inFlight)
     this.isFull = high < Math.sqrt(HEADROOM) * inFlight
     this.isProven ||= this.isFull
-    this.#seconds += sample.seconds
-    if (low > inFlight && middle > FEW * inFlight && dropped === 0) return 'refuted'
+    if (this.#experiment !== undefined) return middle >= inFlight ? 'no-queue' : this.#test(this.#experiment, sample)
+    if (isFree && middle > FEW * inFlight && dropped === 0) return 'no-queue'
     if (!wasHolding && SLOW * middle > inFlight && dropped === 0) return undefined
-    // A long request that does not queue also loses its client, if that has waited too long in the router.
-    const isLosing = dropped > 1 + (2 * answers) / MANY && (latency < SILENCE_SECONDS || sample.slowdown > HEADROOM)
-    // The base may have been measured in a queue. Then only the clients that leave show it.
-    if (!isLosing && dropped > 1 && latency > 1 && routes.some(route => route.isLosing && !route.isExcused)) {
-      this.cause = sample
-      this.#auditedUntil = this.#seconds + AUDIT_SECONDS
-      return DIP_SHARE * inFlight
-    }
-    return this.#chooseLimit(sample, low, middle, isLosing)
+    return this.#chooseLimit(sample, low, middle)
+  }
+
+  #test(experiment: Experiment, sample: Sample): number | SteeringVerdict {
+    const verdict = experiment.judge(sample, this.isFull)
+    if (verdict === undefined) return sample.inFlight * (experiment.isRiseDue ? SLOW : DIP_SHARE)
+    if (verdict !== 'queue') return verdict
+    this.#experiment = undefined
+    return DIP_SHARE * sample.inFlight
   }
 
   /** At a constant limit, every knee below it explains the samples. So the limit dips and surges from time to time. */
-  #chooseLimit(sample: Sample, lowKnee: number, knee: number, isLosing: boolean): number {
+  #chooseLimit(sample: Sample, lowKnee: number, knee: number): number {
     const { inFlight, throughput, dropped } = sample
-    const extra = Math.max((HEADROOM - 1) * knee, this.bearsQueue ? BORNE_REQUESTS : 0)
-    const extraMax = throughput * SILENCE_SECONDS * (this.bearsQueue ? 2 : 1)
-    const best = Math.min(SLOW * inFlight, knee + Math.min(extra, extraMax))
-    const isDip = --this.#samplesToDip <= 0 && knee < inFlight && lowKnee < DIP_SHARE * HEADROOM * knee
-    if (isDip) this.#samplesToDip = FEW - 1
-    if (isDip || isLosing) return Math.max(leastAfter(sample), Math.min(best, DIP_SHARE * inFlight))
+    const best = Math.min(SLOW * inFlight, knee + Math.min((HEADROOM - 1) * knee, throughput * SILENCE_SECONDS))
+    if (--this.#samplesToDip <= 0 && knee < inFlight && lowKnee < DIP_SHARE * HEADROOM * knee) {
+      this.#samplesToDip = FEW - 1
+      return Math.max(leastAfter(sample), Math.min(best, DIP_SHARE * inFlight))
+    }
     if (knee >= inFlight) this.#surges.reset()
     const isSettled = best < HEADROOM * inFlight && HEADROOM * best > inFlight && dropped === 0
     if (!isSettled || this.#seconds < this.#surges.dueAt) return Math.max(leastAfter(sample), best)
     this.#surges.postpone(this.#seconds)
     this.#belief.doubt(SURGE_DOUBT)
-    return Math.max(inFlight + 1, inFlight / DIP_SHARE)
+    return surgeFrom(inFlight)
   }
 
   /** Streams and long requests keep their place whatever the latency is. Their queue is what waits, by Little's law. */
-  #judgeLasting(sample: Sample, wasHolding: boolean): number | 'refuted' | undefined {
+  #judgeLasting(sample: Sample, wasHolding: boolean): number | SteeringVerdict | undefined {
     const [{ inFlight, crowding, waitSeconds }, before] = [sample, this.isFull ? this.#last : undefined]
     this.#last = sample
-    if (before !== undefined && wasHolding && waitSeconds > PACE * before.waitSeconds && sample.dropped === 0)
-      return 'refuted'
+    const isCut = before !== undefined && wasHolding && inFlight < Math.sqrt(PACE) * before.inFlight
+    if (isCut && waitSeconds > PACE * before.waitSeconds && sample.dropped === 0) return 'no-queue'
     this.knee = inFlight / crowding
     this.isFull = waitSeconds > HARMLESS_SECONDS || crowding > HEADROOM
     this.isProven ||= this.isFull
+    if (this.isFull && before !== undefined) this.#experiment = undefined
     if (this.isFull) return Math.max(DIP_SHARE * inFlight, this.knee)
-    return wasHolding ? Math.max(inFlight + 1, inFlight / DIP_SHARE) : undefined
+    return wasHolding ? surgeFrom(inFlight) : undefined
   }
 
   /** Whatever the belief says, fewer requests in flight must not have given far fewer answers (rule H6). */
-  #hasCost({ throughput, inFlight, answers, dropped, latency }: Sample): boolean {
-    const cause = this.cause!
+  #hasCost({ work, inFlight, count, slowdown, isLosing, isLasting }: Sample): boolean {
+    const { cause } = this
+    if (isLosing || inFlight >= cause.inFlight || (isLasting && count < MANY)) return false
+    const kept = Math.sqrt((inFlight / slowdown) * work * (1 + 1 / Math.sqrt(count)))
     const share = Math.max(1 / 2, Math.sqrt(inFlight / cause.inFlight))
-    return (
-      FEW * dropped < answers &&
-      inFlight < cause.inFlight &&
-      Math.min(inFlight / latency, throughput * (1 + 1 / Math.sqrt(answers))) < share * cause.throughput
-    )
+    return kept < share * Math.min(cause.work, cause.inFlight / cause.slowdown)
   }
 }
 
@@ -173,7 +187,6 @@ function leastAfter({ inFlight, throughput }: Sample): number {
   return Math.min(inFlight / FEW, throughput)
 }
 
-/** Returns the requests that these routes have had in flight without a queue. */
-export function usualInFlightOf(routes: readonly RouteHistory[]): number {
-  return sumOf(routes, route => route.usualInFlight)
+function surgeFrom(inFlight: number): number {
+  return Math.max(inFlight + 1, inFlight / DIP_SHARE)
 }

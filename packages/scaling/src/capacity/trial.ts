@@ -1,9 +1,9 @@
-/** Gives limited routes more instances, and measures whether those add answers (rule H9). */
+/** Watches whether further instances add answers to the limited routes. The limiter goes on steering meanwhile (rule H9). */
 import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
-import { longestBaseOf, sumOf } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { FEW, HEADROOM, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import { longestBaseOf, totalOf } from './sums.ts'
+import { FEW, HEADROOM, MANY, MEMORY_SECONDS, MOMENT_SECONDS, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** New instances of `workers` may be slow for this many answers each. */
 const WARM_UP_ANSWERS = 25
@@ -16,18 +16,15 @@ export interface TrialPlan {
   /** The requests in flight of the limited routes at each instance, and those of other routes at all of them. */
   readonly each: number
   readonly others: number
-  /** The level that is known already. It is infinite if there is none. */
-  readonly knownLevel: number
-  /** What the instances gave before. A stall has given nothing. */
-  readonly before: Pick<Sample, 'throughput' | 'work'> | 'stall'
+  /** What the instances gave before, and the multiple of its work that they have given at best. */
+  readonly before: Sample
+  readonly best: number
 }
 
 export interface TrialVerdict {
   readonly hasHelped: boolean
   /** False if the queue may have ended by itself. */
   readonly isSure: boolean
-  /** The factor by which the work has changed. */
-  readonly gain: number
   /** The instances that add answers. */
   readonly useful: number
   readonly sample: Sample
@@ -35,110 +32,119 @@ export interface TrialVerdict {
 
 export class Trial {
   readonly plan: TrialPlan
-  /** True once a further instance gets requests. The trial then sets the slots, and the limiter waits. */
-  isRunning = false
   /** The cores that the instances have filled meanwhile. An instance may have only one thread, so each core needs one. */
   filledCores = 0
   each: number
   throughputBefore: number
-  #workBefore: number
-  /** The requests in flight grow by this factor at first, and then step by step. A shared bottleneck may not bear more. */
-  #factor = SLOW
+  #before: { readonly sample: Sample; readonly factor: number }
+  /** What the old instances give while the new ones start, and what all of them give afterwards. */
+  readonly #whileStarting = new Sample()
   #sample = new Sample()
+  /** The instances that get requests, and those that the belief about the knee has been told of. */
+  #served: number
+  #expected: number
+  #hasHurt = false
   #startSeconds = 0
   #seconds = 0
   #answers = 0
 
   constructor(plan: TrialPlan) {
-    const { before } = plan
     this.plan = plan
-    this.each = Math.min(plan.each, plan.knownLevel)
-    this.throughputBefore = before === 'stall' ? 0 : before.throughput
-    this.#workBefore = before === 'stall' ? 0 : before.work
+    this.each = plan.each
+    this.throughputBefore = plan.before.throughput
+    this.#before = { sample: plan.before, factor: Math.max(1, plan.best) }
+    this.#served = plan.from
+    this.#expected = plan.from
   }
 
-  get isStall(): boolean {
-    return this.plan.before === 'stall'
+  /** True once a further instance gets requests. */
+  get isRunning(): boolean {
+    return this.#served > this.plan.from
   }
 
-  /** The slots of each instance, if further instances help. A known level stays unless it is clearly too high. */
+  /** The slots of each instance, if further instances help. */
   get level(): number {
-    const { others, from, knownLevel } = this.plan
-    const level = Math.max(1, Math.round(this.each + others / from))
-    return knownLevel < NONE && (this.isStall || SLOW * level > knownLevel) ? knownLevel : level
+    return Math.max(1, Math.round(this.each + this.plan.others / this.plan.from))
   }
 
-  /** Returns the slots of all instances together while the trial runs. @param others the requests of other routes */
-  slotsFor(healthy: number, limit: number, others: number): number {
-    const limited = this.isStall ? limit + 1 : this.#factor * this.each * this.plan.from
-    return Math.min(this.level * healthy, Math.ceil(limited + HEADROOM * others))
+  get #workBefore(): number {
+    return this.#before.sample.work * this.#before.factor
   }
 
   /** Returns the verdict, if there is one yet. */
   observe({ healthy, requested, seconds, filledCores }: Observation, limiter: Limiter): TrialVerdict | undefined {
     this.filledCores = Math.max(this.filledCores, filledCores)
-    if (!this.isRunning) this.#followLimiter(limiter)
-    this.isRunning = healthy > this.plan.from
+    if (!this.isRunning) this.#measureOld(limiter, seconds, healthy > this.#served)
+    this.#feedNew(limiter, healthy)
     if (!this.isRunning) return undefined
-    // An instance that does not come must not keep the limiter waiting.
+    // An instance that does not come must not keep the trial open.
     this.#startSeconds += seconds
     if (healthy < Math.min(requested, this.plan.to) && this.#startSeconds < MEMORY_SECONDS) return undefined
     const sample = this.#sample.add(limiter.routes, seconds)
     this.#seconds += seconds
-    const isSilent = sample.answers === 0 && sample.seconds > Math.max(2 * SILENCE_SECONDS, FEW / this.throughputBefore)
     const hasRound =
-      sample.seconds >= Math.max(SILENCE_SECONDS, sample.latency) && sample.answers + sample.dropped >= MANY
-    if (!isSilent && !hasRound && sample.seconds < MOMENT_SECONDS) return undefined
+      sample.seconds >= Math.max(SILENCE_SECONDS, sample.latency) && sample.count + sample.dropped >= MANY
+    if (!hasRound && sample.seconds < MOMENT_SECONDS) return undefined
     this.#sample = new Sample()
-    if (!this.isStall) return this.#judge(sample, healthy, limiter, isSilent)
-    const hasHelped = sample.answers >= FEW
-    return { hasHelped, isSure: false, useful: hasHelped ? healthy : this.plan.from, gain: 0, sample }
+    return this.#judge(sample, healthy, limiter)
   }
 
-  /** While the instances start, the limiter goes on measuring the old ones. */
-  #followLimiter({ completed, steering, limit }: Limiter): void {
-    if (completed === undefined || steering === undefined || this.isStall) return
-    this.throughputBefore = Math.max(this.throughputBefore, completed.throughput)
-    this.#workBefore = Math.max(this.#workBefore, completed.work)
-    if (steering.isFull) this.each = Math.max(1, Math.min(limit, Math.sqrt(HEADROOM) * steering.knee)) / this.plan.from
-  }
-
-  #judge(sample: Sample, healthy: number, { routes }: Limiter, isSilent: boolean): TrialVerdict | undefined {
-    const [{ from, to }, { answers, dropped, slowdown }] = [this.plan, sample]
-    const gain = sample.work / this.#workBefore
-    const halfway = (1 + Math.min(healthy, to) / from) / 2
-    const isOpen = this.#factor * from >= PACE * healthy
-    // By Little's law, more requests in flight at the base latency are more answers. This shows it sooner for long ones.
-    const isPrompt =
-      answers >= FEW &&
-      (sample.isLasting || sample.throughput > this.throughputBefore) &&
-      slowdown < HEADROOM * Math.exp(sample.error) &&
-      (dropped === 0 || sample.latency < SILENCE_SECONDS)
-    const hasScaled = gain > halfway || (this.#seconds > 1 && isPrompt && sample.inFlight > halfway * this.each * from)
-    if (isOpen && hasScaled) return { hasHelped: true, isSure: true, useful: healthy, gain, sample }
-    const hasQueue = dropped > 0 || sumOf(routes, ({ work }) => work.waiting) > healthy
-    if (!hasQueue && this.#seconds > MOMENT_SECONDS && (isPrompt || gain > 1.1))
-      return { hasHelped: true, isSure: isPrompt && gain > 1.1, useful: healthy, gain, sample }
-
-    const roundsSeconds = 2 * Math.min(MEMORY_SECONDS, longestBaseOf(routes))
-    // The clients that leave at first belong to the old queue, and the new instances have not answered a round yet.
-    const hasRounds = (dropped > 0 ? this.#seconds : sample.seconds) > roundsSeconds
-    const isMeasured = hasRounds && answers + dropped >= FEW && !sample.isLasting
-    const hasHurt = isSilent || (isMeasured && gain < PACE && sample.throughput < this.throughputBefore)
-    // Instances that give some more answers get twice the time to warm up.
-    const patience = gain > HEADROOM ? 2 : 1
-    const isWarm =
-      this.#answers > patience * WARM_UP_ANSWERS * healthy ||
-      this.#seconds > patience * 2 * MOMENT_SECONDS + roundsSeconds
-    this.#answers += answers
-    this.#factor *= gain > Math.sqrt(HEADROOM) ? SLOW : Math.sqrt(SLOW)
-    if (!hasHurt && !(isWarm && this.#seconds > MOMENT_SECONDS)) return undefined
-    return {
-      hasHelped: false,
-      isSure: true,
-      gain,
-      useful: Math.min(healthy, Math.ceil(Math.max(from, from * gain - NEGLIGIBLE_SHARE, this.filledCores))),
-      sample,
+  /** The first answers of a flood are too few, so the best that the old instances give until the new ones come counts. */
+  #measureOld({ completed, steering, limit, routes }: Limiter, seconds: number, isLast: boolean): void {
+    const whole = this.#whileStarting.add(routes, seconds)
+    for (const sample of [completed, isLast && whole.count >= MANY / 2 ? whole : undefined]) {
+      if (sample === undefined) continue
+      this.throughputBefore = Math.max(this.throughputBefore, sample.throughput)
+      if (sample.work > this.#workBefore) this.#before = { sample, factor: 1 }
     }
+    if (completed !== undefined && steering?.isFull)
+      this.each = Math.max(1, Math.min(limit, Math.sqrt(HEADROOM) * steering.knee) / this.plan.from)
+  }
+
+  /** Instances that warm up look like a queue. So each keeps its requests, unless the answers of all become fewer. */
+  #feedNew(limiter: Limiter, healthy: number): void {
+    const { completed, steering } = limiter
+    if (this.isRunning && completed !== undefined) {
+      const mostWork = completed.work * (1 + 1 / Math.sqrt(completed.count))
+      this.#hasHurt ||= completed.isLosing || mostWork < PACE * this.#workBefore
+      if (!this.#hasHurt) limiter.raise(Math.min(this.each * healthy, SLOW * completed.inFlight))
+    }
+    if (healthy <= this.#served) return
+    this.#served = healthy
+    limiter.raise(this.each * healthy)
+    if (healthy < Math.sqrt(HEADROOM) * this.#expected) return
+    steering?.expect(healthy / this.#expected)
+    this.#expected = healthy
+  }
+
+  #judge(sample: Sample, healthy: number, limiter: Limiter): TrialVerdict | undefined {
+    const [{ from, to }, { work, inFlight, slowdown, dropped }] = [this.plan, sample]
+    // Answers of a shared bottleneck come in batches, so the latency must agree with the throughput.
+    const gain = Math.min(work, (HEADROOM * inFlight) / slowdown || 0) / this.#workBefore
+    const byChance = 1.1 + 2 / Math.sqrt(Math.min(sample.count, SLOW * this.#before.sample.count))
+    const halfway = (1 + Math.min(healthy, to) / from) / 2
+    // Instances cannot give many times their share. A dependency that has recovered can.
+    const isPlausible = gain < FEW * (healthy / from)
+    if (gain > Math.max(halfway, byChance)) return { hasHelped: true, isSure: isPlausible, useful: healthy, sample }
+    const hasQueue = dropped > 0 || totalOf(limiter.routes, 'waiting') > healthy
+    if (!hasQueue && this.#seconds > MOMENT_SECONDS) {
+      const isSure = gain > 1.1 && slowdown < HEADROOM * Math.exp(sample.error)
+      return { hasHelped: true, isSure, useful: healthy, sample }
+    }
+    this.#answers += sample.answers
+    if (!this.#isHopeless(gain, healthy, limiter)) return undefined
+    const byGain = gain > Math.max(HEADROOM, byChance) ? from * gain - NEGLIGIBLE_SHARE : from
+    const useful = Math.min(healthy, Math.ceil(Math.max(from, byGain, this.filledCores)))
+    return { hasHelped: false, isSure: true, useful, sample }
+  }
+
+  /** A wrong verdict of no gain is an outage, and a long trial only costs instances. So the knee must confirm it. */
+  #isHopeless(gain: number, healthy: number, { routes, steering }: Limiter): boolean {
+    const seconds = this.#seconds - 2 * Math.min(MEMORY_SECONDS, longestBaseOf(routes))
+    if (seconds > MEMORY_SECONDS) return true
+    if (!steering?.isFull || this.#seconds < (gain < PACE ? 1 : MOMENT_SECONDS)) return false
+    if (gain < 1) return this.#answers > WARM_UP_ANSWERS * healthy || seconds > MOMENT_SECONDS
+    const isWarm = this.#answers > SLOW * WARM_UP_ANSWERS * healthy || seconds > MEMORY_SECONDS / 2
+    return isWarm && steering.knee < PACE * this.each * healthy
   }
 }

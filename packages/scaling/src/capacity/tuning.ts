@@ -14,9 +14,15 @@ export const MANY = 20
 export const SILENCE_SECONDS = 0.45
 /** Most clients bear a wait of this length, so no step of `workers` waits longer for more answers. */
 export const MOMENT_SECONDS = 2
+/** The impatient clients of `workers` leave after this time. */
+export const IMPATIENT_SECONDS = 3
 /** A shorter wait behind the router loses no client, and `healthy` has it whenever its dependency is slow. */
 export const HARMLESS_SECONDS = 0.25
 /** Averages and verdicts last about this long, which bridges the gaps in the overload of `shrinking-database`. */
 export const MEMORY_SECONDS = 10
+/** An owner who sets `concurrency-level` this low has chosen it to fit, as in `tuned`. Its growth is held back less. */
+export const FITTING_LEVEL_MAX = 64
+/** Routers count a client as dropped only if it leaves within this time. */
+export const PATIENCE_SECONDS_MAX = 15
 
 export const NONE: number = Number.POSITIVE_INFINITY

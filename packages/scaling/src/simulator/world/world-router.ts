@@ -17,11 +17,12 @@ const NONE = Number.POSITIVE_INFINITY
 /** What the leader tells the router. */
 export interface Orders {
   readonly slots: number
+  readonly slotsEach: number
   readonly routeLimit: RouteLimit | undefined
   readonly isNewestFirst: boolean
 }
 
-export const NO_ORDERS: Orders = { slots: NONE, routeLimit: undefined, isNewestFirst: false }
+export const NO_ORDERS: Orders = { slots: NONE, slotsEach: NONE, routeLimit: undefined, isNewestFirst: false }
 
 export interface RouterSetup {
   readonly concurrencyLevel: number
@@ -68,7 +69,11 @@ export class WorldRouter implements Door {
   arrive(visit: Visit): void {
     const flow = this.#flowOf(visit.route)
     const isCold = !this.#machine.instances.some(({ state }) => state === 'ready')
-    if (isCold || this.waiting + this.inFlight + 1 >= PRESSURE.requests || this.orders.slots < NONE)
+    if (
+      isCold ||
+      this.waiting + this.inFlight + 1 >= PRESSURE.requests ||
+      Math.min(this.orders.slots, this.orders.slotsEach) < NONE
+    )
       this.#pressedAt = this.now
     const counter = this.now < this.#pressedAt + PRESSURE.seconds ? flow.counter : undefined
     const ticket: Ticket = { visit, flow, counter, state: 'waiting', grantedAt: 0, crowd: 0, hasBody: false }
@@ -103,6 +108,7 @@ export class WorldRouter implements Door {
     if (ticket.visit.route.form !== 'stream' || !this.#slots.has(ticket)) return
     this.#answer(ticket, true)
     ticket.hasBody = true
+    if (ticket.counter !== undefined) ticket.counter.streams += 1
   }
 
   end({ request: ticket }: Job<Ticket>, isAnswered: boolean): void {
@@ -116,8 +122,9 @@ export class WorldRouter implements Door {
     if (this.#setup.queueTimeoutSeconds < NONE) this.#timeOut()
     if (this.waiting === 0) return
     const serving = this.#machine.instances.filter(({ state, isDraining }) => state === 'ready' && !isDraining)
+    const most = Math.min(this.#setup.concurrencyLevel, this.orders.slotsEach)
     for (const [index, instance] of serving.entries()) {
-      const slots = slotsOfInstance(this.orders.slots, index, serving.length, this.#setup.concurrencyLevel)
+      const slots = slotsOfInstance(this.orders.slots, index, serving.length, most)
       while (this.waiting > 0 && (this.#inUse.get(instance) ?? 0) < slots) {
         const ticket = this.#next()
         if (ticket === undefined) return
@@ -207,6 +214,7 @@ export class WorldRouter implements Door {
     this.#inUse.set(instance, this.#inUse.get(instance)! - 1)
     ticket.flow.inFlight -= 1
     if (ticket.counter !== undefined) ticket.counter.inFlight -= 1
+    if (ticket.counter !== undefined && ticket.hasBody) ticket.counter.streams -= 1
     this.#close(ticket)
   }
 

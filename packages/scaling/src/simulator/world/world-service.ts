@@ -72,7 +72,9 @@ export class WorldService {
 
   loseLeader(): void {
     this.#leaderAt = this.router.now + ELECTION_SECONDS
-    this.#capacity = undefined
+    const learned = this.#capacity?.learned
+    this.#capacity = learned && new ServiceCapacity()
+    if (learned !== undefined) this.#capacity?.recall(learned)
     this.#memory = undefined
     this.#order = IN_ORDER
   }
@@ -116,7 +118,8 @@ export class WorldService {
     const isLosing = capacity?.isLosingClients
     if (isTuned) this.#order = decideQueueOrder(this.#order, { ...news, waiting, isLosing, nowMs: now * 1_000 })
     const { isNewestFirst } = this.#order
-    const orders = { slots: capacity?.slots ?? NONE, routeLimit: capacity?.routeLimit, isNewestFirst }
+    const { slots, slotsEach, routeLimit } = capacity ?? NO_ORDERS
+    const orders = { slots, slotsEach, routeLimit, isNewestFirst }
     this.#planned = { orders, instances: decision.scaleTo }
     onDecision?.(now, { healthy, requested, inFlight, waiting, isNewestFirst, capacity })
   }

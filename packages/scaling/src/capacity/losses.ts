@@ -1,0 +1,75 @@
+/** Follows the clients that leave one route while an instance has their request. This needs no base latency (rule H2). */
+import { clamp } from '../policies/decision.ts'
+import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
+import { Rate } from './rate.ts'
+import { FEW, MANY, MEMORY_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
+
+/** A route that was slow without a queue may lose clients for this long before it is tested again, as `slow-calls` does. */
+const EXCUSED_SECONDS = 300
+/** In a stall, answered requests take less than this share of the time. They take more in the long tails of `healthy`. */
+const ANSWERED_SHARE = 0.1
+
+export class Losses {
+  /** The time that the answers of the last observation have taken together. */
+  answeredSeconds = 0
+  /** True if some requests were answered at once during a stall, so that the route has requests of several kinds. */
+  hasQuickAnswers = false
+  /** The clients that have lately left, less a share of the answers. */
+  #lost = 0
+  #excusedSeconds = 0
+  #givenUpSeconds = 0
+  readonly #answered = new Rate()
+  readonly #busy = new Rate()
+  readonly #drops = new Rate()
+
+  /** True if several clients have lately left. */
+  get isLosing(): boolean {
+    return this.#lost > FEW / 2
+  }
+
+  /** True if the route has lately lost clients although its requests did not queue. */
+  get isExcused(): boolean {
+    return this.#excusedSeconds > 0
+  }
+
+  /** True if instances spend nearly all their time on requests whose clients leave, and not on long polls. */
+  get isStalled(): boolean {
+    const busy = this.#busy.perSecond
+    const isFutile = this.#answered.perSecond < ANSWERED_SHARE * busy
+    return (
+      this.isLosing && this.#givenUpSeconds <= 0 && isFutile && this.#drops.perSecond * PATIENCE_SECONDS_MAX > busy / 2
+    )
+  }
+
+  observe(work: RouteWork, seconds: number): void {
+    const { answers, dropped, inFlight, logSeconds } = work
+    this.answeredSeconds = answers && answers * (Math.exp(logSeconds / answers) - LATENCY_OFFSET_SECONDS)
+    this.#answered.add(this.answeredSeconds, seconds, 1)
+    this.#busy.add(Math.max(0, work.inFlightSeconds - work.streams * seconds), seconds, 1)
+    this.#drops.add(dropped, seconds, FEW - 1)
+    this.#excusedSeconds -= seconds
+    this.#givenUpSeconds -= seconds
+    const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
+    this.#lost = clamp(0, 2 * FEW + inFlight, lost)
+    const isQuick = work.quickestSeconds < SILENCE_SECONDS / FEW
+    this.hasQuickAnswers ||= isQuick && dropped > 0 && inFlight > FEW && this.isStalled
+  }
+
+  /** Ends a suspicion, because the clients do not leave a queue. */
+  excuse(): void {
+    if (this.isLosing) this.#excusedSeconds = EXCUSED_SECONDS
+    this.#lost = 0
+  }
+
+  /** Accepts a stall that no limit has cured. */
+  giveUp(): void {
+    this.#givenUpSeconds = EXCUSED_SECONDS
+    this.#excusedSeconds = EXCUSED_SECONDS
+  }
+
+  /** Forgets a stall that has ended. */
+  forget(): void {
+    this.hasQuickAnswers = false
+    this.#lost = 0
+  }
+}

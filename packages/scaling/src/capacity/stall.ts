@@ -1,0 +1,78 @@
+/**
+ * Sends hardly anything to instances that work only for clients who have left, until they have finished that work (rule H7).
+ * Most servers go on with such a request after the router has let go of it, so nobody can count them.
+ */
+import type { RouteHistory } from './route-history.ts'
+import { Sample } from './sample.ts'
+import { sumOf, totalOf } from './sums.ts'
+import { FEW, HEADROOM, IMPATIENT_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
+
+/** The share of quick requests is measured for this long. Later, the limit of `faults` leaves too few to count. */
+const COUNTED_SECONDS = 3
+/** A limit that costs quick requests is given up after this time. The abandoned work of `faults` ends sooner. */
+const FUTILE_SECONDS = 60
+
+/** `queue` means that answers come again, but from a deep queue. `futile` means that the limit has cured nothing. */
+export type StallVerdict = 'over' | 'queue' | 'futile'
+
+export class Stall {
+  seconds = 0
+  /** What has happened since answers began to come again. */
+  sample: Sample = new Sample()
+  #answeredSeconds = 0
+  /** The requests that were stuck at the beginning. */
+  readonly #stuck: number
+  #counts: { sends: number; quick: number }
+  /** When a client last left, and the requests that have been sent since. */
+  #lastDrop = { at: 0, sends: 0 }
+
+  constructor(routes: readonly RouteHistory[]) {
+    this.#stuck = totalOf(routes, 'inFlight') - totalOf(routes, 'streams')
+    this.#counts = {
+      sends: 1 + sumOf(routes, route => route.arrivals.perSecond),
+      quick: sumOf(routes, route => (route.isSilent ? 0 : route.answers.perSecond)),
+    }
+  }
+
+  /** Quick requests may share a route with the stuck ones. The limit holds back no more of them than are stuck anyway. */
+  get limit(): number {
+    const { sends, quick } = this.#counts
+    return this.#stuck * Math.max(0, Math.min(1, 2 - sends / quick))
+  }
+
+  /** @param limit the limit that is in force */
+  observe(routes: readonly RouteHistory[], report: Sample, limit: number): StallVerdict | undefined {
+    const inFlight = totalOf(routes, 'inFlight')
+    const isDraining = inFlight > HEADROOM * limit + FEW
+    this.#count(routes, report, isDraining)
+    // Requests may also end with errors, which are no answers.
+    const isMoving = this.#lastDrop.sends > FEW || inFlight + totalOf(routes, 'waiting') === 0
+    if (isMoving && this.seconds > this.#lastDrop.at + PATIENCE_SECONDS_MAX) return 'over'
+    const { answers, seconds, throughput } = this.sample
+    const isUseful = seconds > SILENCE_SECONDS / 2 && FEW * this.#answeredSeconds > this.sample.inFlight * seconds
+    const isAnswering = report.answers > 0 && answers > 1 && isUseful
+    if (isAnswering && !isDraining) return 'over'
+    if (isAnswering && seconds > 1 && inFlight > IMPATIENT_SECONDS * throughput) return 'queue'
+    return this.seconds > FUTILE_SECONDS && this.limit > 0 ? 'futile' : undefined
+  }
+
+  #count(routes: readonly RouteHistory[], { seconds, answers, dropped }: Sample, isDraining: boolean): void {
+    const sends = totalOf(routes, 'sends')
+    this.seconds += seconds
+    if (dropped > 0) this.#lastDrop = { at: this.seconds, sends: 0 }
+    this.#lastDrop.sends += sends
+    if (this.seconds < COUNTED_SECONDS) {
+      const quick = routes.filter(({ losses, work }) => losses.answeredSeconds < SILENCE_SECONDS * work.answers)
+      this.#counts.sends += sends
+      this.#counts.quick += sumOf(quick, ({ work }) => work.answers)
+    }
+    // The clients of a queue that drains leave anyway.
+    if (dropped > 0 && (!isDraining || this.sample.answers === 0)) {
+      this.sample = new Sample()
+      this.#answeredSeconds = 0
+    } else if (answers + this.sample.answers > 0) {
+      this.sample.add(routes, seconds)
+      this.#answeredSeconds += sumOf(routes, ({ losses, work }) => losses.answeredSeconds + work.streams * seconds)
+    }
+  }
+}
