@@ -88,8 +88,10 @@ export class Leader {
   async run(): Promise<void> {
     const watching = this.#lifecycle.run()
     this.#state.options.scheduler.watchPlatforms?.(platforms => this.#routers.reportPlatforms(platforms))
+    const levelsLoaded = this.#lifecycle.autoscaler.levels.load()
     await this.#routers.expectEarlier(this.#stopped.signal)
     this.#knowsAllRouters = true
+    await Promise.race([levelsLoaded, this.#deposed])
     await this.#feed.run(this.#stopped.signal)
     await watching
   }

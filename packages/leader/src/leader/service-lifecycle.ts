@@ -229,6 +229,7 @@ export class ServiceLifecycle implements ServiceCommands {
       return
     }
     this.#isListed = true
+    this.autoscaler.levels.sweepLater()
     for (const { definition, sourceTokens, session } of this.#early.splice(0))
       this.need(definition, sourceTokens, session)
     this.#versions.rollouts.resume()
@@ -250,6 +251,7 @@ export class ServiceLifecycle implements ServiceCommands {
     if (sourceTokens !== undefined) service.references.add(sourceTokens)
     this.#locks.track(service)
     if (this.#overrides.isSynced) this.redefine(service.id)
+    this.autoscaler.levels.recall(service)
     this.#subscriptions.admit(service)
     return service
   }

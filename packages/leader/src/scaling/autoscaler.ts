@@ -26,6 +26,7 @@ import { carryOut } from './scale-actions.ts'
 import { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
 import { StandbyKeeper } from './standby-keeper.ts'
+import { StoredLevels } from './stored-levels.ts'
 
 /**
  * How long a newly started instance is kept for a request that has not arrived yet, such as that of a browser which is
@@ -45,6 +46,7 @@ interface Draft {
 /** Collects the bounds for each service, lets `resolveBounds` decide the number of instances, and applies the result. */
 export class Autoscaler {
   readonly standby: StandbyKeeper
+  readonly levels: StoredLevels
   readonly #state: LeaderState
   readonly #locks: InstanceLocks
   readonly #steps: ReleaseSteps
@@ -60,6 +62,7 @@ export class Autoscaler {
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
     this.standby = new StandbyKeeper(state)
+    this.levels = new StoredLevels(state)
     this.shares = new Shares(state, this.standby)
     this.#limit = new InstanceLimit(state)
   }
@@ -103,6 +106,7 @@ export class Autoscaler {
   forget(service: ManagedService): void {
     this.standby.forget(service)
     this.shares.forget(service)
+    this.levels.forget(service)
   }
 
   /** Returns the earliest time of the next decision. Decisions are rate-limited, except for cold starts. */
@@ -125,6 +129,7 @@ export class Autoscaler {
     const traffic = this.#policies.measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
     observeCapacity(service, snapshot, traffic, nowMs)
+    this.levels.follow(service)
     const facts = new RuleFacts(this.#state, service, nowMs)
     const bounds = findBounds(facts)
     const { wish, wishUntilMs } = this.#policies.run(service, facts, bounds, snapshot, traffic)

@@ -2,6 +2,12 @@ import type { Millis } from '@waiter/base'
 import { type ScaleSnapshot, ServiceCapacity, type Traffic } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
 
+/** Returns true if the service's keys let `adaptive` learn what its instances achieve. */
+export function hasLearner({ definition: { effective } }: ManagedService): boolean {
+  // The requests of a session can only use their own instance, so they need all its slots.
+  return effective['auto-tune'] === true && effective.affinity === undefined
+}
+
 /**
  * Tells a service's `capacity` what its instances have achieved since the last decision. Only `adaptive` has one, and
  * only while all requests pass routers that measure them.
@@ -17,15 +23,17 @@ export function observeCapacity(
   const seconds = service.capacity === undefined ? 0 : scaler.secondsSinceDecision(nowMs)
   const sorted = loads.takeRoutes(nowMs)
   const unsorted = loads.work.take(loads, traffic?.arrivals ?? 0, seconds)
-  // The requests of a session can only use their own instance, so they need all its slots.
-  const isTuned = effective['auto-tune'] === true && effective.affinity === undefined
+  const isTuned = hasLearner(service)
   // Without `auto-tune`, there is nothing to remember through a sleep.
   const isUsed = isTuned || requested + loads.outstanding > 0
   if (scaler.policyName !== 'adaptive' || traffic === undefined || !loads.isWorkKnown || !isUsed) {
     service.capacity = undefined
     return
   }
-  service.capacity ??= new ServiceCapacity()
+  if (service.capacity === undefined) {
+    service.capacity = new ServiceCapacity()
+    if (service.storedLevel !== undefined) service.capacity.recall(service.storedLevel)
+  }
   // A router of 0.4.0 obeys no limit on routes, and a learner that remembers several would keep ordering one.
   if (!loads.areRoutesKnown && service.capacity.routeLimit !== undefined) {
     const earlier = service.capacity

@@ -11,7 +11,14 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { IN_ORDER, isAskedFor, type QueueOrder, type ServiceCapacity, SickInstances } from '@waiter/scaling'
+import {
+  IN_ORDER,
+  isAskedFor,
+  type LearnedLevel,
+  type QueueOrder,
+  type ServiceCapacity,
+  SickInstances,
+} from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -118,6 +125,11 @@ export class ManagedService {
   readonly scaler: ServiceScaler
   /** The learned limits on the service's slots and instances. Only `observeCapacity` changes them. */
   capacity: ServiceCapacity | undefined
+  /**
+   * The level that the store has or is about to get. Under a new leader, it applies until there is a `capacity`. Only
+   * `StoredLevels` changes it.
+   */
+  storedLevel: LearnedLevel | undefined
   /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */
   standby: Standby | undefined
   readonly decisions: DecisionLog = new DecisionLog()
@@ -185,7 +197,14 @@ export class ManagedService {
 
   /** The slots of one instance to plan with: `concurrency-level`, or fewer if `auto-tune` has found that. */
   get level(): number {
-    return Math.min(this.#definition.effective['concurrency-level'], this.capacity?.level ?? Number.POSITIVE_INFINITY)
+    const learned = this.capacity?.level ?? this.storedLevel?.level ?? Number.POSITIVE_INFINITY
+    return Math.min(this.#definition.effective['concurrency-level'], learned)
+  }
+
+  /** The most slots that one instance gets now. While `auto-tune` tests a higher level, this exceeds `level`. */
+  get slotsEach(): number {
+    const learned = this.capacity?.slotsEach ?? this.storedLevel?.level ?? Number.POSITIVE_INFINITY
+    return Math.min(this.#definition.effective['concurrency-level'], learned)
   }
 
   get instances(): ReadonlyMap<InstanceId, TrackedInstance> {

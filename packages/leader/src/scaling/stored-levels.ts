@@ -1,0 +1,114 @@
+import type { RecordWriter, ServiceId } from '@waiter/base'
+import type { LearnedLevel } from '@waiter/scaling'
+import { STORE_PREFIXES } from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { hasLearner } from './observe-capacity.ts'
+
+const PREFIX = STORE_PREFIXES.learnedLevels
+const FIELDS = ['level', 'accepted', 'isUnsure'] as const
+/** The pause after a write of one service's level. Each write goes through Raft. */
+const WRITE_PAUSE_MS = 5_000
+const READ_RETRY_MS = 500
+/** A record waits this long for its service, whose host may report late, or which a restart of the cluster has stopped. */
+const UNCLAIMED_MS = 600_000
+
+/**
+ * Stores the level that `auto-tune` has learned for each service. Without it, a new leader would take
+ * `concurrency-level` for the size of an instance, and stop instances that are needed.
+ */
+export class StoredLevels {
+  readonly #state: LeaderState
+  readonly #writer: RecordWriter
+  /** The records of earlier leaders whose services this leader does not know yet. */
+  readonly #unclaimed = new Map<ServiceId, string>()
+  /** The services whose write or pause is under way, and for each whether another write must follow. */
+  readonly #busy = new Map<ServiceId, boolean>()
+
+  constructor(state: LeaderState) {
+    this.#state = state
+    this.#writer = state.openWriter(PREFIX, 'serviceId')
+  }
+
+  /** Reads all records, and retries while this node leads. No service may be adopted before this resolves. */
+  async load(): Promise<void> {
+    const { options, log } = this.#state
+    try {
+      for await (const { key, value } of options.store.list(PREFIX))
+        this.#unclaimed.set(key.slice(PREFIX.length), value)
+    } catch (error) {
+      log.warn({ err: error }, 'could not read the learned levels; retrying before scaling')
+      await new Promise<void>(resolve => this.#state.later(READ_RETRY_MS, resolve))
+      await this.load()
+    }
+  }
+
+  /** Gives a service that is new to this leader the level that an earlier leader has stored. */
+  recall(service: ManagedService): void {
+    const text = this.#unclaimed.get(service.id)
+    if (text === undefined) return
+    this.#unclaimed.delete(service.id)
+    service.storedLevel = hasLearner(service) ? parseLevel(text) : undefined
+    if (service.storedLevel === undefined) this.#write(service.id)
+  }
+
+  /** Removes the records that no service claims in time. A leader of 0.4.0 leaves them behind, for example. */
+  sweepLater(): void {
+    if (this.#unclaimed.size === 0) return
+    this.#state.later(UNCLAIMED_MS, () => {
+      for (const serviceId of this.#unclaimed.keys()) this.#write(serviceId)
+      this.#unclaimed.clear()
+    })
+  }
+
+  /** Stores the service's level if it has changed. Call it after each `observeCapacity`. */
+  follow(service: ManagedService): void {
+    const { capacity, storedLevel, scaler } = service
+    const learned = capacity?.learned
+    if (FIELDS.every(field => learned?.[field] === storedLevel?.[field])) return
+    // A new leader has no learner for the service until it knows the tokens, which choose the policy.
+    if (!scaler.isChosen && hasLearner(service)) return
+    service.storedLevel = learned
+    this.#write(service.id)
+  }
+
+  /** Removes the record of a service that the leader no longer has. */
+  forget(service: ManagedService): void {
+    if (service.storedLevel !== undefined) this.#write(service.id)
+  }
+
+  /** Brings a record up to date in the background: at once, or after the pause that follows its last write. */
+  #write(serviceId: ServiceId): void {
+    const isBusy = this.#busy.has(serviceId)
+    this.#busy.set(serviceId, isBusy)
+    if (isBusy) return
+    const level = this.#state.services.get(serviceId)?.storedLevel
+    const endPause = (): void => {
+      const isDue = this.#busy.get(serviceId)
+      this.#busy.delete(serviceId)
+      if (isDue) this.#write(serviceId)
+    }
+    void this.#writer
+      .put(serviceId, level && JSON.stringify(level))
+      // The writer outlasts an outage by itself. If it gives up, it logs why.
+      .catch(() => this.#busy.set(serviceId, true))
+      .then(() => this.#state.later(WRITE_PAUSE_MS, endPause))
+  }
+}
+
+/** Parses a record. Returns undefined if it is corrupt. */
+function parseLevel(text: string): LearnedLevel | undefined {
+  try {
+    const { level, accepted, isUnsure } = JSON.parse(text) as Record<keyof LearnedLevel, unknown>
+    if (!isAtLeast(level, 1)) return undefined
+    if (accepted !== undefined && !isAtLeast(accepted, 1)) return undefined
+    // The level becomes a number of slots, so it must be whole.
+    return { level: Math.round(Math.min(level, accepted ?? level)), accepted, isUnsure: isUnsure === true || undefined }
+  } catch {
+    return undefined
+  }
+}
+
+function isAtLeast(value: unknown, least: number): value is number {
+  return typeof value === 'number' && Number.isFinite(value) && value >= least
+}
