@@ -8,6 +8,7 @@ import { addDataCommands } from './data-commands.ts'
 import { addDeploy } from './deploy-command.ts'
 import { EXIT, isNotFound } from './errors.ts'
 import { addExamples } from './help/examples.ts'
+import { explainForeignCommand } from './help/foreign-commands.ts'
 import { HELP_COLUMNS_MAX, HELP_LAYOUT } from './help/format-help.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
@@ -60,7 +61,7 @@ export async function runProgram(args: readonly string[], io: Io): Promise<numbe
 /** Builds the tree of all commands. A command passes its exit code to `finish`. */
 export function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   const helpWidth = (): number => Math.min(io.columns || HELP_COLUMNS_MAX, HELP_COLUMNS_MAX)
-  const program = new Command('waiter')
+  const program: Command = new Command('waiter')
     .description('Runs HTTP services when, and only when, there is traffic.')
     .helpOption('-h, --help', 'print help')
     .helpCommand('help [command]', 'print help of a command')
@@ -73,7 +74,8 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
       getErrHelpWidth: helpWidth,
       writeOut: text => io.out(text.trimEnd()),
       writeErr: text => io.err(text.trimEnd()),
-      outputError: (text, write) => write(text.replace(/^error: /, 'waiter: ')),
+      outputError: (text, write) =>
+        write(explainForeignCommand(program.args[0] ?? '') ?? text.replace(/^error: /, 'waiter: ')),
     })
     .addOption(new Option('-c, --cluster <name>', 'a cluster of the configuration'))
     .addOption(

@@ -1,33 +1,10 @@
 import { type Command, Option } from 'commander'
 import { type AddCommand, collect, seconds, wholeNumber, withAsMe } from './add-command.ts'
+import { addParameters, parametersOf, wordsOf } from './parameter-flags.ts'
 import { withWait } from './status-commands.ts'
 
 const TIMEOUT_S = 300
 const KILL_S = 10
-/** Parameters that have dedicated flags. Any other parameter is passed as `--NAME`. */
-const SHORT_PARAMETERS: readonly (readonly [flags: string, meaning: string])[] = [
-  ['-n, --name <name>', 'name of the service'],
-  ['-o, --owner <user>', 'owner of the token'],
-  ['-v, --version <text>', 'version of the service'],
-  ['-C, --cmd <command>', 'command that starts the server'],
-  ['-t, --cmd-type <type>', 'kind of the command'],
-  ['-c, --cpus <number>', 'CPUs of an instance'],
-  ['-m, --mem <amount>', 'memory of an instance, in MiB or with a unit: 512, 512Mi, 1Gi'],
-  ['--concurrency-level <count>', 'requests that an instance gets at a time; raise it for a web application'],
-  ['--ports <count>', 'how many ports an instance gets'],
-]
-const PARAMETER_KEYS = [
-  'name',
-  'owner',
-  'version',
-  'cmd',
-  'cmdType',
-  'cpus',
-  'mem',
-  'concurrencyLevel',
-  'ports',
-] as const
-type ParameterOptions = Readonly<Partial<Record<(typeof PARAMETER_KEYS)[number], string>>>
 
 /** Adds the commands that write tokens from flags and manage them. */
 export function addTokenCommands(add: AddCommand): void {
@@ -40,7 +17,14 @@ export function addTokenCommands(add: AddCommand): void {
         parameters: parametersOf(options),
       })
     })
-    withWait(addParameters(command))
+    addParameters(command)
+    if (kind === 'update')
+      command
+        .option('--remove-env <name>', 'remove a variable; may be repeated', collect)
+        .option('--unset <key>', 'remove a parameter; may be repeated', collect)
+    withWait(command)
+      .option('-a, --admin', 'as an administrator; needs WAITER_ADMIN=true')
+      .optionsGroup('Files:')
       .option('--json <file>', 'parameters from JSON; - is standard input')
       .option('--yaml <file>', 'parameters from YAML')
       .option('--input <file>', 'parameters from JSON or YAML')
@@ -50,11 +34,6 @@ export function addTokenCommands(add: AddCommand): void {
       .option('--output <file>', 'write the token to a file instead of sending it; - prints it')
       // With neither flag, a conflict between the file and the flags is an error.
       .setOptionValue('override', undefined)
-    if (kind === 'update')
-      command
-        .option('--remove-env <name>', 'remove a variable; may be repeated', collect)
-        .option('--unset <key>', 'remove a parameter; may be repeated', collect)
-    command.option('-a, --admin', 'as an administrator; needs WAITER_ADMIN=true')
   }
   const init = add(
     'init [token] [parameters...]',
@@ -150,32 +129,4 @@ function addReady(add: AddCommand): void {
   )
     .option('-t, --timeout <seconds>', 'how long to wait', seconds(), TIMEOUT_S)
     .addOption(port)
-}
-
-/** Makes a command treat unknown flags as token parameters. */
-function addParameters(command: Command): Command {
-  for (const [flags, meaning] of SHORT_PARAMETERS) command.option(flags, meaning)
-  return command
-    .option('--env <NAME=VALUE>', 'set a variable; may be repeated', collect)
-    .allowUnknownOption()
-    .addHelpText(
-      'after',
-      '\nAny other parameter is a flag of its name: --health-check-url /status --metadata.team web\n' +
-        `A list is JSON: --no-wake '[{"path": "/robots.txt"}]'`,
-    )
-}
-
-function parametersOf(options: ParameterOptions): Record<string, string | undefined> {
-  const { cmdType, concurrencyLevel, ...others } = Object.fromEntries(PARAMETER_KEYS.map(key => [key, options[key]]))
-  return { ...others, 'cmd-type': cmdType, 'concurrency-level': concurrencyLevel }
-}
-
-/** Returns the arguments that `readTokenWords` parses. */
-function wordsOf(
-  token: string | undefined,
-  rest: readonly string[],
-  options: { readonly env?: readonly string[] },
-): readonly string[] {
-  const variables = (options.env ?? []).map(assignment => `--env=${assignment}`)
-  return [...variables, ...(token === undefined ? [] : [token]), ...rest]
 }

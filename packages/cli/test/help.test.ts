@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import t from 'tap'
 import { splitLine } from '../src/completion/split-line.ts'
+import { FOREIGN_COMMANDS } from '../src/help/foreign-commands.ts'
 import type { Io } from '../src/io.ts'
 import { createProgram } from '../src/program.ts'
 import { createCommandLine } from './support/command-line.ts'
@@ -42,8 +43,36 @@ t.test('common commands have examples', async t => {
     t.match((await cli.runHere([name, '--help'])).stdout, new RegExp(`^Examples:\\n.*\\n  waiter ${name}`, 'm'), name)
 })
 
-t.test('every example is a valid command line', async t => {
-  for (const line of commandsOf(createTree()).flatMap(one => helpOf(one).match(/(?<=^ {2})waiter .*/gm) ?? [])) {
+t.test('the help of update opens with the main keys, also those that Commander does not parse', async t => {
+  const { stdout } = await cli.runHere(['update', '--help'])
+  t.match(stdout.split('\n\n')[2], /^The parameters that most services need:\n {2}-C, --cmd .*--max-instances/s)
+})
+
+t.test("another platform's command fails with a pointer to ours", async t => {
+  for (const [line, pointer] of [
+    ['scale shop --replicas 3', /^waiter: unknown command 'scale'\n.*\n {2}waiter update TOKEN --min-instances/],
+    ['config:set A=b', /waiter update TOKEN --env/],
+    ['ps:scale web=2', /--max-instances/],
+    ['domains', /waiter deploy --host/],
+    ['destroy shop', /waiter delete TOKEN --in-use\n\(waiter --help/],
+    ['cluster destroy', /^waiter: unknown command 'destroy'\n\(/],
+  ] as const) {
+    const { code, stdout, stderr } = await cli.runHere(line.split(' '))
+    t.strictSame([code, stdout], [2, ''], line)
+    t.match(stderr, pointer, line)
+  }
+  const ours = createTree().commands.flatMap(one => [one.name(), ...one.aliases()])
+  t.strictSame(
+    ours.filter(name => FOREIGN_COMMANDS.has(name)),
+    [],
+    'no pointer hides the errors of a real command',
+  )
+})
+
+t.test('every example and every pointer is a valid command line', async t => {
+  const examples = commandsOf(createTree()).flatMap(one => helpOf(one).match(/(?<=^ {2})waiter .*/gm) ?? [])
+  const pointers = [...FOREIGN_COMMANDS.values()].flatMap(([, ...lines]) => lines.map(line => `waiter ${line}`))
+  for (const line of [...examples, ...new Set(pointers)]) {
     const program = createTree()
     let called: readonly string[] = []
     for (const command of commandsOf(program).filter(one => one.commands.length === 0))

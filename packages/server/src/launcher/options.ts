@@ -45,24 +45,31 @@ const DEFAULT_COMMAND = 'npm start --'
 export function renderUsage(command: string = DEFAULT_COMMAND): string {
   return `Usage: ${command} [options]
 
+The options that most servers need:
+  --port P         port of the first router; the next routers take the next ports (default 9091)
+  --host ADDR      address on which routers listen (default 127.0.0.1; 0.0.0.0 lets others in)
+  --data-dir DIR   tokens, instances and logs live here (default .waiter)
+  --config FILE    YAML configuration
+  --containers [SOCKET]
+                   run services with an image on Docker or Podman (default: the usual socket)
+
+A cluster of several hosts:
+  --advertise ADDR address or name of this host for other hosts (default: none can reach it)
+  --join H:P       control node of a cluster to join, by its gRPC address; may be repeated
+  --secret-file F  copy of the file cluster-secret of a host of that cluster
+  --name NAME      prefix of this host's node names (default node, or node- and its id with --join)
+  --cluster-port P first port for nodes of other hosts (default 9190 with --advertise)
+  --bootstrap NAME the host with this --name starts a new cluster if it has no data and no --join
+                   address answers
+
+The processes of this host:
   --nodes N        nodes to start on this machine (default 3, 1 with --join)
   --workers N      router processes of each node, sharing its port (default auto: one per core,
                    at most 8)
-  --port P         port of the first router; the next routers take the next ports (default 9091)
-  --host ADDR      address on which routers listen (default 127.0.0.1; 0.0.0.0 lets others in)
-  --advertise ADDR address or name of this host for other hosts (default: none can reach it)
-  --cluster-port P first port for nodes of other hosts (default 9190 with --advertise)
-  --join H:P       control node of a cluster to join, by its gRPC address; may be repeated
-  --bootstrap NAME the host with this --name starts a new cluster if it has no data and no --join
-                   address answers
-  --secret-file F  copy of the file cluster-secret of a host of that cluster
-  --name NAME      prefix of this host's node names (default node, or node- and its id with --join)
   --roles ROLES    control,router (default); router: without a vote; control: without routers
   --no-launcher    with one role, run a lone process without a launcher to restart it
-  --containers [SOCKET]
-                   run services with an image on Docker or Podman (default: the usual socket)
-  --data-dir DIR   tokens, instances and logs live here (default .waiter)
-  --config FILE    YAML configuration
+
+Output:
   --json           print one line of JSON when ready; logs go to stderr
   --help           this text
 
