@@ -1,17 +1,22 @@
 /** The configuration schema as a page. */
 import { SETTINGS_SHAPE, type SettingShape } from '@waiter/server'
 import { renderTable } from './markdown-table.ts'
+import { requireEachOnce } from './require-each-once.ts'
+import { MAIN_SETTINGS, SECTION_GROUPS } from './setting-groups.ts'
 
 const INTRODUCTION = `# Configuration
 
-Every key is optional. An unknown key is an error that names its line.
+Waiter reads its configuration from the YAML file of \`waiter up --config FILE\`. Every key is optional. An unknown key is an error that names its line.
 
 \`\`\`yaml
 port: 8080
 hostname: [waiter.example.com]
-scaling: { decision-floor-ms: 50 }
+scaling: { capacity: { mem: 8192 } }
 service-description-defaults: { concurrency-level: 10, health-check-url: /healthz }
 \`\`\`
+`
+
+const SOURCES = `## Where a value comes from
 
 A value can come from several places. Later ones win:
 
@@ -22,7 +27,7 @@ A value can come from several places. Later ones win:
 
 \`GET /settings\` shows the configuration in force, without keys that are marked as _secret_.
 
-## Environment variables
+### Environment variables
 
 The name is \`WAITER_\` and the key in capitals, with \`_\` for \`-\` and \`__\` between levels:
 
@@ -60,13 +65,39 @@ export function renderConfiguration(): string {
 function renderPage(shape: SettingShape): string {
   const entries = Object.entries(shape.properties ?? {})
   const plain = entries.filter(([, one]) => one.properties === undefined)
-  const sections = entries.filter(([, one]) => one.properties !== undefined)
-  const parts = [`## Top level\n\n${renderRows(plain.flatMap(([key, one]) => rowsOf(key, one)))}`]
-  for (const [key, one] of sections) {
-    const rows = Object.entries(one.properties ?? {}).flatMap(([name, inner]) => rowsOf(name, inner))
-    parts.push(`## \`${key}\`\n\n${one.description}\n\n${renderRows(rows)}`)
-  }
-  return `${[INTRODUCTION, ...parts].join('\n').trimEnd()}\n`
+  const sections = new Map(entries.filter(([, one]) => one.properties !== undefined))
+  const grouped = SECTION_GROUPS.flatMap(({ names }) => names)
+  requireEachOnce([...sections.keys()], grouped, 'scripts/docs/setting-groups.ts')
+  const parts = [
+    INTRODUCTION,
+    renderMain(entries.flatMap(([key, one]) => rowsOf(key, one))),
+    SOURCES,
+    `## Top level\n\n${renderRows(plain.flatMap(([key, one]) => rowsOf(key, one)))}`,
+    ...SECTION_GROUPS.flatMap(({ title, names }) => [
+      `## ${title}\n`,
+      ...names.map(key => renderSection(key, sections.get(key)!)),
+    ]),
+  ]
+  return `${parts.join('\n').trimEnd()}\n`
+}
+
+function renderMain(rows: readonly Row[]): string {
+  const cells = MAIN_SETTINGS.map(([path, wish]) => {
+    const row = rows.find(({ key }) => key === path)
+    if (row === undefined) throw new Error(`the configuration has no key ${path}`)
+    const [section, inner] = path.split('.')
+    return [`[\`${path}\`](#${inner === undefined ? 'top-level' : section})`, row.fallback, wish]
+  })
+  return `## The keys that most servers need
+
+A dot separates the levels of the file. The rest of this page lists all keys by purpose.
+
+${renderTable(['key', 'default', 'set it in order to'], cells)}`
+}
+
+function renderSection(key: string, { description, properties = {} }: SettingShape): string {
+  const rows = Object.entries(properties).flatMap(([name, inner]) => rowsOf(name, inner))
+  return `### \`${key}\`\n\n${description}\n\n${renderRows(rows)}`
 }
 
 function renderRows(rows: readonly Row[]): string {

@@ -1,6 +1,7 @@
 /** The table of token keys as a page. */
 import {
   CAPABILITIES,
+  findKey,
   OBJECT_SPEC_KEYS,
   PLATFORM_COMMANDS,
   PLATFORM_KEYS,
@@ -9,23 +10,35 @@ import {
   TOKEN_KEYS,
   type TokenKey,
 } from '@waiter/services'
+import { MAIN_KEYS } from '../../packages/cli/src/help/main-keys.ts'
+import { KEY_GROUPS } from './key-groups.ts'
 import { renderTable } from './markdown-table.ts'
 import { listParameterLimits } from './parameter-limits.ts'
+import { requireEachOnce } from './require-each-once.ts'
 
 const INTRODUCTION = `# Token keys
 
-A token has service parameters and metadata. A change of a parameter makes a [new version](../guides/versions.md), and a change of
-metadata does not. A request can also set parameters as \`x-waiter-NAME\` headers. [services.md](../guides/services.md) explains how they work
-together.
+A token is the stored description of a service. Write its keys into [\`waiter-app.yaml\`](deploy.md#the-file-waiter-appyaml), or set them
+as flags: \`waiter update shop --max-instances 10\`.
 
-The column "since" names the release that introduced a key. [upgrading.md](../operations/upgrading.md#while-hosts-run-different-releases) says what
-that means while hosts run different releases.
-
-Generated from the code by \`npm run gen:docs\`. The defaults of parameters can be changed with \`service-description-defaults\`
-([configuration.md](configuration.md)).
+<!-- Generated from packages/services/src/keys by npm run gen:docs -->
 `
 
-const SYSTEM = `Waiter sets these keys. \`GET /token?include=metadata\` shows them.
+const COLUMNS = `The sections below list all other keys by purpose. In each table:
+
+- **Default** is the value of a key that the token does not set. An operator can change the defaults of parameters with
+  \`service-description-defaults\` ([configuration.md](configuration.md#top-level)).
+- **Kind** says what a change does. Changing a parameter makes a new version, and changing [metadata](#metadata) does not.
+- **Since** names the release that introduced the key. [upgrading.md](../operations/upgrading.md#while-hosts-run-different-releases) says what
+  that means while hosts run different releases.
+`
+
+const METADATA = `A token has service parameters and metadata. A change of a parameter makes a [new version](../guides/versions.md), and a change of
+metadata does not. A request can also set parameters as \`x-waiter-NAME\` headers. [services.md](../guides/services.md) explains how they work
+together. These keys are metadata:
+`
+
+const SYSTEM = `Waiter itself sets the following metadata. \`GET /token?include=metadata\` shows them.
 `
 
 const PLATFORMS = `These depend on the [kind of platform](../operations/platforms.md). All other keys work on every kind. "Refused" means 400,
@@ -48,17 +61,25 @@ them under \`warnings\`:
 const code = ({ name }: { readonly name: string }): string => `\`${name}\``
 const listed = (keys: readonly TokenKey[]): string => `${keys.map(code).join(', ')}\n`
 const working = TOKEN_KEYS.filter(key => !key.hasNoEffect)
-const parameters = working.filter(key => key.makesVersion)
 const isNeeded = (key: TokenKey): boolean => key.isRequired === true && !key.isFilledIn
 
 export function renderParameters(): string {
   const shown = SYSTEM_KEYS.filter(key => !key.isHidden).map(key => [code(key), key.about])
-  const required = parameters.filter(isNeeded).map(key => [code(key), key.about])
+  const main = MAIN_KEYS.map(([flags]) => flags.replace(/^.*--(\S+).*$/, '$1'))
+  const groups = KEY_GROUPS.map(({ names }) => names)
+  requireEachOnce(
+    working.map(key => key.name),
+    [main, ...groups].flat(),
+    'scripts/docs/key-groups.ts',
+  )
+  const needed = `Every service needs ${working.filter(isNeeded).map(code).join(', ')}. \`waiter deploy\` chooses them for you, and
+[sets some further keys](deploy.md#the-file-waiter-appyaml), such as a higher \`concurrency-level\`.\n`
   return [
     INTRODUCTION,
-    `## Required parameters\n\n${renderTable(['key', 'meaning'], required)}`,
-    `## Optional parameters\n\n${renderKeys(parameters.filter(key => !isNeeded(key)))}`,
-    `## Metadata\n\n${renderKeys(working.filter(key => !key.makesVersion))}`,
+    `## The keys that most services need\n\n${needed}\n${renderKeys(main)}`,
+    COLUMNS,
+    ...KEY_GROUPS.map(({ title, names }) => `## ${title}\n\n${renderKeys(names)}`),
+    `## Metadata\n\n${METADATA}\n${listed(working.filter(key => !key.makesVersion))}`,
     `${SYSTEM}\n${renderTable(['key', 'meaning'], shown)}`,
     `## Platforms\n\n${PLATFORMS}\n${renderPlatforms()}`,
     `## Who may set a key\n\n${renderRestrictions()}`,
@@ -69,11 +90,18 @@ export function renderParameters(): string {
   ].join('\n')
 }
 
-function renderKeys(keys: readonly TokenKey[]): string {
+function renderKeys(names: readonly string[]): string {
+  const keys = names.flatMap(name => findKey(name) ?? [])
   const show = (value: unknown): string => `\`${typeof value === 'string' ? value : JSON.stringify(value)}\``
   return renderTable(
-    ['key', 'default', 'since', 'meaning'],
-    keys.map(key => [code(key), key.default === undefined ? '' : show(key.default), key.since, key.about]),
+    ['key', 'default', 'kind', 'since', 'meaning'],
+    keys.map(key => [
+      code(key),
+      key.default === undefined ? '' : show(key.default),
+      key.makesVersion ? 'parameter' : 'metadata',
+      key.since,
+      key.about,
+    ]),
   )
 }
 
