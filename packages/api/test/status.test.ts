@@ -146,7 +146,12 @@ t.test('the row of a token counts a split, and versions that have left the histo
   const old = { ...one, id: 'waiter-service-old', version: '0', sources, healthy: 3, isSuperseded: true } as const
   const listed = await rows({ changed: [one, two, old] })
   t.equal(listed.length, 1)
-  t.match(listed, [{ instances: 5, reason: /Version 0 still has 3 instances\.$/ }])
+  t.match(listed, [
+    { instances: 5, reason: /0 still has 3 instances\. All versions together have 5 healthy instances, and want 6\.$/ },
+  ])
+  t.match(await rows({ removed: [old.id] }), [
+    { instances: 2, 'wanted-instances': 4, reason: /All versions together have 2 healthy instances, and want 4\.$/ },
+  ])
 })
 
 t.test('a single instance with a job is shown as the version that serves', async t => {
@@ -155,7 +160,7 @@ t.test('a single instance with a job is shown as the version that serves', async
   const two = { ...(await write('2', { 'single-instance': true })), state: 'starting', healthy: 0 } as const
   t.match(await rows({ changed: [one, two] }), [{ 'serving-version': null }])
   t.match(await rows({ changed: [{ ...two, awaitsJob: true, reason: 'It waits for POST /job.' }] }), [
-    { 'serving-version': '1', reason: /^Requests go to version 1, .* It waits for POST \/job\.$/ },
+    { 'serving-version': '1', reason: /^Requests go to version 1, .* It waits for POST \/job\. All versions/ },
   ])
 })
 

@@ -28,6 +28,10 @@ export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
   const retiring = findRetiring(standing)
   const figures = figuresOf(chosen.service, services)
   const beside = services.filter(service => service !== chosen.service && hasInstances(service))
+  const instances = beside.reduce((sum, { healthy }) => sum + healthy, figures.instances)
+  const wanted = beside.reduce((sum, one) => sum + one.wanted, figures['wanted-instances'])
+  // The reason counts the instances of one version, and the figures count those of all.
+  const total = services.filter(hasInstances).length > 1 ? describeTotal(instances, wanted) : ''
   const notes = retiring.map(one => {
     const subject =
       one.version === chosen.record.version ? 'Its earlier settings still have' : `Version ${one.version} still has`
@@ -37,13 +41,18 @@ export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
     name: token,
     kind: 'token',
     owner: record.owner,
-    ...verdictOf(diagnose(standing), notes.join('') + others),
+    ...verdictOf(diagnose(standing), notes.join('') + total + others),
     'wanted-version': record.version ?? null,
     ...figures,
-    instances: beside.reduce((sum, { healthy }) => sum + healthy, figures.instances),
-    'wanted-instances': beside.reduce((sum, { wanted }) => sum + wanted, figures['wanted-instances']),
+    instances,
+    'wanted-instances': wanted,
     ...(obstacle === undefined ? {} : { 'serving-version': null }),
   }
+}
+
+function describeTotal(healthy: number, wanted: number): string {
+  const goal = wanted === healthy ? '' : `, and want ${wanted}`
+  return ` All versions together have ${countOf(healthy, 'healthy instance')}${goal}.`
 }
 
 /** Returns the superseded versions that still have instances. The older side of a traffic split is not superseded. */
