@@ -15,3 +15,15 @@ t.test('a deployment says when the hosts have not looked for files in time', asy
     t.match(told.join('\n'), expected, name)
   }
 })
+
+t.test('only the files of a container must be kept before the deployment', async t => {
+  for (const [stored, path, expected] of [
+    [{ version: '1' }, 'uploads', 'To keep them, run this right after the deployment: waiter data keep shop uploads'],
+    [{ image: 'shop' }, '/data', 'To keep them, press Ctrl-C now and run: waiter data keep shop /data'],
+  ] as const) {
+    const told: string[] = []
+    const api = { call: async () => ({ notice: { places: [{ path, files: [`${path}/a`] }] }, unchecked: 0 }) }
+    await nameTemporaryFiles({ api, token: 'shop', tell: (text: string) => void told.push(text), stored } as never, {})
+    t.equal(told.at(-1), expected)
+  }
+})

@@ -27,7 +27,9 @@ export async function nameTemporaryFiles(
     return undefined
   }
   tell(notice.message)
-  if (notice.command !== null) tell(`To keep them, press Ctrl-C and run: ${notice.command}`)
+  // A host can still copy the files of a process that has stopped, but not those of a container.
+  const when = stored['image'] === undefined ? 'run this right after the deployment' : 'press Ctrl-C now and run'
+  if (notice.command !== null) tell(`To keep them, ${when}: ${notice.command}`)
   return notice
 }
 
