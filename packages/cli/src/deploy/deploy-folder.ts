@@ -21,6 +21,7 @@ import { type DeployOptions, type NewVersion, type Report, serve } from './serve
 import { warnOfSplitSessions } from './session-packages.ts'
 import { deriveTokenName } from './token-name.ts'
 import { withVolumes } from './volumes.ts'
+import { explainWindowsLineEnds } from './windows-line-ends.ts'
 import { openTarget } from './write-version.ts'
 
 const ENV_FILES_SHOWN_MAX = 5
@@ -81,7 +82,8 @@ export async function deployFolder(
         ...composeFor(target, body, made.port),
         release: made.release,
       })),
-      listHints: (body, symptom) => (isImage ? listImageHints(body, symptom) : listHints(target.plan, body, symptom)),
+      listHints: (body, symptom) =>
+        isImage ? listImageHints(body, symptom) : listHints(project, target.plan, body, symptom),
     }
   }
   return await serve(target, { description, commit, prepare }, options, report)
@@ -136,7 +138,9 @@ function describePlan(
 }
 
 /** Returns advice for failures whose cause lies in the folder. */
-function listHints(plan: Plan, body: JsonObject, symptom: Symptom | null): readonly string[] {
+function listHints(project: ReadProject, plan: Plan, body: JsonObject, symptom: Symptom | null): readonly string[] {
+  const lineEnds = explainWindowsLineEnds(String(body['cmd'] ?? ''), project)
+  if (lineEnds !== undefined) return [lineEnds]
   if (plan.checksHostName && symptom === 'bad-request')
     return [`Django answers 400 to unknown host names. Add "${body['health-check-host']}" to ALLOWED_HOSTS.`]
   if (symptom === 'no-health-page')

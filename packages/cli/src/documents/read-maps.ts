@@ -11,6 +11,7 @@ import {
   parseAllDocuments,
   type YAMLMap,
 } from 'yaml'
+import { parseMemory } from './flag-values.ts'
 import type { DocumentProblem, Place } from './token-document.ts'
 import { ALIASES_MAX, resolveBooleans, YAML_OPTIONS } from './yaml-dialect.ts'
 
@@ -73,13 +74,22 @@ function readOne({ file, document, lines }: Source, node: unknown, expected: str
   if (!isMap(node)) return { file: file.name, line, message: expected }
   try {
     return {
-      value: node.toJS(document, { maxAliasCount: ALIASES_MAX }) as JsonObject,
+      value: withMemoryInMib(node.toJS(document, { maxAliasCount: ALIASES_MAX }) as JsonObject),
       placeOf: path => ({ file: file.name, line: lineOf(lines, keyAt(node, path) ?? node) }),
       sourceOf: path => sourceAt(node, path),
     }
   } catch (error) {
     return { file: file.name, line, message: (error as Error).message }
   }
+}
+
+/** An amount of memory may have a unit, as in the flag `--mem`. */
+function withMemoryInMib(map: JsonObject): JsonObject {
+  const amounts = ['mem', 'build-mem'].flatMap(key => {
+    const mib = typeof map[key] === 'string' ? parseMemory(map[key]) : undefined
+    return mib === undefined ? [] : [[key, mib] as const]
+  })
+  return { ...map, ...Object.fromEntries(amounts) }
 }
 
 /**
