@@ -90,7 +90,13 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     await click('tbody a', 'broken')
     await sees('.notice .finding:has(p)', 'code 3')
     t.match(await sees('main', SECRET), 'code 3')
+    await sees('[aria-label=Log]:has(~ .figures)', SECRET)
+    // Real files take a release and a stop of its instance, so the list gets a prepared answer.
+    const services = [{ name: 'app' }, { name: 'sleeper', 'temporary-files': {} }]
+    await page.evaluate(`fetch = (real => (path, init) =>
+      /^.overview.*,/.test(path) ? Response.json(${JSON.stringify({ services })}) : real(path, init))(fetch)`)
     await page.evaluate('history.back()')
+    t.match(await sees('.notice:has(+ .figures)', 'files that would be lost'), /open sleeper\.$/)
   })
 
   await t.test('a service can be found by keyboard, and its page escapes all text', async t => {
@@ -206,7 +212,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
   await t.test("after a restart, a service's page shows the traffic from before it", async t => {
     await using restarted = await startWaiter({ dataDirectory: waiter.dataDirectory })
     await page.follow(`location.assign('${restarted.url}/?service=app')`)
-    t.match(await sees('.panel:nth-child(2) .legend', `all ${REQUESTS}`), `all ${REQUESTS}4xx 0errors 0`)
+    t.match(await sees('.panel:nth-child(2)', `highest; ${REQUESTS} in total`), /all [1-9]\d*4xx 0errors 0/)
     await sees('.instance-time', 'what one instance would use')
     await sees('.history .note', 'second')
   })

@@ -1,7 +1,7 @@
 import type { HistoryColumns, UsageHistory } from '@waiter/services/status'
 import t from 'tap'
 import type { Size } from '../src/messages.ts'
-import { chartsOf, instanceTimeOf } from '../src/page/history/charts.ts'
+import { chartsOf, instanceTimeOf, withoutQuietStart } from '../src/page/history/charts.ts'
 import { amount, memory, span, withUrl } from '../src/page/parts/format.ts'
 
 /** Returns four steps of a minute, of which the last has lasted `lastSecs`. */
@@ -21,6 +21,33 @@ t.test('the rate of the incomplete step does not dip', async t => {
   const requests = [null, 0, 120, 60]
   t.strictSame(valuesOf('all', historyOf({ requests })), [null, 0, 120, 120])
   t.strictSame(valuesOf('all', historyOf({ requests }, {}, 1)), [null, 0, 120, null])
+})
+
+t.test('the legend of the requests has the unit of its title', async t => {
+  const [, chart] = chartsOf(historyOf({ requests: [0, 100, 20, 60] }, { requests: 180 }))
+  t.strictSame([chart?.lines[0]?.summary, chart?.caption], [120, 'highest; 180 in total'])
+})
+
+t.test('the plots begin shortly before the first deployment, request or instance', async t => {
+  const hour = { start: new Date(0).toISOString(), until: new Date(3_600_000).toISOString(), 'step-secs': 10 }
+  const fit = (firstInstance: number, ...deployedSecs: number[]) => {
+    const quiet = Array.from({ length: 360 }, () => 0)
+    const columns = { requests: quiet, waiting: quiet, instances: quiet.map((_, at) => Number(at >= firstInstance)) }
+    const deployments = deployedSecs.map(secs => ({ time: new Date(secs * 1_000).toISOString() }))
+    const fitted = withoutQuietStart({ ...hour, columns, deployments } as unknown as UsageHistory)
+    return [Date.parse(fitted.start) / 1_000, fitted.columns.instances.length]
+  }
+  t.strictSame(fit(300), [2_990, 61])
+  t.strictSame(fit(300, 2_005, 3_000), [1_990, 161])
+  t.strictSame(fit(359), [3_470, 13], 'but cover at least two minutes')
+  t.strictSame(
+    [fit(0), fit(360)],
+    [
+      [0, 360],
+      [0, 360],
+    ],
+    'and the whole hour if it was all busy, or all quiet',
+  )
 })
 
 t.test('the first plot has the wait, also of a request that ends in a later step', async t => {

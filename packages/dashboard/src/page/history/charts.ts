@@ -5,6 +5,8 @@ import { amount, count, duration, memory } from '../parts/format.ts'
 
 /** The rate of an incomplete step is plotted once the step has lasted this long. Earlier, it is mostly noise. */
 const RATE_SECS_MIN = 5
+/** A fitted period is at least this long, so that its axis has labels. */
+const FITTED_SECS_MIN = 120
 
 export interface Line {
   readonly label: string
@@ -41,6 +43,21 @@ export function lengthsOf(history: UsageHistory): readonly number[] {
   return timesOf(history).map(time => Math.max(0, Math.min(history['step-secs'], (untilMs - time) / 1_000)))
 }
 
+/** Leaves out the steps before the first deployment, request or instance, but for one from which the lines rise. */
+export function withoutQuietStart(history: UsageHistory): UsageHistory {
+  const { columns, deployments, 'step-secs': stepSecs } = history
+  const times = timesOf(history)
+  const deployedMs = Date.parse(deployments[0]?.time ?? '')
+  const first = times.findIndex(
+    (time, at) =>
+      deployedMs < time + stepSecs * 1_000 || columns.requests[at] || columns.waiting[at] || columns.instances[at],
+  )
+  const cut = Math.min(first, times.length - FITTED_SECS_MIN / stepSecs) - 1
+  if (cut <= 0) return history
+  const kept = Object.entries(columns).map(([name, values]) => [name, values.slice(cut)])
+  return { ...history, start: new Date(times[cut]!).toISOString(), columns: Object.fromEntries(kept) }
+}
+
 /** @param sizes the service's `mem` and `cpus`, newest first. Without them, the plots add up all instances. */
 export function chartsOf(history: UsageHistory, sizes?: readonly Size[]): readonly Chart[] {
   const { columns, totals } = history
@@ -52,14 +69,17 @@ export function chartsOf(history: UsageHistory, sizes?: readonly Size[]): readon
     values: columns[name],
     summary: totals[name],
   })
-  const perMinute = (one: Line): Line => ({ ...one, values: perSecond(history, one.values, 60) })
+  const perMinute = (one: Line): Line => {
+    const values = perSecond(history, one.values, 60)
+    return { ...one, values, summary: highestOf(values) }
+  }
   const counts = { format: amount, topMin: 2, blank: 'Nothing is recorded.' }
   return [
     waitChart(history),
     {
       ...counts,
       title: 'Requests per minute',
-      caption: 'in total',
+      caption: totals.requests ? `highest; ${amount(totals.requests)} in total` : 'highest',
       lines: [
         line('all', 'requests', 'busy', 'area'),
         line('4xx', 'client-errors', 'violet', 'bursts'),
@@ -135,7 +155,7 @@ function resourceCharts(history: UsageHistory, sizes: readonly Size[] | undefine
     colour,
     shape,
     values,
-    summary: values.reduce((most, value) => (value === null ? most : Math.max(most ?? 0, value)), null),
+    summary: highestOf(values),
   })
   if (sizes === undefined) {
     const instances = perSecond(history, columns['instance-seconds'], 1)
@@ -179,6 +199,10 @@ function sizesAt(history: UsageHistory, sizes: readonly Size[]): readonly (Size 
   // The oldest size is drawn back to the start, unless instances of a forgotten version ran there.
   const hasForgotten = known.some((size, at) => size === undefined && history.columns.instances[at])
   return hasForgotten ? known : known.map(size => size ?? sizes.at(-1))
+}
+
+function highestOf(values: HistoryColumn): number | null {
+  return values.reduce((most, value) => (value === null ? most : Math.max(most ?? 0, value)), null)
 }
 
 function perSecond(history: UsageHistory, values: HistoryColumn, factor: number): HistoryColumn {

@@ -11,7 +11,7 @@ const MARK_CHARS_MAX = 12
 const DECIMAL_STEPS = Array.from({ length: 12 }, (_, at) => [1, 2, 5].map(step => Number(`${step}e${at - 2}`))).flat()
 const BINARY_STEPS = Array.from({ length: 30 }, (_, power) => 2 ** power)
 /** The distances between labels of the time axis. None is below a minute, because labels have no seconds. */
-const TIME_STEPS = [5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440, 2_880, 4_320].map(minutes => minutes * 60_000)
+const TIME_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440, 2_880, 4_320].map(minutes => minutes * 60_000)
 
 export interface PlotProps {
   readonly chart: Chart

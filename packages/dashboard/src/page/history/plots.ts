@@ -6,7 +6,7 @@ import { lazy, moment, notice } from '../parts/elements.ts'
 import { clock } from '../parts/format.ts'
 import { changed, link, type Target } from '../state/address.ts'
 import { type Polled, usePolled } from '../state/requests.ts'
-import { type Chart, chartsOf, timesOf } from './charts.ts'
+import { type Chart, chartsOf, timesOf, withoutQuietStart } from './charts.ts'
 import type { PlotProps } from './plot.ts'
 
 const PERIODS: Readonly<Record<HistoryPeriod, { readonly label: string; readonly everyMs: number }>> = {
@@ -18,9 +18,10 @@ const PERIODS: Readonly<Record<HistoryPeriod, { readonly label: string; readonly
 const LISTED_DEPLOYMENTS_MAX = 4
 const Plot = lazy(async () => (await import('./plot.ts')).Plot)
 
-function periodOf(query: URLSearchParams): HistoryPeriod {
+/** Returns the period that the user has chosen. Without one, the plots fit what has happened in the last hour. */
+function periodOf(query: URLSearchParams): HistoryPeriod | undefined {
   const period = query.get('period') ?? ''
-  return Object.hasOwn(PERIODS, period) ? (period as HistoryPeriod) : '1h'
+  return Object.hasOwn(PERIODS, period) ? (period as HistoryPeriod) : undefined
 }
 
 /**
@@ -29,7 +30,7 @@ function periodOf(query: URLSearchParams): HistoryPeriod {
  * @param etag the token's version, so that a deployment is marked at once
  */
 export function useHistory(subject: Target, query: URLSearchParams, etag?: string): Polled<UsageHistory> {
-  const period = periodOf(query)
+  const period = periodOf(query) ?? '1h'
   return usePolled(`/history?${new URLSearchParams({ ...subject, period })}`, PERIODS[period].everyMs, etag)
 }
 
@@ -41,15 +42,17 @@ interface PlotsProps {
   readonly sizes?: readonly Size[]
 }
 
-/** Shows six plots on one time axis. Their legends give the values under the cursor, or else those of the period. */
-export function Plots({ title, history: { value: history, problem }, query, sizes }: PlotsProps): ComponentChild {
+/** Shows the plots on one time axis. Their legends give the values under the cursor, or else those of the period. */
+export function Plots({ title, history: { value, problem }, query, sizes }: PlotsProps): ComponentChild {
+  const chosen = periodOf(query)
+  const history = useMemo(() => (value && chosen === undefined ? withoutQuietStart(value) : value), [value, chosen])
   const [pointed, onPoint] = useState<number | null>(null)
   const charts = useMemo(() => history && chartsOf(history, sizes), [history, JSON.stringify(sizes)])
   const times = useMemo(() => (history ? timesOf(history) : []), [history])
   const deployments = history?.deployments ?? []
-  const periods = Object.entries(PERIODS).map(([period, { label }]) =>
-    link(changed({ period: period === '1h' ? '' : period, page: query.get('page') ?? '' }), label, {
-      'aria-current': period === periodOf(query),
+  const periods = Object.entries({ '': { label: 'Auto' }, ...PERIODS }).map(([period, { label }]) =>
+    link(changed({ period, page: query.get('page') ?? '' }), label, {
+      'aria-current': period === (chosen ?? ''),
     }),
   )
   return h(

@@ -7,6 +7,7 @@ import { figure, figures } from '../parts/figures.ts'
 import { count, withUrl } from '../parts/format.ts'
 import { changed, go, link, withPeriod } from '../state/address.ts'
 import type { PageProps } from '../state/stream.ts'
+import { LostFiles } from './lost-files.ts'
 import { serviceTable } from './service-table.ts'
 
 /**
@@ -42,8 +43,10 @@ export function ListPage({
   )
   if (listing.counts.all === 0 && !shown.has('search')) return [heading, firstSteps(isOwnOnly)]
   const { all, idle } = listing.counts
+  const names = [...rows.map(row => row.name), ...listing.collapsed.names]
   return [
     heading,
+    names.length > 0 && h(LostFiles, { names, view: shown.toString() }),
     figures(listing.totals, figure('Active services', count(all - idle), `of ${count(all)}`)),
     h(
       'section',

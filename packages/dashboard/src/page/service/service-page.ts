@@ -48,6 +48,9 @@ function Service({ status, explanation, setup, isOwn, time, query }: Loaded): Co
   const subject = status.kind === 'token' ? 'token' : 'service-id'
   const history = useHistory({ [subject]: name }, query, deployment?.etag)
   const url = setup.hosts[0]?.url
+  const isTroubled = status['needs-attention']
+  // The key keeps the log's lines and filter when it moves.
+  const log = h(Log, { key: 'log', subject, name })
   return [
     h(
       'div',
@@ -56,10 +59,12 @@ function Service({ status, explanation, setup, isOwn, time, query }: Loaded): Co
       url && h('a', { href: url, target: '_blank', rel: 'noreferrer' }, clipped(url)),
     ),
     findings(status, explanation),
+    isTroubled && log,
     deployment && isOwn && h(TemporaryFiles, { name, cause: `${deployment.etag} ${status.state}` }),
     facts(status, time),
     figures(status, figure('Median latency', duration(status['median-latency-ms'])), delayFigure(status)),
     h(Plots, { title: 'Statistics', history, query, sizes: setup.sizes }),
+    !isTroubled && log,
     deployment && h(Advice, { name, etag: deployment.etag }),
     h(
       'div',
@@ -87,7 +92,6 @@ function Service({ status, explanation, setup, isOwn, time, query }: Loaded): Co
         setup.hosts.length > 0 && card('Host names', hostNames(setup.hosts)),
       ),
     ),
-    h(Log, { subject, name }),
   ]
 }
 

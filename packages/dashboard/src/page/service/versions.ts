@@ -6,6 +6,7 @@ import { badge, card, clipped, moment, notice, scrolling, type Tone, table } fro
 import { NONE } from '../parts/format.ts'
 import { usePolled } from '../state/requests.ts'
 import { type Action, Confirmation } from './confirmation.ts'
+import { describeOutcome } from './describe-outcome.ts'
 
 const VERSIONS_EVERY_MS = 60_000
 const TONES: Record<Deployment['state'] | HistoryEntry['state'], Tone> = {
@@ -45,6 +46,7 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
     const path = `/token-rollback?${query}&to=${encodeURIComponent(entry.etag)}`
     return entry.etag !== etag && button('Roll back', path, `The token gets the parameters of ${version} again.`)
   }
+  const outcome = describeOutcome(deployment)
   return card(
     'Versions',
     h(
@@ -57,11 +59,7 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
           'Waiter replaces all instances. Healthy ones serve until the new ones do.',
         ),
     ),
-    notice(
-      TONES[deployment.state],
-      h('b', null, `Latest deployment: ${deployment.state}`),
-      h('p', null, deployment.reason),
-    ),
+    notice(TONES[deployment.state], h('b', null, outcome.title), h('p', null, outcome.text)),
     done && notice('busy', `Waiter has accepted your request: ${done.label.toLowerCase()}.`),
     problem && notice('warn', problem),
     scrolling(
