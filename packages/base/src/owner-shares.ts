@@ -1,8 +1,9 @@
 /**
- * How owners share a limit. There is one rule: for each owner, the others count only with as much as this owner has.
- * So a lone owner can use the whole limit, and nobody can take another's equal part of it (max-min fairness).
+ * Shares a limit among owners by max-min fairness. An owner can use all that the others leave free, and can get an equal
+ * part of the limit even if the others have filled it. With a limit of 64, Alice can use 54 if Bob holds 10, and 32 if
+ * he holds 50.
  *
- * `orderByShare` applies the rule to things that can be dropped, and `OwnerShares` to work that must run to its end.
+ * `orderByShare` applies this to things that can be dropped, and `OwnerShares` to work that must run to its end.
  */
 
 /**

@@ -28,12 +28,11 @@ export interface Rule {
 export const TOTAL_RULES: readonly Rule[] = [
   {
     name: 'standby',
-    summary:
-      'At least 1, if the last instance would stop and may stay on standby. It gives way when its room is needed.',
+    summary: 'At least 1, if the last instance would stop and may stay on standby. It stops when its room is needed.',
   },
   {
     name: 'new-leader',
-    summary: 'At least the present number, in the first seconds of a leader.',
+    summary: 'At least the present number, in the first seconds after a change of leader.',
     find({ nowMs, settledAtMs, requested }) {
       if (nowMs >= settledAtMs) return undefined
       const reason = 'The leader is new, and stops no instance before the routers have reported.'
@@ -44,7 +43,7 @@ export const TOTAL_RULES: readonly Rule[] = [
     // This rule stands above `share`, so that no other service takes the room of requests that are still queued.
     name: 'last-requests',
     summary:
-      'At least the present number, if all tokens of the service are deleted. It is deleted after its last request.',
+      'At least the present number, if all tokens of the service are deleted. The service ends after its last request.',
     find({ hasOnlyDeletedTokens, requested }) {
       if (!hasOnlyDeletedTokens) return undefined
       return { atLeast: requested, reason: 'Its token was deleted, and it answers the requests that it has.' }
@@ -58,7 +57,7 @@ export const TOTAL_RULES: readonly Rule[] = [
     // This rule stands above `lock`, so that a single instance of another version has ended when the step begins.
     name: 'release-step',
     summary:
-      "No further instance until the version's release step has succeeded, or beside a step of `single-instance`.",
+      "No further instance until the version's release step has succeeded. With `single-instance`, none starts while any step of the token runs.",
   },
   {
     name: 'lock',
@@ -71,7 +70,7 @@ export const TOTAL_RULES: readonly Rule[] = [
   {
     // The policy is not told of this rule, so the weaker rules show whether the service would stay by itself.
     name: 'wakes',
-    summary: 'At least 1 for the serving version, while a token that lists its token in `wakes` is in use.',
+    summary: 'At least 1 for the version that serves, while a token that lists this token in `wakes` is in use.',
     find(facts) {
       const { heldBy, superseded, hasOnlyDeletedTokens } = facts
       if (heldBy === undefined || superseded !== undefined || hasOnlyDeletedTokens) return undefined
@@ -81,7 +80,8 @@ export const TOTAL_RULES: readonly Rule[] = [
   {
     // This rule stands below `lock` and `share`, so that they are asked only about the present number.
     name: 'deleted-token',
-    summary: 'Exactly the present number, if all tokens of the service are deleted. It asks for no further room.',
+    summary:
+      'Exactly the present number, if all tokens of the service are deleted, so that it takes no further room from other services.',
     find({ hasOnlyDeletedTokens, requested }) {
       if (!hasOnlyDeletedTokens) return undefined
       return { atLeast: requested, atMost: requested, reason: 'Its token was deleted, so it gets no further instance.' }
@@ -119,7 +119,8 @@ export const LAST_INSTANCE_RULES: readonly Rule[] = [
   },
   {
     name: 'busy-check',
-    summary: 'At least 1, until the instances say that they are not busy. They are asked if no other rule keeps one.',
+    summary:
+      'At least 1, until the instances say that they are not busy. Waiter asks them only if no other rule keeps one.',
   },
 ]
 
@@ -133,7 +134,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'withdrawn',
     summary:
-      'Exactly 1 for a withdrawn version, so that it can be examined, until the token has moved on. None if its start could repeat a `release` line.',
+      'Exactly 1 for a withdrawn version, so that you can examine it, until you write another version. None if its start could repeat a `release` line.',
     find(facts) {
       const { isWithdrawn, superseded } = facts
       if (!isWithdrawn || superseded === undefined || superseded.isOutOfUse) return undefined
@@ -145,12 +146,13 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'superseded',
     summary:
-      'A superseded version keeps at least 1 while it is used. Then it gets at most what its requests need, and 1 as the fallback. It starts only for a request.',
+      'A superseded version keeps at least 1 while it is used or its fallback period lasts. After a minute without new requests, it shrinks to what its open ones need. Only a request restarts it.',
     find: boundSuperseded,
   },
   {
     name: 'unknown-version',
-    summary: 'In the first seconds of a leader, a service without instances starts only for a request or an update.',
+    summary:
+      'In the first seconds after a change of leader, a service without instances starts only for a request or an update.',
     find(facts) {
       const { nowMs, settledAtMs, requested, superseded, takeoverSize } = facts
       const isWanted = requested > 0 || takeoverSize > 0 || isAskedFor(facts)
@@ -162,7 +164,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'failing-starts',
     summary:
-      'While further instances fail to start: at most the healthy ones, and one more if the load needs it, or `min-instances`.',
+      'While further instances fail to start, at most the healthy ones, plus one if the load needs more. If `min-instances` is higher, that is the limit.',
     find(facts) {
       if (!facts.hasFailingStarts) return undefined
       const atMost = limitFailingStarts(facts.spec, facts).maxInstances
@@ -180,7 +182,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'rollback',
     summary:
-      'At least its former size, for a while after another version has taken over, unless that version has stopped or is the fallback now.',
+      'The old version keeps all its instances for a minute after a takeover, in case the new one is withdrawn. That ends early if the new one stops, or no request can fall back to the old one.',
     find({ hold, nowMs, superseded }) {
       if (nowMs >= hold.untilMs || superseded?.isOutlived) return undefined
       return { atLeast: hold.size, untilMs: hold.untilMs, reason: 'The version keeps its size in case of a rollback.' }
@@ -212,7 +214,8 @@ export const POLICY_RULES: readonly Rule[] = [
   },
   {
     name: 'unknown-tokens',
-    summary: 'The same for a service that runs or is asked for, until the leader knows its tokens.',
+    summary:
+      'At least `min-instances`, and at least 1, for a service that runs or has a request, until the leader has read its tokens and knows whether it scales to zero.',
     isEvident: true,
     find(facts) {
       if (facts.scalesToZero !== undefined || !(isRunning(facts) || isAskedFor(facts))) return undefined
@@ -241,7 +244,8 @@ export const POLICY_RULES: readonly Rule[] = [
   },
   {
     name: 'expected-request',
-    summary: 'At least 1 after a start was asked for, until the request arrives or is overdue.',
+    summary:
+      'At least 1 after a router has asked for a start, or a release step has succeeded, until the expected request arrives or is overdue.',
     find({ nowMs, expectsRequestUntilMs: untilMs }) {
       if (nowMs >= untilMs) return undefined
       return { atLeast: 1, untilMs, reason: 'One instance stays for a request that is expected soon.' }
@@ -270,7 +274,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'useful-instances',
     summary:
-      'With `adaptive`: at most 16, or twice those that have begun to start if that is more. With `auto-tune`, requests that Waiter holds back get more only in steps that add answers.',
+      'With `adaptive`, at most 16, or twice the instances that have begun to start if that is more. With `auto-tune`, an overloaded service grows in steps for as long as they raise its throughput.',
     find: ({ growthLimit }) => growthLimit && { atMost: growthLimit.atMost, reason: GROWTH_REASONS[growthLimit.cause] },
   },
 ]
