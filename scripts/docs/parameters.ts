@@ -72,7 +72,8 @@ export function renderParameters(): string {
     [main, ...groups].flat(),
     'scripts/docs/key-groups.ts',
   )
-  const needed = `Every service needs ${working.filter(isNeeded).map(code).join(', ')}. \`waiter deploy\` chooses them for you, and
+  const required = new Intl.ListFormat('en-GB').format(working.filter(isNeeded).map(code))
+  const needed = `A service needs ${required}, but with \`image\` it may omit \`cmd\`. \`waiter deploy\` chooses them for you, and
 [sets some further keys](deploy.md#the-file-waiter-appyaml), such as a higher \`concurrency-level\`.\n`
   return [
     INTRODUCTION,
