@@ -2,9 +2,12 @@
 import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
 import { Backoff } from '../src/capacity/backoff.ts'
-import { limitByHosts } from '../src/capacity/growth-limit.ts'
+import { limitByHosts, TunedGrowth } from '../src/capacity/growth-limit.ts'
+import { InstanceTrials } from '../src/capacity/instance-trials.ts'
+import { Level } from '../src/capacity/level.ts'
+import { Limiter } from '../src/capacity/limiter.ts'
 import { StepAudit } from '../src/capacity/step-audit.ts'
-import { answered, NONE, repeat, seenOf, workOf } from './observations.ts'
+import { answered, calmRoute, feed, NONE, repeat, seenOf, workOf } from './observations.ts'
 import { SPEC } from './simulate.ts'
 import { DATABASE, ONE_WORKER, run, type State, within } from './world.ts'
 
@@ -60,6 +63,17 @@ t.test('H10 requests that a limit holds back justify no instance', async t => {
   t.strictSame(capacity.growthLimit, { atMost: 1, cause: 'more-slots' })
   t.equal(capacity.narrow(SPEC).maxInstances, 1)
   t.equal(capacity.narrow({ ...SPEC, minInstances: 3 }).maxInstances, 3, "the service's minimum still holds")
+})
+
+t.test('H10 requests that wait for the level get instances, although their route is a suspect', async t => {
+  const level = new Level()
+  level.learn(10, 0, true)
+  const work = answered(3, 1.3, { inFlight: 40, waiting: 50 })
+  const routes = [feed(calmRoute(), 1, work)]
+  const [limiter, seen] = [Limiter.forSuspects(routes), seenOf({ routes: [work], healthy: 4 })]
+  limiter.observe(routes, seen, false)
+  const learned = { level, limiter, trials: new InstanceTrials(limiter, level) }
+  t.strictSame(new TunedGrowth().limit(seen, learned, routes, 0), { atMost: 6, cause: 'more-slots' })
 })
 
 t.test('H10 there is no trial without a queue, or while the instances keep pace', async t => {

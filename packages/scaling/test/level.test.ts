@@ -1,6 +1,7 @@
 /** How a level is learned, tested and forgotten. */
 import { type RouteWork, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
+import { BlockedWorkers } from '../src/capacity/blocked-workers.ts'
 import { Level } from '../src/capacity/level.ts'
 import { Refusals } from '../src/capacity/refusals.ts'
 import { RouteHistory } from '../src/capacity/route-history.ts'
@@ -135,15 +136,38 @@ t.test('H12 a check of refusals does not pass in a pause, in which nothing is se
   t.strictSame([...new Set(found)], [undefined])
 })
 
-t.test('H11 the level falls if long requests take all workers, so that a quick route loses clients', async t => {
-  for (const [polls, expected] of [
-    [4, 4],
-    [0, 12],
+t.test('H12 a check passes if long requests hold all its slots, and most requests were refused before', async t => {
+  const refusals = new Refusals()
+  const found: (number | undefined)[] = []
+  let now = 0
+  const pass = (work: RouteWork) => {
+    now += TICK
+    found.push(refusals.observe(seenOf({ routes: [work] }), 250, now))
+  }
+  pass(workOf({ inFlight: 2, sends: 2, crowdAtSends: 1 }))
+  const refused = workOf({ inFlight: 2, sends: 2, refusals: 2, crowdAtSends: 4, crowdAtRefusals: 4 })
+  while (refusals.check === undefined && now < 5) pass(refused)
+  repeat(3, () => pass(workOf({ inFlight: 2, waiting: 20 })))
+  t.strictSame([...new Set(found)], [undefined, 2])
+})
+
+t.test('H11 long requests have taken all workers if their instance is stuck while others answer', async t => {
+  for (const [name, changes, expected] of [
+    ['a stuck instance', {}, 3],
+    ['no long requests', { polls: 0 }, undefined],
+    ['no instance answers', { answers: 0 }, undefined],
+    ['the instance gets further requests', { isDraining: false }, undefined],
+    ['the instance works off its queue', { drained: 5 }, undefined],
   ] as const) {
-    const level = levelOf(12)
-    const pages = feed(feed(new RouteHistory(workOf()), 5, answered(4, 0.05)), TICK, answered(4, 0.05, { dropped: 1 }))
-    level.observe(seenOf({ healthy: 2, fullest: 12 }), [pages, new RouteHistory(workOf({ inFlight: polls }))], false, 1)
-    t.equal(level.value, expected, `${polls} long requests`)
+    const { polls = 6, answers = 2, isDraining = true, drained = 0 } = changes
+    const routes = [
+      feed(new RouteHistory(workOf()), 2, answered(answers, 0.1, { dropped: 2 })),
+      new RouteHistory(workOf({ inFlight: polls })),
+    ]
+    const [workers, found] = [new BlockedWorkers(), [] as (number | undefined)[]]
+    for (let now = 0; now < 5; now += TICK)
+      found.push(workers.observe(seenOf({ healthy: 2, fullest: 60 - drained * now }), routes, isDraining, now))
+    t.equal(found.find(Boolean), expected, name)
   }
 })
 

@@ -3,6 +3,7 @@ import { type RouteWork, ServiceCapacity, slotsOfInstance } from '@waiter/scalin
 import t from 'tap'
 import { Opening } from '../src/capacity/opening.ts'
 import { Sample } from '../src/capacity/sample.ts'
+import { Stall } from '../src/capacity/stall.ts'
 import { Steering } from '../src/capacity/steering.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { within } from './world.ts'
@@ -125,6 +126,23 @@ t.test('H7 the limit falls while clients leave silent instances, and answers end
   pass(capacity, 0.5, answered(1, 0.1, { waiting: 50 }))
   t.equal(capacity.finding.isStalled, undefined)
   within(t, capacity.slots, [4, NONE], 'after the answers')
+})
+
+t.test('H7 a stall ends with useful answers, even if more requests than its limit get slots', async t => {
+  const routes = [calmRoute()]
+  const stall = new Stall(routes)
+  const verdicts = Array.from({ length: 20 }, () => {
+    feed(routes[0]!, TICK, answered(10, 0.2))
+    return stall.observe(routes, new Sample().add(routes, TICK), 4)
+  })
+  t.equal(verdicts.find(Boolean), 'over')
+})
+
+t.test('H7 after a stall, the limit opens at half of what the usual load needs at the new latency', async t => {
+  const capacity = pass(warm(), 3, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
+  t.equal(capacity.slots, 1)
+  for (let tick = 0; tick < 20 && capacity.slots === 1; tick++) pass(capacity, TICK, answered(1, 1, { inFlight: 1 }))
+  within(t, capacity.slots, [25, 60], 'slots')
 })
 
 t.test('H7 a stall also ends if requests end with errors, and no client leaves for 15 s', async t => {

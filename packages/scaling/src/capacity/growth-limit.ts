@@ -10,7 +10,7 @@ import { Rate } from './rate.ts'
 import type { RouteHistory } from './route-history.ts'
 import { StepAudit } from './step-audit.ts'
 import { sumOf, totalOf } from './sums.ts'
-import { FITTING_LEVEL_MAX, HEADROOM, MOMENT_SECONDS, NONE } from './tuning.ts'
+import { HEADROOM, isFittingLevel, MOMENT_SECONDS, NONE } from './tuning.ts'
 
 /** Why a service gets no more than a certain number of instances now. */
 export const GROWTH_REASONS = {
@@ -64,12 +64,12 @@ export class TunedGrowth {
    * @param others the requests that the limiter does not hold back
    */
   limit(seen: Observation, learned: Learned, routes: readonly RouteHistory[], others: number): GrowthLimit | undefined {
-    const { healthy, requested, held, filledCores, concurrencyLevel } = seen
+    const { healthy, requested, held, filledCores } = seen
     this.#count(seen)
     const byAnswers = this.#audit.observe(seen)
     if (healthy === 0) {
       // One large instance may turn out to be enough for any queue. But the longer a start takes, the more a second step costs.
-      const forStart = Math.max(FITTING_LEVEL_MAX / concurrencyLevel, 2 ** (1 + this.#coldSeconds / MOMENT_SECONDS))
+      const forStart = isFittingLevel(seen) ? NONE : 2 ** (1 + this.#coldSeconds / MOMENT_SECONDS)
       return { atMost: Math.max(requested, Math.min(FIRST_INSTANCES_MAX, Math.floor(forStart))), cause: 'first-start' }
     }
     if (filledCores > 0) {
@@ -123,11 +123,16 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   const { isCold, isOpening } = limiter
   const hasFailed = trials.finding?.hasHelped === false
   const hasSuspects = limiter.routes.some(route => route.isSuspect)
-  if (isCold && !hasSuspects && concurrencyLevel <= FITTING_LEVEL_MAX) return undefined
+  if (isCold && !hasSuspects && isFittingLevel(seen)) return undefined
   const isHolding = limiter.isHolding || hasSuspects || (waiting > 0 && (isCold || !isOpening))
   if (!isHolding && !hasFailed && trials.wanted === undefined) return undefined
-  const needed = admittedBy(limiter, seen) / concurrencyLevel + others / Math.min(level.value, concurrencyLevel)
-  const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed))
+  const slots = Math.min(level.value, concurrencyLevel)
+  // Requests that wait for the level never reach an open limit. Without further instances, neither would be tested again.
+  const isAtLevel = isOpening && !limiter.isHolding
+  const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + others / slots
+  // A backlog that the limit has released may fill one large instance for a moment.
+  const margin = requested === 1 && !isFittingLevel(seen) ? HEADROOM : 1
+  const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed / margin))
   if (trials.trial !== undefined) return { atMost, cause: 'step' }
   return { atMost, cause: limiter.stall ? 'stall' : hasFailed ? 'no-gain' : isOpening ? 'more-slots' : 'step' }
 }

@@ -7,6 +7,7 @@ import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
 import { Rate } from './rate.ts'
 import type { Sample } from './sample.ts'
+import type { Stall } from './stall.ts'
 import type { Steering } from './steering.ts'
 import { sumOf, totalOf, workOf } from './sums.ts'
 import { Trial, type TrialVerdict } from './trial.ts'
@@ -41,7 +42,7 @@ export class InstanceTrials {
     const { routes, steering, stall, completed, last } = limiter
     this.#left.add(totalOf(routes, 'left'), seen.seconds, 1)
     if (steering === undefined) this.#abandon(seen.healthy)
-    if (stall !== undefined) this.#addSpares(seen, stall.seconds, now)
+    if (stall !== undefined) this.#addSpares(seen, stall, now)
     const verdict = this.trial?.observe(seen, limiter)
     if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, now)
     if (verdict !== undefined || this.trial !== undefined || steering === undefined || steering.isExperiment) return
@@ -66,11 +67,11 @@ export class InstanceTrials {
    * Most stalls are a pause of a dependency, and end by themselves. But if no route answers, other requests may have
    * taken all workers. A verdict from before the stall no longer holds.
    */
-  #addSpares({ healthy, requested, outstanding, routes }: Observation, stalledSeconds: number, now: number): void {
+  #addSpares({ healthy, requested, outstanding, routes }: Observation, stall: Stall, now: number): void {
     const [spares, limited] = [this.#spares, this.#limiter.routes]
     const isFree = (name: string): boolean => !limited.some(({ work }) => work.route === name)
     if (routes.some(work => work.quickestSeconds < SILENCE_SECONDS && isFree(work.route))) spares.answeredAt = now
-    if (stalledSeconds < 2 * MOMENT_SECONDS) return
+    if (stall.seconds < 2 * MOMENT_SECONDS || stall.isEnding) return
     this.#pauses.dueAt = 0
     this.finding = undefined
     const dueAt = Math.max(spares.pauses.dueAt, spares.answeredAt + MOMENT_SECONDS)

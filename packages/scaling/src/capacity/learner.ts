@@ -1,5 +1,6 @@
 /** What `auto-tune` knows about one service. The package's README explains how the parts work together. */
 import type { CapacityFinding } from '@waiter/services'
+import { BlockedWorkers } from './blocked-workers.ts'
 import { describeFinding, type Learned } from './describe-finding.ts'
 import { type GrowthLimit, TunedGrowth } from './growth-limit.ts'
 import { InstanceTrials } from './instance-trials.ts'
@@ -9,7 +10,7 @@ import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
 import { RouteHistory } from './route-history.ts'
 import { totalOf } from './sums.ts'
-import { FEW, HEADROOM, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+import { FEW, HEADROOM, isFittingLevel, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** The limit on the routes that are remembered, and the time for which an idle one is. */
 export const REMEMBERED_ROUTES_MAX = 128
@@ -45,6 +46,7 @@ export class Learner {
   readonly level: Level = new Level()
   readonly #routes = new Map<string, RouteHistory>()
   readonly #refusals = new Refusals()
+  readonly #workers = new BlockedWorkers()
   readonly #growth = new TunedGrowth()
   #limiter: Limiter | undefined
   #trials: InstanceTrials | undefined
@@ -138,6 +140,9 @@ export class Learner {
     }
     const accepted = this.#refusals.observe(seen, Math.min(this.#slotsEach, this.#limiter?.limit ?? NONE), now)
     if (accepted !== undefined) level.learnCeiling(accepted, now)
+    const borne = isFittingLevel(seen) ? undefined : this.#workers.observe(seen, routes, this.#isDraining(seen), now)
+    if (borne !== undefined && (borne < level.value || !level.isRefused))
+      level.learnCeiling(Math.min(borne, level.value), now)
     level.observe(seen, routes, this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0), now)
   }
 

@@ -3,8 +3,8 @@ import { Backoff } from './backoff.ts'
 import type { Observation } from './observation.ts'
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { sumOf, totalOf } from './sums.ts'
-import { FEW, FITTING_LEVEL_MAX, HEADROOM, MANY, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+import { sumOf } from './sums.ts'
+import { FEW, HEADROOM, MANY, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** A level is forgotten when one instance has been enough for so long. `workers` then keeps it through a short sleep. */
 const KEPT_SECONDS = 600
@@ -36,7 +36,6 @@ export class Level {
   #answers = 0
   #strayRefusals = 0
   #usedAt = 0
-  #blockedAt: number = -NONE
 
   get learned(): LearnedLevel | undefined {
     const [{ value: level, isUnsure }, accepted] = [this, this.#accepted]
@@ -87,7 +86,6 @@ export class Level {
     const { healthy, waiting, outstanding, fullest } = seen
     const isUsed = healthy > 0 && outstanding > this.value
     if (isUsed) this.#usedAt = now
-    this.#watchWorkers(routes, fullest, now)
     const isRefuted = this.#countStrayRefusals(routes, fullest, seen.seconds) > MANY
     const test = this.#test
     const isRefusing = fullest > this.value && routes.some(({ work }) => work.refusals > 0)
@@ -111,18 +109,6 @@ export class Level {
     const refusals = isCalm ? sumOf(routes, ({ work }) => (work.answers > 0 ? work.refusals : 0)) : 0
     this.#strayRefusals = this.#strayRefusals * Math.exp(-seconds / MEMORY_SECONDS) + refusals
     return this.#strayRefusals
-  }
-
-  /** If a quick route loses a few clients beside long requests, those have taken all workers of one instance. */
-  #watchWorkers(routes: readonly RouteHistory[], fullest: number, now: number): void {
-    if (this.value === 1 || this.value > FITTING_LEVEL_MAX || now < this.#blockedAt + MEMORY_SECONDS) return
-    const isBlocked = ({ work, answers, arrivals, baseSeconds }: RouteHistory): boolean =>
-      work.dropped > 0 && baseSeconds < 1 && 2 * answers.perSecond > arrivals.perSecond
-    const longRoutes = routes.filter(route => route.baseSeconds > MEMORY_SECONDS / 2)
-    const long = totalOf(longRoutes, 'inFlight')
-    if (long < 2 || fullest < Math.min(this.value, long) || !routes.some(isBlocked)) return
-    this.#blockedAt = now
-    this.learnCeiling(Math.min(long, Math.ceil(this.value / SLOW)), now)
   }
 
   #review(routes: readonly RouteHistory[], isUsed: boolean, now: number): void {

@@ -11,9 +11,9 @@ import { type Circumstances, DIP_SHARE, Steering } from './steering.ts'
 import { longestBaseOf, sumOf, totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
 import {
   FEW,
-  FITTING_LEVEL_MAX,
   HARMLESS_SECONDS,
   HEADROOM,
+  isFittingLevel,
   MEMORY_SECONDS,
   MOMENT_SECONDS,
   NONE,
@@ -147,11 +147,11 @@ export class Limiter {
   }
 
   /** A limit without evidence keeps neither new instances of a fitting level idle, nor requests out because of streams. */
-  #makeRoom({ healthy, concurrencyLevel }: Observation): void {
-    const [before, streams] = [this.#before, totalOf(this.routes, 'streams')]
+  #makeRoom(seen: Observation): void {
+    const [{ healthy, concurrencyLevel }, before, streams] = [seen, this.#before, totalOf(this.routes, 'streams')]
     this.#before = { healthy, streams }
     if (this.isCold) this.limit += Math.max(0, streams - before.streams)
-    if (this.isOpening && !this.#hasQueued && concurrencyLevel <= FITTING_LEVEL_MAX)
+    if (this.isOpening && !this.#hasQueued && isFittingLevel(seen))
       this.limit += concurrencyLevel * Math.max(0, healthy - before.healthy)
   }
 
@@ -204,7 +204,9 @@ export class Limiter {
       else if (route.losses.hasQuickAnswers || route.isMixed) route.mix()
       route.losses.forget()
     }
-    this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams)) + streams)
+    // A dependency may stay slow after a pause, and each round of answers then takes long.
+    const usual = sumOf(routes, route => route.usualThroughput) * stall.sample.latency || 0
+    this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams), usual / SLOW) + streams)
   }
 
   /** A silence that no client leaves raises the limit, so that no limit can sustain one. It does so ever more slowly. */

@@ -3,7 +3,7 @@ import { clamp } from '../policies/decision.ts'
 import { Backoff } from './backoff.ts'
 import type { Observation, RouteWork } from './observation.ts'
 import { sumOf } from './sums.ts'
-import { FEW, MANY, MEMORY_SECONDS, SILENCE_SECONDS } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, MOMENT_SECONDS, SILENCE_SECONDS } from './tuning.ts'
 
 /** A full instance refuses at this share of its highest count or more. The `limited-user` of `healthy` stays below. */
 const FULL_SHARE = 0.9
@@ -95,12 +95,14 @@ export class Refusals {
     check.sends += sends
     // A check in which hardly any refusal was to be expected proves nothing yet, as in a pause of a dependency.
     const isTelling = check.share * check.sends >= 2
-    if (now < check.beganAt + (isTelling ? CHECK_SECONDS : MEMORY_SECONDS)) return undefined
+    // Long requests may hold all slots of an instance that refused most requests, so that none can be sent.
+    const isBlocked = check.share > 1 / 2 && check.sends === 0 && now > check.beganAt + MOMENT_SECONDS
+    if (!isBlocked && now < check.beganAt + (isTelling ? CHECK_SECONDS : MEMORY_SECONDS)) return undefined
     this.check = undefined
     this.#refused = { count: 0, crowd: 0, fullest: 0 }
     this.#sent = { count: 0, crowd: 0 }
     this.#byRoute.clear()
-    if (FEW * check.refusals < check.share * check.sends) return check.slots
+    if (isBlocked || FEW * check.refusals < check.share * check.sends) return check.slots
     this.#pauses.postpone(now)
     return undefined
   }

@@ -5,7 +5,7 @@
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { sumOf, totalOf } from './sums.ts'
-import { FEW, HEADROOM, IMPATIENT_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
+import { FEW, HEADROOM, IMPATIENT_SECONDS, MEMORY_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
 
 /** The share of quick requests is measured for this long. Later, the limit of `faults` leaves too few to count. */
 const COUNTED_SECONDS = 3
@@ -40,10 +40,16 @@ export class Stall {
     return this.#stuck * Math.max(0, Math.min(1, 2 - sends / quick))
   }
 
+  /** True if a short stall has just had an answer, and may be over with the next one. */
+  get isEnding(): boolean {
+    return this.sample.answers > 0 && this.sample.seconds < IMPATIENT_SECONDS && this.seconds < MEMORY_SECONDS
+  }
+
   /** @param limit the limit that is in force */
   observe(routes: readonly RouteHistory[], report: Sample, limit: number): StallVerdict | undefined {
     const inFlight = totalOf(routes, 'inFlight')
-    const isDraining = inFlight > HEADROOM * limit + FEW
+    // If the limit is given as slots, requests may get those of other routes. Their number then never falls to it.
+    const isDraining = inFlight > HEADROOM * limit + FEW && totalOf(routes, 'sends') === 0
     this.#count(routes, report, isDraining)
     // Requests may also end with errors, which are no answers.
     const isMoving = this.#lastDrop.sends > FEW || inFlight + totalOf(routes, 'waiting') === 0

@@ -20,9 +20,14 @@ export const IMPATIENT_SECONDS = 3
 export const HARMLESS_SECONDS = 0.25
 /** Averages and verdicts last about this long, which bridges the gaps in the overload of `shrinking-database`. */
 export const MEMORY_SECONDS = 10
-/** An owner who sets `concurrency-level` this low has chosen it to fit, as in `tuned`. Its growth is held back less. */
-export const FITTING_LEVEL_MAX = 64
+/** An owner who sets `concurrency-level` this low has chosen it to fit, as in `tuned`. */
+const FITTING_LEVEL_MAX = 64
 /** Routers count a client as dropped only if it leaves within this time. */
 export const PATIENCE_SECONDS_MAX = 15
 
 export const NONE: number = Number.POSITIVE_INFINITY
+
+/** Returns true if one instance will not turn out to be enough for any queue, so that growth is held back less. */
+export function isFittingLevel({ concurrencyLevel }: { readonly concurrencyLevel: number }): boolean {
+  return concurrencyLevel <= FITTING_LEVEL_MAX
+}
