@@ -17,7 +17,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
   'Requests to services': {
     WTR_QUEUE_TIMEOUT:
       '503. No instance had a free slot in time. If none runs, `waiter ping TOKEN` says why. If all are busy, raise `concurrency-level` or `max-instances`.',
-    WTR_GRPC_DEADLINE: 'gRPC status 4. The deadline of a gRPC call passed while it waited for a free slot.',
+    WTR_GRPC_DEADLINE:
+      '504, which is gRPC status 4. The deadline of a gRPC call passed while it waited for a free slot.',
     WTR_CONNECT_FAILED: '502. Instances refused the connection.',
     WTR_CONNECT_TIMEOUT: '502. Instances did not accept the connection in time.',
     WTR_BACKEND_FAILED: '502. The instance broke the connection, or its response breaks the rules of HTTP.',
