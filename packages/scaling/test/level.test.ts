@@ -63,6 +63,30 @@ t.test('H11 the pauses between failed tests double, and there is no test under a
   t.strictSame(fill(levelOf(4), 4, 60, true), [])
 })
 
+t.test('H11 a test that has passed is undone if clients leave an instance with more requests', async t => {
+  for (const [fullest, dropped, expected] of [
+    [16, 2, 8],
+    [16, 0, 16],
+    [8, 2, 16],
+  ] as const) {
+    const level = levelOf(4)
+    fill(level, 16, 60)
+    const route = feed(new RouteHistory(workOf()), 1, answered(10, 0.1, { dropped }))
+    level.observe(seenOf({ routes: [route.work], healthy: 4, fullest }), [route], false, 60)
+    t.equal(level.value, expected, `${dropped} clients leave, and an instance has ${fullest}`)
+  }
+})
+
+t.test('H11 an unsure level is at least 4, and outlasts a calm moment', async t => {
+  const [level, route] = [levelOf(1, true), new RouteHistory(workOf())]
+  let now = 0
+  repeat(60, () => {
+    now += TICK
+    level.observe(seenOf({ routes: [answered(2, 0.1)], healthy: 3 }), [feed(route, TICK, answered(2, 0.1))], false, now)
+  })
+  t.strictSame(level.learned, { level: 4, isUnsure: true })
+})
+
 t.test('H11 a level goes when one instance has been enough for 10 minutes', async t => {
   for (const [outstanding, now, expected] of [
     [4, 590, 4],

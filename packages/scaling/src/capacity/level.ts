@@ -26,9 +26,11 @@ export interface LearnedLevel {
 export class Level {
   /** It is infinite if instances have shown no limit. */
   value: number = NONE
-  /** True if the service may have recovered by itself. The level then goes unless a test confirms it. */
+  /** True if the service may have recovered by itself. The level then starts no instance until a test confirms it. */
   isUnsure = false
   #accepted: number = NONE
+  /** The level before the last test that has passed. */
+  #untested: number = NONE
   #test: { readonly before: Sample; readonly troubled: readonly RouteHistory[] } | undefined
   #sample = new Sample()
   #pauses = new Backoff(0)
@@ -59,7 +61,9 @@ export class Level {
   }
 
   learn(value: number, now: number, isUnsure = false): void {
-    this.value = Math.max(1, Math.round(Math.min(value, this.#accepted)))
+    // The few requests of a calm moment say nothing about an instance.
+    this.value = Math.max(1, Math.round(Math.min(isUnsure ? Math.max(FEW, value) : value, this.#accepted)))
+    this.#untested = NONE
     this.isUnsure = isUnsure
     this.#test = undefined
     this.#sample = new Sample()
@@ -84,6 +88,9 @@ export class Level {
   observe(seen: Observation, routes: readonly RouteHistory[], isLimited: boolean, now: number): void {
     if (this.value === NONE) return
     const { healthy, waiting, outstanding, fullest } = seen
+    // A queue inside one instance hides among the answers of the others, so a test may have passed wrongly.
+    if (fullest > HEADROOM * this.#untested && routes.some(route => route.isLosing && !route.isSilent))
+      this.learn(this.#untested, now)
     const isUsed = healthy > 0 && outstanding > this.value
     if (isUsed) this.#usedAt = now
     const isRefuted = this.#countStrayRefusals(routes, fullest, seen.seconds) > MANY
@@ -117,7 +124,6 @@ export class Level {
     this.#answers += sample.answers
     const isDue = now >= this.#pauses.dueAt && (!this.isRefused || this.#answers > CEILING_ANSWERS)
     if (this.#test !== undefined) this.#endTest(this.#hasPassed(sample, this.#test.before) ? 'passed' : 'failed', now)
-    else if (this.isUnsure && !isUsed) this.learn(NONE, now)
     else if (isUsed && isDue) this.#test = { before: sample, troubled: routes.filter(isTroubled) }
   }
 
@@ -135,6 +141,7 @@ export class Level {
     this.#sample = new Sample()
     if (this.#test === undefined) return
     if (result === 'passed') {
+      this.#untested = this.value
       this.value = this.slots
       if (this.value > this.#accepted) this.#accepted = NONE
       this.#pauses.reset()
