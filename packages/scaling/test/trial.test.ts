@@ -8,11 +8,11 @@ import { Trial, type TrialVerdict } from '../src/capacity/trial.ts'
 import { answered, feed, repeat, seenOf, TICK, workOf } from './observations.ts'
 
 /** One instance has given 10 answers a second, and now there are four. Returns a function that lets time pass. */
-function begin(): (seconds: number, work: RouteWork) => TrialVerdict | undefined {
+function begin(best = 1): (seconds: number, work: RouteWork) => TrialVerdict | undefined {
   const route = feed(new RouteHistory(workOf()), 10, answered(1, 0.5))
   const [limiter, before] = [Limiter.forHeld([route], 5), new Sample()]
   repeat(2, () => before.add([route], TICK))
-  const trial = new Trial({ from: 1, to: 4, each: 5, others: 0, before, best: 1 })
+  const trial = new Trial({ from: 1, to: 4, each: 5, others: 0, before, best })
   let verdict = trial.observe(seenOf({ routes: [route.work], healthy: 4 }), limiter)
   return (seconds, work) => {
     repeat(seconds, () => {
@@ -38,4 +38,21 @@ t.test('H9 the verdict follows the gain, and is unsure if something else may hav
     ['the same answers', answered(1, 2, { waiting: 50 }), { hasHelped: false, useful: 1 }],
   ]
   for (const [name, work, verdict] of rows) t.match(begin()(15, work), verdict, name)
+})
+
+t.test('H9 one burst of answers is no yardstick for a trial', async t => {
+  t.match(begin(10)(15, answered(4, 0.5, { waiting: 50 })), { hasHelped: true })
+  t.match(
+    begin(3.9)(15, answered(4, 0.5, { waiting: 50 })),
+    { hasHelped: false },
+    'a higher rate that may be real counts',
+  )
+})
+
+t.test('H9 if answers come in bursts, each instance gets at least 4 requests', async t => {
+  const plan = { from: 1, to: 4, each: 1, others: 0, before: new Sample() }
+  t.strictSame(
+    [1, 10].map(best => new Trial({ ...plan, best }).level),
+    [1, 4],
+  )
 })

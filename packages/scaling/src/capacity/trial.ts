@@ -36,6 +36,8 @@ export class Trial {
   filledCores = 0
   each: number
   throughputBefore: number
+  /** True if answers come in bursts, as when a few long requests block many quick ones. Then only a long mean counts. */
+  readonly #isBursty: boolean
   #before: { readonly sample: Sample; readonly factor: number }
   /** What the old instances give while the new ones start, and what all of them give afterwards. */
   readonly #whileStarting = new Sample()
@@ -50,9 +52,10 @@ export class Trial {
 
   constructor(plan: TrialPlan) {
     this.plan = plan
-    this.each = plan.each
+    this.#isBursty = plan.before.isScattered || plan.before.isLasting || plan.best > FEW
+    this.each = this.#atLeast(plan.each)
     this.throughputBefore = plan.before.throughput
-    this.#before = { sample: plan.before, factor: Math.max(1, plan.best) }
+    this.#before = { sample: plan.before, factor: this.#isBursty ? 1 : Math.max(1, plan.best) }
     this.#served = plan.from
     this.#expected = plan.from
   }
@@ -89,16 +92,24 @@ export class Trial {
     return this.#judge(sample, healthy, limiter)
   }
 
+  /** One long request would block an instance that has only one or two slots. */
+  #atLeast(each: number): number {
+    return Math.max(this.#isBursty ? FEW : 1, each)
+  }
+
   /** The first answers of a flood are too few, so the best that the old instances give until the new ones come counts. */
   #measureOld({ completed, steering, limit, routes }: Limiter, seconds: number, isLast: boolean): void {
     const whole = this.#whileStarting.add(routes, seconds)
-    for (const sample of [completed, isLast && whole.count >= MANY / 2 ? whole : undefined]) {
+    for (const sample of [
+      this.#isBursty ? undefined : completed,
+      isLast && whole.count >= MANY / 2 ? whole : undefined,
+    ]) {
       if (sample === undefined) continue
       this.throughputBefore = Math.max(this.throughputBefore, sample.throughput)
       if (sample.work > this.#workBefore) this.#before = { sample, factor: 1 }
     }
     if (completed !== undefined && steering?.isFull)
-      this.each = Math.max(1, Math.min(limit, Math.sqrt(HEADROOM) * steering.knee) / this.plan.from)
+      this.each = this.#atLeast(Math.min(limit, Math.sqrt(HEADROOM) * steering.knee) / this.plan.from)
   }
 
   /** Instances that warm up look like a queue. So each keeps its requests, unless the answers of all become fewer. */
