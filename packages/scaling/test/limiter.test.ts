@@ -1,7 +1,9 @@
 /** How a limit begins, opens, steers and ends, on single observations. */
 import { type RouteWork, ServiceCapacity, slotsOfInstance } from '@waiter/scaling'
 import t from 'tap'
+import { Limiter } from '../src/capacity/limiter.ts'
 import { Opening } from '../src/capacity/opening.ts'
+import { RouteHistory } from '../src/capacity/route-history.ts'
 import { Sample } from '../src/capacity/sample.ts'
 import { Stall } from '../src/capacity/stall.ts'
 import { Steering } from '../src/capacity/steering.ts'
@@ -75,8 +77,20 @@ t.test('H4 the evidence of a queue is longer latency without more throughput, or
   ]
   for (const [name, work, expected] of rows) {
     const { sample, routes } = sampleOf(work)
-    const verdict = new Opening('suspicion', { work: 11, slowdown: 1, inFlight: 10 }).judge(sample, routes, true)
+    const verdict = new Opening('queue', { work: 11, slowdown: 1, inFlight: 10 }).judge(sample, routes, false)
     t.equal(typeof verdict === 'string' ? verdict : undefined, expected, name)
+  }
+})
+
+t.test('H4 a route that loses clients without more load gets 4 s before a verdict', async t => {
+  for (const [arrivals, range] of [
+    [10, [4, 5]],
+    [40, [1, 1]],
+  ] as const) {
+    const opening = new Opening('suspicion', { work: 11, slowdown: 1, inFlight: 10 })
+    const { sample, routes } = sampleOf(answered(2, 2, { dropped: 3, arrivals }))
+    const verdicts = Array.from({ length: 6 }, () => opening.judge(sample, routes, true))
+    within(t, 1 + verdicts.findIndex(verdict => typeof verdict === 'string'), range, `${arrivals} arrivals`)
   }
 })
 
@@ -98,6 +112,45 @@ t.test('H5 a queue that is no overload counts only if latency follows the limit 
   const slow = steerFrom(answered(10, 1), false)
   const verdicts = [answered(6, 1), answered(12, 1)].map(work => slow.judge(work, false))
   t.ok(verdicts.includes('no-queue'), `a slow dependency gives ${verdicts}`)
+})
+
+t.test('H5 a queue of streams is confirmed when it comes back, after a dip has ended it', async t => {
+  const streams = (latency: number, inFlight: number) => answered(1, latency, { inFlight, streams: 24 })
+  const route = feed(new RouteHistory(workOf()), 20, streams(0.01, 24))
+  const take = (work: RouteWork) => {
+    const sample = new Sample()
+    feed(route, 1, work)
+    repeat(1, () => sample.add([route], TICK))
+    return sample
+  }
+  const steering = new Steering({ cause: take(streams(1, 34)), floor: 24, isOverload: false, isBaseKnown: true })
+  const states = [streams(1, 34), streams(0.01, 24), streams(1, 34)].map(work => {
+    steering.judge(take(work), [route], { wasHolding: true, isCpuFull: false, isStarting: false })
+    return steering.isExperiment
+  })
+  t.strictSame(states, [true, true, false])
+})
+
+t.test('H5 an experiment ends even if its dip never takes effect', async t => {
+  const rows = [
+    { name: 'prompt answers', work: answered(10, 0.1, { inFlight: 500 }), isQueue: false },
+    { name: 'only answers from before the dip', work: answered(10, 30, { inFlight: 500 }), isQueue: true },
+    { name: 'clients leave', work: answered(10, 1, { inFlight: 500, dropped: 2 }), isQueue: true },
+  ]
+  for (const { name, work, isQueue } of rows) {
+    const route = calmRoute()
+    const limiter = Limiter.forHeld([route], 300)
+    const tick = (next: RouteWork) => limiter.observe([feed(route, TICK, next)], seenOf({ routes: [next] }), false)
+    for (let step = 0; step < 100 && limiter.steering === undefined; step++) tick(answered(20, 0.3 * 1.08 ** step))
+    const { steering } = limiter
+    t.ok(steering?.isExperiment, `${name}: it begins`)
+    for (let step = 0; step < 100 && limiter.steering?.isExperiment; step++) tick(work)
+    t.strictSame(
+      [limiter.isOpening, limiter.steering?.isExperiment],
+      isQueue ? [false, false] : [true, undefined],
+      name,
+    )
+  }
 })
 
 t.test('H6 a new limit is given up if it costs throughput, but only in its first 1.5 s', async t => {

@@ -64,6 +64,19 @@ t.test('H4 the latency of an excused route becomes its base', async t => {
   t.ok(feed(route, 2, answered(10, 5)).isSuspect, 'a later queue is still found')
 })
 
+t.test('H4 a route that keeps losing clients is tested again after pauses that grow', async t => {
+  const losing = answered(1, 2, { dropped: 1 })
+  const route = feed(new RouteHistory(workOf()), 5, losing)
+  const pauses = Array.from({ length: 5 }, () => {
+    route.excuse(1)
+    let seconds = 0
+    do feed(route, 1, losing)
+    while (++seconds < 400 && !route.isSuspect)
+    return Math.round(seconds / 10) * 10
+  })
+  t.strictSame(pauses, [10, 40, 160, 300, 300])
+})
+
 t.test('H1 a base that was taken in a bad time falls at once', async t => {
   const route = feed(calmRoute(), 1, answered(10, 1))
   route.excuse(10)

@@ -46,9 +46,8 @@ export class InstanceTrials {
     const verdict = this.trial?.observe(seen, limiter)
     if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, now)
     if (verdict !== undefined || this.trial !== undefined || steering === undefined || steering.isExperiment) return
-    // A deep queue behind the router takes long to drain, and its clients are leaving meanwhile.
-    const isLosing = this.#left.perSecond > 1 || routes.some(route => route.isLosing)
-    if (last !== undefined && limiter.unmeasuredSeconds > MOMENT_SECONDS && isLosing) this.#begin(last, seen, now)
+    // A deep queue behind the router takes too long to drain.
+    if (last !== undefined && limiter.unmeasuredSeconds > MOMENT_SECONDS) this.#begin(last, seen, now)
     if (completed === undefined) return
     this.#raiseLevel(steering, completed, seen, now)
     if (this.#isDue(steering, completed)) this.#begin(completed, seen, now)

@@ -115,6 +115,7 @@ export class Limiter {
     else if (report.answers === 0) this.#watchSilence(inFlight)
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     this.#isFresh ||= this.isOpening || hasDrained
+    if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
     if (this.#isFresh) this.#measure(report, inFlight, { isCpuFull: filledCores > 0, isStarting: requested > healthy })
     // Streams that have had their answer do not queue, and must not keep all other requests out.
     const streams = totalOf(this.routes, 'streams')
@@ -222,6 +223,17 @@ export class Limiter {
     const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const [now, factor] = [Math.max(limit, inFlight), isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW]
     this.#change(Math.min(factor * now, now + FEW + MOMENT_SECONDS * usual))
+  }
+
+  /** An experiment whose dip gives no sample must end too. Only a deep queue still answers requests from before the dip. */
+  #watchExperiment(steering: Steering, report: Sample, inFlight: number): void {
+    if (this.unmeasuredSeconds <= MOMENT_SECONDS + SLOW * steering.cause.latency) return
+    const isDeep = report.latency > this.unmeasuredSeconds && !report.isLasting
+    if (isDeep || this.routes.some(route => route.isLosing)) steering.confirm()
+    else if (report.answers > 0) {
+      for (const route of this.routes) route.tolerate()
+      this.#open(SLOW * Math.max(inFlight, this.limit))
+    }
   }
 
   #measure(report: Sample, inFlight: number, circumstances: Omit<Circumstances, 'wasHolding'>): void {

@@ -4,7 +4,10 @@ import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
 import { FEW, MANY, MEMORY_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
 
-/** A route that was slow without a queue may lose clients for this long before it is tested again, as `slow-calls` does. */
+/**
+ * A route that was slow without a queue may lose clients for up to this long before it is tested again, as `slow-calls`
+ * does. The first pauses are shorter, because one verdict about `early-heads` may be wrong.
+ */
 const EXCUSED_SECONDS = 300
 /** In a stall, answered requests take less than this share of the time. They take more in the long tails of `healthy`. */
 const ANSWERED_SHARE = 0.1
@@ -17,6 +20,7 @@ export class Losses {
   /** The clients that have lately left, less a share of the answers. */
   #lost = 0
   #excusedSeconds = 0
+  #nextExcuseSeconds: number = MEMORY_SECONDS
   #givenUpSeconds = 0
   readonly #answered = new Rate()
   readonly #busy = new Rate()
@@ -57,7 +61,10 @@ export class Losses {
 
   /** Ends a suspicion, because the clients do not leave a queue. */
   excuse(): void {
-    if (this.isLosing) this.#excusedSeconds = EXCUSED_SECONDS
+    if (this.isLosing) {
+      this.#excusedSeconds = this.#nextExcuseSeconds
+      this.#nextExcuseSeconds = Math.min(EXCUSED_SECONDS, FEW * this.#nextExcuseSeconds)
+    }
     this.#lost = 0
   }
 

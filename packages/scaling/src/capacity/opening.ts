@@ -1,7 +1,7 @@
 /** Raises a limit for which there is no evidence yet, until it holds nothing back or a queue shows itself (rules H3 and H4). */
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
+import { totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
 import { FEW, HARMLESS_SECONDS, HEADROOM, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
@@ -16,6 +16,8 @@ const ERROR_MAX = 0.3
 const FLOOD_FACTOR = 15
 /** The dependencies of `healthy` catch up with their arrivals after a pause or a slowdown within so many latencies. */
 const CATCH_UP_LATENCIES = 1.5
+/** A dependency of `healthy` that becomes slow looks like a queue for this long. Routes whose load has grown by the factor do not wait for that. */
+const GRACE = { seconds: 4, loadFactor: 1.5 }
 
 /**
  * `overload` is a queue that cannot wait for an experiment, and `queue` is one that can. `no-queue` and `harmless` end
@@ -30,10 +32,7 @@ export type Origin = 'cold-start' | 'queue' | 'suspicion'
 export type Reference = Pick<Sample, 'work' | 'slowdown' | 'inFlight'>
 
 /** How a sample differs from the one before it. A strike is a sample that looks like a queue. */
-type Signs = Record<
-  'hasRisen' | 'hasHurt' | 'isSlow' | 'isLosing' | 'isLengthening' | 'isStrike' | 'isLossInQueue',
-  boolean
->
+type Signs = Record<'hasRisen' | 'isSlow' | 'isLosing' | 'isLengthening' | 'isStrike' | 'isLossInQueue', boolean>
 
 type Routes = readonly RouteHistory[]
 
@@ -50,9 +49,8 @@ export class Opening {
   #best = NO_REFERENCE
   /** Everything since the first slow sample, which itself may hold the moment at which a dependency became slow. */
   #since: Sample | undefined
-  /** For how long the samples have kept looking like a queue after the first that did. */
-  #strikeSeconds: number | undefined
   #steadySamples = 0
+  #seconds = 0
   /** The work when the suspicion began. */
   readonly #firstWork: number
 
@@ -96,15 +94,16 @@ export class Opening {
     const { slowdown, latency, seconds } = sample
     const [before, { hasHeld }] = [this.#before, this]
     const signs = this.#readSigns(sample, routes)
-    this.#strikeSeconds = signs.isStrike ? (this.#strikeSeconds ?? -seconds) + seconds : undefined
     this.#before = [sample]
+    this.#seconds += seconds
     if (sample.work >= PACE * this.#best.work) this.#best = sample
     this.roundSeconds = signs.isLengthening
       ? Math.min(latency, HEADROOM * this.roundSeconds!)
       : Math.min(latency, signs.isSlow ? NONE : seconds)
     this.hasHeld ||= totalOf(routes, 'waiting') > 0
     if (signs.isSlow && !signs.hasRisen && isFlood(sample, routes)) return 'overload'
-    if (signs.isLossInQueue || (signs.isStrike && this.#isSure(sample, routes, signs, hasHeld)))
+    const isQueue = signs.isLossInQueue || (signs.isStrike && this.#isSure(sample, routes, signs, hasHeld))
+    if (isQueue && !this.#isInGrace(routes))
       return (isHolding && this.origin !== 'suspicion') || this.#isOverloaded(sample, routes) ? 'overload' : 'queue'
     if (this.#since === undefined || slowdown < SLOW) this.#since = new Sample()
     if (!isHolding) return this.#judgeUnlimited(sample, routes, before.at(-1)!, signs)
@@ -148,8 +147,7 @@ export class Opening {
       first.inFlight > 0 &&
       sample.latency > 1 &&
       !routes.every(route => route.losses.isExcused)
-    const hasHurt = isPushed && work < PACE * workBefore
-    return { hasRisen, hasHurt, isSlow, isLosing, isLengthening, isStrike, isLossInQueue }
+    return { hasRisen, isSlow, isLosing, isLengthening, isStrike, isLossInQueue }
   }
 
   /** Routes that have settled at a higher latency are merely slow, unless their own load has brought them there. */
@@ -166,8 +164,8 @@ export class Opening {
     return ++this.#steadySamples > 1 && sample.error < ERROR_MAX ? 'queue' : 1
   }
 
-  /** Throughput that has fallen by itself may be about to recover, so such strikes must last for a round of answers. */
-  #isSure(sample: Sample, routes: Routes, { isLosing, hasHurt }: Signs, hasHeld: boolean): boolean {
+  /** Returns true if a strike is more than a short wait or a chance. */
+  #isSure(sample: Sample, routes: Routes, { isLosing }: Signs, hasHeld: boolean): boolean {
     if (isLosing) return true
     const isFirstLook = this.isCold && !sample.isScattered
     if (sample.waitSeconds < HARMLESS_SECONDS / (isFirstLook ? OPENING_FACTORS.quick : 1)) return false
@@ -175,9 +173,13 @@ export class Opening {
     const isYoung = sample.latency > MOMENT_SECONDS && !routes.some(route => route.isSlow && route.hasFirmBase)
     if (isYoung && !isBehind(sample, routes)) return false
     const mayBeVague = sample.isLasting || (isFirstLook && hasHeld) || isBehind(sample, routes)
-    if (sample.error > ERROR_MAX && (sample.isScattered || !mayBeVague)) return false
-    if (this.isCold || hasHurt || this.#strikeSeconds! > Math.min(1, sample.latency)) return true
-    return sample.work > PACE * usualWorkOf(routes)
+    return !(sample.error > ERROR_MAX && (sample.isScattered || !mayBeVague))
+  }
+
+  #isInGrace(routes: Routes): boolean {
+    if (this.origin !== 'suspicion' || this.#seconds >= GRACE.seconds) return false
+    const offered = workOf(routes, route => route.arrivals.perSecond)
+    return routes.some(route => route.hasFirmBase) && offered < GRACE.loadFactor * usualWorkOf(routes)
   }
 
   #isOverloaded(sample: Sample, routes: Routes): boolean {

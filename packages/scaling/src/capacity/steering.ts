@@ -85,6 +85,11 @@ export class Steering {
     return this.#experiment !== undefined
   }
 
+  /** Ends the experiment, because the queue is beyond doubt. */
+  confirm(): void {
+    this.#experiment = undefined
+  }
+
   /** Further instances may have moved the knee by this factor. */
   expect(factor: number): void {
     this.#belief.expect(factor)
@@ -138,7 +143,7 @@ export class Steering {
     const verdict = experiment.judge(sample, this.isFull)
     if (verdict === undefined) return sample.inFlight * (experiment.isRiseDue ? SLOW : DIP_SHARE)
     if (verdict !== 'queue') return verdict
-    this.#experiment = undefined
+    this.confirm()
     return DIP_SHARE * sample.inFlight
   }
 
@@ -166,8 +171,8 @@ export class Steering {
     if (isCut && waitSeconds > PACE * before.waitSeconds && sample.dropped === 0) return 'no-queue'
     this.knee = inFlight / crowding
     this.isFull = waitSeconds > HARMLESS_SECONDS || crowding > HEADROOM
+    if (this.isFull && this.isProven) this.confirm()
     this.isProven ||= this.isFull
-    if (this.isFull && before !== undefined) this.#experiment = undefined
     if (this.isFull) return Math.max(DIP_SHARE * inFlight, this.knee)
     return wasHolding ? surgeFrom(inFlight) : undefined
   }
