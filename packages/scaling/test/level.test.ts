@@ -64,27 +64,32 @@ t.test('H11 the pauses between failed tests double, and there is no test under a
 })
 
 t.test('H11 a test that has passed is undone if clients leave an instance with more requests', async t => {
-  for (const [fullest, dropped, expected] of [
-    [16, 2, 8],
-    [16, 0, 16],
-    [8, 2, 16],
+  for (const [fullest, dropped, now, expected] of [
+    [16, 2, 20, 8],
+    [16, 0, 20, 16],
+    [8, 2, 20, 16],
+    [16, 2, 60, 16],
   ] as const) {
     const level = levelOf(4)
-    fill(level, 16, 60)
+    fill(level, 16, 20)
     const route = feed(new RouteHistory(workOf()), 1, answered(10, 0.1, { dropped }))
-    level.observe(seenOf({ routes: [route.work], healthy: 4, fullest }), [route], false, 60)
-    t.equal(level.value, expected, `${dropped} clients leave, and an instance has ${fullest}`)
+    level.observe(seenOf({ routes: [route.work], healthy: 4, fullest }), [route], false, now)
+    t.equal(level.value, expected, `${dropped} clients leave at ${now} s, and an instance has ${fullest}`)
   }
 })
 
-t.test('H11 an unsure level is at least 4, and outlasts a calm moment', async t => {
+t.test('H11 an unsure level is at least 4, and outlasts a calm moment but not 30 s', async t => {
   const [level, route] = [levelOf(1, true), new RouteHistory(workOf())]
   let now = 0
-  repeat(60, () => {
+  const calm = answered(2, 0.1)
+  const tick = () => {
     now += TICK
-    level.observe(seenOf({ routes: [answered(2, 0.1)], healthy: 3 }), [feed(route, TICK, answered(2, 0.1))], false, now)
-  })
+    level.observe(seenOf({ routes: [calm], healthy: 3 }), [feed(route, TICK, calm)], false, now)
+  }
+  repeat(25, tick)
   t.strictSame(level.learned, { level: 4, isUnsure: true })
+  repeat(10, tick)
+  t.equal(level.learned, undefined)
 })
 
 t.test('H11 a level goes when one instance has been enough for 10 minutes', async t => {

@@ -135,6 +135,7 @@ t.test('H5 an experiment ends even if its dip never takes effect', async t => {
   const rows = [
     { name: 'prompt answers', work: answered(10, 0.1, { inFlight: 500 }), isQueue: false },
     { name: 'only answers from before the dip', work: answered(10, 30, { inFlight: 500 }), isQueue: true },
+    { name: 'a silence', work: workOf({ inFlight: 500 }), isQueue: false },
     { name: 'clients leave', work: answered(10, 1, { inFlight: 500, dropped: 2 }), isQueue: true },
   ]
   for (const { name, work, isQueue } of rows) {

@@ -75,6 +75,8 @@ t.test('H4 a route that keeps losing clients is tested again after pauses that g
     return Math.round(seconds / 10) * 10
   })
   t.strictSame(pauses, [10, 40, 160, 300, 300])
+  feed(feed(route, 310, answered(1, 2)), 5, losing).excuse(1)
+  t.ok(feed(route, 15, losing).isSuspect, 'after a calm time, they begin anew')
 })
 
 t.test('H1 a base that was taken in a bad time falls at once', async t => {

@@ -182,7 +182,7 @@ export class Learner {
     return Limiter.forSuspects(suspects)
   }
 
-  /** Several instances may be what has ended the queue. They stay until tests of a level show whether they are needed. */
+  /** Several instances may be what has ended the queue. An unsure level keeps requests spread over them, until tests show more. */
   #endLimit({ steering, last }: Limiter, { trial, wanted, finding }: InstanceTrials, seen: Observation): void {
     const hasSpread =
       this.#lopsided.count >= FEW - 1 || wanted !== undefined || (steering?.isProven && finding === undefined)

@@ -8,6 +8,8 @@ import { FEW, HEADROOM, MANY, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.
 
 /** A level is forgotten when one instance has been enough for so long. `workers` then keeps it through a short sleep. */
 const KEPT_SECONDS = 600
+/** An unsure level, and the doubt about a test that has passed, last this long. A queue of `early-heads` shows sooner. */
+const DOUBT_SECONDS = 30
 /** A test beyond what an instance accepts costs `refusals` a few requests, so one is made only after so many answers. */
 const CEILING_ANSWERS = 10_000
 /** A test fails if requests take longer by this factor. With a larger one, the level of `workers` would creep up. */
@@ -26,11 +28,11 @@ export interface LearnedLevel {
 export class Level {
   /** It is infinite if instances have shown no limit. */
   value: number = NONE
-  /** True if the service may have recovered by itself. The level then starts no instance until a test confirms it. */
+  /** True if the service may have recovered by itself. The level then soon goes, unless a test of twice the level fails. */
   isUnsure = false
   #accepted: number = NONE
-  /** The level before the last test that has passed. */
-  #untested: number = NONE
+  /** The level before the last test that has passed, and when that was. */
+  #passed: { readonly from: number; readonly at: number } | undefined
   #test: { readonly before: Sample; readonly troubled: readonly RouteHistory[] } | undefined
   #sample = new Sample()
   #pauses = new Backoff(0)
@@ -63,7 +65,7 @@ export class Level {
   learn(value: number, now: number, isUnsure = false): void {
     // The few requests of a calm moment say nothing about an instance.
     this.value = Math.max(1, Math.round(Math.min(isUnsure ? Math.max(FEW, value) : value, this.#accepted)))
-    this.#untested = NONE
+    this.#passed = undefined
     this.isUnsure = isUnsure
     this.#test = undefined
     this.#sample = new Sample()
@@ -88,9 +90,7 @@ export class Level {
   observe(seen: Observation, routes: readonly RouteHistory[], isLimited: boolean, now: number): void {
     if (this.value === NONE) return
     const { healthy, waiting, outstanding, fullest } = seen
-    // A queue inside one instance hides among the answers of the others, so a test may have passed wrongly.
-    if (fullest > HEADROOM * this.#untested && routes.some(route => route.isLosing && !route.isSilent))
-      this.learn(this.#untested, now)
+    this.#undoTest(routes, fullest, now)
     const isUsed = healthy > 0 && outstanding > this.value
     if (isUsed) this.#usedAt = now
     const isRefuted = this.#countStrayRefusals(routes, fullest, seen.seconds) > MANY
@@ -99,13 +99,24 @@ export class Level {
     if (test !== undefined && isRefusing) this.#accepted = Math.min(this.#accepted, fullest)
     const hurts = (route: RouteHistory): boolean =>
       (route.work.refusals > 0 && fullest >= this.value) || (isTroubled(route) && !test?.troubled.includes(route))
-    if (isRefuted || now > this.#usedAt + KEPT_SECONDS || this.value >= seen.concurrencyLevel)
+    if (
+      isRefuted ||
+      now > this.#usedAt + (this.isUnsure ? DOUBT_SECONDS : KEPT_SECONDS) ||
+      this.value >= seen.concurrencyLevel
+    )
       this.recall({ level: NONE }, now)
     // A silence may be a pause of a dependency, so it confirms nothing.
     else if (isLimited || healthy === 0 || (test !== undefined && routes.some(hurts)))
       this.#endTest(routes.some(route => route.isSilent) ? 'void' : 'failed', now)
     else if (isComplete(this.#sample.add(routes, seen.seconds), waiting > 0, this.isUnsure))
       this.#review(routes, isUsed, now)
+  }
+
+  /** A queue inside one instance hides among the answers of the others, so a test may have passed wrongly. */
+  #undoTest(routes: readonly RouteHistory[], fullest: number, now: number): void {
+    const passed = this.#passed
+    if (passed === undefined || now > passed.at + DOUBT_SECONDS || fullest <= HEADROOM * passed.from) return
+    if (routes.some(route => route.isLosing && !route.isSilent && !route.losses.isExcused)) this.learn(passed.from, now)
   }
 
   /** A rate limit may have passed for a full instance. It goes on refusing requests while no instance is full. */
@@ -141,7 +152,7 @@ export class Level {
     this.#sample = new Sample()
     if (this.#test === undefined) return
     if (result === 'passed') {
-      this.#untested = this.value
+      this.#passed = { from: this.value, at: now }
       this.value = this.slots
       if (this.value > this.#accepted) this.#accepted = NONE
       this.#pauses.reset()

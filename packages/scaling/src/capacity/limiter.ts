@@ -230,7 +230,7 @@ export class Limiter {
     if (this.unmeasuredSeconds <= MOMENT_SECONDS + SLOW * steering.cause.latency) return
     const isDeep = report.latency > this.unmeasuredSeconds && !report.isLasting
     if (isDeep || this.routes.some(route => route.isLosing)) steering.confirm()
-    else if (report.answers > 0) {
+    else if (report.answers > 0 || this.#silentSeconds > MOMENT_SECONDS) {
       for (const route of this.routes) route.tolerate()
       this.#open(SLOW * Math.max(inFlight, this.limit))
     }

@@ -62,6 +62,7 @@ export class Losses {
   /** Ends a suspicion, because the clients do not leave a queue. */
   excuse(): void {
     if (this.isLosing) {
+      if (this.#excusedSeconds < -EXCUSED_SECONDS) this.#nextExcuseSeconds = MEMORY_SECONDS
       this.#excusedSeconds = this.#nextExcuseSeconds
       this.#nextExcuseSeconds = Math.min(EXCUSED_SECONDS, FEW * this.#nextExcuseSeconds)
     }

@@ -97,7 +97,7 @@ export class Trial {
     return Math.max(this.#isBursty ? FEW : 1, each)
   }
 
-  /** The first answers of a flood are too few, so the best that the old instances give until the new ones come counts. */
+  /** The first answers of a flood are too few, so what the old instances give until the new ones come counts if it is more. */
   #measureOld({ completed, steering, limit, routes }: Limiter, seconds: number, isLast: boolean): void {
     const whole = this.#whileStarting.add(routes, seconds)
     for (const sample of [
