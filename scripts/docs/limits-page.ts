@@ -5,7 +5,7 @@ import { renderTable } from './markdown-table.ts'
 const INTRODUCTION = `# Limits
 
 How much Waiter accepts and keeps, and what happens beyond that. A limit is fixed unless the last column says where to change it.
-Its value is then the default.
+If that column names a setting, the column "value" shows the default of the setting.
 An error answer names the limit. Time-outs of requests are in [time-outs.md](time-outs.md), and the ranges of service parameters in
 [parameters.md](parameters.md#values-of-parameters). Each owner has [a share](sharing.md#each-owners-share) of a limit that is marked _shared_.
 
