@@ -34,6 +34,7 @@ t.test('U9 an administrator starts the service of the owner, unless a stranger w
     ['a token that was given to her', 'carol', write(created, ['bob', { owner: 'carol' }], closed), 'bob'],
     ['an editor whom the owner has named', 'carol', write(['bob', { editor: 'eve' }], ['eve', { cmd: 'x' }]), 'bob'],
     ['a former editor', 'carol', write(created, ['eve', { env: { BASH_ENV: 'x' } }]), 'eve'],
+    ['her sidecar', 'carol', write(created, ['eve', { 'pod-template': { spec: { containers: [] } } }]), 'eve'],
     ['a giver who stays as editor', 'carol', write(created, ['bob', gift], ['bob', { cmd: 'x' }]), 'bob'],
     ['the same, beyond the history', 'carol', write(['bob', gift], ['bob', { cmd: 'x' }]), 'bob'],
     [

@@ -3,7 +3,7 @@ import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import { writesOf } from '../versions/former-versions.ts'
 import type { Entitlements } from './entitlements.ts'
-import { WHAT_RUNS } from './env-access.ts'
+import { WHAT_PODS_RUN, WHAT_RUNS } from './env-access.ts'
 
 interface StarterContext {
   readonly requester: string
@@ -24,7 +24,8 @@ export function chooseStarter(record: TokenRecord, context: StarterContext): str
   const isTrusted = (one: string): boolean => one === owner || one === name || entitlements.mayAdminister(one)
   const isEditorTrusted = listAuthors(writes, ['editor']).every(isTrusted)
   // Anybody can write a token and give it away, so being its owner does not mean having agreed to its command or editor.
-  const stranger = listAuthors(writes, WHAT_RUNS).find(one => !isTrusted(one) && !(one === editor && isEditorTrusted))
+  const authors = listAuthors(writes, [...WHAT_RUNS, ...WHAT_PODS_RUN])
+  const stranger = authors.find(one => !isTrusted(one) && !(one === editor && isEditorTrusted))
   const starter = stranger ?? owner
   return starter === name ? undefined : starter
 }

@@ -21,7 +21,7 @@ const POD_CREDENTIALS = ['config-maps', 'pod-template', 'secrets', 'service-acco
  * The parameters that change what a pod runs or on which Kubernetes node. Setting one to an empty value also counts as
  * a change, because that replaces the token's value.
  */
-const WHAT_PODS_RUN = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
+export const WHAT_PODS_RUN: readonly string[] = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
 
 /** A token or service that contributes to a request's description. */
 export interface DescriptionSource {
