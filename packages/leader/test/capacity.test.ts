@@ -214,7 +214,10 @@ t.test('a full route is limited while a healthy one is not, and the limit goes w
   await w.load(5_000)
   t.strictSame([pages.answers, pages.waiting], [50 * pages.count, 0])
   w.clients.count = 5
-  await w.load(30_000)
+  await w.load(15_000)
+  t.strictSame(w.front.routeOrders.get(id)?.limitedRoutes ?? [], [])
+  // An unsure level follows. A test doubles it after 10 s, and it then goes unused for 30 s (rule H11).
+  await w.load(45_000)
   t.strictSame([w.front.routeOrders.get(id), w.slots()], [undefined, 500])
 })
 
