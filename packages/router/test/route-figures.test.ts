@@ -17,6 +17,9 @@ const answerAfter = (seconds: number) => ({
   answers: 1,
   logSeconds: Math.log(seconds + 0.01),
   quickestSeconds: seconds,
+  ...(seconds < 0.03
+    ? { instants: 1, instantLogSeconds: Math.log(seconds + 0.01) }
+    : { quickestOtherSeconds: seconds }),
 })
 
 function begin(t: Test, orders?: RouteOrders, changes: object = {}): World {

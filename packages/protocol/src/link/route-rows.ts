@@ -10,6 +10,9 @@ export interface RouteNews {
   answers: number
   logSeconds: number
   quickestSeconds: number
+  instants: number
+  instantLogSeconds: number
+  quickestOtherSeconds: number
   dropped: number
   left: number
   refusals: number
@@ -45,6 +48,9 @@ export function createRouteNews(): RouteNews {
     answers: 0,
     logSeconds: 0,
     quickestSeconds: Number.POSITIVE_INFINITY,
+    instants: 0,
+    instantLogSeconds: 0,
+    quickestOtherSeconds: Number.POSITIVE_INFINITY,
     dropped: 0,
     left: 0,
     refusals: 0,
@@ -60,6 +66,9 @@ export function addRouteNews(sum: RouteNews, news: Readonly<RouteNews>): void {
   sum.answers += news.answers
   sum.logSeconds += news.logSeconds
   sum.quickestSeconds = Math.min(sum.quickestSeconds, news.quickestSeconds)
+  sum.instants += news.instants
+  sum.instantLogSeconds += news.instantLogSeconds
+  sum.quickestOtherSeconds = Math.min(sum.quickestOtherSeconds, news.quickestOtherSeconds)
   sum.dropped += news.dropped
   sum.left += news.left
   sum.refusals += news.refusals

@@ -7,6 +7,8 @@ import type { RouteMeter } from './route-meter.ts'
 const LAG_FACTOR = 4
 /** This is added before the logarithm, so that differences among very quick answers count little. */
 const LATENCY_FLOOR_SECONDS = 0.01
+/** Quicker answers are also counted by themselves, because they would hide a queue of the others. */
+const INSTANT_SECONDS = 0.03
 /** A client that leaves an instance sooner has changed its mind, or has waited in the router. A later one ends a long poll. */
 const DROPPED_MS_MIN = 500
 const DROPPED_MS_MAX = 15_000
@@ -84,9 +86,14 @@ export class RouteTicket {
       news.crowdAtRefusals += this.#crowd
     } else if (status < 500) {
       const seconds = Math.max(0, nowMs - this.#sentAtMs - LAG_FACTOR * this.#office.lagMs) / 1_000
+      const logSeconds = Math.log(seconds + LATENCY_FLOOR_SECONDS)
       news.answers += 1
-      news.logSeconds += Math.log(seconds + LATENCY_FLOOR_SECONDS)
+      news.logSeconds += logSeconds
       if (seconds < news.quickestSeconds) news.quickestSeconds = seconds
+      if (seconds < INSTANT_SECONDS) {
+        news.instants += 1
+        news.instantLogSeconds += logSeconds
+      } else if (seconds < news.quickestOtherSeconds) news.quickestOtherSeconds = seconds
       this.#isStreaming = this.#isStream && this.#instanceId !== undefined
       if (this.#isStreaming) this.#meter.streams += 1
     }

@@ -244,6 +244,9 @@ export interface RouteLoad {
   crowdAtSends: number;
   crowdAtRefusals: number;
   streams: number;
+  instants: number;
+  instantLogSeconds: number;
+  quickestOtherSeconds: number;
 }
 
 /** See `OutcomeRow` (packages/protocol). */
@@ -2449,6 +2452,9 @@ function createBaseRouteLoad(): RouteLoad {
     crowdAtSends: 0,
     crowdAtRefusals: 0,
     streams: 0,
+    instants: 0,
+    instantLogSeconds: 0,
+    quickestOtherSeconds: 0,
   };
 }
 
@@ -2498,6 +2504,15 @@ export const RouteLoad: MessageFns<RouteLoad> = {
     }
     if (message.streams !== 0) {
       writer.uint32(120).uint32(message.streams);
+    }
+    if (message.instants !== 0) {
+      writer.uint32(128).uint64(message.instants);
+    }
+    if (message.instantLogSeconds !== 0) {
+      writer.uint32(137).double(message.instantLogSeconds);
+    }
+    if (message.quickestOtherSeconds !== 0) {
+      writer.uint32(145).double(message.quickestOtherSeconds);
     }
     return writer;
   },
@@ -2633,6 +2648,30 @@ export const RouteLoad: MessageFns<RouteLoad> = {
             }
 
             message.streams = reader.uint32();
+            continue;
+          }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.instants = longToNumber(reader.uint64());
+            continue;
+          }
+          case 17: {
+            if (tag !== 137) {
+              break;
+            }
+
+            message.instantLogSeconds = reader.double();
+            continue;
+          }
+          case 18: {
+            if (tag !== 145) {
+              break;
+            }
+
+            message.quickestOtherSeconds = reader.double();
             continue;
           }
         }
