@@ -165,6 +165,20 @@ t.test('a new version begins with the level that the one before it has shown', a
   t.ok(each < LEVEL && each >= before / 2 && each <= 2 * before, `${each} slots for each instance, after ${before}`)
 })
 
+t.test('a new version goes on holding back a route whose database has stopped', async t => {
+  const w = await beginWith(t, TUNED, 5)
+  await w.load(10_000)
+  Object.assign(w.clients, { count: 50, answersPerStep: 0, patienceMs: 2_000 })
+  await w.load(6_000)
+  const definition = await update(w, TUNED)
+  for (const { instanceId } of w.scheduler.running(definition.id)) w.scheduler.setState(instanceId, 'healthy')
+  await w.load(1_000)
+  t.match(w.view(definition.id)?.summary.successions, [{ kind: 'ready' }])
+  w.clients = Object.assign(new Clients(w.front, definition, 50), { answersPerStep: 0 })
+  await w.load(5_000)
+  t.ok(w.slots() <= 4, `${w.slots()} slots`)
+})
+
 async function beginWith(t: Test, changes: ServiceDescription, clients: number): Promise<BottleneckWorld> {
   const w = await begin(t, {}, NEW_TOKEN, new BottleneckWorld())
   w.clients = new Clients(w.front, service('app', changes), clients)

@@ -1,8 +1,9 @@
 import { WaiterError } from '@waiter/base'
-import { type LearnedLevel, ServiceCapacity } from '@waiter/scaling'
+import { type Handover, ServiceCapacity } from '@waiter/scaling'
 import { type ServiceDescription, STORE_PREFIXES } from '@waiter/services'
 import { storeUnavailable } from '@waiter/store'
 import t, { type Test } from 'tap'
+import { parseHandover } from '../src/services/stored-handover.ts'
 import { BottleneckWorld, Clients } from './support/bottleneck-world.ts'
 import { service } from './support/leader-world.ts'
 import { app, begin, NEW_TOKEN } from './support/scaling-world.ts'
@@ -24,7 +25,7 @@ class LevelWorld extends BottleneckWorld {
     if (this.failure !== undefined) throw this.failure
   }
 
-  async stored(): Promise<LearnedLevel | undefined> {
+  async stored(): Promise<Handover | undefined> {
     const entry = await this.store.get(KEY)
     return entry && JSON.parse(entry.value)
   }
@@ -44,8 +45,8 @@ async function beginWith(t: Test, record?: string): Promise<LevelWorld> {
 }
 
 /** Lets the test decide what every learner has learned. */
-function dictate(t: Test): { learned?: LearnedLevel | undefined } {
-  const learner: { learned?: LearnedLevel | undefined } = {}
+function dictate(t: Test): { learned?: Handover | undefined } {
+  const learner: { learned?: Handover | undefined } = {}
   t.intercept(ServiceCapacity.prototype, 'learned', { get: () => learner.learned })
   return learner
 }
@@ -90,7 +91,7 @@ t.test('a level is written at once, then only when it changes, and after a pause
   const learner = dictate(t)
   const w = await beginWith(t)
   w.connect(ONE, 5)
-  const after = async (ms: number, learned: LearnedLevel | undefined) => {
+  const after = async (ms: number, learned: Handover | undefined) => {
     learner.learned = learned
     await w.load(ms)
     return [w.writes, await w.stored()]
@@ -133,6 +134,37 @@ t.test('a sleep causes no write, and the record goes with the service', async t 
   t.strictSame([w.count(), w.writes, await w.stored()], [0, 0, { level: 2 }])
   await Promise.all([w.leader.delete(app.id), w.pass(10_000)])
   t.equal(await w.stored(), undefined)
+})
+
+t.test('a new leader goes on with a stall, which is written again only every 30 s', async t => {
+  const w = await beginWith(t)
+  w.connect(ONE, 5)
+  await w.load(10_000)
+  Object.assign(w.clients, { count: 50, answersPerStep: 0, patienceMs: 2_000 })
+  await w.load(15_000)
+  const writes = w.writes
+  await w.load(65_000)
+  t.strictSame([w.writes - writes, w.slots()], [2, 1])
+  t.notMatch(JSON.stringify(await w.stored()), 'report')
+  w.clients.patienceMs = Number.POSITIVE_INFINITY
+  await w.changeLeader()
+  await w.load(5_000)
+  t.equal(w.slots(), 1)
+})
+
+t.test('a stored trouble counts only if it is whole, and at most a minute old', async t => {
+  const route = { key: 1, base: -2, variance: 0.3, inFlight: 5, throughput: 50, leavesOutInstants: false }
+  const trouble = { limit: 1, isStalled: true, hasQueued: true, routes: [route] }
+  const parse = (changes: object, wallMs = MINUTE) =>
+    parseHandover(JSON.stringify({ level: 2, trouble: { ...trouble, ...changes }, writtenAt: 0 }), wallMs)
+  t.strictSame(parse({})?.trouble, trouble)
+  for (const parsed of [
+    parse({}, MINUTE + 1),
+    parse({ limit: 0 }),
+    parse({ routes: [null] }),
+    parse({ routes: [{ ...route, base: null }] }),
+  ])
+    t.strictSame([parsed?.level, parsed?.trouble], [2, undefined])
 })
 
 t.test('a record waits ten minutes for its service', async t => {

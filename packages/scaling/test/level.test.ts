@@ -39,6 +39,10 @@ t.test('H11 a trial that helps teaches the level, and the policy plans with it',
   t.equal(at(20).finding.ceiling, undefined, 'instances help, so there is no bottleneck to report')
 })
 
+t.test('H11 a level is not tested while a limit keeps all instances below it', async t => {
+  for (const seed of [4, 7]) t.equal(run(ONE_WORKER, { seed }).at(20).level, 2, `seed ${seed}`)
+})
+
 t.test('H11 a level doubles for as long as its tests pass', async t => {
   const rows = [
     { from: 4, workers: 4, expected: 4 },
@@ -123,7 +127,7 @@ function refusedAt20(): ServiceCapacity {
 t.test('H11 a new version and a new leader begin with the level', async t => {
   const [old, version, leader] = [refusedAt20(), new ServiceCapacity(), new ServiceCapacity()]
   t.strictSame(old.learned, { level: 20, accepted: 20 })
-  version.inherit(old)
+  version.recall(old.learned!)
   leader.recall(old.learned!)
   for (const next of [version, leader]) {
     next.observe(seenOf({ healthy: 2 }))

@@ -140,7 +140,7 @@ t.test('H5 an experiment ends even if its dip never takes effect', async t => {
   ]
   for (const { name, work, isQueue } of rows) {
     const route = calmRoute()
-    const limiter = Limiter.forHeld([route], 300)
+    const limiter = Limiter.forTrouble({ limit: 300, isStalled: false, hasQueued: false, routes: [] }, [route])
     const tick = (next: RouteWork) => limiter.observe([feed(route, TICK, next)], seenOf({ routes: [next] }), false)
     for (let step = 0; step < 100 && limiter.steering === undefined; step++) tick(answered(20, 0.3 * 1.08 ** step))
     const { steering } = limiter
@@ -215,11 +215,15 @@ t.test('H7 a stall holds back no more quick requests than are stuck on their rou
 
 t.test('H7 a new version and a new leader go on holding a stalled route back', async t => {
   const [version, leader] = [new ServiceCapacity(), new ServiceCapacity()]
-  version.inherit(pass(warm(), 8, STALL))
+  const { learned } = pass(warm(), 8, STALL)
+  version.recall(learned!)
   version.observe(seenOf({ healthy: 0 }))
+  // A new version is healthy before it gets its first request.
+  pass(version, 1)
+  leader.recall(JSON.parse(JSON.stringify(learned)))
   for (const [name, next] of Object.entries({ version, leader })) {
-    repeat(1.5, () => pass(next, TICK, workOf({ inFlight: Math.min(4, next.slots), waiting: 100 })))
-    t.equal(next.slots, 4, name)
+    repeat(5, () => pass(next, TICK, workOf({ inFlight: Math.min(4, next.slots), waiting: 100 })))
+    t.equal(next.slots, 1, name)
   }
 })
 

@@ -9,7 +9,9 @@ export const TICK = 0.1
 export function workOf(changes: Partial<RouteWork> = {}): RouteWork {
   const counts = { inFlight: 0, streams: 0, waiting: 0, arrivals: 0, inFlightSeconds: TICK * (changes.inFlight ?? 0) }
   const ends = { answers: 0, logSeconds: 0, quickestSeconds: NONE, dropped: 0, left: 0 }
-  return { route: '/', ...counts, ...ends, sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0, ...changes }
+  const instants = { instants: 0, instantLogSeconds: 0, quickestOtherSeconds: changes.quickestSeconds ?? NONE }
+  const sends = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0 }
+  return { route: '/', ...counts, ...ends, ...instants, ...sends, ...changes }
 }
 
 /** A tick in which so many requests arrive, and as many are answered after `latency` seconds. */

@@ -10,7 +10,8 @@ import { answered, feed, repeat, seenOf, TICK, workOf } from './observations.ts'
 /** One instance has given 10 answers a second, and now there are four. Returns a function that lets time pass. */
 function begin(best = 1): (seconds: number, work: RouteWork) => TrialVerdict | undefined {
   const route = feed(new RouteHistory(workOf()), 10, answered(1, 0.5))
-  const [limiter, before] = [Limiter.forHeld([route], 5), new Sample()]
+  const limiter = Limiter.forTrouble({ limit: 5, isStalled: false, hasQueued: false, routes: [] }, [route])
+  const before = new Sample()
   repeat(2, () => before.add([route], TICK))
   const trial = new Trial({ from: 1, to: 4, each: 5, others: 0, before, best })
   let verdict = trial.observe(seenOf({ routes: [route.work], healthy: 4 }), limiter)

@@ -136,10 +136,10 @@ const KINDS = {
   schedules: { prefix: 'schedules/', content: 'the last and next calls of schedules', writers: ['routers', 'leader'] },
   /** Service id → `HistoryRecord` of `@waiter/leader`. Leaders of 0.1.0 ignore these keys. */
   scalingHistory: { prefix: 'scaling-history/', content: 'what scaling policies have learnt', writers: ['leader'] },
-  /** Service id → `LearnedLevel` of `@waiter/scaling`. Leaders up to 0.4.0 ignore these keys. */
+  /** Service id → `StoredHandover` of `@waiter/leader`. Leaders up to 0.4.0 ignore these keys. */
   learnedLevels: {
     prefix: 'learned-levels/',
-    content: 'how many requests one instance takes, as `auto-tune` has found',
+    content: 'how many requests one instance takes, as `auto-tune` has found, and a limit that is at work',
     writers: ['leader'],
   },
   /** Node and worker number → `RouterRecord` of `@waiter/leader`. */

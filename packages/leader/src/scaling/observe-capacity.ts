@@ -36,13 +36,15 @@ export function observeCapacity(
   }
   // A router of 0.4.0 obeys no limit on routes, and a learner that remembers several would keep ordering one.
   if (!loads.areRoutesKnown && service.capacity.routeLimit !== undefined) {
-    const earlier = service.capacity
+    const { learned } = service.capacity
     service.capacity = new ServiceCapacity()
-    service.capacity.inherit(earlier)
+    service.capacity.recall({ ...learned, trouble: undefined })
   }
   // Until a new version gets the traffic, the best guess about it is what its predecessor has shown.
-  for (const { predecessor, isPending } of service.successions.values())
-    if (isPending && predecessor?.capacity !== undefined) service.capacity.inherit(predecessor.capacity)
+  for (const succession of service.successions.values()) {
+    const handover = succession.takeHandover()
+    if (isTuned && handover !== undefined) service.capacity.recall(handover)
+  }
   let fullest = 0
   if (isTuned) for (const inUse of loads.inUseByInstance().values()) fullest = Math.max(fullest, inUse)
   service.capacity.observe({

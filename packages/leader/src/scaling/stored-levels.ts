@@ -1,12 +1,12 @@
 import type { RecordWriter, ServiceId } from '@waiter/base'
-import type { LearnedLevel } from '@waiter/scaling'
+import { isAsGood } from '@waiter/scaling'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
+import { parseHandover, TROUBLE_MS_MAX } from '../services/stored-handover.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { hasLearner } from './observe-capacity.ts'
 
 const PREFIX = STORE_PREFIXES.learnedLevels
-const FIELDS = ['level', 'accepted', 'isUnsure'] as const
 /** The pause after a write of one service's level. Each write goes through Raft. */
 const WRITE_PAUSE_MS = 5_000
 const READ_RETRY_MS = 500
@@ -14,8 +14,8 @@ const READ_RETRY_MS = 500
 const UNCLAIMED_MS = 600_000
 
 /**
- * Stores the level that `auto-tune` has learned for each service. Without it, a new leader would take
- * `concurrency-level` for the size of an instance, and stop instances that are needed.
+ * Stores the level that `auto-tune` has learned for each service, and a limit that is at work. Without them, a new leader
+ * would stop instances that are needed, and flood those that are overloaded.
  */
 export class StoredLevels {
   readonly #state: LeaderState
@@ -48,7 +48,7 @@ export class StoredLevels {
     const text = this.#unclaimed.get(service.id)
     if (text === undefined) return
     this.#unclaimed.delete(service.id)
-    service.storedLevel = hasLearner(service) ? parseLevel(text) : undefined
+    service.storedLevel = hasLearner(service) ? parseHandover(text, this.#state.clock.wallMs()) : undefined
     if (service.storedLevel === undefined) this.#write(service.id)
   }
 
@@ -65,10 +65,12 @@ export class StoredLevels {
   follow(service: ManagedService): void {
     const { capacity, storedLevel, scaler } = service
     const learned = capacity?.learned
-    if (FIELDS.every(field => learned?.[field] === storedLevel?.[field])) return
+    const writtenAt = learned?.trouble && this.#state.clock.wallMs()
+    const isRecent = writtenAt === undefined || writtenAt < (storedLevel?.writtenAt ?? 0) + TROUBLE_MS_MAX / 2
+    if (isRecent && isAsGood(storedLevel, learned)) return
     // A new leader has no learner for the service until it knows the tokens, which choose the policy.
     if (!scaler.isChosen && hasLearner(service)) return
-    service.storedLevel = learned
+    service.storedLevel = writtenAt === undefined ? learned : { ...learned, writtenAt }
     this.#write(service.id)
   }
 
@@ -94,21 +96,4 @@ export class StoredLevels {
       .catch(() => this.#busy.set(serviceId, true))
       .then(() => this.#state.later(WRITE_PAUSE_MS, endPause))
   }
-}
-
-/** Parses a record. Returns undefined if it is corrupt. */
-function parseLevel(text: string): LearnedLevel | undefined {
-  try {
-    const { level, accepted, isUnsure } = JSON.parse(text) as Record<keyof LearnedLevel, unknown>
-    if (!isAtLeast(level, 1)) return undefined
-    if (accepted !== undefined && !isAtLeast(accepted, 1)) return undefined
-    // The level becomes a number of slots, so it must be whole.
-    return { level: Math.round(Math.min(level, accepted ?? level)), accepted, isUnsure: isUnsure === true || undefined }
-  } catch {
-    return undefined
-  }
-}
-
-function isAtLeast(value: unknown, least: number): value is number {
-  return typeof value === 'number' && Number.isFinite(value) && value >= least
 }

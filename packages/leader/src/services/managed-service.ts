@@ -11,14 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import {
-  IN_ORDER,
-  isAskedFor,
-  type LearnedLevel,
-  type QueueOrder,
-  type ServiceCapacity,
-  SickInstances,
-} from '@waiter/scaling'
+import { IN_ORDER, isAskedFor, type QueueOrder, type ServiceCapacity, SickInstances } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -46,6 +39,7 @@ import { SharedInstances } from './shared-instances.ts'
 import type { Standby } from './standby.ts'
 import { StartWatch } from './start-watch.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
+import type { StoredHandover } from './stored-handover.ts'
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
 import { forgetEnded, isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
@@ -129,7 +123,7 @@ export class ManagedService {
    * The level that the store has or is about to get. Under a new leader, it applies until there is a `capacity`. Only
    * `StoredLevels` changes it.
    */
-  storedLevel: LearnedLevel | undefined
+  storedLevel: StoredHandover | undefined
   /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */
   standby: Standby | undefined
   readonly decisions: DecisionLog = new DecisionLog()

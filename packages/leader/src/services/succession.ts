@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { SuccessionRequest, SuccessionState } from '@waiter/protocol'
-import { computeSuccessorSize, decideTakeover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
+import { computeSuccessorSize, decideTakeover, type Handover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
 import {
   findCrashLoop,
   isSingleInstance,
@@ -49,6 +49,7 @@ export class Succession {
   #kind: SuccessionState['kind'] = 'pending'
   #reason = 'It is being started.'
   #wanted = 1
+  #isHandoverDue = true
   #startedAtMs: Millis
   #healthySinceMs: Millis | null = null
   #readyAtMs: Millis = 0
@@ -87,6 +88,16 @@ export class Succession {
     this.#reason = 'It has taken over.'
     this.#readyAtMs = readyAtMs
     this.#settledAtMs = settledAtMs
+    this.#isHandoverDue = false
+  }
+
+  /** Returns what the predecessor has learned, until the first call after the takeover. */
+  takeHandover(): Handover | undefined {
+    const [isDue, capacity] = [this.isPending || this.#isHandoverDue, this.predecessor?.capacity]
+    this.#isHandoverDue = this.isPending
+    if (!isDue || capacity === undefined) return undefined
+    // A limit for all requests does not fit a version that gets only some of them.
+    return { ...capacity.learned, ...(this.request.share < 1 && { trouble: undefined }) }
   }
 
   /** Returns how many instances the successor needs now. */

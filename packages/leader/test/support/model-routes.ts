@@ -75,6 +75,7 @@ export class ModelRoutes {
     news.answers += 1
     news.logSeconds += Math.log(ms / 1_000 + LATENCY_OFFSET_SECONDS)
     news.quickestSeconds = Math.min(news.quickestSeconds, ms / 1_000)
+    news.quickestOtherSeconds = news.quickestSeconds
     work.answers += 1
     work.answerMs += ms
     work.answerSquares += ms ** 2

@@ -35,14 +35,18 @@ export class Experiment {
     for (const point of this.#points) point.y -= Math.log(factor)
   }
 
-  /** @param isFull true if the belief about the knee finds a queue in this sample too */
-  judge(sample: Sample, isFull: boolean): ExperimentVerdict | undefined {
+  /**
+   * @param isFull true if the belief about the knee finds a queue in this sample too
+   * @param isOverrun true if the load is such that a rise of the limit would flood the instances
+   */
+  judge(sample: Sample, isFull: boolean, isOverrun = false): ExperimentVerdict | undefined {
     const points = this.#points
     const weight = 1 / ((sample.isScattered ? sample.crowdingError : sample.error) ** 2 + HOST_VARIANCE)
     points.push({ x: Math.log(sample.inFlight), y: Math.log(sample.crowding), weight })
     // Fewer requests in flight have given as many answers, and clients cannot wait for a further sample.
     const isUrgent = sample.isLosing || sample.isTooSlow
-    if (isUrgent && points.length === 1 && sample.work > Math.sqrt(PACE) * this.#cause.work) return 'queue'
+    const hasKeptPace = points.length === 1 && sample.work > Math.sqrt(PACE) * this.#cause.work
+    if (hasKeptPace && (isUrgent || isOverrun)) return 'queue'
     if (isUrgent && isFull) return 'queue'
     if (points.length === 1) return undefined
     const mean = sumOf(points, point => point.weight * point.x) / sumOf(points, point => point.weight)

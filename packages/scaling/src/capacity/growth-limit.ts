@@ -127,8 +127,8 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   const isHolding = limiter.isHolding || hasSuspects || (waiting > 0 && (isCold || !isOpening))
   if (!isHolding && !hasFailed && trials.wanted === undefined) return undefined
   const slots = Math.min(level.value, concurrencyLevel)
-  // Requests that wait for the level never reach an open limit. Without further instances, neither would be tested again.
-  const isAtLevel = isOpening && !limiter.isHolding
+  // Requests that wait for the level never reach the limit. Without further instances, neither would be tested again.
+  const isAtLevel = (isOpening || waiting > 0) && !limiter.isHolding
   const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + others / slots
   // A backlog that the limit has released may fill one large instance for a moment.
   const margin = requested === 1 && !isFittingLevel(seen) ? HEADROOM : 1
@@ -138,8 +138,8 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
 }
 
 /** Returns the requests of the limited routes that need slots. Without evidence, those are what the arrivals bring. */
-function admittedBy({ routes, limit, isOpening, isCold }: Limiter, { outstanding }: Observation): number {
-  if (!isOpening) return Math.min(limit, outstanding)
+function admittedBy({ routes, limit, isOpening, isCold, hasQueued }: Limiter, { outstanding }: Observation): number {
+  if (!isOpening || hasQueued) return Math.min(limit, outstanding)
   const offeredBy = ({ base, baseSeconds, arrivals, work }: RouteHistory): number =>
     base === undefined
       ? Math.min(work.inFlight + work.waiting, limit)

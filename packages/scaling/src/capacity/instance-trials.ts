@@ -102,6 +102,8 @@ export class InstanceTrials {
     // Starts take CPU time from the old instances, so any trial would seem to help.
     if (now < this.#pauses.dueAt || filledCores > 0 || requested > from) return
     const [{ routes, steering, limit, bestWork }, level] = [this.#limiter, this.#level]
+    // Each instance can work on one request. If far fewer requests make progress, the bottleneck is elsewhere.
+    if (from > FEW && SLOW * Math.min(limit, HEADROOM * steering!.knee) < from) return
     // Many instances grow by a large step only if they are known to be full.
     const isAtLevel = !level.isUnsure && outstanding - waiting >= PACE * level.value * from
     const most = isAtLevel ? NONE : Math.max(from + STEP_FACTORS.most - 1, STEP_FACTORS.least * from)

@@ -3,8 +3,9 @@ import type { CapacityFinding } from '@waiter/services'
 import { BlockedWorkers } from './blocked-workers.ts'
 import { describeFinding, type Learned } from './describe-finding.ts'
 import { type GrowthLimit, TunedGrowth } from './growth-limit.ts'
+import { type Handover, keyOf, type Trouble } from './handover.ts'
 import { InstanceTrials } from './instance-trials.ts'
-import { type LearnedLevel, Level } from './level.ts'
+import { Level } from './level.ts'
 import { FIRST_LIMIT, Limiter } from './limiter.ts'
 import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
@@ -17,8 +18,18 @@ export const REMEMBERED_ROUTES_MAX = 128
 const IDLE_SECONDS_MAX = 300
 
 const NO_ANSWERS = { answers: 0, logSeconds: 0, quickestSeconds: NONE, dropped: 0, left: 0 }
+const NO_INSTANTS = { instants: 0, instantLogSeconds: 0, quickestOtherSeconds: NONE }
 const NO_SENDS = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0 }
-const IDLE = { inFlight: 0, streams: 0, waiting: 0, inFlightSeconds: 0, arrivals: 0, ...NO_ANSWERS, ...NO_SENDS }
+const IDLE = {
+  inFlight: 0,
+  streams: 0,
+  waiting: 0,
+  inFlightSeconds: 0,
+  arrivals: 0,
+  ...NO_ANSWERS,
+  ...NO_INSTANTS,
+  ...NO_SENDS,
+}
 
 /** What routers and the scaling policy are told. Infinite numbers leave `concurrency-level` as it is. */
 export interface Orders {
@@ -35,13 +46,6 @@ export interface Orders {
   readonly isWatching: boolean
 }
 
-/** The routes that an earlier version was holding back. Without a queue's limit, they were stalled or about to be. */
-interface Held {
-  readonly routes: readonly string[]
-  readonly limit: number | undefined
-  readonly isMixed: boolean
-}
-
 export class Learner {
   readonly level: Level = new Level()
   readonly #routes = new Map<string, RouteHistory>()
@@ -50,10 +54,12 @@ export class Learner {
   readonly #growth = new TunedGrowth()
   #limiter: Limiter | undefined
   #trials: InstanceTrials | undefined
-  #inherited: Held | undefined
+  /** A trouble whose routes have not appeared yet, and the time since the first observation with it. */
+  #inherited: Trouble | undefined
+  #inheritedSeconds: number | undefined
   #now = 0
-  /** `cold` while no instance is healthy. A learner that is still `new` when it finds some belongs to a new leader. */
-  #state: 'new' | 'cold' | 'warm' = 'new'
+  /** True once an observation has had a healthy instance, until one has none. */
+  #isWarm = false
   /** The slots of one instance under the last orders. */
   #slotsEach: number = NONE
   #waiting = 0
@@ -61,39 +67,35 @@ export class Learner {
   #lopsided = { count: 0, at: 0 }
 
   get finding(): CapacityFinding {
-    return describeFinding(this.#learned, this.#state === 'warm' ? this.#waiting : 0)
+    return describeFinding(this.#learned, this.#isWarm ? this.#waiting : 0)
   }
 
   get #learned(): Learned {
     return { level: this.level, limiter: this.#limiter, trials: this.#trials }
   }
 
-  /** Begins with the level of an earlier version of the service, and with its limit, because the dependencies are the same. */
-  inherit(earlier: Learner): void {
-    if (this.#routes.size > 0) return
-    const [{ learned }, limiter] = [earlier.level, earlier.#limiter]
-    if (learned !== undefined) this.recall(learned)
-    this.#inherited = undefined
-    if (limiter === undefined) return
-    const { routes, steering, stall, isHolding } = limiter
-    if (!(stall || (steering && isHolding) || routes.some(route => route.isSilent || route.isLosing))) return
-    this.#inherited = {
-      routes: routes.map(({ work }) => work.route),
-      limit: steering && limiter.limit,
-      isMixed: steering === undefined || routes.some(route => route.isMixed || route.isScattered),
-    }
+  /** It is undefined while there is neither a level nor a trouble. */
+  get handover(): Handover | undefined {
+    const [{ learned }, trouble] = [this.level, this.#limiter?.trouble ?? this.#inherited]
+    return trouble === undefined ? learned : { ...learned, trouble }
   }
 
-  recall(learned: LearnedLevel): void {
-    this.level.recall(learned, this.#now)
+  /** Begins with what an earlier leader or version knew. A version that has had requests before keeps its own level. */
+  recall({ level, accepted, isUnsure, trouble }: Handover): void {
+    if (level !== undefined && this.#routes.size === 0) this.level.recall({ level, accepted, isUnsure }, this.#now)
+    const isIdle = [...this.#routes.values()].every(route => route.idleSeconds > 0)
+    this.#inherited = isIdle ? trouble : undefined
+    this.#inheritedSeconds = undefined
   }
 
   observe(seen: Observation): Orders {
     const { healthy, outstanding, waiting } = seen
     this.#now += seen.seconds
     this.#waiting = waiting
+    this.#inheritedSeconds = this.#inheritedSeconds === undefined ? 0 : this.#inheritedSeconds + seen.seconds
+    if (this.#inheritedSeconds > MEMORY_SECONDS) this.#inherited = undefined
     if (healthy === 0) this.#forgetInstances()
-    else this.#learn(this.#state === 'warm' ? seen : { ...seen, seconds: 0 })
+    else this.#learn(this.#isWarm ? seen : { ...seen, seconds: 0 })
     const [limiter, trials, { level }] = [this.#limiter, this.#trials, this]
     const limited = limiter?.routes ?? []
     const others = Math.max(0, outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting'))
@@ -121,16 +123,18 @@ export class Learner {
     this.#limiter = undefined
     this.#trials = undefined
     this.#refusals.check = undefined
-    this.#state = 'cold'
+    this.#isWarm = false
   }
 
   #learn(seen: Observation): void {
     const [{ level }, now] = [this, this.#now]
     const routes = this.#followRoutes(seen)
     const suspects = routes.filter(route => route.isSuspect)
-    if (this.#state !== 'warm') this.#limiter = this.#beginLimit(routes, seen)
+    const atLevel = level.value < NONE ? seen.healthy * level.value : 0
+    if (!this.#isWarm) this.#limiter = Limiter.forColdStart(Math.max(seen.outstanding - seen.waiting, atLevel))
     else if (suspects.length > 0) this.#limiter ??= this.#suspect(suspects, seen)
-    this.#state = 'warm'
+    this.#resume(routes)
+    this.#isWarm = true
     const limiter = this.#limiter
     if (limiter !== undefined) {
       this.#trials ??= new InstanceTrials(limiter, level)
@@ -143,7 +147,10 @@ export class Learner {
     const borne = isFittingLevel(seen) ? undefined : this.#workers.observe(seen, routes, this.#isDraining(seen), now)
     if (borne !== undefined && (borne < level.value || !level.isRefused))
       level.learnCeiling(Math.min(borne, level.value), now)
-    level.observe(seen, routes, this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0), now)
+    // Steering spreads requests evenly, so that no instance would get the slots of a test.
+    const isSteered = this.#limiter?.steering !== undefined
+    const isLimited = isSteered || (this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0))
+    level.observe(seen, routes, isLimited, now)
   }
 
   #followRoutes({ routes, seconds, outstanding, waiting }: Observation): RouteHistory[] {
@@ -159,19 +166,17 @@ export class Learner {
     return [...known.values()]
   }
 
-  /** Returns the limit for instances that this learner sees for the first time. */
-  #beginLimit(routes: readonly RouteHistory[], seen: Observation): Limiter {
-    const [{ healthy, outstanding, waiting, concurrencyLevel }, inherited] = [seen, this.#inherited]
-    const [inFlight, level] = [outstanding - waiting, this.level.value]
+  /** Goes on with an inherited limit when its routes appear. A new version is healthy before it gets requests. */
+  #resume(routes: readonly RouteHistory[]): void {
+    const trouble = this.#inherited
+    if (trouble === undefined) return
+    const usualOf = ({ work }: RouteHistory) => trouble.routes.find(({ key }) => key === keyOf(work.route))
+    const held = routes.filter(route => route.idleSeconds === 0 && usualOf(route) !== undefined)
+    if (held.length === 0) return
     this.#inherited = undefined
-    // Requests wait beside free slots only if the last leader has limited their route.
-    const hasFreeSlots = this.#state === 'new' && inFlight < PACE * healthy * Math.min(level, concurrencyLevel)
-    const held = routes.filter(
-      ({ work }) => inherited?.routes.includes(work.route) || (hasFreeSlots && work.waiting > FEW * FEW),
-    )
-    if (held.length === 0) return Limiter.forColdStart(Math.max(inFlight, level < NONE ? healthy * level : 0))
-    if (inherited?.isMixed !== false) for (const route of held) route.mix()
-    return Limiter.forHeld(held, inherited?.limit ?? totalOf(held, 'inFlight'))
+    for (const route of held) route.recall(usualOf(route)!)
+    this.#limiter = Limiter.forTrouble(trouble, held)
+    this.#trials = undefined
   }
 
   /** Requests fill the oldest instances first. A route that is slow only for that reason is a suspect again and again. */
@@ -205,15 +210,21 @@ export class Learner {
     const asSlots = (slots: number) => ({ slots, routeLimit: undefined })
     if (healthy === 0) return asSlots(this.level.value < NONE ? NONE : FIRST_LIMIT)
     if (limiter === undefined) return asSlots(NONE)
-    const { routes, limit, isOpening } = limiter
+    const { routes, limit } = limiter
+    const hasEvidence = !limiter.isOpening || limiter.hasQueued
+    const names = routes.map(({ work }) => work.route)
     const withOthers = Math.ceil(limit + HEADROOM * others)
     // The requests of one overfilled instance would use up a limit on routes, and the other instances would get none.
-    if (!isOpening && this.#isDraining(seen)) return asSlots(withOthers)
+    if (hasEvidence && this.#isDraining(seen)) {
+      // Each instance has at least one slot, so slots alone cannot hold many instances back.
+      const routeLimit = withOthers < healthy ? { routes: names, inFlight: limit + FEW * seen.fullest } : undefined
+      return { slots: withOthers, routeLimit }
+    }
     if (routes.length === 0) return asSlots(limiter.ageSeconds === 0 ? limit : NONE)
     if (others === 0 && routes.length === this.#routes.size && limit >= healthy) return asSlots(limit)
     // By default, requests fill the oldest instances first. Few slots spread them evenly.
-    const isSpread = healthy > 1 && (!isOpening || this.#trials?.wanted !== undefined)
-    const routeLimit = { routes: routes.map(({ work }) => work.route), inFlight: limit }
+    const isSpread = healthy > 1 && (hasEvidence || this.#trials?.wanted !== undefined)
+    const routeLimit = { routes: names, inFlight: limit }
     return { slots: isSpread ? withOthers + healthy : NONE, routeLimit }
   }
 }

@@ -2,13 +2,14 @@
  * Limits the requests in flight of the routes that are suspected of queueing, for as long as the suspicion lasts. It
  * collects a sample at each limit, and moves between the phases `Opening`, `Steering` and `Stall` (rules H3 to H8).
  */
+import type { Trouble } from './handover.ts'
 import type { Observation } from './observation.ts'
 import { OPENING_FACTORS, Opening, type Reference } from './opening.ts'
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { Stall } from './stall.ts'
 import { type Circumstances, DIP_SHARE, Steering } from './steering.ts'
-import { longestBaseOf, sumOf, totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
+import { isOverrun, longestBaseOf, sumOf, totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
 import {
   FEW,
   HARMLESS_SECONDS,
@@ -34,6 +35,8 @@ export class Limiter {
   isHolding = false
   /** True once the limit has had no reason for a while. */
   isOver = false
+  /** True once a stall or a proven queue has shown that the instances can be flooded. */
+  hasQueued = false
   /** The sample that the last observation has completed. */
   completed: Sample | undefined
   /** The last sample, and the time since it ended. */
@@ -47,8 +50,6 @@ export class Limiter {
   /** False while the answers still belong to requests that were sent under an earlier limit. */
   #isFresh = true
   #wasHolding = false
-  /** True once a stall or a proven queue has shown that the instances can be flooded. */
-  #hasQueued = false
   /** The healthy instances and the streams at the last observation. */
   #before = { healthy: NONE, streams: 0 }
   #phaseSeconds = 0
@@ -56,9 +57,9 @@ export class Limiter {
   #silentSeconds = 0
   #needlessSeconds = 0
 
-  private constructor(limit: number, opening: Opening, routes: readonly RouteHistory[] = []) {
+  private constructor(limit: number, phase: Phase, routes: readonly RouteHistory[] = []) {
     this.limit = Math.round(limit)
-    this.#phase = opening
+    this.#phase = phase
     this.routes = routes
   }
 
@@ -67,9 +68,15 @@ export class Limiter {
     return new Limiter(Math.max(FIRST_LIMIT, atLeast), new Opening('cold-start'))
   }
 
-  /** Goes on with the routes that an earlier leader or version was holding back. */
-  static forHeld(routes: readonly RouteHistory[], limit: number): Limiter {
-    return new Limiter(Math.max(FIRST_LIMIT, limit), new Opening('suspicion'), routes)
+  /** Goes on where an earlier leader or version has stopped. */
+  static forTrouble({ limit, isStalled, hasQueued }: Trouble, routes: readonly RouteHistory[]): Limiter {
+    const limiter = new Limiter(
+      limit,
+      isStalled ? new Stall(routes) : new Opening(hasQueued ? 'queue' : 'suspicion'),
+      routes,
+    )
+    limiter.hasQueued = hasQueued
+    return limiter
   }
 
   /** Begins above the requests that the suspects have in flight, so that a wrong suspicion holds none of them back. */
@@ -95,6 +102,21 @@ export class Limiter {
 
   get isCold(): boolean {
     return this.#phase instanceof Opening && this.#phase.isCold
+  }
+
+  /** What a later learner needs to go on. It is undefined while the limit is only a precaution. */
+  get trouble(): Trouble | undefined {
+    const { routes, steering, stall, isHolding, limit } = this
+    const hasQueued = this.hasQueued || steering?.isExperiment === false
+    const isAtWork = isHolding && (hasQueued || steering !== undefined)
+    if (stall === undefined && !isAtWork && !routes.some(route => route.isSuspect)) return undefined
+    // A stall that lets quick requests pass is found again. A new one would not know their share.
+    return {
+      limit,
+      isStalled: stall !== undefined && stall.limit < FEW,
+      hasQueued,
+      routes: routes.map(route => route.usual),
+    }
   }
 
   get bestWork(): number {
@@ -141,7 +163,7 @@ export class Limiter {
       isCold
         ? this.ageSeconds < 2 * SILENCE_SECONDS ||
           route.baseSeconds < (known.includes(route) ? NONE : 2 * SILENCE_SECONDS)
-        : known.includes(route)
+        : known.includes(route) && !(known.length > 1 && isWellAndLong(route))
     this.routes = all.filter(route => route.isSuspect || isKept(route))
     const joined = sumOf(this.routes, route => (known.includes(route) ? 0 : route.work.inFlight))
     if (joined > 0 && known.length > 0 && !isCold && this.stall === undefined) this.#change(this.limit + joined)
@@ -152,7 +174,7 @@ export class Limiter {
     const [{ healthy, concurrencyLevel }, before, streams] = [seen, this.#before, totalOf(this.routes, 'streams')]
     this.#before = { healthy, streams }
     if (this.isCold) this.limit += Math.max(0, streams - before.streams)
-    if (this.isOpening && !this.#hasQueued && isFittingLevel(seen))
+    if (this.isOpening && !this.hasQueued && isFittingLevel(seen))
       this.limit += concurrencyLevel * Math.max(0, healthy - before.healthy)
   }
 
@@ -185,7 +207,7 @@ export class Limiter {
 
   #beginStall(): void {
     this.routes = this.routes.filter(isTroubled)
-    this.#hasQueued = true
+    this.hasQueued = true
     const stall = new Stall(this.routes)
     this.#enter(stall, Math.min(this.limit, stall.limit + totalOf(this.routes, 'streams')))
   }
@@ -196,13 +218,14 @@ export class Limiter {
     this.limit = Math.max(1, Math.round(stall.limit)) + streams
     if (verdict === undefined) return
     if (verdict === 'queue') {
+      // The first answers of these routes have waited through the stall. A base of one second is safe in any case.
+      for (const route of stall.unknown) route.rebase(Math.min(1, 1 / route.baseSeconds))
       this.last = stall.sample
       this.#steer(stall.sample, stall.sample.work, true, false)
       return
     }
     for (const route of routes) {
       if (verdict === 'futile') route.losses.giveUp()
-      else if (route.losses.hasQuickAnswers || route.isMixed) route.mix()
       route.losses.forget()
     }
     // A dependency may stay slow after a pause, and each round of answers then takes long.
@@ -228,8 +251,8 @@ export class Limiter {
   /** An experiment whose dip gives no sample must end too. Only a deep queue still answers requests from before the dip. */
   #watchExperiment(steering: Steering, report: Sample, inFlight: number): void {
     if (this.unmeasuredSeconds <= MOMENT_SECONDS + SLOW * steering.cause.latency) return
-    const isDeep = report.latency > this.unmeasuredSeconds && !report.isLasting
-    if (isDeep || this.routes.some(route => route.isLosing)) steering.confirm()
+    const isLate = report.latency > this.unmeasuredSeconds || (report.answers > 0 && isOverrun(this.routes))
+    if ((isLate && !report.isLasting) || this.routes.some(route => route.isLosing)) steering.confirm()
     else if (report.answers > 0 || this.#silentSeconds > MOMENT_SECONDS) {
       for (const route of this.routes) route.tolerate()
       this.#open(SLOW * Math.max(inFlight, this.limit))
@@ -261,7 +284,7 @@ export class Limiter {
 
   #applyOpening(opening: Opening, sample: Sample, inFlight: number): void {
     // A base that was measured in an earlier queue would hide the next one.
-    if (this.#hasQueued && sample.crowding * Math.exp(sample.error) < PACE)
+    if (this.hasQueued && sample.crowding * Math.exp(sample.error) < PACE)
       for (const route of this.routes) route.rebase(sample.crowding)
     const verdict = opening.judge(sample, this.routes, this.isHolding)
     if (typeof verdict === 'number') this.#change(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
@@ -281,7 +304,7 @@ export class Limiter {
 
   #applySteering(steering: Steering, sample: Sample, circumstances: Circumstances): void {
     const verdict = steering.judge(sample, this.routes, circumstances)
-    this.#hasQueued ||= steering.isFull && !steering.isExperiment
+    this.hasQueued ||= steering.isFull && !steering.isExperiment
     if (typeof verdict === 'number') this.#change(verdict)
     if (typeof verdict !== 'string') return
     for (const route of this.routes)
@@ -304,7 +327,7 @@ export class Limiter {
   }
 
   #open(limit: number, before?: Reference): void {
-    this.#enter(new Opening(this.#hasQueued ? 'queue' : 'suspicion', before), limit)
+    this.#enter(new Opening(this.hasQueued ? 'queue' : 'suspicion', before), limit)
   }
 
   #enter(phase: Phase, limit: number): void {
@@ -320,6 +343,11 @@ export class Limiter {
     this.#sample = new Sample()
     this.#isFresh = factor < Math.sqrt(HEADROOM)
   }
+}
+
+/** Long polls would come to fill a limit that they share with quick requests. */
+function isWellAndLong(route: RouteHistory): boolean {
+  return route.base !== undefined && route.baseSeconds > MEMORY_SECONDS / 2 && !isTroubled(route)
 }
 
 function isTroubled(route: RouteHistory): boolean {

@@ -2,7 +2,7 @@
 import { clamp } from '../policies/decision.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, MANY, MEMORY_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, PATIENCE_SECONDS_MAX } from './tuning.ts'
 
 /**
  * A route that was slow without a queue may lose clients for up to this long before it is tested again, as `slow-calls`
@@ -15,8 +15,6 @@ const ANSWERED_SHARE = 0.1
 export class Losses {
   /** The time that the answers of the last observation have taken together. */
   answeredSeconds = 0
-  /** True if some requests were answered at once during a stall, so that the route has requests of several kinds. */
-  hasQuickAnswers = false
   /** The clients that have lately left, less a share of the answers. */
   #lost = 0
   #excusedSeconds = 0
@@ -55,8 +53,6 @@ export class Losses {
     this.#givenUpSeconds -= seconds
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
     this.#lost = clamp(0, 2 * FEW + inFlight, lost)
-    const isQuick = work.quickestSeconds < SILENCE_SECONDS / FEW
-    this.hasQuickAnswers ||= isQuick && dropped > 0 && inFlight > FEW && this.isStalled
   }
 
   /** Ends a suspicion, because the clients do not leave a queue. */
@@ -77,7 +73,6 @@ export class Losses {
 
   /** Forgets a stall that has ended. */
   forget(): void {
-    this.hasQuickAnswers = false
     this.#lost = 0
   }
 }

@@ -1,5 +1,7 @@
 /** This is added to each latency, so that the jitter of very quick requests does not look like a queue. */
 export const LATENCY_OFFSET_SECONDS = 0.01
+/** An answer is _instant_ if it takes less than this. */
+export const INSTANT_SECONDS = 0.03
 
 /** The requests of one route now, and what has happened to them since the last decision, summed over all routers. */
 export interface RouteWork {
@@ -29,6 +31,10 @@ export interface RouteWork {
   readonly logSeconds: number
   /** The least such latency, or `Infinity` without answers. */
   readonly quickestSeconds: number
+  /** The instant ones among the answers, their part of `logSeconds`, and the least latency of the other answers. */
+  readonly instants: number
+  readonly instantLogSeconds: number
+  readonly quickestOtherSeconds: number
   /** The clients that left after an instance had had their request for 0.5 to 15 s, and before any byte of the body. */
   readonly dropped: number
   /** The other clients that left before any byte of the body, mostly while they waited in the router. */

@@ -3,7 +3,7 @@ import { clamp } from '../policies/decision.ts'
 import { Backoff } from './backoff.ts'
 import type { Observation, RouteWork } from './observation.ts'
 import { sumOf } from './sums.ts'
-import { FEW, MANY, MEMORY_SECONDS, MOMENT_SECONDS, SILENCE_SECONDS } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, SILENCE_SECONDS } from './tuning.ts'
 
 /** A full instance refuses at this share of its highest count or more. The `limited-user` of `healthy` stays below. */
 const FULL_SHARE = 0.9
@@ -30,6 +30,8 @@ export class Refusals {
   /** The same sums for each route. */
   readonly #byRoute = new Map<string, { sends: number; refusals: number }>()
   #peak = 0
+  /** Instances may work for clients who have left until shortly after their next answer. */
+  #abandonedUntil = 0
   readonly #pauses = new Backoff(MEMORY_SECONDS / 2, 2 * MEMORY_SECONDS)
 
   /**
@@ -39,11 +41,17 @@ export class Refusals {
    */
   observe({ routes, seconds, fullest }: Observation, slots: number, now: number): number | undefined {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
+    this.#peak = Math.max(fullest, this.#peak * Math.exp(-seconds / (FEW * MEMORY_SECONDS)))
+    if (routes.some(route => route.dropped > 0)) this.#abandonedUntil = NONE
+    else if (routes.some(route => route.answers > 0))
+      this.#abandonedUntil = Math.min(this.#abandonedUntil, now + CHECK_SECONDS)
+    // Requests whose clients have left may still fill an instance, and no router counts them.
+    const isExplained = count > 0 && now < this.#abandonedUntil && fullest < this.#peak - 1 / 2
+    if (isExplained) return this.check && this.#review(this.check, 0, 0, now)
     if (this.check !== undefined) return this.#review(this.check, count, sends, now)
     const age = clamp(seconds / MEMORY.secondsMax, seconds / MEMORY.secondsMin, sends / MEMORY.requests)
     const kept = Math.exp(-age - count / MEMORY.refusals)
     const [refused, sent] = [this.#refused, this.#sent]
-    this.#peak = Math.max(fullest, this.#peak * Math.exp(-seconds / (FEW * MEMORY_SECONDS)))
     // While all slots are in use, the count is the same for every request, and proves nothing.
     if (count > 0 && fullest >= slots) return undefined
     refused.count = kept * refused.count + count

@@ -1,5 +1,7 @@
 /** Knows what is usual for one route, and whether its requests may be queueing behind the router now (rules H1 and H2). */
 import { clamp } from '../policies/decision.ts'
+import { keyOf, type UsualRoute } from './handover.ts'
+import { Instants } from './instants.ts'
 import { Losses } from './losses.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
@@ -13,8 +15,6 @@ const CROWD = 6
 const UNEVEN_FACTOR = 10
 /** A larger variance than this takes several kinds of requests, such as `slow-calls` among pages. */
 const MIXTURE_VARIANCE = 1.8
-/** After a stall has shown several kinds of requests, a route is measured by stays for this long. `faults` recur sooner. */
-const MIXED_SECONDS = 600
 
 export class RouteHistory {
   work: RouteWork
@@ -24,6 +24,7 @@ export class RouteHistory {
   readonly arrivals: Rate = new Rate()
   readonly answers: Rate = new Rate()
   readonly losses: Losses = new Losses()
+  readonly instants: Instants = new Instants()
   /** The requests in flight, the throughput, and the requests of other routes in flight, while this one was not slow. */
   usualInFlight = 0
   usualThroughput = 0
@@ -46,9 +47,6 @@ export class RouteHistory {
   #tolerated = 0
   #silentSeconds = 0
   #evenSeconds = NONE
-  #mixedSeconds = 0
-  /** The integral of the requests in flight since the last answer. */
-  #staySeconds = 0
 
   constructor(work: RouteWork) {
     this.work = work
@@ -70,22 +68,23 @@ export class RouteHistory {
 
   /** True if the route has just had a quick answer among slow ones. */
   get isUneven(): boolean {
-    return !this.isMixed && this.#evenSeconds <= SILENCE_SECONDS
+    return this.#evenSeconds <= SILENCE_SECONDS
   }
 
   /** True if the latencies differ so much that their mean says little. */
   get isScattered(): boolean {
-    return !this.isMixed && this.variance > MIXTURE_VARIANCE
+    return this.variance > MIXTURE_VARIANCE
   }
 
-  /** True while the mean _stay_, which is the requests in flight divided by the throughput, stands for each latency. */
-  get isMixed(): boolean {
-    return this.#mixedSeconds > 0
+  get usual(): UsualRoute {
+    const { variance, usualInFlight: inFlight, usualThroughput: throughput } = this
+    const [key, base] = [keyOf(this.work.route), this.hasFirmBase ? this.base : undefined]
+    return { key, base, variance, inFlight, throughput, leavesOutInstants: this.instants.areLeftOut }
   }
 
   /** True if requests usually stay far longer than the answers take, as streams do, or long requests among quick ones. */
   get isLasting(): boolean {
-    return !this.isMixed && this.#usualBusy.perSecond > FEW * this.#usualSends.perSecond + 1
+    return this.#usualBusy.perSecond > FEW * this.#usualSends.perSecond + 1
   }
 
   get isSlow(): boolean {
@@ -112,7 +111,7 @@ export class RouteHistory {
 
   /** @param isLimited true while a limit finds the base latency, which this class then leaves alone */
   observe(reported: RouteWork, seconds: number, allInFlight: number, isLimited: boolean): void {
-    const work = this.#measure(reported, seconds)
+    const work = this.#chooseWork(reported, seconds)
     const { arrivals, answers, inFlight, waiting } = work
     const overSeconds = clamp(
       SILENCE_SECONDS / 3,
@@ -121,10 +120,10 @@ export class RouteHistory {
     )
     this.growth = arrivals - work.sends + inFlight - this.work.inFlight
     this.work = work
-    this.losses.observe(reported, seconds)
+    this.losses.observe(work, seconds)
     this.arrivals.add(arrivals - work.refusals, seconds, Math.max(SILENCE_SECONDS, overSeconds))
     this.answers.add(answers, seconds, overSeconds)
-    this.idleSeconds = arrivals + inFlight + waiting > 0 ? 0 : this.idleSeconds + seconds
+    this.idleSeconds = reported.arrivals + inFlight + waiting > 0 ? 0 : this.idleSeconds + seconds
     this.#silentSeconds = answers > 0 || inFlight === work.streams ? 0 : this.#silentSeconds + seconds
     this.#evenSeconds += seconds
     if (answers > 0) this.#readAnswers(allInFlight, isLimited)
@@ -151,28 +150,40 @@ export class RouteHistory {
     this.#tolerated = this.work.inFlight
   }
 
-  /** Measures stays from now on. Quick answers would hide the stuck requests among them. */
-  mix(): void {
-    if (!this.isMixed) {
-      this.base = undefined
-      this.variance = FIRST_VARIANCE
-      this.usualInFlight = 0
-      this.#baseAnswers = 0
-      this.#usualSeconds = 0
-      this.#staySeconds = 0
-    }
-    this.#mixedSeconds = MIXED_SECONDS
+  /** Goes on from what an earlier learner knew about a troubled route. It counts as slow until answers show otherwise. */
+  recall({ base, variance, inFlight, throughput, leavesOutInstants }: UsualRoute): void {
+    if (base === undefined) return
+    this.#restart(base, Math.max(MANY, throughput * MEMORY_SECONDS))
+    this.instants.recall(leavesOutInstants)
+    this.#recent = base + Math.log(FEW)
+    this.#last.reports = MANY
+    this.#usualSeconds = MEMORY_SECONDS
+    this.variance = variance
+    this.usualInFlight = inFlight
+    this.usualThroughput = throughput
   }
 
-  /** Replaces the latencies of a mixed route by stays. */
-  #measure(work: RouteWork, seconds: number): RouteWork {
-    this.#mixedSeconds -= seconds
-    this.#staySeconds += work.inFlightSeconds
-    if (work.answers === 0) return work
-    const stay = this.#staySeconds / work.answers
-    this.#staySeconds = 0
-    if (!this.isMixed) return work
-    return { ...work, quickestSeconds: stay, logSeconds: work.answers * Math.log(stay + LATENCY_OFFSET_SECONDS) }
+  /** Replaces all that is known about latencies by a base that rests on so many answers. */
+  #restart(base: number, answers: number): void {
+    this.base = base
+    this.variance = FIRST_VARIANCE
+    this.#baseAnswers = answers
+    this.#recent = base
+    this.#last = { mean: base, answers: 0, reports: 2 }
+    this.#doubtful = { answers: 0, logSeconds: 0 }
+    this.#evenSeconds = NONE
+  }
+
+  /** Returns the work that counts. If instant answers begin or cease to count, the base latency is another one. */
+  #chooseWork(reported: RouteWork, seconds: number): RouteWork {
+    const { instants } = this
+    const wereLeftOut = instants.areLeftOut
+    const work = instants.observe(reported, seconds, this.base ?? 0, this.isSlow || this.isSilent || this.isLosing)
+    if (instants.areLeftOut === wereLeftOut) return work
+    const { count, logSeconds } = instants.kept
+    this.#restart(logSeconds / count, count)
+    if (instants.areLeftOut) this.usualThroughput *= instants.otherShare
+    return work
   }
 
   #followUsual(seconds: number): void {
@@ -197,7 +208,7 @@ export class RouteHistory {
     const { answers, logSeconds, quickestSeconds, inFlight } = this.work
     const [mean, quickest] = [logSeconds / answers, Math.log(quickestSeconds + LATENCY_OFFSET_SECONDS)]
     if (this.base === undefined) this.#recent = mean
-    else this.#readVariance(mean, answers)
+    else if (this.#last.answers > 0) this.#readVariance(mean, answers)
     this.base ??= mean
     this.#last = { mean, answers, reports: Math.min(MANY, this.#last.reports + 1) }
     this.#recent += ((mean - this.#recent) * answers) / (answers + 1 + FEW * this.variance)

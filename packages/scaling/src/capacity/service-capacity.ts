@@ -5,8 +5,8 @@
 import type { CapacityFinding } from '@waiter/services'
 import type { ScaleSpec } from '../scaling-policy.ts'
 import { type GrowthLimit, limitByHosts, narrowSpec } from './growth-limit.ts'
+import type { Handover } from './handover.ts'
 import { Learner, type Orders } from './learner.ts'
-import type { LearnedLevel } from './level.ts'
 import type { Observation, RouteLimit } from './observation.ts'
 import { NONE } from './tuning.ts'
 
@@ -56,22 +56,15 @@ export class ServiceCapacity {
     return { ...narrowSpec(spec, this.growthLimit), concurrencyLevel: Math.min(spec.concurrencyLevel, this.level) }
   }
 
-  /** What should outlast this leader. It is undefined while instances have shown no limit. */
-  get learned(): LearnedLevel | undefined {
-    return this.#learner?.level.learned
+  /** What should outlast this leader or this version. */
+  get learned(): Handover | undefined {
+    return this.#learner?.handover
   }
 
-  /** Begins with what an earlier leader has learned. Call it before the first observation. */
-  recall(learned: LearnedLevel): void {
+  /** Begins with what an earlier leader or version has learned. */
+  recall(learned: Handover): void {
     this.#learner ??= new Learner()
     this.#learner.recall(learned)
-  }
-
-  /** Begins with what an earlier version of the service has shown. */
-  inherit(earlier: ServiceCapacity): void {
-    if (earlier.#learner === undefined) return
-    this.#learner ??= new Learner()
-    this.#learner.inherit(earlier.#learner)
   }
 
   observe(seen: Observation): void {

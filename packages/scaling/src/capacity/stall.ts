@@ -7,7 +7,7 @@ import { Sample } from './sample.ts'
 import { sumOf, totalOf } from './sums.ts'
 import { FEW, HEADROOM, IMPATIENT_SECONDS, MEMORY_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
 
-/** The share of quick requests is measured for this long. Later, the limit of `faults` leaves too few to count. */
+/** The share of quick requests is measured for this long, and then for as long as the limit leaves enough to count. */
 const COUNTED_SECONDS = 3
 /** A limit that costs quick requests is given up after this time. The abandoned work of `faults` ends sooner. */
 const FUTILE_SECONDS = 60
@@ -19,6 +19,8 @@ export class Stall {
   seconds = 0
   /** What has happened since answers began to come again. */
   sample: Sample = new Sample()
+  /** The routes that had no firm base latency at the beginning. */
+  readonly unknown: readonly RouteHistory[]
   #answeredSeconds = 0
   /** The requests that were stuck at the beginning. */
   readonly #stuck: number
@@ -27,10 +29,12 @@ export class Stall {
   #lastDrop = { at: 0, sends: 0 }
 
   constructor(routes: readonly RouteHistory[]) {
+    this.unknown = routes.filter(route => !route.hasFirmBase)
     this.#stuck = totalOf(routes, 'inFlight') - totalOf(routes, 'streams')
+    const leftOut = sumOf(routes, route => route.instants.leftOutRate.perSecond)
     this.#counts = {
-      sends: 1 + sumOf(routes, route => route.arrivals.perSecond),
-      quick: sumOf(routes, route => (route.isSilent ? 0 : route.answers.perSecond)),
+      sends: 1 + leftOut + sumOf(routes, route => route.arrivals.perSecond),
+      quick: leftOut + sumOf(routes, route => (route.isSilent ? 0 : route.answers.perSecond)),
     }
   }
 
@@ -67,10 +71,11 @@ export class Stall {
     this.seconds += seconds
     if (dropped > 0) this.#lastDrop = { at: this.seconds, sends: 0 }
     this.#lastDrop.sends += sends
-    if (this.seconds < COUNTED_SECONDS) {
+    if (this.seconds < COUNTED_SECONDS || this.limit > 2 * FEW) {
+      const leftOut = sumOf(routes, route => route.instants.leftOut)
       const quick = routes.filter(({ losses, work }) => losses.answeredSeconds < SILENCE_SECONDS * work.answers)
-      this.#counts.sends += sends
-      this.#counts.quick += sumOf(quick, ({ work }) => work.answers)
+      this.#counts.sends += sends + leftOut
+      this.#counts.quick += leftOut + sumOf(quick, ({ work }) => work.answers)
     }
     // The clients of a queue that drains leave anyway.
     if (dropped > 0 && (!isDraining || this.sample.answers === 0)) {

@@ -4,6 +4,7 @@ import { Experiment } from './experiment.ts'
 import { Knee } from './knee.ts'
 import type { RouteHistory } from './route-history.ts'
 import type { Sample } from './sample.ts'
+import { isOverrun } from './sums.ts'
 import {
   FEW,
   HARMLESS_SECONDS,
@@ -133,14 +134,15 @@ export class Steering {
     this.knee = Math.min(middle, inFlight)
     this.isFull = high < Math.sqrt(HEADROOM) * inFlight
     this.isProven ||= this.isFull
-    if (this.#experiment !== undefined) return middle >= inFlight ? 'no-queue' : this.#test(this.#experiment, sample)
+    if (this.#experiment !== undefined)
+      return middle >= inFlight ? 'no-queue' : this.#test(this.#experiment, sample, routes)
     if (isFree && middle > FEW * inFlight && dropped === 0) return 'no-queue'
     if (!wasHolding && SLOW * middle > inFlight && dropped === 0) return undefined
     return this.#chooseLimit(sample, low, middle)
   }
 
-  #test(experiment: Experiment, sample: Sample): number | SteeringVerdict {
-    const verdict = experiment.judge(sample, this.isFull)
+  #test(experiment: Experiment, sample: Sample, routes: readonly RouteHistory[]): number | SteeringVerdict {
+    const verdict = experiment.judge(sample, this.isFull, isOverrun(routes))
     if (verdict === undefined) return sample.inFlight * (experiment.isRiseDue ? SLOW : DIP_SHARE)
     if (verdict !== 'queue') return verdict
     this.confirm()

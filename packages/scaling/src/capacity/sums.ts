@@ -1,5 +1,9 @@
 /** Adds up the figures of several routes. */
 import type { RouteHistory } from './route-history.ts'
+import { SLOW } from './tuning.ts'
+
+/** The load of `healthy` seldom grows by this factor just when its dependency becomes slow. */
+const OVERRUN_FACTOR = 3
 
 type Routes = readonly RouteHistory[]
 
@@ -26,6 +30,13 @@ export function workOf(routes: Routes, perSecond: (route: RouteHistory) => numbe
 
 export function usualWorkOf(routes: Routes): number {
   return workOf(routes, route => route.usualThroughput)
+}
+
+/** Returns true if the load has grown to several times the usual one, and most of it gets no answer. No limit can cause the former. */
+export function isOverrun(routes: Routes): boolean {
+  const offered = workOf(routes, route => route.arrivals.perSecond)
+  const least = Math.max(OVERRUN_FACTOR * usualWorkOf(routes), SLOW * workOf(routes, route => route.answers.perSecond))
+  return offered > least && routes.some(route => route.hasFirmBase)
 }
 
 /** Returns the requests that these routes have had in flight without a queue. */

@@ -1,4 +1,4 @@
-import { LATENCY_OFFSET_SECONDS, type RouteWork } from '../capacity/observation.ts'
+import { INSTANT_SECONDS, LATENCY_OFFSET_SECONDS, type RouteWork } from '../capacity/observation.ts'
 
 type Counts = { -readonly [Key in Exclude<keyof RouteWork, 'route' | 'inFlight' | 'streams' | 'waiting'>]: number }
 
@@ -15,9 +15,14 @@ export class RouteCounter {
   }
 
   answer(seconds: number): void {
-    this.counts.answers += 1
-    this.counts.logSeconds += Math.log(seconds + LATENCY_OFFSET_SECONDS)
-    this.counts.quickestSeconds = Math.min(this.counts.quickestSeconds, seconds)
+    const [{ counts }, logSeconds] = [this, Math.log(seconds + LATENCY_OFFSET_SECONDS)]
+    counts.answers += 1
+    counts.logSeconds += logSeconds
+    counts.quickestSeconds = Math.min(counts.quickestSeconds, seconds)
+    if (seconds < INSTANT_SECONDS) {
+      counts.instants += 1
+      counts.instantLogSeconds += logSeconds
+    } else counts.quickestOtherSeconds = Math.min(counts.quickestOtherSeconds, seconds)
   }
 
   take(): RouteWork {
@@ -29,6 +34,7 @@ export class RouteCounter {
 
 function noCounts(): Counts {
   const answered = { answers: 0, logSeconds: 0, quickestSeconds: Number.POSITIVE_INFINITY }
+  const instant = { instants: 0, instantLogSeconds: 0, quickestOtherSeconds: Number.POSITIVE_INFINITY }
   const sent = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0 }
-  return { inFlightSeconds: 0, arrivals: 0, dropped: 0, left: 0, ...answered, ...sent }
+  return { inFlightSeconds: 0, arrivals: 0, dropped: 0, left: 0, ...answered, ...instant, ...sent }
 }

@@ -1,4 +1,5 @@
 /** One simulated service with its router, its machine and its leader. The leader's decisions are those of the product. */
+import { type Handover, isAsGood } from '../../capacity/handover.ts'
 import { ServiceCapacity } from '../../capacity/service-capacity.ts'
 import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
 import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
@@ -9,6 +10,8 @@ import { NO_ORDERS, WorldRouter } from './world-router.ts'
 
 /** An election and the new leader's first look take this long. */
 const ELECTION_SECONDS = 1.5
+/** A leader stores what it has learned at most this often. */
+const WRITE_PAUSE_SECONDS = 5
 const NONE = Number.POSITIVE_INFINITY
 
 export interface ServiceSetup extends Host {
@@ -40,6 +43,8 @@ export class WorldService {
   #order = IN_ORDER
   #planned = { orders: NO_ORDERS, instances: 1 }
   #leaderAt = 0
+  /** What a new leader finds in the store, and when the next write may follow. */
+  #stored: { readonly learned?: Handover | undefined; readonly dueAt: number } = { dueAt: 0 }
   /** The instances of the last version, which serve until those of the new one are ready. */
   #outdated: readonly Instance<Ticket>[] = []
 
@@ -72,9 +77,7 @@ export class WorldService {
 
   loseLeader(): void {
     this.#leaderAt = this.router.now + ELECTION_SECONDS
-    const learned = this.#capacity?.learned
-    this.#capacity = learned && new ServiceCapacity()
-    if (learned !== undefined) this.#capacity?.recall(learned)
+    this.#recall(this.#stored.learned)
     this.#memory = undefined
     this.#order = IN_ORDER
   }
@@ -104,6 +107,7 @@ export class WorldService {
     if (policy.name === 'adaptive' && !isPolicyAlone) this.#capacity ??= new ServiceCapacity()
     const capacity = this.#capacity
     capacity?.observe({ ...seen, fullest: router.fullest, held: requested - begun })
+    if (now >= this.#stored.dueAt) this.#store(capacity?.learned, now)
     const counts = { healthy, requested, scheduled: requested, expiredHealthy: 0, expiredUnhealthy: 0 }
     const { decision, memory } = policy.decide({
       spec: capacity?.narrow(spec) ?? spec,
@@ -139,12 +143,19 @@ export class WorldService {
   }
 
   #takeOver(): void {
-    const earlier = this.#capacity
     for (const instance of this.#outdated) instance.isDraining = true
     this.#outdated = []
     this.#memory = undefined
-    this.#capacity = earlier && new ServiceCapacity()
-    if (earlier !== undefined) this.#capacity?.inherit(earlier)
+    this.#recall(this.#capacity?.learned)
+  }
+
+  #recall(learned: Handover | undefined): void {
+    this.#capacity = learned && new ServiceCapacity()
+    if (learned !== undefined) this.#capacity?.recall(learned)
+  }
+
+  #store(learned: Handover | undefined, now: number): void {
+    if (!isAsGood(this.#stored.learned, learned)) this.#stored = { learned, dueAt: now + WRITE_PAUSE_SECONDS }
   }
 
   #staying(): Instance<Ticket>[] {

@@ -1,0 +1,52 @@
+/**
+ * What a learner hands over to that of a new version or a new leader (rule H3). One that began in the middle of an overload
+ * would take the queue for the usual latency. A handover holds no names of routes, so a leader may store it.
+ */
+import type { LearnedLevel } from './level.ts'
+import { SLOW } from './tuning.ts'
+
+/** Keys have so few bits that they say next to nothing about a name. */
+const KEYS = 65_521
+
+/** What was usual for a route before its trouble. `RouteHistory` explains the figures. */
+export interface UsualRoute {
+  readonly key: number
+  /** It is undefined if the route had too few answers for the other figures. */
+  readonly base?: number | undefined
+  readonly variance: number
+  readonly inFlight: number
+  readonly throughput: number
+  readonly leavesOutInstants: boolean
+}
+
+/** A limit that is at work. */
+export interface Trouble {
+  readonly limit: number
+  readonly isStalled: boolean
+  /** True if the limit had evidence of a queue. */
+  readonly hasQueued: boolean
+  readonly routes: readonly UsualRoute[]
+}
+
+export interface Handover extends Partial<LearnedLevel> {
+  readonly trouble?: Trouble | undefined
+}
+
+export function keyOf(route: string): number {
+  let key = 0
+  for (let index = 0; index < route.length; index++) key = (31 * key + route.charCodeAt(index)) % KEYS
+  return key
+}
+
+/** Returns true if a stored handover need not be replaced by the present one. A limit changes a little all the time. */
+export function isAsGood(stored: Handover | undefined, present: Handover | undefined): boolean {
+  if ((['level', 'accepted', 'isUnsure'] as const).some(field => stored?.[field] !== present?.[field])) return false
+  const [before, now] = [stored?.trouble, present?.trouble]
+  if (before === undefined || now === undefined) return before === now
+  return (
+    before.isStalled === now.isStalled &&
+    before.hasQueued === now.hasQueued &&
+    Math.max(before.limit, now.limit) <= SLOW * Math.min(before.limit, now.limit) &&
+    now.routes.every(({ key }) => before.routes.some(route => route.key === key))
+  )
+}

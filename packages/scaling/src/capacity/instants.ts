@@ -1,0 +1,121 @@
+/**
+ * Leaves _instant_ answers, such as cache hits, out of the figures of a route whose other requests do the work (rule H1).
+ * They pass no bottleneck, so they would hide the queue of those requests.
+ */
+import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
+import { Rate } from './rate.ts'
+import { FEW, MOMENT_SECONDS, NONE, PATIENCE_SECONDS_MAX } from './tuning.ts'
+
+/** The shares are those of about this many answers. */
+const REMEMBERED_ANSWERS = 100
+/** Other answers count only between two instant ones that are this close. A queue that delays all requests leaves a longer gap. */
+const GAP_SECONDS = 1
+/** Instant answers are left out from the first share of other answers, and until the second. Fewer are a long tail of `healthy`. */
+const OTHER_SHARE = { begins: 0.25, ends: 0.12 }
+/** The other answers must take this many times as long, also when they are averaged over all answers. */
+const SLOWER = 3
+/** A new instance of the host `noisy` takes up to this long for an answer that is otherwise instant. */
+const DELAYED_SECONDS = 0.1
+
+interface Answers {
+  count: number
+  logSeconds: number
+}
+
+export class Instants {
+  areLeftOut = false
+  /** The answers that the last observation has left out, and their recent rate. */
+  leftOut = 0
+  readonly leftOutRate: Rate = new Rate()
+  readonly #instant: Answers = { count: 0, logSeconds: 0 }
+  readonly #other: Answers = { count: 0, logSeconds: 0 }
+  /** What has happened since the last instant answer. */
+  #since = { seconds: NONE, count: 0, logSeconds: 0 }
+  /** The time since another answer has come or a client has left. */
+  #quietSeconds = 0
+
+  /** The recent answers that the route's figures cover. */
+  get kept(): Readonly<Answers> {
+    return this.areLeftOut ? this.#other : this.#instant
+  }
+
+  get otherShare(): number {
+    return this.#other.count / (this.#other.count + this.#instant.count)
+  }
+
+  /** Goes on as an earlier learner has decided. What was counted so far is from the middle of a trouble. */
+  recall(areLeftOut: boolean): void {
+    this.areLeftOut = areLeftOut
+    for (const sum of [this.#instant, this.#other]) add(sum, 0, 0, 0)
+  }
+
+  /**
+   * Returns the work that counts.
+   *
+   * @param base the logarithm of the route's base latency
+   * @param isTroubled true if the other answers may be few only because they queue
+   */
+  observe(reported: RouteWork, seconds: number, base: number, isTroubled: boolean): RouteWork {
+    const work = this.areLeftOut ? includeDelayed(reported, base) : reported
+    const isQuiet = work.instants === work.answers && work.dropped === 0
+    this.#quietSeconds = isQuiet ? this.#quietSeconds + seconds : 0
+    // Requests that queue are answered or lose their clients at some time.
+    this.#count(work, seconds, this.areLeftOut && isTroubled && this.#quietSeconds < PATIENCE_SECONDS_MAX)
+    this.areLeftOut = this.areLeftOut ? !this.#haveOthersGone() : this.#doOthersWork()
+    this.leftOut = this.areLeftOut ? work.instants : 0
+    this.leftOutRate.add(this.leftOut, seconds, 1)
+    if (!this.areLeftOut) return reported
+    const { instants } = work
+    return {
+      ...work,
+      arrivals: work.arrivals - instants,
+      sends: work.sends - instants,
+      answers: work.answers - instants,
+      logSeconds: work.logSeconds - work.instantLogSeconds,
+      quickestSeconds: work.quickestOtherSeconds,
+    }
+  }
+
+  #count({ answers, logSeconds, instants, instantLogSeconds }: RouteWork, seconds: number, isFrozen: boolean): void {
+    const since = this.#since
+    since.seconds += seconds
+    since.count += answers - instants
+    since.logSeconds += logSeconds - instantLogSeconds
+    if (instants > 0) this.#since = { seconds: 0, count: 0, logSeconds: 0 }
+    if (isFrozen) return
+    const kept = Math.exp(-answers / REMEMBERED_ANSWERS)
+    const isBetween = instants > 0 && since.seconds <= GAP_SECONDS
+    add(this.#instant, kept, instants, instantLogSeconds)
+    add(this.#other, kept, isBetween ? since.count : 0, isBetween ? since.logSeconds : 0)
+  }
+
+  #doOthersWork(): boolean {
+    const [instant, other, { otherShare }] = [this.#instant, this.#other, this]
+    if (instant.count < FEW / 2 || other.count < FEW || otherShare <= OTHER_SHARE.begins) return false
+    // Longer requests are long polls or `slow-calls`, whose latency says nothing about a queue.
+    return secondsOf(other) < MOMENT_SECONDS && otherShare * secondsOf(other) > SLOWER * secondsOf(instant)
+  }
+
+  #haveOthersGone(): boolean {
+    return this.#instant.count >= FEW / 2 && this.otherShare <= OTHER_SHARE.ends
+  }
+}
+
+/** Counts answers as instant if they are far quicker than the base latency of the others. */
+function includeDelayed(work: RouteWork, base: number): RouteWork {
+  const { answers, logSeconds, instants, instantLogSeconds, quickestOtherSeconds } = work
+  const border = Math.min(DELAYED_SECONDS, Math.exp(base) / SLOWER)
+  if (quickestOtherSeconds + LATENCY_OFFSET_SECONDS >= border) return work
+  const mean = secondsOf({ count: answers - instants, logSeconds: logSeconds - instantLogSeconds })
+  if (mean < border) return { ...work, instants: answers, instantLogSeconds: logSeconds, quickestOtherSeconds: NONE }
+  return { ...work, quickestOtherSeconds: mean - LATENCY_OFFSET_SECONDS }
+}
+
+function add(sum: Answers, kept: number, count: number, logSeconds: number): void {
+  sum.count = kept * sum.count + count
+  sum.logSeconds = kept * sum.logSeconds + logSeconds
+}
+
+function secondsOf({ count, logSeconds }: Answers): number {
+  return Math.exp(logSeconds / count)
+}
