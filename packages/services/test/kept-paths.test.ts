@@ -7,6 +7,7 @@ import {
   isGeneratedAsset,
   placeBesideCode,
   placeInImage,
+  recentPlacesOf,
 } from '@waiter/services/data'
 import t from 'tap'
 import { findKeepProblems } from '../src/data/kept-paths.ts'
@@ -107,6 +108,12 @@ t.test('a notice names the files that are not kept, and the command that keeps t
     places: [{ path: 'my db' }],
   })
   for (const keep of [[], ['HOME', 'my db/']]) t.equal(describeTemporaryFiles('shop', places, keep), undefined)
+})
+
+t.test('a place is no longer shown after 30 days, although no host has written the record since', async t => {
+  const record = addPlaces({ token: 'shop', user: 'ann' }, [{ path: 'HOME', files: ['a'] }], { host: 'a', nowMs: 0 })
+  t.equal(recentPlacesOf(record, 30 * DAY_MS - 1).length, 1)
+  t.strictSame(recentPlacesOf(record, 30 * DAY_MS), [])
 })
 
 t.test('a record changes at most once a day for a place, and has a limit', async t => {

@@ -5,6 +5,7 @@ import { WaiterError } from '@waiter/base'
 import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import {
   describeTemporaryFiles,
+  recentPlacesOf,
   type TemporaryFilesNotice,
   type TemporaryFilesRecord,
   type Tenant,
@@ -42,7 +43,7 @@ export async function readNotices(
   if (shared !== undefined) shared.temporaryFiles = texts
   return new Map(
     visible.flatMap(({ name, keep, key }) => {
-      const { places = [] } = JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord
+      const places = recentPlacesOf(JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord, Date.now())
       const notice = describeTemporaryFiles(name, places, keep)
       return notice === undefined ? [] : [[name, notice] as const]
     }),
@@ -73,7 +74,8 @@ export async function lookForFiles(
   if (instances > 0) await update(parts, tenant, stored => ({ ...stored, look: { id, instances: {} } }))
   for (let times = 1; ; times++) {
     const entry = await parts.options.store.get(temporaryFilesKeyOf(tenant))
-    const { places = [], look } = JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord
+    const stored = JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord
+    const [{ look }, places] = [stored, recentPlacesOf(stored, Date.now())]
     const seen = Object.values(look?.instances ?? {}).reduce((sum, count) => sum + count, 0)
     const unchecked = Math.max(0, instances - seen)
     if (unchecked === 0 || times >= LOOK.timesMax)

@@ -16,6 +16,7 @@ export {
 export {
   addPlaces,
   describeTemporaryFiles,
+  recentPlacesOf,
   type TemporaryFilesNotice,
   type TemporaryFilesRecord,
   type Tenant,

@@ -52,13 +52,18 @@ export function temporaryFilesKeyOf({ token, user }: Tenant): string {
   return STORE_PREFIXES.temporaryFiles + md5(JSON.stringify([token, user]))
 }
 
+/** Leaves out the places to which no instance has written for long. They stay in the record until a host has news. */
+export function recentPlacesOf({ places = [] }: TemporaryFilesRecord, nowMs: Millis): readonly NoticedPlace[] {
+  return places.filter(place => nowMs - place['seen-at'] < PLACE_KEPT_MS)
+}
+
 /** Adds what a host has seen. The result equals the record unless there is news, so that most stops write nothing. */
 export function addPlaces(
   record: TemporaryFilesRecord,
   seen: readonly WrittenPlace[],
   { host, nowMs }: { readonly host: string; readonly nowMs: Millis },
 ): TemporaryFilesRecord {
-  const known = (record.places ?? []).filter(place => nowMs - place['seen-at'] < PLACE_KEPT_MS)
+  const known = recentPlacesOf(record, nowMs)
   const isSame = (place: NoticedPlace, { path }: WrittenPlace): boolean => place.host === host && place.path === path
   const news = seen.filter(one => !known.some(place => isSame(place, one) && nowMs - place['seen-at'] < DAY_MS))
   if (news.length === 0) return record
