@@ -20,6 +20,7 @@ const NEXT_RELEASE = {
 }
 
 const PLACEMENTS_MAX = 10
+const ELECTIONS_MAX = 3
 
 const statusOf = async (waiter: StartedWaiter, token: string): Promise<number> =>
   (await waiter.request({ headers: { 'x-waiter-token': token } })).status
@@ -135,7 +136,15 @@ async function expectBorrowing(t: Test, { lender, borrower }: Pair, token: strin
 }
 
 /** Beside hosts without tasks, a `release` line runs once on each host. What only a task can do is refused. */
-async function expectReleaseLine(t: Test, upgraded: StartedWaiter, token: string, steps: number): Promise<void> {
+async function expectReleaseLine(
+  t: Test,
+  upgraded: StartedWaiter,
+  leader: StartedWaiter,
+  token: string,
+  attempt = 1,
+): Promise<void> {
+  await transferTo(t, leader, token)
+  const { term } = await untilLed(leader)
   const { runHere: run, directory, remove } = createCommandLine(upgraded.url)
   t.teardown(remove)
   const log = join(directory, 'runs')
@@ -147,8 +156,12 @@ async function expectReleaseLine(t: Test, upgraded: StartedWaiter, token: string
     return run(['deploy', token, '--watch-secs', '0'])
   }
   t.match(await deploy({}), { code: 0, stderr: /release line is a part of cmd/ }, token)
+  // Only a leader of the new release runs steps, and a busy machine may cause an election.
+  if ((await untilLed(leader)).term !== term && attempt < ELECTIONS_MAX)
+    return await expectReleaseLine(t, upgraded, leader, `${token}-again`, attempt + 1)
   const runs = readFileSync(log, 'utf8').trimEnd().split('\n')
-  t.equal(runs.filter(line => line.startsWith('step-')).length, steps, `${token}: the runs that are steps`)
+  const steps = runs.filter(line => line.startsWith('step-')).length
+  t.equal(steps, leader === upgraded ? 1 : 0, `${token}: the runs that are steps`, { runs })
   t.equal(new Set(runs.map(line => line.split(' ')[1])).size, runs.length, `${token}: no host runs the line twice`)
   t.match(await deploy({ 'release-cmd': 'true' }), { code: 1, stderr: /Upgrade all hosts first.\n.*has not written/ })
   t.match(await run(['run', token, '--', 'true']), { code: 1, stderr: /runs Waiter 0\.3\.0.*Upgrade all hosts first/ })
@@ -265,7 +278,7 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
         const how = hasTasks(release) ? byDeployWithStep : canDeploy(release) ? byDeploy : byPost
         await expectScaling(t, all, how(follower), `scaled-by-${who}`, leads)
         tokens.push(`scaled-by-${who}-1`)
-        if (release === '0.3.0') await expectReleaseLine(t, upgraded, `migrated-by-${who}`, who === 'new' ? 1 : 0)
+        if (release === '0.3.0') await expectReleaseLine(t, upgraded, leader, `migrated-by-${who}`)
         if (hasTasks(release)) await expectSharedTask(t, follower, leader, leads)
         if (canDeploy(release)) await expectPrivateSite(t, all, follower, `site-by-${who}`)
         await expectOverview(t, upgraded, leads)
