@@ -44,7 +44,7 @@ If more than 32 processes serve the service, a change of less than 10 % can take
 or to zero shows at once.
 `
 
-/** What the page says where the `# HELP` line of a scrape is too short for a new reader. */
+/** The page shows these texts where the `# HELP` line of a scrape is too short for a new reader. */
 const EXPLANATIONS: Readonly<Partial<Record<MetricName, string>>> = {
   waiter_service_info:
     'Always 1. Its labels `token`, `name` and `version` say which service a `service` id stands for. It needs a login.',

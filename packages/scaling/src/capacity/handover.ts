@@ -8,10 +8,10 @@ import { SLOW } from './tuning.ts'
 /** Keys have so few bits that they say next to nothing about a name. */
 const KEYS = 65_521
 
-/** What was usual for a route before its trouble. `RouteHistory` explains the figures. */
+/** These figures were usual for a route before its trouble. `RouteHistory` explains them. */
 export interface UsualRoute {
   readonly key: number
-  /** It is undefined if the route had too few answers for the other figures. */
+  /** The base is undefined if the route had too few answers. The other figures are then ignored. */
   readonly base?: number | undefined
   readonly variance: number
   readonly inFlight: number

@@ -29,7 +29,7 @@ export class Instants {
   readonly leftOutRate: Rate = new Rate()
   readonly #instant: Answers = { count: 0, logSeconds: 0 }
   readonly #other: Answers = { count: 0, logSeconds: 0 }
-  /** What has happened since the last instant answer. */
+  /** These sums cover the time and the other answers since the last instant answer. */
   #since = { seconds: NONE, count: 0, logSeconds: 0 }
   /** The time since another answer has come or a client has left. */
   #quietSeconds = 0

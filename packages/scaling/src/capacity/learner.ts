@@ -74,7 +74,7 @@ export class Learner {
     return { level: this.level, limiter: this.#limiter, trials: this.#trials }
   }
 
-  /** It is undefined while there is neither a level nor a trouble. */
+  /** The handover is undefined while there is neither a level nor a limit at work. */
   get handover(): Handover | undefined {
     const [{ learned }, trouble] = [this.level, this.#limiter?.trouble ?? this.#inherited]
     return trouble === undefined ? learned : { ...learned, trouble }

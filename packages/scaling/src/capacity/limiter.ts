@@ -104,7 +104,7 @@ export class Limiter {
     return this.#phase instanceof Opening && this.#phase.isCold
   }
 
-  /** What a later learner needs to go on. It is undefined while the limit is only a precaution. */
+  /** Returns the state from which a later learner goes on, or undefined while the limit is only a precaution. */
   get trouble(): Trouble | undefined {
     const { routes, steering, stall, isHolding, limit } = this
     const hasQueued = this.hasQueued || steering?.isExperiment === false

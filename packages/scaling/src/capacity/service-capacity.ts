@@ -56,7 +56,7 @@ export class ServiceCapacity {
     return { ...narrowSpec(spec, this.growthLimit), concurrencyLevel: Math.min(spec.concurrencyLevel, this.level) }
   }
 
-  /** What should outlast this leader or this version. */
+  /** Returns the level and the limit that should outlast this leader or this version. */
   get learned(): Handover | undefined {
     return this.#learner?.handover
   }

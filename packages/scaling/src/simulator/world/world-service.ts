@@ -43,7 +43,7 @@ export class WorldService {
   #order = IN_ORDER
   #planned = { orders: NO_ORDERS, instances: 1 }
   #leaderAt = 0
-  /** What a new leader finds in the store, and when the next write may follow. */
+  /** A new leader finds this handover in the store. The next write may follow at `dueAt`. */
   #stored: { readonly learned?: Handover | undefined; readonly dueAt: number } = { dueAt: 0 }
   /** The instances of the last version, which serve until those of the new one are ready. */
   #outdated: readonly Instance<Ticket>[] = []
