@@ -29,7 +29,8 @@ A value can come from several places. Later ones win:
 
 ### Environment variables
 
-The name is \`WAITER_\` and the key in capitals, with \`_\` for \`-\` and \`__\` between levels:
+The name of a variable is \`WAITER_\`, followed by the key in capitals. Write \`_\` for \`-\`, write \`__\` between
+levels, and leave out a \`?\` at the end of a key:
 
 \`\`\`sh
 WAITER_PORT=8080
@@ -40,9 +41,11 @@ WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE=/run/secrets/waiter
 
 - The value replaces the one in the file. It is read as YAML, unless the key takes text.
 - With \`_FILE\` at the end, the variable names a file with the value (at most 64 KiB). Use this for secrets.
-  So \`…KUBERNETES__ACCESS_FILE\` sets \`access\`, not \`access-file\`.
-- A variable without a matching key is an error. Waiter ignores variables that it gives to its instances, and those that Kubernetes makes for
-  services called \`waiter\`.
+- If a variable could mean two keys, \`_FILE\` has that special meaning. So \`…KUBERNETES__ACCESS_FILE\` sets the key
+  \`access\` to the content of a file, and does not set the key \`access-file\`.
+- A variable without a matching key is an error. But Waiter ignores the variables that it gives to its own instances,
+  those of the \`waiter\` command, such as \`WAITER_URL\`, and those that Kubernetes sets for a Service whose name is
+  \`waiter\` or begins with \`waiter-\`.
 
 <!-- Generated from packages/server/src/config/schema.ts by npm run gen:docs -->
 `
@@ -90,7 +93,8 @@ function renderMain(rows: readonly Row[]): string {
   })
   return `## The keys that most servers need
 
-A dot separates the levels of the file. The rest of this page lists all keys by purpose.
+A dot separates the levels of the file: \`scaling.capacity.mem\` means \`scaling: { capacity: { mem: … } }\`.
+The rest of this page lists all keys by purpose.
 
 ${renderTable(['key', 'default', 'set it in order to'], cells)}`
 }

@@ -110,7 +110,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
       'The release was [built for another architecture or path](builds.md#where-a-built-release-runs). Deploy it again.',
     WTR_BUILD_FAILED:
       'The command or Dockerfile of a [build](builds.md#builds) failed or exceeded a limit. Read the output of the build.',
-    WTR_NO_ENGINE: '503. Docker or Podman answers on no host, so no host can build a Dockerfile or pull an image.',
+    WTR_NO_ENGINE: '503. No host can reach its Docker or Podman, so no host can build a Dockerfile or pull an image.',
     WTR_BUILD_BUSY: '503. Too many builds are waiting on the host. Try again later.',
     WTR_BUILD_INTERRUPTED: '503. The host that ran the build has stopped or is unreachable. Try again.',
     WTR_PORT_TAKEN: "Another program or service on the host is using the token's [fixed port](fixed-ports.md).",

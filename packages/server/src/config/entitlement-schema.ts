@@ -12,7 +12,9 @@ export const entitlementConfig = section('Permissions ([permissions.md](permissi
       .max(1_024)
       .default([])
       .describe(
-        'Administrators, by their whole names (`alice@example.com`). Users of `trusted-domain` may stand without it. With `one-user` the one user is an administrator, too, and with `api-keys` the user who started Waiter.',
+        'Administrators, by their whole names (`alice@example.com`). For a user of `trusted-domain`, you may ' +
+          'leave out the domain (`alice`). With the authenticator `one-user`, the one user is an administrator ' +
+          'too. With `api-keys`, the user who started Waiter is an administrator too.',
       ),
     'administrators-act-for-others': z
       .boolean()

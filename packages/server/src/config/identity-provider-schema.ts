@@ -26,7 +26,9 @@ export const identityProvider = z
     'jwks-url': endpoint
       .optional()
       .describe(
-        'URL of the public keys. By default Waiter reads this and the addresses below from `/.well-known/openid-configuration` of the first `issuer`.',
+        'URL of the public keys. By default Waiter reads this URL, and those of `oidc-authorize-uri`, ' +
+          '`oidc-token-uri` and `oidc-userinfo-uri`, from `/.well-known/openid-configuration` of the first ' +
+          '`issuer`.',
       ),
     'update-interval-ms': z
       .int()
@@ -46,7 +48,10 @@ export const identityProvider = z
       .array(z.enum(Object.keys(ALGORITHMS) as (keyof typeof ALGORITHMS)[]))
       .min(1)
       .default([...DEFAULT_ALGORITHMS])
-      .describe('If unchanged, logins also accept those of the provider.'),
+      .describe(
+        'Accepted signing algorithms. If you keep the default, logins also accept the algorithms that the ' +
+          'provider lists in its discovery document.',
+      ),
     'token-type': z
       .string()
       .min(1)
@@ -105,7 +110,8 @@ export const identityProvider = z
       .regex(/^(?:[!#-[\]-~]+ )*openid(?: [!#-[\]-~]+)*$/, 'names separated by one blank, `openid` among them')
       .default(DEFAULT_SCOPES)
       .describe(
-        'Scopes that a login requests. Of the default, it requests only those that the discovery document lists.',
+        'Scopes that a login requests. If you keep the default, Waiter leaves out those that the discovery ' +
+          'document does not list.',
       ),
     'oidc-client-id': z
       .string()

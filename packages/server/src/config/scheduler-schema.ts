@@ -42,7 +42,10 @@ const kubernetes = section('Instances as pods.', {
     .min(1)
     .max(1_024)
     .default(RELEASE_IMAGE)
-    .describe('An image with Node and tar. It downloads releases, keeps tasks, and runs code that has no other image.'),
+    .describe(
+      'An image with Node and tar. It downloads releases, supervises one-off tasks, and runs code that has ' +
+        'no other image.',
+    ),
   'language-images': z
     .partialRecord(z.enum(LANGUAGES), z.string().min(1).max(1_024))
     .default({})
@@ -108,7 +111,8 @@ const kubernetes = section('Instances as pods.', {
     .max(3_600)
     .default(30)
     .describe(
-      'How long the requests of an [evicted pod](../operations/kubernetes-stops.md) may still run. 0 adds no hooks.',
+      'How long the requests of an [evicted pod](../operations/kubernetes-stops.md) may still run. 0: no ' +
+        '`preStop` hook.',
     ),
   'capacity-wait-secs': z
     .int()
@@ -207,7 +211,8 @@ export const scheduler = section('The scheduler, which runs the instances.', {
   'image-platform': platformName
     .optional()
     .describe(
-      'The same for services with an `image`. Default: the default platform if it runs images, else the first that does.',
+      'The platform of services that have an `image` and name no platform. By default this is ' +
+        '`default-platform` if that can run images, and otherwise the first platform that can.',
     ),
   process: section('Instances as processes of this machine.', {
     'port-range': portRange.default([10_000, 10_999]).describe('First and last port that instances may get.'),
@@ -218,7 +223,8 @@ export const scheduler = section('The scheduler, which runs the instances.', {
     ),
     'log-bytes-max': positive(
       16 * 1024 * 1024,
-      'Size at which stdout of an instance, and its stderr, is put aside. Two such files are kept.',
+      'Size at which the stdout file or the stderr file of an instance is rotated. Two older files of each ' +
+        'are kept.',
     ),
     'data-directory-bytes-max': z
       .int()

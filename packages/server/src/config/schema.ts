@@ -48,7 +48,8 @@ const cluster = section('The cluster, and how its nodes reach each other.', {
   advertise: nodeAddress
     .default('127.0.0.1')
     .describe(
-      'Address or name of this host for nodes of other hosts (`--advertise`). By default they cannot reach it.',
+      'Address or name of this host for nodes of other hosts (`--advertise`). With the default, other hosts ' +
+        'cannot reach this one.',
     ),
   host: nodeAddress
     .optional()
@@ -61,13 +62,17 @@ const cluster = section('The cluster, and how its nodes reach each other.', {
     .max(64_000)
     .optional()
     .describe(
-      'First port for other nodes (`--cluster-port`). Each control node uses two ports from here on. Each router process uses two ' +
-        'ports from 20 above on. All are TCP, and the second one of a router process is also UDP. 0: any free port. ' +
-        'Default: 9190 if other hosts can reach this one, else any free port.',
+      'First port for other nodes (`--cluster-port`). Each control node of this host uses two ports, ' +
+        'beginning with this one. Each router process uses two ports, beginning 20 higher. So with 9190, the ' +
+        'first control node has 9190 and 9191, and the first router process has 9210 and 9211. All ports use ' +
+        'TCP, and the second port of a router process also uses UDP. 0 means any free ports. The default is ' +
+        '9190 if other hosts can reach this one, and any free ports otherwise.',
     ),
   'replace-voter-after-ms': ms(
     300_000,
-    'A voter that is unreachable for this long becomes a learner, and another control node votes instead. 0: never; use `waiter cluster leave --force`.',
+    'A voting control node that is unreachable for this long loses its vote, and another control node ' +
+      'votes instead. With 0, Waiter does not do this, and you remove a lost node with `waiter cluster leave ' +
+      '--force`.',
   ),
   'node-tls': z
     .strictObject({
@@ -82,7 +87,10 @@ const cluster = section('The cluster, and how its nodes reach each other.', {
         .describe('Name in the certificates of nodes, if it differs from their address.'),
     })
     .optional()
-    .describe('Mutual TLS between nodes, in addition to their proofs. Default: no encryption.'),
+    .describe(
+      'Mutual TLS between nodes, in addition to their proofs that they know the cluster secret. Default: no ' +
+        'encryption.',
+    ),
 })
 
 const authenticator = section('How Waiter recognises users ([security.md](../operations/security.md#who-is-asking)).', {
@@ -101,7 +109,7 @@ const authenticator = section('How Waiter recognises users ([security.md](../ope
       .describe('Start although other machines can reach `host`. Anyone who reaches it can run commands.'),
   }),
   'api-keys': apiKeys,
-  'trusted-header': section('A proxy in front of Waiter has authenticated the user and names him in a header.', {
+  'trusted-header': section('A proxy in front of Waiter has authenticated the user and names the user in a header.', {
     header: headerName
       .default('x-forwarded-user')
       .describe('The header with the name of the user. Instances do not get it.'),
@@ -114,7 +122,10 @@ const authenticator = section('How Waiter recognises users ([security.md](../ope
     .regex(/^[^@/\s]{1,253}$/, 'a domain without @, such as example.com')
     .optional()
     .describe(
-      'The domain of your users. `alice@example.com` is then `alice`, also among the administrators, and users of other domains keep their whole name (`alice@other.example`). Default: users have the part before `@` as their name, whatever their domain.',
+      'The domain of your users. With `example.com`, the user `alice@example.com` has the name `alice`, also ' +
+        'in the list of administrators. Users of other domains keep their whole name, such as ' +
+        '`alice@other.example`. Without this key, the name of each user is the part before `@`, whatever the ' +
+        'domain.',
     ),
   jwt: identityProvider.optional(),
   cookie: section('The login cookie `x-waiter-auth`, for browsers.', {
@@ -133,7 +144,9 @@ const cors = section('Requests from web pages of other origins.', {
     .enum(['patterns', 'allow-all', 'deny-all', 'token-parameter'])
     .default('patterns')
     .describe(
-      'Which origins may use services. `patterns`: those below; `allow-all`: all; `deny-all`: none; `token-parameter`: those in the `cors-rules` of the token.',
+      'Which origins may use services. `patterns` allows the origins that match `patterns.allowed-origins`. ' +
+        '`allow-all` allows all origins, and `deny-all` allows none. `token-parameter` allows the origins in ' +
+        'the `cors-rules` of the token.',
     ),
   patterns: section('For the kind `patterns`.', {
     'allowed-origins': z
@@ -160,7 +173,9 @@ const passwords = section(
         .max(16)
         .default([])
         .describe(
-          'The first one makes cookies and proofs, and all are accepted. Without any, Waiter uses `cluster-secret` in the data directory.',
+          'The cluster secrets. Waiter uses the first secret for the cookies that it issues, and for the proofs ' +
+            'with which nodes authenticate their calls. It accepts cookies and proofs that were made with any ' +
+            'secret of the list. If the list is empty, Waiter uses the file `cluster-secret` in the data directory.',
         )
         .meta({ secret: true }),
     }),
@@ -220,13 +235,22 @@ const resources = {
 const scaling = section('When services are scaled, and by how much.', {
   'decision-floor-ms': positive(
     100,
-    'Shortest time between two decisions for the same service. Except in a surge, it is at least 10 ms per router.',
+    'Shortest time between two scaling decisions for the same service. With many routers, Waiter waits ' +
+      'longer: 10 ms for each router that gets updates about the service, but at most ' +
+      '`autoscaler-interval-ms`. With 30 such routers, that is 300 ms. The longer wait does not apply in a ' +
+      'surge, when the service has more than 1.25 times as many requests as its instances can take at once.',
   ),
-  'autoscaler-interval-ms': positive(1_000, 'How often Waiter reviews a service while its target still changes.'),
-  'quanta-constraints': section('How much may start at the same time: the sum over instances that do not run yet.', {
-    cpus: positive(64, 'CPUs.'),
-    mem: positive(524_288, 'MiB of memory.'),
-  }),
+  'autoscaler-interval-ms': positive(
+    1_000,
+    'How often Waiter reviews a service while its wanted number of instances still changes.',
+  ),
+  'quanta-constraints': section(
+    'Limits on the CPUs and the memory of all instances together that are starting at the same time.',
+    {
+      cpus: positive(64, 'CPUs.'),
+      mem: positive(524_288, 'MiB of memory.'),
+    },
+  ),
   capacity: section(
     'The most that all instances together may have. Beyond it, services get [fair shares](../operations/capacity.md).',
     resources,
@@ -267,13 +291,13 @@ const requestLog = section(
       .int()
       .min(1024 * 1024)
       .default(128 * 1024 * 1024)
-      .describe('Size at which a file is put aside.'),
+      .describe('Size at which a file is rotated.'),
     'files-max': z
       .int()
       .min(1)
       .max(1_000)
       .default(4)
-      .describe('Number of files of a router process, with the present one.'),
+      .describe('How many files each router process keeps, including the one that it is writing.'),
     'request-headers': z
       .array(headerName)
       .max(HEADERS_LOGGED_MAX)
@@ -305,7 +329,10 @@ export const settingsSchema = z.strictObject({
     .union([z.string().min(1), z.array(z.string().min(1)).min(1)])
     .default('localhost')
     .describe(
-      'Host names of the API, in addition to the name and the addresses of the machine. Any other `Host` names a token. Do not list a name that serves pages of a service: they could [use the API as their visitors](permissions.md#what-a-request-may-name-under-which-host).',
+      'Host names of the API, in addition to the name and the addresses of the machine. Waiter takes any ' +
+        'other `Host` for the name of a token, the stored description of a service. Do not list a name under ' +
+        'which a service serves web pages, because these pages could [use the API as their ' +
+        'visitors](permissions.md#what-a-request-may-name-under-which-host).',
     ),
   port: z
     .int()
@@ -319,7 +346,9 @@ export const settingsSchema = z.strictObject({
     .max(65_535)
     .optional()
     .describe(
-      'A second port, for clients from outside. It serves all but [internal services](internal-services.md), which then answer everybody who reaches `port`.',
+      'A second port, for clients from outside. It serves the API and all services except [internal ' +
+        'services](internal-services.md). If you set `public-port`, internal services answer everybody who can ' +
+        'reach `port`.',
     ),
   workers: z
     .union([z.int().min(1).max(WORKERS_MAX), z.literal('auto')])
@@ -341,7 +370,9 @@ export const settingsSchema = z.strictObject({
   'password-store-config': passwords,
   'cors-config': cors,
   'trusted-proxies': addresses.describe(
-    'Addresses and networks of proxies in front of Waiter. Their `x-forwarded-` headers are trusted. If the list is empty, services get those of proxies on this machine.',
+    'Addresses and networks of proxies in front of Waiter. Waiter trusts the `x-forwarded-` headers of ' +
+      'these proxies. If the list is empty, services get the `x-forwarded-` headers of proxies that connect ' +
+      'from a loopback address, and of the proxies that the authenticator `trusted-header` lists.',
   ),
   'server-options': server,
   acme,
@@ -355,9 +386,10 @@ export const settingsSchema = z.strictObject({
   'deployment-error-config': section('When Waiter reports that a service cannot start.', {
     'min-failed-instances': positive(
       2,
-      'This many instances must have failed without a healthy one. One is enough if every other start would fail in the same way.',
+      'This many instances must have failed without a healthy one. One is enough if any further start would ' +
+        'fail in the same way.',
     ),
-    'min-hosts': positive(1, 'They must have failed on this many hosts.'),
+    'min-hosts': positive(1, 'These instances must have failed on this many hosts.'),
   }),
   'ejection-config': section('How long a failing instance gets no requests.', {
     'eject-backoff-base-time-ms': positive(
@@ -366,7 +398,11 @@ export const settingsSchema = z.strictObject({
     ),
     'expiry-threshold': positive(
       5,
-      'An instance is replaced after this many failures: in a row and over 10 s if it is alone, at once if it refuses its health check too, else in a test against its siblings.',
+      'How many failed requests get an instance replaced. If the instance is the only one of its service, ' +
+        'the failures must come in a row, and go on for at least 10 s. If the service has other instances, the ' +
+        'failures must occur in a test that [compares the instance with ' +
+        'them](instances.md#when-one-instance-is-sick). If the instance also refuses the connection of its ' +
+        'health check, it is replaced as soon as it has this many failures.',
     ),
     'max-eject-time-ms': positive(300_000, 'Longest ejection.'),
   }),
@@ -406,7 +442,8 @@ export const settingsSchema = z.strictObject({
     'limit-per-owner': positive(1_000, 'How many tokens one owner may have.'),
     'limit-bytes-per-owner': positive(
       67_108_864,
-      'Bytes that the tokens of one owner may have in the store, with their former versions. An owner with more can still read, shrink and delete them.',
+      'Bytes that the tokens of one owner may have in the store, with their former versions. An owner who is ' +
+        'over the limit can still read, shrink and delete tokens.',
     ),
     'token-defaults': z
       .partialRecord(z.enum(TOKEN_DEFAULT_KEYS), z.unknown())
@@ -426,7 +463,10 @@ export const settingsSchema = z.strictObject({
   messages: z
     .partialRecord(z.enum(MESSAGE_KEYS), z.string().min(1).max(1_024))
     .default({})
-    .describe(`Other texts for errors. Keys: ${MESSAGE_KEYS.map(key => `\`${key}\``).join(', ')}.`),
+    .describe(
+      'Your own texts, which replace the messages of some errors. The keys of the map are: ' +
+        `${MESSAGE_KEYS.map(key => `\`${key}\``).join(', ')}.`,
+    ),
   'support-info': z
     .array(supportEntry)
     .max(64)
@@ -438,14 +478,15 @@ export const settingsSchema = z.strictObject({
     ),
   log: section('The logs of Waiter itself.', {
     level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Less important lines are not written.'),
-    'file-bytes-max': positive(32 * 1024 * 1024, 'Size at which a log file is put aside. One older file is kept.'),
+    'file-bytes-max': positive(32 * 1024 * 1024, 'Size at which a log file is rotated. One older file is kept.'),
   }),
   'instance-logs': instanceLogs,
   tracing,
   'request-log': requestLog,
   'shutdown-notice-ms': ms(
     0,
-    'After SIGTERM Waiter still serves requests for this long, while `/status` answers 503. Make it longer than your load balancers need to notice.',
+    'After SIGTERM Waiter still serves requests for this long, while `/status` answers 503. Make this time ' +
+      'longer than your load balancers need to notice the 503 and to stop sending requests.',
   ),
   'shutdown-grace-ms': positive(
     5_000,
