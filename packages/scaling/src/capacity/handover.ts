@@ -30,6 +30,8 @@ export interface Trouble {
 
 export interface Handover extends Partial<LearnedLevel> {
   readonly trouble?: Trouble | undefined
+  /** The instances that `Reserve` keeps. */
+  readonly reserve?: number
 }
 
 export function keyOf(route: string): number {
@@ -41,6 +43,8 @@ export function keyOf(route: string): number {
 /** Returns true if a stored handover need not be replaced by the present one. A limit changes a little all the time. */
 export function isAsGood(stored: Handover | undefined, present: Handover | undefined): boolean {
   if ((['level', 'accepted', 'isUnsure'] as const).some(field => stored?.[field] !== present?.[field])) return false
+  const [kept, needed] = [stored?.reserve ?? 0, present?.reserve ?? 0]
+  if (kept < needed || (kept > 0 && needed === 0)) return false
   const [before, now] = [stored?.trouble, present?.trouble]
   if (before === undefined || now === undefined) return before === now
   return (

@@ -9,6 +9,7 @@ import { Level } from './level.ts'
 import { FIRST_LIMIT, Limiter } from './limiter.ts'
 import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
+import { Reserve } from './reserve.ts'
 import { RouteHistory } from './route-history.ts'
 import { totalOf } from './sums.ts'
 import { FEW, HEADROOM, isFittingLevel, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
@@ -40,6 +41,10 @@ export interface Orders {
   readonly level: number
   readonly routeLimit: RouteLimit | undefined
   readonly growthLimit: GrowthLimit | undefined
+  /** The least number of instances after a trouble, or 0. */
+  readonly reserve: number
+  /** True if each request should go to the instance with the fewest in flight. */
+  readonly isSpread: boolean
   /** True while so many clients leave the limited routes that only a new request can be answered in time. */
   readonly isLosingClients: boolean
   /** True while silence is news too, so that the next observation is due soon. */
@@ -50,6 +55,7 @@ export class Learner {
   readonly level: Level = new Level()
   readonly #routes = new Map<string, RouteHistory>()
   readonly #refusals = new Refusals()
+  readonly #reserve = new Reserve()
   readonly #workers = new BlockedWorkers()
   readonly #growth = new TunedGrowth()
   #limiter: Limiter | undefined
@@ -77,11 +83,14 @@ export class Learner {
   /** The handover is undefined while there is neither a level nor a limit at work. */
   get handover(): Handover | undefined {
     const [{ learned }, trouble] = [this.level, this.#limiter?.trouble ?? this.#inherited]
-    return trouble === undefined ? learned : { ...learned, trouble }
+    const reserve = this.#reserve.instances
+    if (trouble === undefined && reserve === 0) return learned
+    return { ...learned, ...(trouble && { trouble }), ...(reserve > 0 && { reserve }) }
   }
 
   /** Begins with what an earlier leader or version knew. A version that has had requests before keeps its own level. */
-  recall({ level, accepted, isUnsure, trouble }: Handover): void {
+  recall({ level, accepted, isUnsure, trouble, reserve }: Handover): void {
+    if (reserve !== undefined) this.#reserve.keep(reserve, this.#now)
     if (level !== undefined && this.#routes.size === 0) this.level.recall({ level, accepted, isUnsure }, this.#now)
     const isIdle = [...this.#routes.values()].every(route => route.idleSeconds > 0)
     this.#inherited = isIdle ? trouble : undefined
@@ -96,6 +105,7 @@ export class Learner {
     if (this.#inheritedSeconds > MEMORY_SECONDS) this.#inherited = undefined
     if (healthy === 0) this.#forgetInstances()
     else this.#learn(this.#isWarm ? seen : { ...seen, seconds: 0 })
+    this.#reserve.observe(seen, this.#now)
     const [limiter, trials, { level }] = [this.#limiter, this.#trials, this]
     const limited = limiter?.routes ?? []
     const others = Math.max(0, outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting'))
@@ -113,6 +123,8 @@ export class Learner {
       routeLimit,
       level: Math.min(trials?.trial?.level ?? level.value, toFill),
       growthLimit: this.#growth.limit(seen, this.#learned, [...this.#routes.values()], others),
+      reserve: this.#reserve.instances,
+      isSpread: this.#reserve.instances > 0,
       isLosingClients: limiter?.stall !== undefined || (waiting > 0 && limited.some(route => route.isLosing)),
       isWatching: waiting > 0 || limiter !== undefined || this.#refusals.check !== undefined,
     }
@@ -147,6 +159,7 @@ export class Learner {
     const borne = isFittingLevel(seen) ? undefined : this.#workers.observe(seen, routes, this.#isDraining(seen), now)
     if (borne !== undefined && (borne < level.value || !level.isRefused))
       level.learnCeiling(Math.min(borne, level.value), now)
+    if (this.#limiter?.stall !== undefined) this.#reserve.keep(seen.healthy, now)
     // Steering spreads requests evenly, so that no instance would get the slots of a test.
     const isSteered = this.#limiter?.steering !== undefined
     const isLimited = isSteered || (this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0))

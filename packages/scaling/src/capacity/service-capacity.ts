@@ -33,6 +33,16 @@ export class ServiceCapacity {
     return this.#orders?.level ?? NONE
   }
 
+  /** The least number of instances for a while after clients were lost, or 0. */
+  get reserve(): number {
+    return this.#orders?.reserve ?? 0
+  }
+
+  /** True if each request should go to the instance with the fewest in flight, and not to the oldest one. */
+  get isSpread(): boolean {
+    return this.#orders?.isSpread === true
+  }
+
   get routeLimit(): RouteLimit | undefined {
     return this.#orders?.routeLimit
   }
@@ -53,7 +63,11 @@ export class ServiceCapacity {
 
   /** Adds these limits to what a policy is told. */
   narrow(spec: ScaleSpec): ScaleSpec {
-    return { ...narrowSpec(spec, this.growthLimit), concurrencyLevel: Math.min(spec.concurrencyLevel, this.level) }
+    const minInstances = Math.max(spec.minInstances, Math.min(spec.maxInstances, this.reserve))
+    return {
+      ...narrowSpec({ ...spec, minInstances }, this.growthLimit),
+      concurrencyLevel: Math.min(spec.concurrencyLevel, this.level),
+    }
   }
 
   /** Returns the level and the limit that should outlast this leader or this version. */
