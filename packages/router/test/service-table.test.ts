@@ -184,6 +184,27 @@ t.test('serves the newest first only while a leader says so', async t => {
   t.equal(runtime.machine.isNewestFirst, false)
 })
 
+t.test('spreads requests while the leader says so, if the service would use its oldest instance', async t => {
+  const { table } = createWaitingTable()
+  const leases = ['a', 'b'].map((instanceId, startedAtMs) => ({ ...lease, instanceId, startedAtMs, slots: 4 }))
+  const tell = (loadBalancing: string, order: { isSpread?: boolean }): string => {
+    const effective = { ...definition.effective, 'load-balancing': loadBalancing, 'concurrency-level': 4 }
+    const changed = { ...definition, effective } as ServiceDefinition
+    table.applyAssignment({
+      isFull: false,
+      upserts: [{ definition: changed, leases, summary, ...order }],
+      removals: [],
+    })
+    const { machine } = table.open(changed)
+    const slots = [1, 2, 3, 4].map(() => machine.reserve(0)!)
+    for (const slot of slots) machine.release(slot, 'success', 0)
+    return slots.map(slot => slot.instanceId).join('')
+  }
+  t.equal(tell('oldest', { isSpread: true }), 'abab')
+  t.equal(tell('oldest', {}), 'aaaa', 'a leader of 0.4.0 sends no such field')
+  t.equal(tell('youngest', { isSpread: true }), 'bbbb')
+})
+
 t.test('a late event of a dropped runtime leaves its successor in the table', async t => {
   const { table, runtime } = createWaitingTable()
   table.applyAssignment({ isFull: false, upserts: [], removals: [ID] })

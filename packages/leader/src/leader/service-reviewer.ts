@@ -10,6 +10,7 @@ import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { NO_NEWS, updateQueueOrder } from '../services/queue-order.ts'
 import { updateRouteOrders } from '../services/route-orders.ts'
+import { updateSpread } from '../services/spread.ts'
 import { GOODBYE_MS } from '../services/service-ending.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
@@ -120,6 +121,7 @@ export class ServiceReviewer {
     this.#stays.beginReview(service)
     const nextMs = this.#reconcile(service, nowMs)
     for (const routerId of updateRouteOrders(service)) this.#state.sessions.get(routerId)?.markDirty(service.id)
+    if (updateSpread(service)) this.#state.publish(service)
     return Math.min(nextMs, this.#stays.endReview(service), this.#reviewQueueOrder(service, nowMs))
   }
 

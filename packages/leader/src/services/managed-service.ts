@@ -115,6 +115,8 @@ export class ManagedService {
   #requested = 0
   /** Only `updateQueueOrder` changes it. */
   queueOrder: QueueOrder = IN_ORDER
+  /** True while routers are told to spread the requests. Only `updateSpread` changes it. */
+  isSpread = false
   readonly needs: ServiceNeeds = new ServiceNeeds()
   readonly scaler: ServiceScaler
   /** The learned limits on the service's slots and instances. Only `observeCapacity` changes them. */

@@ -45,6 +45,7 @@ export function leasesOf(
     summary,
     waitingElsewhere,
     isNewestFirst,
+    isSpread: service.isSpread,
     closingInstanceIds,
     lenderIds,
     routeOrders,

@@ -54,6 +54,7 @@ export class ModelRouter {
   /** What the leader said last of requests that wait at other routers. */
   readonly waitingElsewhere = new Map<ServiceId, number>()
   readonly isNewestFirst = new Map<ServiceId, boolean>()
+  readonly isSpread = new Map<ServiceId, boolean>()
   readonly routeOrders = new Map<ServiceId, RouteOrders | undefined>()
   /** Instances that the leader said are stopped in a moment. */
   readonly closing = new Map<ServiceId, readonly InstanceId[]>()
@@ -254,6 +255,7 @@ export class ModelRouter {
       for (const upsert of upserts) this.startTroubles.set(upsert.serviceId, upsert.summary?.startTrouble ?? '')
       for (const upsert of upserts) this.waitingElsewhere.set(upsert.serviceId, upsert.waitingElsewhere)
       for (const upsert of upserts) this.isNewestFirst.set(upsert.serviceId, upsert.isNewestFirst)
+      for (const upsert of upserts) this.isSpread.set(upsert.serviceId, upsert.isSpread)
       for (const upsert of upserts) this.routeOrders.set(upsert.serviceId, upsert.routeOrders)
       for (const upsert of upserts) this.#told(upsert).lenders = upsert.lenderIds
       for (const upsert of upserts) this.#apply(this.#told(upsert), upsert.instances)

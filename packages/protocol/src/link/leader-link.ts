@@ -131,6 +131,8 @@ export interface ServiceLeases {
   readonly waitingElsewhere?: number
   /** True while clients are giving up, so that the newest requests are served first. */
   readonly isNewestFirst?: boolean
+  /** True while each request goes to the instance with the fewest in flight, and not to the oldest. */
+  readonly isSpread?: boolean
   readonly routeOrders?: RouteOrders | undefined
   /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   readonly closingInstanceIds?: readonly InstanceId[]

@@ -397,13 +397,15 @@ export class ServiceRuntime implements SharedService {
     leases: readonly InstanceLease[],
     summary: ServiceSummary | undefined,
     orders?: RouteOrders,
+    isSpread = false,
   ): void {
     const { waiting } = this.machine
+    const described = definition.effective['load-balancing']
     this.definition = definition
     this.backendProto = definition.effective['backend-proto']
     this.summary = summary
     this.machine.configure({
-      loadBalancing: definition.effective['load-balancing'],
+      loadBalancing: isSpread && described === 'oldest' ? 'spread' : described,
       concurrencyLevel: definition.effective['concurrency-level'],
       maxQueueLength: definition.effective['max-queue-length'],
     })

@@ -480,6 +480,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       service?.leases ?? [],
       service?.summary,
       service?.routeOrders,
+      service?.isSpread,
     )
     for (const lease of before)
       if (!runtime.leases.has(lease.instanceId)) this.#options.onInstanceRetired(lease.host, lease.port)

@@ -5,6 +5,10 @@ import { LeastLoadedPicker } from './least-loaded-picker.ts'
 import { RandomPicker } from './random-picker.ts'
 import { RankPicker } from './rank-picker.ts'
 import { RoundRobinPicker } from './round-robin-picker.ts'
+import { SpreadPicker } from './spread-picker.ts'
+
+/** A value of the key `load-balancing`, or `spread`, which only the leader can order. */
+export type Balancing = LoadBalancing | 'spread'
 
 /**
  * Chooses the instance for a request among those that have a free slot. The router's `ReservationMachine` reports which
@@ -25,16 +29,17 @@ export interface Picker {
   observe?(entry: InstanceEntry, latencyMs: number, isListed: boolean): void
 }
 
-const PICKERS: Readonly<Record<LoadBalancing, (prng: Prng) => Picker>> = {
+const PICKERS: Readonly<Record<Balancing, (prng: Prng) => Picker>> = {
   oldest: () => new RankPicker(),
   youngest: () => new RankPicker(),
   random: prng => new RandomPicker(prng),
   'least-loaded': prng => new LeastLoadedPicker(prng),
   'round-robin': () => new RoundRobinPicker(),
+  spread: prng => new SpreadPicker(prng),
 }
 
 /** Creates the picker for a load-balancing policy. */
-export function createPicker(loadBalancing: LoadBalancing, prng: Prng): Picker {
+export function createPicker(loadBalancing: Balancing, prng: Prng): Picker {
   return PICKERS[loadBalancing](prng)
 }
 
@@ -42,7 +47,7 @@ export function createPicker(loadBalancing: LoadBalancing, prng: Prng): Picker {
  * Orders instances by preference: unexpired ones by age, then expired ones, youngest first. Ties are broken by id, so
  * that all routers agree.
  */
-export function compareByPreference(loadBalancing: LoadBalancing, a: InstanceEntry, b: InstanceEntry): number {
+export function compareByPreference(loadBalancing: Balancing, a: InstanceEntry, b: InstanceEntry): number {
   if (a.isExpired !== b.isExpired) return a.isExpired ? 1 : -1
   const isYoungestFirst = a.isExpired || loadBalancing === 'youngest'
   const byAge = isYoungestFirst ? b.startedAtMs - a.startedAtMs : a.startedAtMs - b.startedAtMs

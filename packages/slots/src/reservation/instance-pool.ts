@@ -8,8 +8,8 @@ import {
   withoutEntry,
   withoutMember,
 } from '@waiter/base'
-import { type LoadBalancing, slotsForNewSessions } from '@waiter/services'
-import { compareByPreference, createPicker, type Picker } from '../balancing/picker.ts'
+import { slotsForNewSessions } from '@waiter/services'
+import { type Balancing, compareByPreference, createPicker, type Picker } from '../balancing/picker.ts'
 import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
 import type { AssignedInstance, EjectionConfig } from '../slot.ts'
 import { Advice, type EjectionReport } from './advice.ts'
@@ -26,7 +26,7 @@ const REFUSAL_DOUBLINGS_MAX = 16
 const BUSY_MS_MIN = 1_000
 
 export interface InstancePoolOptions {
-  readonly loadBalancing: LoadBalancing
+  readonly loadBalancing: Balancing
   readonly concurrencyLevel: number
   readonly ejection: EjectionConfig
   readonly prng: Prng
@@ -46,7 +46,7 @@ export class InstancePool {
   #concurrencyLevel: number
   readonly #prng: Prng
   readonly #hasSessions: boolean
-  #loadBalancing: LoadBalancing
+  #loadBalancing: Balancing
   #picker: Picker
   /** Chooses among the instances that are used last (rules E10 and V1). It is created on first use. */
   #lastChoice: Picker | undefined
@@ -90,7 +90,7 @@ export class InstancePool {
     return this.#suspects
   }
 
-  setLoadBalancing(loadBalancing: LoadBalancing): void {
+  setLoadBalancing(loadBalancing: Balancing): void {
     if (loadBalancing === this.#loadBalancing) return
     this.#loadBalancing = loadBalancing
     this.#picker = createPicker(loadBalancing, this.#prng)

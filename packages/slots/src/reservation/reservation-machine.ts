@@ -1,5 +1,5 @@
 import { assert, type InstanceId, type Prng } from '@waiter/base'
-import type { LoadBalancing } from '@waiter/services'
+import type { Balancing } from '../balancing/picker.ts'
 import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
 import { PinnedQueues } from '../queue/pinned-queues.ts'
 import type { QueuedRequest, QueueFailure, ServiceFailure } from '../queue/queued-request.ts'
@@ -12,7 +12,7 @@ import { InstancePool } from './instance-pool.ts'
 
 /** The settings of a service's reservation machine. */
 export interface ReservationMachineOptions {
-  readonly loadBalancing: LoadBalancing
+  readonly loadBalancing: Balancing
   /** The limit on concurrent requests from this router to one instance, regardless of the assignment. */
   readonly concurrencyLevel: number
   readonly ejection: EjectionConfig

@@ -430,7 +430,14 @@ export interface ServiceAssignment {
   /** Clients are giving up, so the newest requests are served first. Routers of releases before 0.4.0 ignore it. */
   isNewestFirst: boolean;
   /** Absent if there are none. Routers of releases before 0.5.0 ignore them. */
-  routeOrders: RouteOrders | undefined;
+  routeOrders:
+    | RouteOrders
+    | undefined;
+  /**
+   * Each request goes to the instance with the fewest in flight, and not to the oldest. Routers of releases before
+   * 0.5.0 ignore it.
+   */
+  isSpread: boolean;
 }
 
 /** See `RouteOrders` (packages/protocol). */
@@ -3910,6 +3917,7 @@ function createBaseServiceAssignment(): ServiceAssignment {
     sessionInstances: [],
     isNewestFirst: false,
     routeOrders: undefined,
+    isSpread: false,
   };
 }
 
@@ -3944,6 +3952,9 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
     }
     if (message.routeOrders !== undefined) {
       RouteOrders.encode(message.routeOrders, writer.uint32(1202).fork()).join();
+    }
+    if (message.isSpread !== false) {
+      writer.uint32(1208).bool(message.isSpread);
     }
     return writer;
   },
@@ -4039,6 +4050,14 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
             }
 
             message.routeOrders = RouteOrders.decode(reader, reader.uint32());
+            continue;
+          }
+          case 151: {
+            if (tag !== 1208) {
+              break;
+            }
+
+            message.isSpread = reader.bool();
             continue;
           }
         }

@@ -1,0 +1,17 @@
+import type { ServiceDefinition } from '@waiter/services'
+import t from 'tap'
+import { Assignment, ServiceAssignment } from '../src/generated/waiter/v1/coordinator.ts'
+import { fromServiceLeases, toAssignmentChange } from '../src/link/wire.ts'
+
+t.test('isSpread crosses the wire, and its absence means false', async t => {
+  const definition = { id: 'waiter-service-1' } as ServiceDefinition
+  const empty = new Uint8Array()
+  const receive = (message: ServiceAssignment) => {
+    const upserts = [ServiceAssignment.decode(ServiceAssignment.encode(message).finish())]
+    return toAssignmentChange({ ...Assignment.decode(empty), upserts }, new Map([[definition.id, definition]]))
+      .upserts[0]!
+  }
+  const old = receive({ ...ServiceAssignment.decode(empty), serviceId: definition.id })
+  t.notOk(old.isSpread)
+  t.equal(receive(fromServiceLeases({ ...old, isSpread: true }, true)).isSpread, true)
+})
