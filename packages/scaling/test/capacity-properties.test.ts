@@ -59,11 +59,19 @@ t.test('H6 H11 whatever was observed, all limits end after the load has gone', a
       for (let time = 0; time < times; time++) capacity.observe(seenOf({ seconds, healthy }))
     }
     idle(60, 1)
-    if (capacity.routeLimit !== undefined || capacity.slots < NONE || capacity.nextSeconds < NONE)
+    // After a peak of over 400 requests, a reserve takes more than a minute to fade.
+    const isWatching = capacity.nextSeconds < (capacity.reserve > 0 ? 1 : NONE)
+    if (capacity.routeLimit !== undefined || capacity.slots < NONE || isWatching)
       throw new Error(`a limit outlasts a minute: ${JSON.stringify([capacity.slots, capacity.routeLimit])}`)
     idle(60, 10)
     const { slots, level, growthLimit, isLosingClients } = capacity
-    if (slots < NONE || level < NONE || growthLimit?.cause !== 'hosts' || isLosingClients)
+    if (
+      slots < NONE ||
+      level < NONE ||
+      growthLimit?.cause !== 'hosts' ||
+      isLosingClients ||
+      capacity.nextSeconds < NONE
+    )
       throw new Error(`a limit outlasts 11 minutes: ${JSON.stringify({ slots, level, growthLimit, isLosingClients })}`)
   })
   t.doesNotThrow(() => fc.assert(property, { ...RUNS, endOnFailure: true }))

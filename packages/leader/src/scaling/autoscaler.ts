@@ -128,7 +128,7 @@ export class Autoscaler {
 
     const traffic = this.#policies.measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
-    observeCapacity(service, snapshot, traffic, nowMs)
+    observeCapacity(service, snapshot, traffic, nowMs, this.#state.clock)
     this.levels.follow(service)
     const facts = new RuleFacts(this.#state, service, nowMs)
     const bounds = findBounds(facts)
@@ -153,7 +153,8 @@ export class Autoscaler {
     const standby = this.standby.offer(service, draft.from, countBelow('standby', draft), wish, nowMs)
     if (standby !== undefined) bounds.push(standby)
 
-    const { decision, hold, nextMs } = resolveBounds(draft)
+    const { decision, winner, hold, nextMs } = resolveBounds(draft)
+    scaler.isAtReserve = winner?.rule === 'reserve'
     if (decision.scaleTo !== service.lastDecision?.to) service.obstacles.noteWantedChange()
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs, hold))
     // A lock leaves no room for a replacement either.

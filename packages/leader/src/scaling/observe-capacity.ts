@@ -1,6 +1,7 @@
-import type { Millis } from '@waiter/base'
+import type { Clock, Millis } from '@waiter/base'
 import { type ScaleSnapshot, ServiceCapacity, type Traffic } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
+import { fromStored } from '../services/stored-handover.ts'
 
 /** Returns true if the service's keys let `adaptive` learn what its instances achieve. */
 export function hasLearner({ definition: { effective } }: ManagedService): boolean {
@@ -17,6 +18,7 @@ export function observeCapacity(
   { healthy, requested, scheduled, expiredHealthy, expiredUnhealthy }: ScaleSnapshot,
   traffic: Traffic | undefined,
   nowMs: Millis,
+  clock: Pick<Clock, 'wallMs'>,
 ): void {
   const { loads, scaler, obstacles } = service
   const { effective } = service.definition
@@ -32,7 +34,7 @@ export function observeCapacity(
   }
   if (service.capacity === undefined) {
     service.capacity = new ServiceCapacity()
-    if (service.storedLevel !== undefined) service.capacity.recall(service.storedLevel)
+    if (service.storedLevel !== undefined) service.capacity.recall(fromStored(service.storedLevel, clock.wallMs()))
   }
   // A router of 0.4.0 obeys no limit on routes, and a learner that remembers several would keep ordering one.
   if (!loads.areRoutesKnown && service.capacity.routeLimit !== undefined) {

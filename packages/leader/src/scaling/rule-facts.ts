@@ -11,6 +11,7 @@ export class RuleFacts implements BoundFacts {
   readonly effective: EffectiveDescription
   readonly spec: ScaleSpec
   readonly growthLimit: BoundFacts['growthLimit']
+  readonly reserve: number | undefined
   readonly scalesToZero: boolean | undefined
   readonly requested: number
   readonly healthy: number
@@ -41,6 +42,7 @@ export class RuleFacts implements BoundFacts {
     const spec = scaleSpecOf(definition.effective, { isStale: needs.superseded !== undefined })
     this.spec = service.level < spec.concurrencyLevel ? { ...spec, concurrencyLevel: service.level } : spec
     this.growthLimit = service.capacity?.growthLimit
+    this.reserve = service.capacity?.reserve
     this.scalesToZero = scaler.isChosen ? scaler.choice.scalesToZero : undefined
     this.requested = service.requested - service.pendingRemovals
     this.healthy = service.healthyCount

@@ -2,20 +2,22 @@ import type { RecordWriter, ServiceId } from '@waiter/base'
 import { isAsGood } from '@waiter/scaling'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
-import { parseHandover, TROUBLE_MS_MAX } from '../services/stored-handover.ts'
+import { parseHandover, TROUBLE_MS_MAX, toStored } from '../services/stored-handover.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { hasLearner } from './observe-capacity.ts'
 
 const PREFIX = STORE_PREFIXES.learnedLevels
 /** The pause after a write of one service's level. Each write goes through Raft. */
 const WRITE_PAUSE_MS = 5_000
+/** A record is written again if one of its times has fallen so far behind. */
+const RENEW_MS = TROUBLE_MS_MAX / 2
 const READ_RETRY_MS = 500
 /** A record waits this long for its service, whose host may report late, or which a restart of the cluster has stopped. */
 const UNCLAIMED_MS = 600_000
 
 /**
- * Stores the level that `auto-tune` has learned for each service, and a limit that is at work. Without them, a new leader
- * would stop instances that are needed, and flood those that are overloaded.
+ * Stores the level that `auto-tune` has learned for each service, a limit that is at work, and a reserve. Without them,
+ * a new leader would stop instances that are needed, and flood those that are overloaded.
  */
 export class StoredLevels {
   readonly #state: LeaderState
@@ -65,12 +67,12 @@ export class StoredLevels {
   follow(service: ManagedService): void {
     const { capacity, storedLevel, scaler } = service
     const learned = capacity?.learned
-    const writtenAt = learned?.trouble && this.#state.clock.wallMs()
-    const isRecent = writtenAt === undefined || writtenAt < (storedLevel?.writtenAt ?? 0) + TROUBLE_MS_MAX / 2
-    if (isRecent && isAsGood(storedLevel, learned)) return
+    const present = learned && toStored(learned, this.#state.clock.wallMs())
+    const isRecent = isNear(storedLevel?.writtenAt, present?.writtenAt) && isNear(storedLevel?.lostAt, present?.lostAt)
+    if (isRecent && isAsGood(storedLevel, present)) return
     // A new leader has no learner for the service until it knows the tokens, which choose the policy.
     if (!scaler.isChosen && hasLearner(service)) return
-    service.storedLevel = writtenAt === undefined ? learned : { ...learned, writtenAt }
+    service.storedLevel = present
     this.#write(service.id)
   }
 
@@ -96,4 +98,8 @@ export class StoredLevels {
       .catch(() => this.#busy.set(serviceId, true))
       .then(() => this.#state.later(WRITE_PAUSE_MS, endPause))
   }
+}
+
+function isNear(storedMs: number | undefined, presentMs: number | undefined): boolean {
+  return presentMs === undefined || presentMs < (storedMs ?? 0) + RENEW_MS
 }

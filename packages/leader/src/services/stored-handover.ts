@@ -1,11 +1,29 @@
-import type { Handover, Trouble, UsualRoute } from '@waiter/scaling'
+import { type AgedHandover, type Handover, RESERVE_SECONDS, type Trouble, type UsualRoute } from '@waiter/scaling'
 
 /** A stored trouble is ignored after this time, because it may have ended while there was no leader. */
 export const TROUBLE_MS_MAX = 60_000
+/** A stored reserve is ignored if its time is further in the future than the clocks of two leaders may differ. */
+const AHEAD_MS_MAX = 60_000
+const MS_PER_SECOND = 1_000
 
 export interface StoredHandover extends Handover {
   /** When the trouble was last seen, by the wall clock. */
   readonly writtenAt?: number
+  /** When the service lost the clients for which it has its reserve, by the wall clock. */
+  readonly lostAt?: number
+}
+
+export function toStored({ reserveAgeSeconds = 0, ...handover }: AgedHandover, wallMs: number): StoredHandover {
+  return {
+    ...handover,
+    ...(handover.trouble && { writtenAt: wallMs }),
+    ...(handover.reserve !== undefined && { lostAt: Math.round(wallMs - reserveAgeSeconds * MS_PER_SECOND) }),
+  }
+}
+
+export function fromStored({ lostAt, ...handover }: StoredHandover, wallMs: number): AgedHandover {
+  if (lostAt === undefined) return handover
+  return { ...handover, reserveAgeSeconds: Math.max(0, wallMs - lostAt) / MS_PER_SECOND }
 }
 
 type Unknown<Shape> = Partial<Record<keyof Shape, unknown>>
@@ -14,10 +32,9 @@ type Unknown<Shape> = Partial<Record<keyof Shape, unknown>>
 export function parseHandover(text: string, wallMs: number): StoredHandover | undefined {
   try {
     const record = JSON.parse(text) as Unknown<StoredHandover>
-    const [level, { trouble, writtenAt }] = [readLevel(record), record]
-    return isTrouble(trouble) && isAtLeast(writtenAt, wallMs - TROUBLE_MS_MAX)
-      ? { ...level, trouble, writtenAt }
-      : level
+    const [level, reserve, { trouble, writtenAt }] = [readLevel(record), readReserve(record, wallMs), record]
+    const calm = reserve === undefined ? level : { ...level, ...reserve }
+    return isTrouble(trouble) && isAtLeast(writtenAt, wallMs - TROUBLE_MS_MAX) ? { ...calm, trouble, writtenAt } : calm
   } catch {
     return undefined
   }
@@ -28,6 +45,11 @@ function readLevel({ level, accepted, isUnsure }: Unknown<Handover>): Handover |
   if (accepted !== undefined && !isAtLeast(accepted, 1)) return undefined
   // The level becomes a number of slots, so it must be whole.
   return { level: Math.round(Math.min(level, accepted ?? level)), accepted, isUnsure: isUnsure === true || undefined }
+}
+
+function readReserve({ reserve, lostAt }: Unknown<StoredHandover>, wallMs: number): StoredHandover | undefined {
+  const isRecent = isAtLeast(lostAt, wallMs - RESERVE_SECONDS * MS_PER_SECOND) && lostAt <= wallMs + AHEAD_MS_MAX
+  return isRecent && isAtLeast(reserve, 1) && Number.isInteger(reserve) ? { reserve, lostAt } : undefined
 }
 
 function isTrouble(value: unknown): value is Trouble {

@@ -1,6 +1,12 @@
 import type { Millis } from '@waiter/base'
 import type { SuccessionRequest, SuccessionState } from '@waiter/protocol'
-import { computeSuccessorSize, decideTakeover, type Handover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
+import {
+  type AgedHandover,
+  computeSuccessorSize,
+  decideTakeover,
+  scaleSpecOf,
+  type TakeoverConfig,
+} from '@waiter/scaling'
 import {
   findCrashLoop,
   isSingleInstance,
@@ -92,12 +98,14 @@ export class Succession {
   }
 
   /** Returns what the predecessor has learned, until the first call after the takeover. */
-  takeHandover(): Handover | undefined {
+  takeHandover(): AgedHandover | undefined {
     const [isDue, capacity] = [this.isPending || this.#isHandoverDue, this.predecessor?.capacity]
     this.#isHandoverDue = this.isPending
     if (!isDue || capacity === undefined) return undefined
-    // A limit for all requests does not fit a version that gets only some of them.
-    return { ...capacity.learned, ...(this.request.share < 1 && { trouble: undefined }) }
+    const [{ learned }, { share }] = [capacity, this.request]
+    if (share >= 1) return { ...learned }
+    // A limit or a reserve for all requests does not fit a version that gets only some of them.
+    return { ...learned, trouble: undefined, ...(learned?.reserve && { reserve: Math.ceil(share * learned.reserve) }) }
   }
 
   /** Returns how many instances the successor needs now. */

@@ -147,7 +147,9 @@ export class StatusReporter {
     const recent = traffic.summarize(sinceMs)
     const change = service.decisions.list().at(-1)
     const hasShrunk = change !== undefined && change.to < change.from && clock.nowMs() < change.atMs + SCALING_DOWN_MS
-    const isAtRest = lastDecision?.label === 'stable' && service.loads.outstanding === 0
+    // A reserve lasts only while requests come, so the status names it under load too.
+    const showsHold =
+      lastDecision?.label === 'stable' && (service.loads.outstanding === 0 || service.scaler.isAtReserve)
     const job = describeJob(service)
     const status = describeStatus({
       standby: describeStandby(service),
@@ -157,7 +159,7 @@ export class StatusReporter {
       waiting: service.loads.waiting,
       // The feed renews a status over time only while it has recent requests, so without them this would go stale.
       isScalingDown: service.pendingRemovals > 0 || (hasShrunk && recent.requests > 0),
-      hold: job ?? (isAtRest ? (lastDecision.hold ?? describeOnlyHeld(service)) : undefined),
+      hold: job ?? (showsHold ? (lastDecision.hold ?? describeOnlyHeld(service)) : undefined),
       known: gatherFacts(service, sinceMs, clock),
       sinceMs: journal.sinceMs,
       recent,

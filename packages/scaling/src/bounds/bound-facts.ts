@@ -13,6 +13,8 @@ export interface BoundFacts {
   readonly spec: ScaleSpec
   /** How many instances the hosts can begin soon. With `auto-tune`, also how many add answers or may be tried next. */
   readonly growthLimit?: GrowthLimit | undefined
+  /** The instances that `auto-tune` keeps after the service has lost clients. */
+  readonly reserve?: number | undefined
   /** Undefined until the leader knows the service's tokens. */
   readonly scalesToZero: boolean | undefined
 

@@ -272,6 +272,20 @@ export const POLICY_RULES: readonly Rule[] = [
         : undefined,
   },
   {
+    // This rule stands below every limit but the learner's own, because the owner has not asked for these instances.
+    name: 'reserve',
+    summary:
+      'With `auto-tune`, a running, current version keeps the instances that it had when it lost clients, for up to five minutes.',
+    find(facts) {
+      const atLeast = Math.min(facts.reserve ?? 0, facts.spec.maxInstances)
+      if (atLeast <= 1 || facts.superseded !== undefined || !isRunning(facts)) return undefined
+      return {
+        atLeast,
+        reason: `The service lost clients in the last few minutes, so Waiter keeps ${atLeast} instances.`,
+      }
+    },
+  },
+  {
     name: 'useful-instances',
     summary:
       'With `adaptive`, at most 16, or twice the instances that have begun to start if that is more. With `auto-tune`, an overloaded service grows in steps for as long as they raise its throughput.',
