@@ -17,7 +17,7 @@ export interface MembershipContext {
   readonly emit: (effect: Effect) => void
 }
 
-/** M1–M8, F1–F4: the members and their states. */
+/** M1–M8, F1–F3: the members and their states. */
 export class Membership {
   readonly table: MemberTable = new MemberTable()
   readonly #context: MembershipContext

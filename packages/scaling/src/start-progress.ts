@@ -59,7 +59,7 @@ export interface DescribeFailingStartsInput {
   readonly nowMs: number
 }
 
-/** Describes why further instances fail to start while others serve (rule D15). */
+/** Describes why further instances fail to start while others serve (rule L6). */
 export function describeFailingStarts({ definition, failed, nowMs }: DescribeFailingStartsInput): StartNews {
   const failure = newestOf(failed)
   if (failure === undefined || failed.length < VAIN_STARTS_MIN) return NO_NEWS

@@ -127,8 +127,8 @@ export class AppliedMachine<R> {
   get isSnapshotDue(): boolean {
     const { limits, storage, spread } = this.#options
     const { entries, bytes } = this.#sinceSnapshot
-    // Take the next snapshot only after the log has grown by at least the size of the last one. A large state is then
-    // saved less often, so the snapshot cost per write stays constant.
+    // The byte limit is at least the size of the last snapshot, so it saves a large state less often. The entry limit
+    // is fixed. Where it triggers the snapshots, their cost per write grows with the size of the state.
     const bytesMax = Math.max(limits.snapshotEveryBytes, this.#snapshotBytes * (1 + spread))
     const isLong = entries >= limits.snapshotEveryEntries || bytes >= bytesMax
     // Take a snapshot if the newest one lacks a member, because a member can only be sent a snapshot whose
