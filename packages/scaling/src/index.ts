@@ -34,7 +34,7 @@ export { keepLast } from './bounds/terms.ts'
 export { type Handover, isAsGood, type Trouble, type UsualRoute } from './capacity/handover.ts'
 export { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from './capacity/observation.ts'
 export { RESERVE_SECONDS } from './capacity/reserve.ts'
-export { type AgedHandover, ServiceCapacity, slotsOfInstance } from './capacity/service-capacity.ts'
+export { ServiceCapacity, slotsOfInstance } from './capacity/service-capacity.ts'
 export {
   type ChooseVictimsInput,
   chooseSurplus,

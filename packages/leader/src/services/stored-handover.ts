@@ -1,4 +1,4 @@
-import { type AgedHandover, type Handover, RESERVE_SECONDS, type Trouble, type UsualRoute } from '@waiter/scaling'
+import { type Handover, RESERVE_SECONDS, type Trouble, type UsualRoute } from '@waiter/scaling'
 
 /** A stored trouble is ignored after this time, because it may have ended while there was no leader. */
 export const TROUBLE_MS_MAX = 60_000
@@ -13,7 +13,7 @@ export interface StoredHandover extends Handover {
   readonly lostAt?: number
 }
 
-export function toStored({ reserveAgeSeconds = 0, ...handover }: AgedHandover, wallMs: number): StoredHandover {
+export function toStored({ reserveAgeSeconds = 0, ...handover }: Handover, wallMs: number): StoredHandover {
   return {
     ...handover,
     ...(handover.trouble && { writtenAt: wallMs }),
@@ -21,7 +21,7 @@ export function toStored({ reserveAgeSeconds = 0, ...handover }: AgedHandover, w
   }
 }
 
-export function fromStored({ lostAt, ...handover }: StoredHandover, wallMs: number): AgedHandover {
+export function fromStored({ lostAt, ...handover }: StoredHandover, wallMs: number): Handover {
   if (lostAt === undefined) return handover
   return { ...handover, reserveAgeSeconds: Math.max(0, wallMs - lostAt) / MS_PER_SECOND }
 }

@@ -1,12 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { SuccessionRequest, SuccessionState } from '@waiter/protocol'
-import {
-  type AgedHandover,
-  computeSuccessorSize,
-  decideTakeover,
-  scaleSpecOf,
-  type TakeoverConfig,
-} from '@waiter/scaling'
+import { type Handover, computeSuccessorSize, decideTakeover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
 import {
   findCrashLoop,
   isSingleInstance,
@@ -98,7 +92,7 @@ export class Succession {
   }
 
   /** Returns what the predecessor has learned, until the first call after the takeover. */
-  takeHandover(): AgedHandover | undefined {
+  takeHandover(): Handover | undefined {
     const [isDue, capacity] = [this.isPending || this.#isHandoverDue, this.predecessor?.capacity]
     this.#isHandoverDue = this.isPending
     if (!isDue || capacity === undefined) return undefined

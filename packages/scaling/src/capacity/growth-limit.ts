@@ -52,7 +52,7 @@ export function narrowSpec(spec: ScaleSpec, limit: GrowthLimit | undefined): Sca
 /** Limits the instances of a service with `auto-tune`. */
 export class TunedGrowth {
   /** For how long requests have waited for the first instance. */
-  #coldSeconds = 0
+  coldSeconds = 0
   readonly #arrivals = new Rate()
   readonly #sends = new Rate()
   readonly #inFlight = new Rate()
@@ -69,7 +69,7 @@ export class TunedGrowth {
     const byAnswers = this.#audit.observe(seen)
     if (healthy === 0) {
       // One large instance may turn out to be enough for any queue. But the longer a start takes, the more a second step costs.
-      const forStart = isFittingLevel(seen) ? NONE : 2 ** (1 + this.#coldSeconds / MOMENT_SECONDS)
+      const forStart = isFittingLevel(seen) ? NONE : 2 ** (1 + this.coldSeconds / MOMENT_SECONDS)
       return { atMost: Math.max(requested, Math.min(FIRST_INSTANCES_MAX, Math.floor(forStart))), cause: 'first-start' }
     }
     if (filledCores > 0) {
@@ -85,7 +85,7 @@ export class TunedGrowth {
 
   #count({ seconds, routes, healthy, outstanding, waiting }: Observation): void {
     const [arrivals, sends] = [sumOf(routes, route => route.arrivals), sumOf(routes, route => route.sends)]
-    this.#coldSeconds = healthy === 0 && waiting > 0 ? this.#coldSeconds + seconds : 0
+    this.coldSeconds = healthy === 0 && waiting > 0 ? this.coldSeconds + seconds : 0
     this.#arrivals.add(arrivals, seconds, 1)
     this.#sends.add(sends, seconds, MOMENT_SECONDS)
     this.#inFlight.add((outstanding - waiting) * seconds, seconds, MOMENT_SECONDS)

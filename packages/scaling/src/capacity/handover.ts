@@ -30,8 +30,9 @@ export interface Trouble {
 
 export interface Handover extends Partial<LearnedLevel> {
   readonly trouble?: Trouble | undefined
-  /** The instances that `Reserve` keeps. */
+  /** The instances that `Reserve` keeps, and the time since the trouble. With that, a handover does not renew them. */
   readonly reserve?: number
+  readonly reserveAgeSeconds?: number
 }
 
 export function keyOf(route: string): number {

@@ -4,7 +4,7 @@
  */
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, MOMENT_SECONDS, NONE, PATIENCE_SECONDS_MAX } from './tuning.ts'
+import { FEW, MOMENT_SECONDS, NONE } from './tuning.ts'
 
 /** The shares are those of about this many answers. */
 const REMEMBERED_ANSWERS = 100
@@ -31,8 +31,8 @@ export class Instants {
   readonly #other: Answers = { count: 0, logSeconds: 0 }
   /** These sums cover the time and the other answers since the last instant answer. */
   #since = { seconds: NONE, count: 0, logSeconds: 0 }
-  /** The time since another answer has come or a client has left. */
-  #quietSeconds = 0
+  /** The recent requests, and the instant answers among them. Unlike other answers, these do not become fewer in a queue. */
+  #sent = { count: 0, instants: 0 }
 
   /** The recent answers that the route's figures cover. */
   get kept(): Readonly<Answers> {
@@ -53,14 +53,10 @@ export class Instants {
    * Returns the work that counts.
    *
    * @param base the logarithm of the route's base latency
-   * @param isTroubled true if the other answers may be few only because they queue
    */
-  observe(reported: RouteWork, seconds: number, base: number, isTroubled: boolean): RouteWork {
+  observe(reported: RouteWork, seconds: number, base: number): RouteWork {
     const work = this.areLeftOut ? includeDelayed(reported, base) : reported
-    const isQuiet = work.instants === work.answers && work.dropped === 0
-    this.#quietSeconds = isQuiet ? this.#quietSeconds + seconds : 0
-    // Requests that queue are answered or lose their clients at some time.
-    this.#count(work, seconds, this.areLeftOut && isTroubled && this.#quietSeconds < PATIENCE_SECONDS_MAX)
+    this.#count(work, seconds)
     this.areLeftOut = this.areLeftOut ? !this.#haveOthersGone() : this.#doOthersWork()
     this.leftOut = this.areLeftOut ? work.instants : 0
     this.leftOutRate.add(this.leftOut, seconds, 1)
@@ -76,13 +72,13 @@ export class Instants {
     }
   }
 
-  #count({ answers, logSeconds, instants, instantLogSeconds }: RouteWork, seconds: number, isFrozen: boolean): void {
-    const since = this.#since
+  #count({ sends, answers, logSeconds, instants, instantLogSeconds }: RouteWork, seconds: number): void {
+    const [since, sent, keptSends] = [this.#since, this.#sent, Math.exp(-sends / REMEMBERED_ANSWERS)]
+    this.#sent = { count: keptSends * sent.count + sends, instants: keptSends * sent.instants + instants }
     since.seconds += seconds
     since.count += answers - instants
     since.logSeconds += logSeconds - instantLogSeconds
     if (instants > 0) this.#since = { seconds: 0, count: 0, logSeconds: 0 }
-    if (isFrozen) return
     const kept = Math.exp(-answers / REMEMBERED_ANSWERS)
     const isBetween = instants > 0 && since.seconds <= GAP_SECONDS
     add(this.#instant, kept, instants, instantLogSeconds)
@@ -97,7 +93,7 @@ export class Instants {
   }
 
   #haveOthersGone(): boolean {
-    return this.#instant.count >= FEW / 2 && this.otherShare <= OTHER_SHARE.ends
+    return this.#instant.count >= FEW / 2 && this.#sent.instants >= (1 - OTHER_SHARE.ends) * this.#sent.count
   }
 }
 

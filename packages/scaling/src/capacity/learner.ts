@@ -6,13 +6,13 @@ import { type GrowthLimit, TunedGrowth } from './growth-limit.ts'
 import { type Handover, keyOf, type Trouble } from './handover.ts'
 import { InstanceTrials } from './instance-trials.ts'
 import { Level } from './level.ts'
-import { FIRST_LIMIT, Limiter } from './limiter.ts'
+import { firstLimitAfter, Limiter } from './limiter.ts'
 import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
 import { Reserve } from './reserve.ts'
 import { RouteHistory } from './route-history.ts'
 import { totalOf } from './sums.ts'
-import { FEW, HEADROOM, isFittingLevel, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+import { FEW, HEADROOM, isFittingLevel, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** The limit on the routes that are remembered, and the time for which an idle one is. */
 export const REMEMBERED_ROUTES_MAX = 128
@@ -69,8 +69,6 @@ export class Learner {
   /** The slots of one instance under the last orders. */
   #slotsEach: number = NONE
   #waiting = 0
-  /** The suspicions in a row at which one instance had most requests, and the time of the last one. */
-  #lopsided = { count: 0, at: 0 }
 
   get finding(): CapacityFinding {
     return describeFinding(this.#learned, this.#isWarm ? this.#waiting : 0)
@@ -80,17 +78,18 @@ export class Learner {
     return { level: this.level, limiter: this.#limiter, trials: this.#trials }
   }
 
-  /** The handover is undefined while there is neither a level nor a limit at work. */
+  /** The handover is undefined while there is no level, no limit at work and no reserve. */
   get handover(): Handover | undefined {
     const [{ learned }, trouble] = [this.level, this.#limiter?.trouble ?? this.#inherited]
-    const reserve = this.#reserve.instances
+    const { instances: reserve, ageSeconds: reserveAgeSeconds } = this.#reserve
     if (trouble === undefined && reserve === 0) return learned
-    return { ...learned, ...(trouble && { trouble }), ...(reserve > 0 && { reserve }) }
+    return { ...learned, ...(trouble && { trouble }), ...(reserve > 0 && { reserve, reserveAgeSeconds }) }
   }
 
   /** Begins with what an earlier leader or version knew. A version that has had requests before keeps its own level. */
-  recall({ level, accepted, isUnsure, trouble, reserve }: Handover): void {
-    if (reserve !== undefined) this.#reserve.keep(reserve, this.#now)
+  recall({ level, accepted, isUnsure, trouble, reserve, reserveAgeSeconds }: Handover): void {
+    if (reserve !== undefined) this.#reserve.keep(reserve, reserveAgeSeconds)
+    if (reserve !== undefined && trouble?.hasQueued) this.#reserve.allowGrowth()
     if (level !== undefined && this.#routes.size === 0) this.level.recall({ level, accepted, isUnsure }, this.#now)
     const isIdle = [...this.#routes.values()].every(route => route.idleSeconds > 0)
     this.#inherited = isIdle ? trouble : undefined
@@ -105,7 +104,7 @@ export class Learner {
     if (this.#inheritedSeconds > MEMORY_SECONDS) this.#inherited = undefined
     if (healthy === 0) this.#forgetInstances()
     else this.#learn(this.#isWarm ? seen : { ...seen, seconds: 0 })
-    this.#reserve.observe(seen, this.#now)
+    this.#followReserve(seen, [...this.#routes.values()])
     const [limiter, trials, { level }] = [this.#limiter, this.#trials, this]
     const limited = limiter?.routes ?? []
     const others = Math.max(0, outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting'))
@@ -124,7 +123,8 @@ export class Learner {
       level: Math.min(trials?.trial?.level ?? level.value, toFill),
       growthLimit: this.#growth.limit(seen, this.#learned, [...this.#routes.values()], others),
       reserve: this.#reserve.instances,
-      isSpread: this.#reserve.instances > 0,
+      // A test of the level must fill an instance.
+      isSpread: this.#reserve.instances > 0 && level.slots === level.value,
       isLosingClients: limiter?.stall !== undefined || (waiting > 0 && limited.some(route => route.isLosing)),
       isWatching: waiting > 0 || limiter !== undefined || this.#refusals.check !== undefined,
     }
@@ -142,9 +142,9 @@ export class Learner {
     const [{ level }, now] = [this, this.#now]
     const routes = this.#followRoutes(seen)
     const suspects = routes.filter(route => route.isSuspect)
-    const atLevel = level.value < NONE ? seen.healthy * level.value : 0
-    if (!this.#isWarm) this.#limiter = Limiter.forColdStart(Math.max(seen.outstanding - seen.waiting, atLevel))
-    else if (suspects.length > 0) this.#limiter ??= this.#suspect(suspects, seen)
+    const first = level.value < NONE ? seen.healthy * level.value : firstLimitAfter(this.#growth.coldSeconds)
+    if (!this.#isWarm) this.#limiter = Limiter.forColdStart(Math.max(seen.outstanding - seen.waiting, first))
+    else if (suspects.length > 0) this.#limiter ??= Limiter.forSuspects(suspects)
     this.#resume(routes)
     this.#isWarm = true
     const limiter = this.#limiter
@@ -159,11 +159,10 @@ export class Learner {
     const borne = isFittingLevel(seen) ? undefined : this.#workers.observe(seen, routes, this.#isDraining(seen), now)
     if (borne !== undefined && (borne < level.value || !level.isRefused))
       level.learnCeiling(Math.min(borne, level.value), now)
-    if (this.#limiter?.stall !== undefined) this.#reserve.keep(seen.healthy, now)
     // Steering spreads requests evenly, so that no instance would get the slots of a test.
     const isSteered = this.#limiter?.steering !== undefined
     const isLimited = isSteered || (this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0))
-    level.observe(seen, routes, isLimited, now)
+    level.observe(seen, routes, isLimited || this.#reserve.isFresh, now)
   }
 
   #followRoutes({ routes, seconds, outstanding, waiting }: Observation): RouteHistory[] {
@@ -192,22 +191,25 @@ export class Learner {
     this.#trials = undefined
   }
 
-  /** Requests fill the oldest instances first. A route that is slow only for that reason is a suspect again and again. */
-  #suspect(suspects: readonly RouteHistory[], { healthy, fullest, outstanding, waiting }: Observation): Limiter {
-    const isLopsided = fullest * healthy > SLOW * PACE * (outstanding - waiting) && suspects.some(route => route.isSlow)
-    const count = isLopsided ? (this.#now < this.#lopsided.at + MEMORY_SECONDS ? this.#lopsided.count : 0) + 1 : 0
-    this.#lopsided = { count, at: this.#now }
-    return Limiter.forSuspects(suspects)
+  /** Only instances that have run during a trouble are kept, and not those that a trial has yet to judge or has found useless. */
+  #followReserve(seen: Observation, routes: readonly RouteHistory[]): void {
+    const [{ healthy, fullest, outstanding, waiting }, limiter, trials] = [seen, this.#limiter, this.#trials]
+    const [stall, hasFailed] = [limiter?.stall, trials?.finding?.hasHelped === false]
+    // Requests fill the oldest instances first, so a route may be slow although other instances are idle.
+    const isLopsided = fullest * healthy > SLOW * PACE * (outstanding - waiting)
+    const isTroubled =
+      stall !== undefined ||
+      (limiter?.hasQueued && limiter.isHolding) ||
+      routes.some(route => route.isLosing || (isLopsided && route.isSlow && route.isSuspect))
+    if (isTroubled)
+      this.#reserve.keep(Math.min(healthy, trials?.trial?.plan.from ?? (hasFailed ? trials.atMost! : NONE)))
+    if (stall !== undefined && stall.seconds > 2 * MOMENT_SECONDS) this.#reserve.allowGrowth()
+    this.#reserve.observe(seen, routes, stall === undefined && trials?.trial === undefined && !hasFailed)
   }
 
-  /** Several instances may be what has ended the queue. An unsure level keeps requests spread over them, until tests show more. */
-  #endLimit({ steering, last }: Limiter, { trial, wanted, finding }: InstanceTrials, seen: Observation): void {
-    const hasSpread =
-      this.#lopsided.count >= FEW - 1 || wanted !== undefined || (steering?.isProven && finding === undefined)
-    const each = Math.ceil(Math.max(seen.outstanding, HEADROOM * (last?.inFlight ?? 0)) / seen.healthy)
-    if (hasSpread && seen.requested > 1 && this.level.value === NONE)
-      this.level.learn(trial?.level ?? each, this.#now, true)
-    if (hasSpread) this.#lopsided.count = 0
+  /** Further instances may be what has ended the queue, although no trial has shown it. */
+  #endLimit({ steering }: Limiter, { wanted, finding }: InstanceTrials, { healthy }: Observation): void {
+    if (wanted !== undefined || (steering?.isProven && finding === undefined)) this.#reserve.keep(healthy)
     this.#limiter = undefined
     this.#trials = undefined
   }
@@ -221,7 +223,7 @@ export class Learner {
   #limitRequests(seen: Observation, others: number): Pick<Orders, 'slots' | 'routeLimit'> {
     const [{ healthy }, limiter] = [seen, this.#limiter]
     const asSlots = (slots: number) => ({ slots, routeLimit: undefined })
-    if (healthy === 0) return asSlots(this.level.value < NONE ? NONE : FIRST_LIMIT)
+    if (healthy === 0) return asSlots(this.level.value < NONE ? NONE : firstLimitAfter(this.#growth.coldSeconds))
     if (limiter === undefined) return asSlots(NONE)
     const { routes, limit } = limiter
     const hasEvidence = !limiter.isOpening || limiter.hasQueued

@@ -14,6 +14,7 @@ import {
   FEW,
   HARMLESS_SECONDS,
   HEADROOM,
+  IMPATIENT_SECONDS,
   isFittingLevel,
   MEMORY_SECONDS,
   MOMENT_SECONDS,
@@ -24,7 +25,12 @@ import {
 } from './tuning.ts'
 
 /** So many requests of a cold start go first, and show the base latency. More would flood a small `full-database`. */
-export const FIRST_LIMIT = 4
+const FIRST_LIMIT = 4
+
+/** After a slow start, the first clients of `waves` have no patience left for a further round. */
+export function firstLimitAfter(waitedSeconds: number): number {
+  return waitedSeconds > IMPATIENT_SECONDS / 2 ? OPENING_FACTORS.quick * FIRST_LIMIT : FIRST_LIMIT
+}
 
 type Phase = Opening | Steering | Stall
 
@@ -100,6 +106,11 @@ export class Limiter {
     return this.#phase instanceof Opening
   }
 
+  /** While a route is swamped, only time raises the limit, and no sample or trial does. */
+  get #isSwamped(): boolean {
+    return this.routes.some(route => route.isSwamped)
+  }
+
   get isCold(): boolean {
     return this.#phase instanceof Opening && this.#phase.isCold
   }
@@ -134,19 +145,21 @@ export class Limiter {
     this.#followQueue(report, inFlight, all.length > 0)
     if (this.stall !== undefined) this.#followStall(this.stall, report)
     else if (report.dropped > 0 && this.#isStalling(inFlight)) this.#beginStall()
-    else if (report.answers === 0) this.#watchSilence(inFlight)
+    else if (report.answers === 0 || (this.isOpening && this.#isSwamped)) this.#watchSilence(inFlight)
+    if (this.isCold) this.#watchColdRoutes()
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     this.#isFresh ||= this.isOpening || hasDrained
     if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
     if (this.#isFresh) this.#measure(report, inFlight, { isCpuFull: filledCores > 0, isStarting: requested > healthy })
     // Streams that have had their answer do not queue, and must not keep all other requests out.
     const streams = totalOf(this.routes, 'streams')
-    this.limit = Math.max(this.limit, this.isOpening ? healthy : Math.min(FEW, healthy), streams && streams + 2)
+    const isFree = this.isOpening && !this.hasQueued && !this.#isSwamped
+    this.limit = Math.max(this.limit, isFree ? healthy : Math.min(FEW, healthy), streams && streams + 2)
   }
 
   /** Raises the limit for a trial of instances. */
   raise(limit: number): void {
-    if (limit > this.limit) this.#change(limit)
+    if (limit > this.limit) this.#adjust(limit)
   }
 
   /** Takes the sample of a trial's verdict as the last one. */
@@ -163,7 +176,7 @@ export class Limiter {
       isCold
         ? this.ageSeconds < 2 * SILENCE_SECONDS ||
           route.baseSeconds < (known.includes(route) ? NONE : 2 * SILENCE_SECONDS)
-        : known.includes(route) && !(known.length > 1 && isWellAndLong(route))
+        : known.includes(route) && !(known.length > 1 && isWell(route, this.stall !== undefined))
     this.routes = all.filter(route => route.isSuspect || isKept(route))
     const joined = sumOf(this.routes, route => (known.includes(route) ? 0 : route.work.inFlight))
     if (joined > 0 && known.length > 0 && !isCold && this.stall === undefined) this.#change(this.limit + joined)
@@ -173,6 +186,7 @@ export class Limiter {
   #makeRoom(seen: Observation): void {
     const [{ healthy, concurrencyLevel }, before, streams] = [seen, this.#before, totalOf(this.routes, 'streams')]
     this.#before = { healthy, streams }
+    if (this.#phase instanceof Opening) this.#phase.isFitting = isFittingLevel(seen)
     if (this.isCold) this.limit += Math.max(0, streams - before.streams)
     if (this.isOpening && !this.hasQueued && isFittingLevel(seen))
       this.limit += concurrencyLevel * Math.max(0, healthy - before.healthy)
@@ -189,7 +203,8 @@ export class Limiter {
     this.isHolding = waiting > 0 && HEADROOM * inFlight + 1 >= this.limit
     this.#wasHolding ||= this.isHolding
     const hasQueue = waiting > 1 + HARMLESS_SECONDS * sumOf(routes, route => route.answers.perSecond)
-    const isNeeded = (this.isOpening ? this.isHolding : hasQueue) || routes.some(route => route.isSuspect)
+    const isWanted = this.isOpening ? this.isHolding || (this.hasQueued && hasQueue) : hasQueue
+    const isNeeded = isWanted || routes.some(route => route.isSuspect)
     this.#needlessSeconds = isNeeded ? 0 : this.#needlessSeconds + seconds
     const keptSeconds =
       phase instanceof Opening ? SILENCE_SECONDS + Math.min(MOMENT_SECONDS, phase.roundSeconds ?? 0) : MEMORY_SECONDS
@@ -198,9 +213,11 @@ export class Limiter {
     this.isOver = !isEarly && this.#needlessSeconds > keptSeconds
   }
 
-  /** A limit that has just been cut gets time to work first. */
+  /** A limit that has just been cut gets time to work first, unless it is still far more than the answers can bear. */
   #isStalling(inFlight: number): boolean {
-    const isCutting = inFlight > HEADROOM * this.limit + 1 || this.#phaseSeconds < 2 * MOMENT_SECONDS
+    const bearable = FEW * FEW + IMPATIENT_SECONDS * sumOf(this.routes, route => route.answers.perSecond)
+    const isCutting =
+      (inFlight > HEADROOM * this.limit + 1 && this.limit < bearable) || this.#phaseSeconds < 2 * MOMENT_SECONDS
     if (this.isOpening ? this.#phaseSeconds < 1 : isCutting) return false
     return this.routes.some(route => route.losses.isStalled)
   }
@@ -229,8 +246,10 @@ export class Limiter {
       route.losses.forget()
     }
     // A dependency may stay slow after a pause, and each round of answers then takes long.
-    const usual = sumOf(routes, route => route.usualThroughput) * stall.sample.latency || 0
-    this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams), usual / SLOW) + streams)
+    const usual = sumOf(routes, route => route.usualThroughput) * Math.min(IMPATIENT_SECONDS, stall.sample.latency) || 0
+    // After a short pause, the requests that have waited meanwhile can still be answered in time.
+    const before = stall.seconds < 2 * MOMENT_SECONDS ? stall.stuck : 0
+    this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams), usual / SLOW, before) + streams)
   }
 
   /** A silence that no client leaves raises the limit, so that no limit can sustain one. It does so ever more slowly. */
@@ -241,11 +260,23 @@ export class Limiter {
     const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
     // Even a queue would have given an answer by then.
     const dueSeconds = Math.max(leastSeconds, (isCold ? 2 * FEW : SLOW) * baseSeconds, this.#silentSeconds / 2)
-    if (Math.min(this.#silentSeconds, this.#changedSeconds) < dueSeconds) return
+    // The late answers of a swamped route need a round to show whether the last step has helped.
+    const lateSeconds = Math.max(0, ...routes.map(route => (route.isSwamped && route.isSlow ? route.recentSeconds : 0)))
+    if (this.#changedSeconds < Math.max(dueSeconds, HEADROOM * Math.min(MEMORY_SECONDS, lateSeconds))) return
+    if (this.#silentSeconds < dueSeconds && !(this.isOpening && this.#isSwamped)) return
     if (phase instanceof Opening) phase.restart()
     const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const [now, factor] = [Math.max(limit, inFlight), isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW]
     this.#change(Math.min(factor * now, now + FEW + MOMENT_SECONDS * usual))
+  }
+
+  /** The long requests of one route may take all of a cold start's limit, while another route has answered once. */
+  #watchColdRoutes(): void {
+    const [{ routes }, phase] = [this, this.#phase]
+    if (!this.isHolding || routes.length < 2 || this.#changedSeconds <= 2 * SILENCE_SECONDS) return
+    if (!(phase instanceof Opening) || routes.some(route => route.isSlow || route.isLosing)) return
+    phase.restart()
+    this.#adjust(OPENING_FACTORS.quick * this.limit)
   }
 
   /** An experiment whose dip gives no sample must end too. Only a deep queue still answers requests from before the dip. */
@@ -287,7 +318,7 @@ export class Limiter {
     if (this.hasQueued && sample.crowding * Math.exp(sample.error) < PACE)
       for (const route of this.routes) route.rebase(sample.crowding)
     const verdict = opening.judge(sample, this.routes, this.isHolding)
-    if (typeof verdict === 'number') this.#change(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
+    if (typeof verdict === 'number') this.#adjust(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
     else if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
     else if (verdict === 'harmless') for (const route of this.routes) route.tolerate()
     else {
@@ -305,7 +336,7 @@ export class Limiter {
   #applySteering(steering: Steering, sample: Sample, circumstances: Circumstances): void {
     const verdict = steering.judge(sample, this.routes, circumstances)
     this.hasQueued ||= steering.isFull && !steering.isExperiment
-    if (typeof verdict === 'number') this.#change(verdict)
+    if (typeof verdict === 'number') this.#adjust(verdict)
     if (typeof verdict !== 'string') return
     for (const route of this.routes)
       if (verdict === 'unclear') route.tolerate()
@@ -336,6 +367,10 @@ export class Limiter {
     this.#change(limit)
   }
 
+  #adjust(limit: number): void {
+    if (limit < this.limit || !this.#isSwamped) this.#change(limit)
+  }
+
   #change(limit: number): void {
     const factor = Math.max(limit / this.limit, this.limit / limit)
     this.limit = Math.max(1, Math.round(limit))
@@ -345,11 +380,12 @@ export class Limiter {
   }
 }
 
-/** Long polls would come to fill a limit that they share with quick requests. */
-function isWellAndLong(route: RouteHistory): boolean {
-  return route.base !== undefined && route.baseSeconds > MEMORY_SECONDS / 2 && !isTroubled(route)
+/** Long polls would come to fill a limit that they share with quick requests, and a stall leaves no room for any route. */
+function isWell(route: RouteHistory, isStalled: boolean): boolean {
+  const isLong = route.base !== undefined && route.baseSeconds > MEMORY_SECONDS / 2
+  return !isTroubled(route) && (isLong || (isStalled && route.work.answers > 0))
 }
 
 function isTroubled(route: RouteHistory): boolean {
-  return route.isSlow || route.isSilent || route.isLosing
+  return route.isSlow || route.isSilent || route.isLosing || route.isSwamped
 }

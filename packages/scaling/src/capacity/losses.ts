@@ -2,7 +2,7 @@
 import { clamp } from '../policies/decision.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, MANY, MEMORY_SECONDS, PATIENCE_SECONDS_MAX } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, NONE, PATIENCE_SECONDS_MAX } from './tuning.ts'
 
 /**
  * A route that was slow without a queue may lose clients for up to this long before it is tested again, as `slow-calls`
@@ -17,12 +17,23 @@ export class Losses {
   answeredSeconds = 0
   /** The clients that have lately left, less a share of the answers. */
   #lost = 0
+  #unstalledSeconds: number = NONE
   #excusedSeconds = 0
   #nextExcuseSeconds: number = MEMORY_SECONDS
   #givenUpSeconds = 0
   readonly #answered = new Rate()
   readonly #busy = new Rate()
   readonly #drops = new Rate()
+
+  /** The clients that leave in a second. */
+  get perSecond(): number {
+    return this.#drops.perSecond
+  }
+
+  /** True for a while after a stall, whose abandoned work may not have ended. */
+  get wasStalled(): boolean {
+    return this.#unstalledSeconds < 2 * PATIENCE_SECONDS_MAX
+  }
 
   /** True if several clients have lately left. */
   get isLosing(): boolean {
@@ -53,6 +64,7 @@ export class Losses {
     this.#givenUpSeconds -= seconds
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
     this.#lost = clamp(0, 2 * FEW + inFlight, lost)
+    this.#unstalledSeconds = this.isStalled ? 0 : this.#unstalledSeconds + seconds
   }
 
   /** Ends a suspicion, because the clients do not leave a queue. */

@@ -2,7 +2,17 @@
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
-import { FEW, HARMLESS_SECONDS, HEADROOM, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import {
+  FEW,
+  HARMLESS_SECONDS,
+  HEADROOM,
+  IMPATIENT_SECONDS,
+  MOMENT_SECONDS,
+  NONE,
+  PACE,
+  SILENCE_SECONDS,
+  SLOW,
+} from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
@@ -17,7 +27,7 @@ const FLOOD_FACTOR = 15
 /** The dependencies of `healthy` catch up with their arrivals after a pause or a slowdown within so many latencies. */
 const CATCH_UP_LATENCIES = 1.5
 /** A dependency of `healthy` that becomes slow looks like a queue for this long. Routes whose load has grown by the factor do not wait for that. */
-const GRACE = { seconds: 4, loadFactor: 1.5 }
+const GRACE = { seconds: 4, loadFactor: 1.5, loadFactorIfFitting: 4 }
 
 /**
  * `overload` is a queue that cannot wait for an experiment, and `queue` is one that can. `no-queue` and `harmless` end
@@ -42,6 +52,8 @@ export class Opening {
   readonly origin: Origin
   /** True once requests have waited in routers during a sample. */
   hasHeld = false
+  /** True if the owner has chosen a level that fits. The policy then needs no help with a slow dependency. */
+  isFitting = false
   /** The time after which more requests in flight show in the throughput. */
   roundSeconds: number | undefined
   /** The samples since the limit last rose, and the one with the most work. */
@@ -115,6 +127,8 @@ export class Opening {
     const { latency, slowdown } = sample
     // Long rounds leave time for only a few steps.
     const isAsQuick = latency > 1 && before[0]!.inFlight > 0 && slowdown < Math.sqrt(HEADROOM) * before[0]!.slowdown
+    // Instances that have been flooded once are known to have a knee.
+    if (signs.hasRisen && this.origin === 'queue') return OPENING_FACTORS.careful
     if (signs.hasRisen) return isAsQuick ? OPENING_FACTORS.quick : chooseFactor(sample, true)
     // The first answers after a rise are the quickest. So if throughput has not followed, one more sample must show why.
     const mustPause = before.length === 1 && (hasHeld || signs.isStrike)
@@ -146,7 +160,7 @@ export class Opening {
       !hasRisen &&
       first.inFlight > 0 &&
       sample.latency > 1 &&
-      !routes.every(route => route.losses.isExcused)
+      !routes.every(route => route.losses.isExcused || route.outlastsPatience)
     return { hasRisen, isSlow, isLosing, isLengthening, isStrike, isLossInQueue }
   }
 
@@ -169,9 +183,9 @@ export class Opening {
     if (isLosing) return true
     const isFirstLook = this.isCold && !sample.isScattered
     if (sample.waitSeconds < HARMLESS_SECONDS / (isFirstLook ? OPENING_FACTORS.quick : 1)) return false
-    // The first answers of long requests are their quickest, so their latency rises for a long time.
-    const isYoung = sample.latency > MOMENT_SECONDS && !routes.some(route => route.isSlow && route.hasFirmBase)
-    if (isYoung && !isBehind(sample, routes)) return false
+    // Long polls that began together end together.
+    if (sample.isLasting && sample.seconds < 1 && sample.latency > IMPATIENT_SECONDS) return false
+    if (sample.latency > MOMENT_SECONDS && !showsLongQueue(sample, routes)) return false
     const mayBeVague = sample.isLasting || (isFirstLook && hasHeld) || isBehind(sample, routes)
     return !(sample.error > ERROR_MAX && (sample.isScattered || !mayBeVague))
   }
@@ -179,7 +193,8 @@ export class Opening {
   #isInGrace(routes: Routes): boolean {
     if (this.origin !== 'suspicion' || this.#seconds >= GRACE.seconds) return false
     const offered = workOf(routes, route => route.arrivals.perSecond)
-    return routes.some(route => route.hasFirmBase) && offered < GRACE.loadFactor * usualWorkOf(routes)
+    const factor = this.isFitting ? GRACE.loadFactorIfFitting : GRACE.loadFactor
+    return routes.some(route => route.hasFirmBase) && offered < factor * usualWorkOf(routes)
   }
 
   #isOverloaded(sample: Sample, routes: Routes): boolean {
@@ -199,8 +214,21 @@ function isBehind(sample: Sample, routes: Routes): boolean {
   return growth > (chance * answers) / count || (sample.isLosing && seconds > SLOW)
 }
 
-function isFlood({ inFlight }: Sample, routes: Routes): boolean {
-  return routes.some(route => route.isLosing) && inFlight > FLOOD_FACTOR * (1 + usualInFlightOf(routes))
+/** The first answers of long requests are their quickest, so their latency rises for a long time without any queue. */
+function showsLongQueue(sample: Sample, routes: Routes): boolean {
+  const isYoung = !routes.some(route => route.isSlow && route.hasFirmBase)
+  const hasLongBase = sample.latency > sample.slowdown
+  if (!isYoung && !hasLongBase) return true
+  return isBehind(sample, routes) && !(isYoung && hasLongBase && sample.slowdown < 2 * FEW)
+}
+
+/** Requests that are long by nature also pile up until their first ones end. */
+function isFlood({ inFlight, latency, slowdown }: Sample, routes: Routes): boolean {
+  return (
+    latency < slowdown &&
+    routes.some(route => route.isLosing) &&
+    inFlight > FLOOD_FACTOR * (1 + usualInFlightOf(routes))
+  )
 }
 
 function chooseFactor({ slowdown, latency, isLasting }: Sample, hasRisen: boolean): number {

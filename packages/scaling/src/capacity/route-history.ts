@@ -5,7 +5,19 @@ import { Instants } from './instants.ts'
 import { Losses } from './losses.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, HEADROOM, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import {
+  FEW,
+  HEADROOM,
+  IMPATIENT_SECONDS,
+  MANY,
+  MEMORY_SECONDS,
+  MOMENT_SECONDS,
+  NONE,
+  PACE,
+  PATIENCE_SECONDS_MAX,
+  SILENCE_SECONDS,
+  SLOW,
+} from './tuning.ts'
 
 /** The variance of the logarithm of a latency, until it is measured. With less, the tails of `healthy` pass for queues. */
 export const FIRST_VARIANCE = 0.3
@@ -95,6 +107,22 @@ export class RouteHistory {
     return this.#silentSeconds > Math.max(SILENCE_SECONDS, SLOW * this.baseSeconds)
   }
 
+  /**
+   * True if the route gives fewer answers than it used to, and has far more requests in flight than these explain. This
+   * rests on counts, so the few quick answers of a flood cannot hide it.
+   */
+  get isSwamped(): boolean {
+    const [{ inFlight, streams }, { perSecond }] = [this.work, this.answers]
+    const isBehind = this.hasFirmBase && perSecond < PACE * Math.min(this.usualThroughput, this.arrivals.perSecond)
+    const explained = this.base === undefined ? 0 : perSecond * Math.max(IMPATIENT_SECONDS, SLOW * this.baseSeconds)
+    return (isBehind || this.losses.wasStalled) && isCrowd(inFlight - streams - explained, this.usualInFlight)
+  }
+
+  /** True if answers take longer than routers watch clients. Those who leave sooner have waited in a router first. */
+  get outlastsPatience(): boolean {
+    return this.recentSeconds > PATIENCE_SECONDS_MAX && !this.isSlow
+  }
+
   get isLosing(): boolean {
     return this.losses.isLosing
   }
@@ -102,11 +130,13 @@ export class RouteHistory {
   /** True if the route's requests may be queueing. A request that is merely long is no reason to think so. */
   get isSuspect(): boolean {
     const [{ inFlight }, { isStalled, isLosing, isExcused }] = [this.work, this.losses]
-    if (isStalled) return true
+    if (isStalled || this.isSwamped) return true
     if (this.isSlow || this.isSilent)
       return isLosing || isCrowd(inFlight, Math.max(this.usualInFlight, this.#tolerated))
     // The base may be unknown, or may have been measured in a queue. Then only the clients that leave show the queue.
-    return isLosing && !isExcused && !this.isUneven && this.recentSeconds > 1 && inFlight > CROWD
+    return (
+      isLosing && !isExcused && !this.isUneven && this.recentSeconds > 1 && !this.outlastsPatience && inFlight > CROWD
+    )
   }
 
   /** @param isLimited true while a limit finds the base latency, which this class then leaves alone */
@@ -127,7 +157,7 @@ export class RouteHistory {
     this.#silentSeconds = answers > 0 || inFlight === work.streams ? 0 : this.#silentSeconds + seconds
     this.#evenSeconds += seconds
     if (answers > 0) this.#readAnswers(allInFlight, isLimited)
-    if (!this.isSlow && !this.isSilent && seconds > 0) this.#followUsual(seconds)
+    if (!this.isSlow && !this.isSilent && !this.isSwamped && seconds > 0) this.#followUsual(seconds)
   }
 
   /** Multiplies the base latency. */
@@ -178,7 +208,7 @@ export class RouteHistory {
   #chooseWork(reported: RouteWork, seconds: number): RouteWork {
     const { instants } = this
     const wereLeftOut = instants.areLeftOut
-    const work = instants.observe(reported, seconds, this.base ?? 0, this.isSlow || this.isSilent || this.isLosing)
+    const work = instants.observe(reported, seconds, this.base ?? 0)
     if (instants.areLeftOut === wereLeftOut) return work
     const { count, logSeconds } = instants.kept
     this.#restart(logSeconds / count, count)

@@ -8,7 +8,6 @@ import { type GrowthLimit, limitByHosts, narrowSpec } from './growth-limit.ts'
 import type { Handover } from './handover.ts'
 import { Learner, type Orders } from './learner.ts'
 import type { Observation, RouteLimit } from './observation.ts'
-import { RESERVE_SECONDS } from './reserve.ts'
 import { NONE } from './tuning.ts'
 
 /** While a limit is at work, a decision is due at this interval even without news. */
@@ -16,19 +15,10 @@ const WATCH_SECONDS = 0.25
 /** A reserve fades and ends with time alone, so a decision is due at this interval while there is one. */
 const FADE_SECONDS = 1
 
-export interface AgedHandover extends Handover {
-  /** The time since the service lost clients. It comes with a reserve, so that a handover does not renew that. */
-  readonly reserveAgeSeconds?: number
-}
-
 export class ServiceCapacity {
   growthLimit: GrowthLimit | undefined
   #learner: Learner | undefined
   #orders: Orders | undefined
-  #now = 0
-  /** When the service last lost clients, under this learner or an earlier one. */
-  #lostAt = -NONE
-  #recalledAt = -NONE
 
   /** The slots of all instances together, if they are to be fewer than `concurrency-level` gives. */
   get slots(): number {
@@ -66,7 +56,7 @@ export class ServiceCapacity {
 
   /** The next observation is due after this time, or when an input changes. */
   get nextSeconds(): number {
-    return this.#orders?.isWatching ? WATCH_SECONDS : this.reserve > 0 || this.isSpread ? FADE_SECONDS : NONE
+    return this.#orders?.isWatching ? WATCH_SECONDS : this.reserve > 0 ? FADE_SECONDS : NONE
   }
 
   get finding(): CapacityFinding {
@@ -83,39 +73,21 @@ export class ServiceCapacity {
   }
 
   /** Returns the level, the limit and the reserve that should outlast this leader or this version. */
-  get learned(): AgedHandover | undefined {
-    const handover = this.#learner?.handover
-    if (handover?.reserve === undefined) return handover
-    if (this.reserve > 0) return { ...handover, reserveAgeSeconds: this.#now - this.#lostAt }
-    const { reserve: _, ...rest } = handover
-    return Object.keys(rest).length > 0 ? rest : undefined
+  get learned(): Handover | undefined {
+    return this.#learner?.handover
   }
 
   /** Begins with what an earlier leader or version has learned. */
-  recall(learned: AgedHandover): void {
+  recall(learned: Handover): void {
     this.#learner ??= new Learner()
     this.#learner.recall(learned)
-    if (learned.reserve === undefined) return
-    this.#recalledAt = this.#now
-    this.#lostAt = Math.max(this.#lostAt, this.#now - (learned.reserveAgeSeconds ?? 0))
   }
 
   observe(seen: Observation): void {
     this.#learner = seen.isTuned ? (this.#learner ?? new Learner()) : undefined
-    this.#now += seen.seconds
-    this.#orders = this.#learner && this.#ageReserve(this.#learner.observe(seen))
+    this.#orders = this.#learner?.observe(seen)
     const [byHosts, learned] = [limitByHosts(seen), this.#orders?.growthLimit]
     this.growthLimit = learned !== undefined && learned.atMost <= byHosts.atMost ? learned : byHosts
-  }
-
-  /** The learner keeps a recalled reserve for the whole time again. This ends it when it would have ended anyway. */
-  #ageReserve(orders: Orders): Orders {
-    if (orders.isLosingClients) this.#lostAt = this.#now
-    if (orders.reserve === 0 || this.#now < this.#lostAt + RESERVE_SECONDS) return orders
-    if (this.#now < this.#recalledAt + RESERVE_SECONDS) return { ...orders, reserve: 0, isSpread: false }
-    // No handover explains this reserve, so the learner has seen a trouble of another kind.
-    this.#lostAt = this.#now
-    return orders
   }
 }
 

@@ -7,8 +7,8 @@ import { Sample } from './sample.ts'
 import { sumOf, totalOf } from './sums.ts'
 import { FEW, HEADROOM, IMPATIENT_SECONDS, MEMORY_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
 
-/** The share of quick requests is measured for this long, and then for as long as the limit leaves enough to count. */
-const COUNTED_SECONDS = 3
+/** The share of quick requests is that of about so many requests. At first, the stuck ones of `mixed-threads` block all. */
+const COUNTED_REQUESTS = 60
 /** A limit that costs quick requests is given up after this time. The abandoned work of `faults` ends sooner. */
 const FUTILE_SECONDS = 60
 
@@ -23,14 +23,14 @@ export class Stall {
   readonly unknown: readonly RouteHistory[]
   #answeredSeconds = 0
   /** The requests that were stuck at the beginning. */
-  readonly #stuck: number
+  readonly stuck: number
   #counts: { sends: number; quick: number }
   /** When a client last left, and the requests that have been sent since. */
   #lastDrop = { at: 0, sends: 0 }
 
   constructor(routes: readonly RouteHistory[]) {
     this.unknown = routes.filter(route => !route.hasFirmBase)
-    this.#stuck = totalOf(routes, 'inFlight') - totalOf(routes, 'streams')
+    this.stuck = totalOf(routes, 'inFlight') - totalOf(routes, 'streams')
     const leftOut = sumOf(routes, route => route.instants.leftOutRate.perSecond)
     this.#counts = {
       sends: 1 + leftOut + sumOf(routes, route => route.arrivals.perSecond),
@@ -38,10 +38,14 @@ export class Stall {
     }
   }
 
-  /** Quick requests may share a route with the stuck ones. The limit holds back no more of them than are stuck anyway. */
+  /**
+   * Quick requests may share a route with the stuck ones. At first, the limit holds back no more of them than are stuck
+   * anyway. That may never end the stall, so the limit keeps halving, and does so the slower the more quick requests it costs.
+   */
   get limit(): number {
     const { sends, quick } = this.#counts
-    return this.#stuck * Math.max(0, Math.min(1, 2 - sends / quick))
+    const halvingSeconds = Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1
+    return (this.stuck * Math.max(0, Math.min(1, 2 - sends / quick))) / 2 ** (this.seconds / halvingSeconds)
   }
 
   /** True if a short stall has just had an answer, and may be over with the next one. */
@@ -71,12 +75,10 @@ export class Stall {
     this.seconds += seconds
     if (dropped > 0) this.#lastDrop = { at: this.seconds, sends: 0 }
     this.#lastDrop.sends += sends
-    if (this.seconds < COUNTED_SECONDS || this.limit > 2 * FEW) {
-      const leftOut = sumOf(routes, route => route.instants.leftOut)
-      const quick = routes.filter(({ losses, work }) => losses.answeredSeconds < SILENCE_SECONDS * work.answers)
-      this.#counts.sends += sends + leftOut
-      this.#counts.quick += leftOut + sumOf(quick, ({ work }) => work.answers)
-    }
+    const [leftOut, kept] = [sumOf(routes, route => route.instants.leftOut), Math.exp(-sends / COUNTED_REQUESTS)]
+    const quick = routes.filter(({ losses, work }) => losses.answeredSeconds < SILENCE_SECONDS * work.answers)
+    this.#counts.sends = kept * this.#counts.sends + sends + leftOut
+    this.#counts.quick = kept * this.#counts.quick + leftOut + sumOf(quick, ({ work }) => work.answers)
     // The clients of a queue that drains leave anyway.
     if (dropped > 0 && (!isDraining || this.sample.answers === 0)) {
       this.sample = new Sample()

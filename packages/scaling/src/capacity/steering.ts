@@ -19,7 +19,7 @@ import {
 
 /** A dip keeps this share of the requests in flight. A shallower one would hide in the noise of the host `noisy`. */
 export const DIP_SHARE = 0.6
-/** For this long, a new limit must keep the throughput that there was without it. Later, `shrinking-database` may have shrunk. */
+/** For this long, one sample that has lost throughput ends a new limit. Later it takes two, or `shrinking-database` would flap. */
 const AUDIT_SECONDS = 1.5
 /** A surge gives this share of the chances back to all knees. With less, `rise` would not believe what it shows. */
 const SURGE_DOUBT = 0.15
@@ -64,6 +64,9 @@ export class Steering {
   #samplesToDip = FEW - 1
   #seconds = 0
   #auditedUntil: number = AUDIT_SECONDS
+  #costlySamples = 0
+  /** The figures of the cause as they seemed at first. */
+  readonly #first: Pick<Sample, 'slowdown' | 'error'>
   #last: Sample | undefined
   readonly #surges = new Backoff(1, MEMORY_SECONDS)
 
@@ -73,6 +76,7 @@ export class Steering {
     const isTrusted = isOverload && isBaseKnown
     const doubt = Math.max(UNLIKELY, isLasting ? 0 : Math.abs(cause.gap) / 3)
     this.cause = cause
+    this.#first = { slowdown: cause.slowdown, error }
     this.firstLimit = Math.max(leastAfter(cause), Math.min(DIP_SHARE * inFlight, HEADROOM * knee))
     this.knee = isTrusted && !isLasting ? knee : Math.max(knee, this.firstLimit / HEADROOM)
     this.#experiment = isOverload ? undefined : new Experiment(cause)
@@ -121,7 +125,10 @@ export class Steering {
     { wasHolding, isCpuFull, isStarting }: Circumstances,
   ): number | SteeringVerdict | undefined {
     const { inFlight, dropped } = sample
-    if (this.#seconds < this.#auditedUntil && wasHolding && !isCpuFull && this.#hasCost(sample)) return 'costly'
+    if (wasHolding && !isCpuFull) this.#costlySamples = this.#hasCost(sample) ? this.#costlySamples + 1 : 0
+    const isAudited = this.#seconds < this.#auditedUntil && wasHolding && !isCpuFull
+    if (this.#costlySamples > (isAudited ? 0 : 1)) return 'costly'
+    if (dropped === 0 && this.#wasChance()) return 'no-queue'
     this.#seconds += sample.seconds
     if (sample.isLasting) return this.#judgeLasting(sample, wasHolding)
     const belief = this.#belief
@@ -177,6 +184,14 @@ export class Steering {
     this.isProven ||= this.isFull
     if (this.isFull) return Math.max(DIP_SHARE * inFlight, this.knee)
     return wasHolding ? surgeFrom(inFlight) : undefined
+  }
+
+  /** The first answers of a cold start may hide a heavy tail. Once that is known, it may explain the cause. */
+  #wasChance(): boolean {
+    const { dropped, error } = this.cause
+    return (
+      dropped === 0 && error > HEADROOM * this.#first.error && Math.log(this.#first.slowdown) < SLOW * HEADROOM * error
+    )
   }
 
   /** Whatever the belief says, fewer requests in flight must not have given far fewer answers (rule H6). */

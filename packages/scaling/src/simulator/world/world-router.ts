@@ -19,10 +19,17 @@ export interface Orders {
   readonly slots: number
   readonly slotsEach: number
   readonly routeLimit: RouteLimit | undefined
+  readonly isSpread: boolean
   readonly isNewestFirst: boolean
 }
 
-export const NO_ORDERS: Orders = { slots: NONE, slotsEach: NONE, routeLimit: undefined, isNewestFirst: false }
+export const NO_ORDERS: Orders = {
+  slots: NONE,
+  slotsEach: NONE,
+  routeLimit: undefined,
+  isSpread: false,
+  isNewestFirst: false,
+}
 
 export interface RouterSetup {
   readonly concurrencyLevel: number
@@ -117,21 +124,30 @@ export class WorldRouter implements Door {
     this.#release(ticket)
   }
 
-  /** Fills the free slots of the oldest instances first. */
+  /** Fills the free slots of the oldest instances first. To spread requests, it does so in layers of one request each. */
   assign(): void {
     if (this.#setup.queueTimeoutSeconds < NONE) this.#timeOut()
     if (this.waiting === 0) return
     const serving = this.#machine.instances.filter(({ state, isDraining }) => state === 'ready' && !isDraining)
     const most = Math.min(this.#setup.concurrencyLevel, this.orders.slotsEach)
+    const top = slotsOfInstance(this.orders.slots, 0, Math.max(1, serving.length), most)
+    const least = Math.min(top, ...serving.map(instance => this.#inUse.get(instance) ?? 0))
+    for (let layer = this.orders.isSpread ? Math.min(top, least + 1) : top; layer <= top && this.waiting > 0; layer++)
+      if (!this.#fill(serving, layer)) return
+    if (this.waiting > 0) this.#pressedAt = this.now
+  }
+
+  /** Gives each instance at most so many requests. Returns false if all that wait belong to routes at their limit. */
+  #fill(serving: readonly Instance<Ticket>[], most: number): boolean {
     for (const [index, instance] of serving.entries()) {
       const slots = slotsOfInstance(this.orders.slots, index, serving.length, most)
       while (this.waiting > 0 && (this.#inUse.get(instance) ?? 0) < slots) {
         const ticket = this.#next()
-        if (ticket === undefined) return
+        if (ticket === undefined) return false
         this.#send(ticket, instance)
       }
     }
-    if (this.waiting > 0) this.#pressedAt = this.now
+    return true
   }
 
   count(seconds: number): void {

@@ -122,8 +122,8 @@ export class WorldService {
     const isLosing = capacity?.isLosingClients
     if (isTuned) this.#order = decideQueueOrder(this.#order, { ...news, waiting, isLosing, nowMs: now * 1_000 })
     const { isNewestFirst } = this.#order
-    const { slots, slotsEach, routeLimit } = capacity ?? NO_ORDERS
-    const orders = { slots, slotsEach, routeLimit, isNewestFirst }
+    const { slots, slotsEach, routeLimit, isSpread } = capacity ?? NO_ORDERS
+    const orders = { slots, slotsEach, routeLimit, isSpread, isNewestFirst }
     this.#planned = { orders, instances: decision.scaleTo }
     onDecision?.(now, { healthy, requested, inFlight, waiting, isNewestFirst, capacity })
   }

@@ -1,5 +1,5 @@
 /** A reserve keeps its age through a handover. */
-import { type AgedHandover, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
+import { type Handover, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
 import { answered, NONE, repeat, seenOf, workOf } from './observations.ts'
 
@@ -11,7 +11,7 @@ function pass(capacity: ServiceCapacity, seconds: number, routes = [CALM]): Serv
   return capacity
 }
 
-function recall(handover: AgedHandover | undefined): ServiceCapacity {
+function recall(handover: Handover | undefined): ServiceCapacity {
   const capacity = new ServiceCapacity()
   capacity.recall({ ...handover })
   return capacity
