@@ -202,7 +202,7 @@ export class Learner {
       (limiter?.hasQueued && limiter.isHolding) ||
       routes.some(route => route.isLosing || (isLopsided && route.isSlow && route.isSuspect))
     if (isTroubled)
-      this.#reserve.keep(Math.min(healthy, trials?.trial?.plan.from ?? (hasFailed ? trials.atMost! : NONE)))
+      this.#reserve.keep(Math.min(healthy, trials?.trial?.plan.from ?? ((hasFailed && trials?.atMost) || NONE)))
     if (stall !== undefined && stall.seconds > 2 * MOMENT_SECONDS) this.#reserve.allowGrowth()
     this.#reserve.observe(seen, routes, stall === undefined && trials?.trial === undefined && !hasFailed)
   }
