@@ -27,12 +27,15 @@ export class InstanceTrials {
   finding: CapacityFinding['growth']
   readonly #limiter: Limiter
   readonly #level: Level
+  readonly #leastSpares: number
   readonly #pauses = new Backoff(MEMORY_SECONDS)
   readonly #left = new Rate()
   /** The steps of spare instances that are left, and when a route without a limit last answered promptly. */
   readonly #spares = { pauses: new Backoff(MEMORY_SECONDS), stepsLeft: FEW, answeredAt: 0 }
 
-  constructor(limiter: Limiter, level: Level) {
+  /** @param hasReserve true if the service has kept the spare instances of an earlier trouble */
+  constructor(limiter: Limiter, level: Level, hasReserve = false) {
+    this.#leastSpares = hasReserve ? 0 : 1
     this.#limiter = limiter
     this.#level = level
   }
@@ -79,7 +82,7 @@ export class InstanceTrials {
     spares.pauses.postpone(now)
     const from = Math.min(healthy, this.atMost ?? NONE)
     const others = outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting')
-    this.atMost = from + clamp(1, STEP_FACTORS.most - 1, Math.floor(others / from / 2))
+    this.atMost = from + clamp(this.#leastSpares, STEP_FACTORS.most - 1, Math.floor(others / from / 2))
     this.wanted = this.atMost
   }
 

@@ -88,8 +88,8 @@ export class Learner {
 
   /** Begins with what an earlier leader or version knew. A version that has had requests before keeps its own level. */
   recall({ level, accepted, isUnsure, trouble, reserve, reserveAgeSeconds }: Handover): void {
-    if (reserve !== undefined) this.#reserve.keep(reserve, reserveAgeSeconds)
-    if (reserve !== undefined && trouble?.hasQueued) this.#reserve.allowGrowth()
+    if (reserve !== undefined) this.#reserve.recall(reserve, reserveAgeSeconds ?? 0)
+    if (reserve !== undefined && trouble?.isStalled) this.#reserve.allowGrowth()
     if (level !== undefined && this.#routes.size === 0) this.level.recall({ level, accepted, isUnsure }, this.#now)
     const isIdle = [...this.#routes.values()].every(route => route.idleSeconds > 0)
     this.#inherited = isIdle ? trouble : undefined
@@ -149,7 +149,7 @@ export class Learner {
     this.#isWarm = true
     const limiter = this.#limiter
     if (limiter !== undefined) {
-      this.#trials ??= new InstanceTrials(limiter, level)
+      this.#trials ??= new InstanceTrials(limiter, level, this.#reserve.instances > 0)
       limiter.observe(routes, seen, this.#isDraining(seen))
       this.#trials.observe(seen, now)
       if (limiter.isOver) this.#endLimit(limiter, this.#trials, seen)
@@ -200,9 +200,15 @@ export class Learner {
     const isTroubled =
       stall !== undefined ||
       (limiter?.hasQueued && limiter.isHolding) ||
-      routes.some(route => route.isLosing || (isLopsided && route.isSlow && route.isSuspect))
+      routes.some(
+        route =>
+          (route.isLosing && (route.isSlow || route.isSilent || route.isSwamped)) ||
+          (isLopsided && route.isSlow && route.isSuspect),
+      )
     if (isTroubled)
-      this.#reserve.keep(Math.min(healthy, trials?.trial?.plan.from ?? ((hasFailed && trials?.atMost) || NONE)))
+      this.#reserve.keep(
+        Math.min(healthy, trials?.trial?.plan.from ?? (((hasFailed || stall) && trials?.atMost) || NONE)),
+      )
     if (stall !== undefined && stall.seconds > 2 * MOMENT_SECONDS) this.#reserve.allowGrowth()
     this.#reserve.observe(seen, routes, stall === undefined && trials?.trial === undefined && !hasFailed)
   }

@@ -252,20 +252,27 @@ export class Limiter {
     this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams), usual / SLOW, before) + streams)
   }
 
-  /** A silence that no client leaves raises the limit, so that no limit can sustain one. It does so ever more slowly. */
+  /**
+   * A silence that no client leaves raises the limit, so that no limit can sustain one. It lets the usual throughput pass.
+   * If that is unknown, it multiplies the limit ever more slowly.
+   */
   #watchSilence(inFlight: number): void {
     const [{ routes, limit, isCold }, phase] = [this, this.#phase]
     if (!this.isHolding || inFlight > HEADROOM * limit) return
     const baseSeconds = longestBaseOf(routes)
+    const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
     // Even a queue would have given an answer by then.
-    const dueSeconds = Math.max(leastSeconds, (isCold ? 2 * FEW : SLOW) * baseSeconds, this.#silentSeconds / 2)
+    const dueSeconds = Math.max(
+      leastSeconds,
+      (isCold ? 2 * FEW : SLOW) * baseSeconds,
+      usual < NONE ? 0 : this.#silentSeconds / 2,
+    )
     // The late answers of a swamped route need a round to show whether the last step has helped.
     const lateSeconds = Math.max(0, ...routes.map(route => (route.isSwamped && route.isSlow ? route.recentSeconds : 0)))
     if (this.#changedSeconds < Math.max(dueSeconds, HEADROOM * Math.min(MEMORY_SECONDS, lateSeconds))) return
     if (this.#silentSeconds < dueSeconds && !(this.isOpening && this.#isSwamped)) return
     if (phase instanceof Opening) phase.restart()
-    const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const [now, factor] = [Math.max(limit, inFlight), isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW]
     this.#change(Math.min(factor * now, now + FEW + MOMENT_SECONDS * usual))
   }

@@ -15,9 +15,12 @@ const ANSWERED_SHARE = 0.1
 export class Losses {
   /** The time that the answers of the last observation have taken together. */
   answeredSeconds = 0
+  /** For how long the stalls of the present trouble have limited the route. */
+  heldSeconds = 0
   /** The clients that have lately left, less a share of the answers. */
   #lost = 0
   #unstalledSeconds: number = NONE
+  #calmSeconds = 0
   #excusedSeconds = 0
   #nextExcuseSeconds: number = MEMORY_SECONDS
   #givenUpSeconds = 0
@@ -65,6 +68,8 @@ export class Losses {
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
     this.#lost = clamp(0, 2 * FEW + inFlight, lost)
     this.#unstalledSeconds = this.isStalled ? 0 : this.#unstalledSeconds + seconds
+    this.#calmSeconds = dropped > 0 ? 0 : this.#calmSeconds + seconds
+    if (this.#calmSeconds > PATIENCE_SECONDS_MAX) this.heldSeconds = 0
   }
 
   /** Ends a suspicion, because the clients do not leave a queue. */
@@ -79,6 +84,7 @@ export class Losses {
 
   /** Accepts a stall that no limit has cured. */
   giveUp(): void {
+    this.heldSeconds = 0
     this.#givenUpSeconds = EXCUSED_SECONDS
     this.#excusedSeconds = EXCUSED_SECONDS
   }

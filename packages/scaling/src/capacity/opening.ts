@@ -173,8 +173,12 @@ export class Opening {
     if (!signs.isSlow || !isSteady || signs.isLosing || sample.isLasting || totalOf(routes, 'waiting') > 0) return 1
     if (sample.waitSeconds < HARMLESS_SECONDS) return 'harmless'
     const isByLoad = this.#firstWork > PACE * usualWorkOf(routes)
-    // The first answers of a new route are its quickest, so its latency rises for a while without any queue.
-    if (!isByLoad || !routes.some(route => route.isSlow && route.hasFirmBase)) return 'no-queue'
+    const isFirm = routes.some(route => route.isSlow && route.hasFirmBase)
+    // The first answers of a new route are its quickest, so its latency rises for a while without any queue. But short
+    // requests with a narrow spread do not triple theirs that way.
+    const hasTripled = sample.slowdown > Math.max(FEW - 1, sample.latency) && sample.error < ERROR_MAX / 2
+    if (!isFirm && hasTripled) return 'queue'
+    if (!isByLoad || !isFirm) return 'no-queue'
     return ++this.#steadySamples > 1 && sample.error < ERROR_MAX ? 'queue' : 1
   }
 

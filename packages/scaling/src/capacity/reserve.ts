@@ -31,9 +31,16 @@ export class Reserve {
   }
 
   /** Keeps so many instances, or more if an earlier trouble had more. */
-  keep(instances: number, ageSeconds = 0): void {
+  keep(instances: number): void {
     this.#kept = Math.min(RESERVE_MAX, Math.max(this.#kept, instances))
-    this.ageSeconds = Math.min(this.ageSeconds, ageSeconds)
+    this.ageSeconds = 0
+  }
+
+  recall(instances: number, ageSeconds: number): void {
+    const age = Math.min(this.ageSeconds, ageSeconds)
+    this.keep(instances)
+    this.ageSeconds = age
+    this.#peak = Math.max(this.#peak, instances)
   }
 
   /** Only a service that has stalled gets instances without a trial. Any slow dependency of `healthy` would start some. */

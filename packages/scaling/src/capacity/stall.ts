@@ -5,11 +5,19 @@
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { sumOf, totalOf } from './sums.ts'
-import { FEW, HEADROOM, IMPATIENT_SECONDS, MEMORY_SECONDS, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
+import {
+  FEW,
+  HEADROOM,
+  IMPATIENT_SECONDS,
+  MEMORY_SECONDS,
+  NONE,
+  PATIENCE_SECONDS_MAX,
+  SILENCE_SECONDS,
+} from './tuning.ts'
 
 /** The share of quick requests is that of about so many requests. At first, the stuck ones of `mixed-threads` block all. */
 const COUNTED_REQUESTS = 60
-/** A limit that costs quick requests is given up after this time. The abandoned work of `faults` ends sooner. */
+/** A limit that costs quick requests is given up after this time, also if it was lifted in between. The abandoned work of `faults` ends sooner. */
 const FUTILE_SECONDS = 60
 
 /** `queue` means that answers come again, but from a deep queue. `futile` means that the limit has cured nothing. */
@@ -24,6 +32,8 @@ export class Stall {
   #answeredSeconds = 0
   /** The requests that were stuck at the beginning. */
   readonly stuck: number
+  /** True if the stuck requests are of a kind that used to be answered. Others may just be slower than their clients bear. */
+  readonly #wereAnswered: boolean
   #counts: { sends: number; quick: number }
   /** When a client last left, and the requests that have been sent since. */
   #lastDrop = { at: 0, sends: 0 }
@@ -31,6 +41,7 @@ export class Stall {
   constructor(routes: readonly RouteHistory[]) {
     this.unknown = routes.filter(route => !route.hasFirmBase)
     this.stuck = totalOf(routes, 'inFlight') - totalOf(routes, 'streams')
+    this.#wereAnswered = routes.some(route => route.instants.areLeftOut)
     const leftOut = sumOf(routes, route => route.instants.leftOutRate.perSecond)
     this.#counts = {
       sends: 1 + leftOut + sumOf(routes, route => route.arrivals.perSecond),
@@ -44,7 +55,7 @@ export class Stall {
    */
   get limit(): number {
     const { sends, quick } = this.#counts
-    const halvingSeconds = Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1
+    const halvingSeconds = this.#wereAnswered ? Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1 : NONE
     return (this.stuck * Math.max(0, Math.min(1, 2 - sends / quick))) / 2 ** (this.seconds / halvingSeconds)
   }
 
@@ -67,12 +78,15 @@ export class Stall {
     const isAnswering = report.answers > 0 && answers > 1 && isUseful
     if (isAnswering && !isDraining) return 'over'
     if (isAnswering && seconds > 1 && inFlight > IMPATIENT_SECONDS * throughput) return 'queue'
-    return this.seconds > FUTILE_SECONDS && this.limit > 0 ? 'futile' : undefined
+    const { sends, quick } = this.#counts
+    const isCostly = this.limit > 0 || (!this.#wereAnswered && 2 * FEW * quick > sends)
+    return isCostly && routes.every(route => route.losses.heldSeconds > FUTILE_SECONDS) ? 'futile' : undefined
   }
 
   #count(routes: readonly RouteHistory[], { seconds, answers, dropped }: Sample, isDraining: boolean): void {
     const sends = totalOf(routes, 'sends')
     this.seconds += seconds
+    for (const { losses } of routes) losses.heldSeconds += seconds
     if (dropped > 0) this.#lastDrop = { at: this.seconds, sends: 0 }
     this.#lastDrop.sends += sends
     const [leftOut, kept] = [sumOf(routes, route => route.instants.leftOut), Math.exp(-sends / COUNTED_REQUESTS)]

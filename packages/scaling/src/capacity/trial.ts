@@ -136,7 +136,10 @@ export class Trial {
     const halfway = (1 + Math.min(healthy, to) / from) / 2
     // Instances cannot give many times their share. A dependency that has recovered can.
     const isPlausible = gain < FEW * (healthy / from)
-    if (gain > Math.max(halfway, byChance)) return { hasHelped: true, isSure: isPlausible, useful: healthy, sample }
+    // Each instance can work on one request. A slow flood that does not keep them busy only gains by draining.
+    const isIdle = !this.#isBursty && slowdown > SLOW && (FEW - 1) * work < healthy
+    if (!isIdle && gain > Math.max(halfway, byChance))
+      return { hasHelped: true, isSure: isPlausible, useful: healthy, sample }
     const hasQueue = dropped > 0 || totalOf(limiter.routes, 'waiting') > healthy
     if (!hasQueue && this.#seconds > MOMENT_SECONDS) {
       const isSure = gain > 1.1 && slowdown < HEADROOM * Math.exp(sample.error)
