@@ -2,7 +2,7 @@
 import type { Route } from '@waiter/scaling/simulator'
 import t from 'tap'
 import { NONE } from './observations.ts'
-import { median, ONE_WORKER, run, runThrice, within } from './world.ts'
+import { median, ONE_WORKER, run, runSeeds, runThrice, within } from './world.ts'
 
 const PAGE: Route = { name: 'page', path: '/page', waitSeconds: 0.02, spread: 0.3, rate: 20 }
 const steady = (seconds: number) => [{ seconds, rate: 1 }]
@@ -44,7 +44,8 @@ t.test('H2 a route that is stuck on a full database never limits the healthy one
   within(t, share(0, NONE, 'page'), [0.99, 1], 'timely pages')
   t.strictSame([...new Set(during(10, 50).flatMap(({ routeLimit }) => routeLimit?.routes ?? []))], ['/search'])
   // Until the limit has drained the queue, stuck requests hold the workers that pages need.
-  const shares = runThrice({ ...sketch, application: { workers: 16 } }).map(one => one.share(30, NONE, 'page'))
+  // About one seed in ten is bad.
+  const shares = runSeeds({ ...sketch, application: { workers: 16 } }, 7).map(one => one.share(30, NONE, 'page'))
   within(t, median(shares), [0.9, 1], 'timely pages with 16 workers')
 })
 

@@ -2,7 +2,7 @@
 import { LATENCY_OFFSET_SECONDS, type RouteWork, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
 import { RouteHistory } from '../src/capacity/route-history.ts'
-import { answered, feed, NONE, repeat, seenOf, workOf } from './observations.ts'
+import { answered, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { run, within } from './world.ts'
 
 /** A tick with so many answers of 5 ms, beside others that take `latency`. */
@@ -51,6 +51,11 @@ t.test('H1 a route whose other answers have gone counts its instant ones again, 
   t.strictSame([capacity.slots, capacity.learned], [NONE, undefined])
 })
 
+t.test('H1 instant answers stay left out while the other requests are sent, but not answered', async t => {
+  t.ok(feed(cached(), 30, beside(5, 0, 0, { arrivals: 10, sends: 10, inFlight: 60 })).instants.areLeftOut)
+  t.notOk(feed(cached(), 30, beside(5, 0, 0, { inFlight: 60 })).instants.areLeftOut, 'no others are sent')
+})
+
 t.test('H3 a new leader goes on leaving instant answers out, and keeps the base latency', async t => {
   const queued = beside(5, 5, 1.5)
   const route = feed(new RouteHistory(workOf()), 0.1, queued)
@@ -61,9 +66,11 @@ t.test('H3 a new leader goes on leaving instant answers out, and keeps the base 
 
 t.test('H7 a stall lets cache hits pass if they outnumber the stuck requests', async t => {
   const stuck = beside(7, 0, 0, { arrivals: 10, sends: 10, inFlight: 90, inFlightSeconds: 9, dropped: 3 })
-  const capacity = pass(pass(new ServiceCapacity(), 10, beside(7, 3, 0.3)), 10, stuck)
+  const capacity = pass(new ServiceCapacity(), 10, beside(7, 3, 0.3))
+  for (let tick = 0; tick < 100 && !capacity.finding.isStalled; tick++) pass(capacity, TICK, stuck)
   t.ok(capacity.finding.isStalled)
-  within(t, capacity.slots, [40, 60], 'the limit on 90 stuck requests')
+  within(t, capacity.slots, [40, 60], 'the first limit on 90 stuck requests')
+  within(t, pass(capacity, 5, stuck).slots, [20, 30], 'it halves in about 5 s')
 })
 
 t.test('H5 a flood of queries is cut, although cache hits share their route', async t => {

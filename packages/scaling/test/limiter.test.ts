@@ -57,6 +57,59 @@ t.test('H3 a route that gives no answer in the first 0.9 s goes free', async t =
   t.strictSame([capacity.slots, capacity.routeLimit], [NONE, undefined])
 })
 
+t.test('H3 a cold start begins at 12 if its clients have waited for more than 1.5 s', async t => {
+  const routes = [workOf({ waiting: 100 })]
+  for (const [seconds, expected] of [
+    [1.4, 4],
+    [1.6, 12],
+  ] as const) {
+    const capacity = new ServiceCapacity()
+    repeat(seconds, () => capacity.observe(seenOf({ routes, healthy: 0 })))
+    t.strictSame([capacity.slots, pass(capacity, TICK, ...routes).slots], [expected, expected], `${seconds} s`)
+  }
+})
+
+t.test(
+  'H3 a cold start opens although long requests take its limit, after another route has answered once',
+  async t => {
+    const limitsAfter = (page: RouteHistory) => {
+      const works = [workOf({ waiting: 20 }), workOf({ route: '/poll', inFlight: 4, waiting: 20 })]
+      const [routes, limiter] = [[page, new RouteHistory(works[1]!)], Limiter.forColdStart(4)]
+      const tick = () =>
+        limiter.observe(
+          routes.map((route, index) => feed(route, TICK, works[index]!)),
+          seenOf({ routes: works }),
+          false,
+        )
+      return [0.8, 0.3].map(seconds => {
+        repeat(seconds, tick)
+        return limiter.limit
+      })
+    }
+    const once = () => feed(new RouteHistory(workOf()), TICK, answered(1, 0.3))
+    t.strictSame(limitsAfter(once()), [4, 12])
+    t.strictSame(limitsAfter(feed(once(), TICK, workOf({ dropped: 5 }))), [4, 4], 'not while clients leave')
+  },
+)
+
+t.test('H4 after a queue, a limit opens by only 1.7 even while latency stays', async t => {
+  const { sample, routes } = sampleOf(answered(30, 0.1, { waiting: 50 }))
+  t.equal(new Opening('queue').judge(sample, routes, true), 1.7)
+})
+
+t.test('H4 after a queue, a limit stays while a backlog waits, even if it is not what holds that back', async t => {
+  for (const [hasQueued, waiting, isOver] of [
+    [true, 100, false],
+    [true, 0, true],
+    [false, 100, true],
+  ] as const) {
+    const [route, work] = [calmRoute(), answered(10, 0.1, { waiting })]
+    const limiter = Limiter.forTrouble({ limit: 100, isStalled: false, hasQueued, routes: [] }, [route])
+    repeat(5, () => limiter.observe([feed(route, TICK, work)], seenOf({ routes: [work] }), false))
+    t.equal(limiter.isOver, isOver, `${waiting} wait, hasQueued ${hasQueued}`)
+  }
+})
+
 t.test('H4 a limit opens by 3 while latency stays, and by 1.7 once it lengthens', async t => {
   for (const [latency, factor] of [
     [0.1, 3],
@@ -91,6 +144,77 @@ t.test('H4 a route that loses clients without more load gets 4 s before a verdic
     const { sample, routes } = sampleOf(answered(2, 2, { dropped: 3, arrivals }))
     const verdicts = Array.from({ length: 6 }, () => opening.judge(sample, routes, true))
     within(t, 1 + verdicts.findIndex(verdict => typeof verdict === 'string'), range, `${arrivals} arrivals`)
+  }
+})
+
+t.test('H4 with a fitting level, those 4 s are given until the load is four times the usual one', async t => {
+  for (const [concurrencyLevel, arrivals, range] of [
+    [250, 25, [0, 2]],
+    [50, 25, [4, 6]],
+    [50, 60, [0, 2]],
+  ] as const) {
+    const work = answered(4, 1.5, { dropped: 3, arrivals })
+    const route = feed(calmRoute(), 1, work)
+    const limiter = Limiter.forSuspects([route])
+    while (limiter.isOpening && limiter.ageSeconds < 10)
+      limiter.observe([feed(route, TICK, work)], seenOf({ routes: [work], concurrencyLevel }), false)
+    within(t, limiter.ageSeconds, range, `level ${concurrencyLevel}, ${arrivals} arrivals`)
+  }
+})
+
+/** Returns true if these seconds of a route pass for a queue, after a sample with as much work at the base latency. */
+function showsQueue(route: RouteHistory, seconds: number, work: RouteWork): boolean {
+  const sample = new Sample()
+  repeat(seconds, () => sample.add([feed(route, TICK, work)], TICK))
+  const before = { work: sample.work, slowdown: 1, inFlight: sample.inFlight }
+  const verdict = new Opening('queue', before).judge(sample, [route], false)
+  return verdict === 'queue' || verdict === 'overload'
+}
+
+t.test(
+  'H4 a route of long requests shows a queue only if it falls behind, and a young one at 8 times its base',
+  async t => {
+    for (const [name, knownSeconds, latency, arrivals, expected] of [
+      ['known, keeps pace', 10, 8, 2, false],
+      ['known, falls behind', 10, 8, 8, true],
+      ['young, falls behind', TICK, 8, 8, false],
+      ['young, falls far behind', TICK, 20, 8, true],
+    ] as const) {
+      const route = feed(new RouteHistory(workOf()), knownSeconds, answered(2, 2))
+      t.equal(showsQueue(route, 0.7, answered(2, latency, { arrivals, inFlight: 40 })), expected, name)
+    }
+  },
+)
+
+t.test('H4 long requests that pile up and lose clients are no flood', async t => {
+  for (const [base, expected] of [
+    [0.5, true],
+    [2, false],
+  ] as const) {
+    const route = feed(new RouteHistory(workOf()), TICK, answered(5, base, { inFlight: 0 }))
+    const work = answered(5, 3 * base, { inFlight: 100, dropped: 1 })
+    t.equal(showsQueue(feed(route, 0.5, work), 0.2, work), expected, `a base of ${base} s`)
+  }
+})
+
+t.test('H4 long polls that end together are no queue', async t => {
+  for (const [seconds, expected] of [
+    [0.5, false],
+    [1.5, true],
+  ] as const) {
+    const route = feed(new RouteHistory(workOf()), 20, answered(1, 0.02, { inFlight: 60 }))
+    t.equal(showsQueue(route, seconds, answered(5, 20, { inFlight: 60 })), expected, `late answers for ${seconds} s`)
+  }
+})
+
+t.test('H2 clients that leave requests of more than 15 s show no queue', async t => {
+  for (const [latency, expected] of [
+    [10, true],
+    [20, false],
+  ] as const) {
+    const route = feed(new RouteHistory(workOf()), 10, answered(1, latency))
+    t.equal(showsQueue(route, 2, answered(1, latency, { dropped: 1 })), expected, `a queue at ${latency} s`)
+    t.equal(route.isSuspect, expected, `a suspect at ${latency} s`)
   }
 })
 
@@ -154,12 +278,29 @@ t.test('H5 an experiment ends even if its dip never takes effect', async t => {
   }
 })
 
-t.test('H6 a new limit is given up if it costs throughput, but only in its first 1.5 s', async t => {
+t.test('H6 a new limit is given up if it costs throughput, which takes two samples in a row after 1.5 s', async t => {
   const [costly, harmless] = [answered(2, 1), answered(10, 0.2)]
   t.equal(steerFrom(answered(10, 1), true).judge(costly), 'costly')
   const { judge } = steerFrom(answered(10, 1), true)
   for (const second of [1, 2]) t.type(judge(harmless), 'number', `second ${second}`)
-  t.not(judge(costly), 'costly')
+  const verdicts = [costly, harmless, costly, costly].map(work => judge(work) === 'costly')
+  t.strictSame(verdicts, [false, false, false, true])
+})
+
+t.test('H6 a limit is given up if a heavy tail turns out to explain its cause', async t => {
+  for (const [name, latency, dropped, variance, expected] of [
+    ['a heavy tail', 0.3, 0, 30, true],
+    ['no news', 0.3, 0, undefined, false],
+    ['a queue that is too deep for the tail', 3, 0, 30, false],
+    ['clients have left', 0.3, 1, 30, false],
+  ] as const) {
+    const { sample: cause, routes } = sampleOf(answered(10, latency, { dropped }))
+    const steering = new Steering({ cause, floor: 10, isOverload: true, isBaseKnown: true })
+    if (variance !== undefined) routes[0]!.variance = variance
+    const next = sampleOf(answered(10, 0.2))
+    const verdict = steering.judge(next.sample, next.routes, { wasHolding: true, isCpuFull: false, isStarting: false })
+    t.equal(verdict === 'no-queue', expected, name)
+  }
 })
 
 t.test('H7 a silence raises a limit that holds requests back, and never lowers it', async t => {
@@ -192,12 +333,29 @@ t.test('H7 a stall ends with useful answers, even if more requests than its limi
   t.equal(verdicts.find(Boolean), 'over')
 })
 
-t.test('H7 after a stall, the limit opens at half of what the usual load needs at the new latency', async t => {
-  const capacity = pass(warm(), 3, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
+t.test('H7 after a long stall, the limit opens at half of what the usual load needs at the new latency', async t => {
+  const capacity = pass(warm(), 8, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
   t.equal(capacity.slots, 1)
   for (let tick = 0; tick < 20 && capacity.slots === 1; tick++) pass(capacity, TICK, answered(1, 1, { inFlight: 1 }))
   within(t, capacity.slots, [25, 60], 'slots')
 })
+
+t.test(
+  'H7 a short stall reopens at the requests that were stuck, and a long one counts 3 s of latency at most',
+  async t => {
+    for (const [seconds, latency, range] of [
+      [3, 0.1, [200, 200]],
+      [8, 0.1, [4, 10]],
+      [8, 12, [120, 160]],
+    ] as const) {
+      const capacity = pass(warm(), seconds, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
+      t.equal(capacity.slots, 1)
+      for (let tick = 0; tick < 20 && capacity.slots === 1; tick++)
+        pass(capacity, TICK, answered(1, latency, { inFlight: 1 }))
+      within(t, capacity.slots, range, `after ${seconds} s, with answers of ${latency} s`)
+    }
+  },
+)
 
 t.test('H7 a stall also ends if requests end with errors, and no client leaves for 15 s', async t => {
   const capacity = pass(pass(warm(), 8, STALL), 14, workOf({ inFlight: 1, arrivals: 1, sends: 1 }))

@@ -1,13 +1,21 @@
-/** A reserve keeps its age through a handover. */
-import { type Handover, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
+/** When a reserve begins, grows and ends, and how it keeps its age through a handover. */
+import { type Handover, type Observation, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { answered, NONE, repeat, seenOf, workOf } from './observations.ts'
+import { answered, calmRoute, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
+import { DATABASE, median, run, runThrice, within } from './world.ts'
 
 const CALM = answered(10, 0.1)
 const STALL = workOf({ inFlight: 30, waiting: 50, dropped: 1 })
+/** A slow route that loses clients, but answers too many for a stall. */
+const HURT = answered(10, 0.5, { dropped: 5 })
 
-function pass(capacity: ServiceCapacity, seconds: number, routes = [CALM]): ServiceCapacity {
-  repeat(seconds, () => capacity.observe(seenOf({ routes, healthy: 4 })))
+function pass(
+  capacity: ServiceCapacity,
+  seconds: number,
+  routes = [CALM],
+  changes: Partial<Observation> = {},
+): ServiceCapacity {
+  repeat(seconds, () => capacity.observe(seenOf({ routes, healthy: 4, ...changes })))
   return capacity
 }
 
@@ -45,4 +53,109 @@ t.test('the simulator gets the reserve as a floor, within the maximum', async t 
   const capacity = pass(recall({ reserve: 4 }), 1)
   const floorOf = (maxInstances: number) => capacity.narrow({ minInstances: 0, maxInstances } as ScaleSpec).minInstances
   t.strictSame([10, 3].map(floorOf), [4, 3])
+})
+
+const warm = (changes: Partial<Observation> = {}) => pass(new ServiceCapacity(), 10, [CALM], changes)
+
+t.test('H10 lost clients begin a reserve, and so does a slow suspect that fills only one instance', async t => {
+  const slow = answered(10, 0.3)
+  for (const [name, work, changes, expected] of [
+    ['no trouble', CALM, { fullest: 10 }, 0],
+    ['lost clients', HURT, {}, 4],
+    ['slow on one instance', slow, { fullest: 30 }, 4],
+    ['slow on all instances', slow, {}, 0],
+  ] as const) {
+    const { reserve, isSpread } = pass(warm(), 0.5, [work], changes)
+    t.strictSame([reserve, isSpread], [expected, expected > 0], name)
+  }
+})
+
+t.test('H10 a stall begins a reserve, and so does a limit that holds requests back after a queue', async t => {
+  for (const [name, isStalled, hasQueued, waiting, expected] of [
+    ['a stall', true, true, 0, 4],
+    ['a limit after a queue', false, true, 50, 4],
+    ['one that holds nothing back', false, true, 0, 0],
+    ['one without evidence', false, false, 50, 0],
+  ] as const) {
+    const capacity = recall({ trouble: { limit: 10, isStalled, hasQueued, routes: [calmRoute().usual] } })
+    t.equal(pass(capacity, 0.3, [workOf({ inFlight: 10, waiting })]).reserve, expected, name)
+  }
+})
+
+t.test('H10 a queue that ends before any trial has a verdict leaves a reserve', async t => {
+  const capacity = warm()
+  for (let step = 0; step < 30; step++) pass(capacity, TICK, [answered(10, 0.3 * 1.08 ** step, { arrivals: 40 })])
+  t.equal(capacity.reserve, 0, 'no client has left')
+  t.strictSame([pass(capacity, 20).slots, capacity.reserve], [NONE, 4])
+})
+
+t.test('H10 a service with a fitting level has no reserve', async t => {
+  const fitting = { concurrencyLevel: 64 }
+  const { reserve, isSpread } = pass(warm(fitting), 8, [STALL], fitting)
+  t.strictSame([reserve, isSpread], [0, false])
+})
+
+t.test('H10 the instances of a trial that fails are not kept', async t => {
+  const { states } = run({
+    dependency: DATABASE,
+    load: [
+      { seconds: 5, rate: 40 },
+      { seconds: 25, rate: 110 },
+    ],
+  })
+  const growth = states.find(({ finding }) => finding.growth)?.finding.growth
+  t.match(growth, { from: 1, hasHelped: false })
+  within(t, growth!.to, [2, 4], 'instances in the trial')
+  t.equal(Math.max(...states.map(({ reserve }) => reserve)), 0)
+})
+
+t.test('H10 a reserve grows for a slow route that loses clients, but only after a long stall', async t => {
+  for (const [name, stallSeconds, changes, expected] of [
+    ['no stall', 0, {}, 4],
+    ['a short stall', 3, {}, 4],
+    ['a long stall', 8, {}, 7],
+    ['full cores', 8, { filledCores: 2 }, 4],
+    ['a start', 8, { requested: 5 }, 4],
+  ] as const) {
+    const capacity = pass(pass(warm(), stallSeconds, [STALL]), 40)
+    t.equal(pass(capacity, 4, [HURT], changes).reserve, expected, name)
+  }
+})
+
+t.test('H10 a reserve that is handed over with a queue may grow too', async t => {
+  for (const hasQueued of [true, false]) {
+    const capacity = recall({ reserve: 4, trouble: { limit: 10, isStalled: false, hasQueued, routes: [] } })
+    t.equal(pass(pass(capacity, 15), 4, [HURT]).reserve, hasQueued ? 7 : 4)
+  }
+})
+
+t.test('H10 a level is not tested in the first minute of a reserve, and a test is not spread', async t => {
+  const capacity = recall({ level: 4, reserve: 4 })
+  let seconds = 0
+  for (; seconds < 100 && pass(capacity, TICK).slotsEach === 4 && capacity.isSpread; ) seconds += TICK
+  within(t, seconds, [60, 75], 'the first test')
+  t.strictSame([capacity.slotsEach, capacity.reserve, capacity.isSpread], [8, 4, false])
+})
+
+t.test('H10 a worker server with long polls stays well after a pause', async t => {
+  const runs = runThrice({
+    application: { workers: 8 },
+    dependency: { querySeconds: 0.1, parallel: 50 },
+    routes: [
+      { name: 'query', path: '/', querySeconds: 0.1, spread: 0.3, rate: 30 },
+      { name: 'poll', path: '/poll', waitSeconds: 20, spread: 0.2, rate: 0.3, patienceSeconds: 60 },
+    ],
+    load: [
+      { seconds: 30, rate: 1 },
+      { seconds: 15, rate: 1, dependencySpeed: 0 },
+      { seconds: 135, rate: 1 },
+    ],
+  })
+  within(t, median(runs.map(({ share }) => share(75, NONE, 'query'))), [0.99, 1], 'timely afterwards')
+  within(
+    t,
+    median(runs.map(({ during }) => Math.min(...during(75, 180).map(({ healthy }) => healthy)))),
+    [2, 16],
+    'the fewest instances',
+  )
 })

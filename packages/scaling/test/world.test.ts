@@ -1,6 +1,9 @@
 /** The simulator's world itself, with one instance and no learner. */
 import type { Route } from '@waiter/scaling/simulator'
 import t from 'tap'
+import type { Machine } from '../src/simulator/world/machine.ts'
+import type { Ticket } from '../src/simulator/world/waiting-line.ts'
+import { NO_ORDERS, WorldRouter } from '../src/simulator/world/world-router.ts'
 import { NONE } from './observations.ts'
 import { DATABASE, run, type Sketch, within } from './world.ts'
 
@@ -60,6 +63,31 @@ t.test('requests that wait for the pool do not load the dependency', async t => 
     routes,
   })
   within(t, Math.max(...waits()), [0.9, 1.1], 'the last of ten rounds')
+})
+
+t.test('H10 the router fills the oldest instance first, and the emptiest one if it is told to spread', async t => {
+  for (const [isSpread, expected] of [
+    [false, [5, 4, 0]],
+    [true, [4, 3, 2]],
+  ] as const) {
+    const instances = [0, 1, 2].map(() => ({ state: 'ready', jobs: [] as Ticket[] }))
+    const machine = { instances, send: ({ jobs }: { jobs: Ticket[] }, ticket: Ticket) => jobs.push(ticket) }
+    const setup = { concurrencyLevel: 5, takesTurns: false, queueTimeoutSeconds: NONE, freesSlots: false }
+    const router = new WorldRouter(machine as unknown as Machine<Ticket>, { ...setup, refusal: undefined })
+    const route = wave('page', 0, {})
+    const send = (count: number) => {
+      for (let index = 0; index < count; index++)
+        router.arrive({ route, size: 1, isFailing: false, sentAt: 0, isAwaited: true, onAnswer: () => {} })
+      router.assign()
+    }
+    send(4)
+    router.orders = { ...NO_ORDERS, isSpread }
+    send(5)
+    t.strictSame(
+      instances.map(({ jobs }) => jobs.length),
+      expected,
+    )
+  }
 })
 
 t.test('U3 equal seeds give equal results in the world, and others do not', async t => {

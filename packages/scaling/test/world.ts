@@ -8,7 +8,7 @@ export type Sketch = Partial<Omit<Scenario, 'application'>> &
   Pick<Scenario, 'load'> & { readonly application?: Partial<Application> }
 type Options = Partial<Omit<WorldSetup, 'spec'>> & { readonly spec?: Partial<ScaleSpec> }
 
-export interface State extends Pick<ServiceCapacity, 'level' | 'routeLimit' | 'growthLimit' | 'finding'> {
+export interface State extends Pick<ServiceCapacity, 'level' | 'routeLimit' | 'growthLimit' | 'finding' | 'reserve'> {
   readonly at: number
   readonly healthy: number
   readonly requested: number
@@ -42,9 +42,9 @@ export function run(sketch: Sketch, { spec, ...options }: Options = {}) {
       seed: 1 + SEED_SHIFT,
       ...options,
       onDecision: (at, { capacity, ...counts }) => {
-        const { slots = NONE, level = NONE, routeLimit, growthLimit, finding = {} } = capacity ?? {}
+        const { slots = NONE, level = NONE, reserve = 0, routeLimit, growthLimit, finding = {} } = capacity ?? {}
         const limit = Math.min(slots, routeLimit?.inFlight ?? NONE)
-        states.push({ at, ...counts, slots, limit, level, routeLimit, growthLimit, finding })
+        states.push({ at, ...counts, slots, limit, level, reserve, routeLimit, growthLimit, finding })
       },
     },
   )
@@ -67,7 +67,11 @@ export function run(sketch: Sketch, { spec, ...options }: Options = {}) {
 
 /** Runs three seeds, for scenarios in which the learner has a bad one now and then. */
 export function runThrice(sketch: Sketch): ReturnType<typeof run>[] {
-  return [1, 2, 3].map(seed => run(sketch, { seed: seed + SEED_SHIFT }))
+  return runSeeds(sketch, 3)
+}
+
+export function runSeeds(sketch: Sketch, count: number): ReturnType<typeof run>[] {
+  return Array.from({ length: count }, (_, index) => run(sketch, { seed: 1 + index + SEED_SHIFT }))
 }
 
 export function median(values: readonly number[]): number {
