@@ -70,8 +70,9 @@ t.test('H4 a swamped route whose answers are late gets a round of them before it
 /** A tick with 20 requests, of which so many are answered quickly. The others are stuck. */
 const mixed = (quick: number) => answered(quick, 0.01, { arrivals: 20, sends: 20, inFlight: 100, dropped: 1 })
 
-function stallOf(work: RouteWork) {
+function stallOf(work: RouteWork, areLeftOut = false) {
   const routes = [feed(calmRoute(), 3, work)]
+  routes[0]!.instants.recall(areLeftOut)
   const stall = new Stall(routes)
   return (seconds: number, next = work): number => {
     repeat(seconds, () => stall.observe(routes, new Sample().add([feed(routes[0]!, TICK, next)], TICK), stall.limit))
@@ -80,11 +81,13 @@ function stallOf(work: RouteWork) {
 }
 
 t.test('H7 the limit of a stall halves, and does so the slower the more quick requests it costs', async t => {
-  for (const [quick, range] of [
-    [15, [0.45, 0.55]],
-    [19, [0.95, 1]],
+  // Stuck requests of a kind that was never answered may just be slower than their clients bear.
+  for (const [quick, wereAnswered, range] of [
+    [15, true, [0.45, 0.55]],
+    [19, true, [0.95, 1.01]],
+    [15, false, [0.95, 1.01]],
   ] as const) {
-    const limitAfter = stallOf(mixed(quick))
+    const limitAfter = stallOf(mixed(quick), wereAnswered)
     const first = limitAfter(1)
     within(t, limitAfter(9) / first, range, `the share that is left after 9 s, with ${quick} quick requests of 20`)
   }

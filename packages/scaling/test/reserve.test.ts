@@ -122,10 +122,10 @@ t.test('H10 a reserve grows for a slow route that loses clients, but only after 
   }
 })
 
-t.test('H10 a reserve that is handed over with a queue may grow too', async t => {
-  for (const hasQueued of [true, false]) {
-    const capacity = recall({ reserve: 4, trouble: { limit: 10, isStalled: false, hasQueued, routes: [] } })
-    t.equal(pass(pass(capacity, 15), 4, [HURT]).reserve, hasQueued ? 7 : 4)
+t.test('H10 a reserve that is handed over with a stall may grow too', async t => {
+  for (const isStalled of [true, false]) {
+    const capacity = recall({ reserve: 4, trouble: { limit: 10, isStalled, hasQueued: true, routes: [] } })
+    t.equal(pass(pass(capacity, 15), 4, [HURT]).reserve, isStalled ? 7 : 4)
   }
 })
 

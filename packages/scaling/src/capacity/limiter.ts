@@ -16,6 +16,7 @@ import {
   HEADROOM,
   IMPATIENT_SECONDS,
   isFittingLevel,
+  MANY,
   MEMORY_SECONDS,
   MOMENT_SECONDS,
   NONE,
@@ -374,8 +375,10 @@ export class Limiter {
     this.#change(limit)
   }
 
+  /** A small limit floods nothing, and the new instances of a trial need some requests while an old one drains. */
   #adjust(limit: number): void {
     if (limit < this.limit || !this.#isSwamped) this.#change(limit)
+    else if (this.limit < Math.min(limit, MANY)) this.#change(Math.min(limit, MANY))
   }
 
   #change(limit: number): void {
