@@ -2,7 +2,7 @@
 import { clamp } from '../policies/decision.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, MANY, MEMORY_SECONDS, PATIENCE_SECONDS_MAX } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, NONE, PATIENCE_SECONDS_MAX } from './tuning.ts'
 
 /**
  * A route that was slow without a queue may lose clients for up to this long before it is tested again, as `slow-calls`
@@ -15,14 +15,28 @@ const ANSWERED_SHARE = 0.1
 export class Losses {
   /** The time that the answers of the last observation have taken together. */
   answeredSeconds = 0
+  /** For how long the stalls of the present trouble have limited the route. */
+  heldSeconds = 0
   /** The clients that have lately left, less a share of the answers. */
   #lost = 0
+  #unstalledSeconds: number = NONE
+  #calmSeconds = 0
   #excusedSeconds = 0
   #nextExcuseSeconds: number = MEMORY_SECONDS
   #givenUpSeconds = 0
   readonly #answered = new Rate()
   readonly #busy = new Rate()
   readonly #drops = new Rate()
+
+  /** The clients that leave in a second. */
+  get perSecond(): number {
+    return this.#drops.perSecond
+  }
+
+  /** True for a while after a stall, whose abandoned work may not have ended. */
+  get wasStalled(): boolean {
+    return this.#unstalledSeconds < 2 * PATIENCE_SECONDS_MAX
+  }
 
   /** True if several clients have lately left. */
   get isLosing(): boolean {
@@ -53,6 +67,9 @@ export class Losses {
     this.#givenUpSeconds -= seconds
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
     this.#lost = clamp(0, 2 * FEW + inFlight, lost)
+    this.#unstalledSeconds = this.isStalled ? 0 : this.#unstalledSeconds + seconds
+    this.#calmSeconds = dropped > 0 ? 0 : this.#calmSeconds + seconds
+    if (this.#calmSeconds > PATIENCE_SECONDS_MAX) this.heldSeconds = 0
   }
 
   /** Ends a suspicion, because the clients do not leave a queue. */
@@ -67,6 +84,7 @@ export class Losses {
 
   /** Accepts a stall that no limit has cured. */
   giveUp(): void {
+    this.heldSeconds = 0
     this.#givenUpSeconds = EXCUSED_SECONDS
     this.#excusedSeconds = EXCUSED_SECONDS
   }
