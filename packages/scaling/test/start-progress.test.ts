@@ -40,7 +40,7 @@ t.test('D14 reports a failure immediately, while the next start runs', async t =
   )
 })
 
-t.test('D15 temporarily reports why further instances fail after two failed starts', async t => {
+t.test('L6 temporarily reports why further instances fail after two failed starts', async t => {
   const ended = { endedAtMs: 10_000, exitCode: 1, stderrTail: 'EADDRINUSE' }
   const failed = [facts([], ended), facts([], ended)]
   const news = describeFailingStarts({ definition, failed, nowMs: 10_000 })
