@@ -422,3 +422,12 @@ t.test('H8 slots are shared evenly, and each instance gets 1 to concurrency-leve
       expected,
     )
 })
+
+t.test('H9 a stall that returns as soon as its limit opens gets three spare instances at once', async t => {
+  const stuck = workOf({ inFlight: 200, waiting: 50, dropped: 5 })
+  const capacity = pass(warm(), 3, stuck)
+  t.equal(capacity.growthLimit?.atMost, 1, 'the first stall may be a pause')
+  for (let tick = 0; tick < 20 && capacity.finding.isStalled; tick++)
+    pass(capacity, TICK, answered(1, 1, { inFlight: 1, waiting: 50 }))
+  t.equal(pass(capacity, 3, stuck).growthLimit?.atMost, 4)
+})

@@ -30,8 +30,13 @@ export class InstanceTrials {
   readonly #leastSpares: number
   readonly #pauses = new Backoff(MEMORY_SECONDS)
   readonly #left = new Rate()
-  /** The steps of spare instances that are left, and when a route without a limit last answered promptly. */
-  readonly #spares = { pauses: new Backoff(MEMORY_SECONDS), stepsLeft: FEW, answeredAt: 0 }
+  /** The steps of spare instances that are left, when a route without a limit last answered promptly, and the last stall. */
+  readonly #spares = {
+    pauses: new Backoff(MEMORY_SECONDS),
+    stepsLeft: FEW,
+    answeredAt: 0,
+    stall: undefined as Stall | undefined,
+  }
 
   /** @param hasReserve true if the service has kept the spare instances of an earlier trouble */
   constructor(limiter: Limiter, level: Level, hasReserve = false) {
@@ -73,16 +78,25 @@ export class InstanceTrials {
     const [spares, limited] = [this.#spares, this.#limiter.routes]
     const isFree = (name: string): boolean => !limited.some(({ work }) => work.route === name)
     if (routes.some(work => work.quickestSeconds < SILENCE_SECONDS && isFree(work.route))) spares.answeredAt = now
-    if (stall.seconds < 2 * MOMENT_SECONDS || stall.isEnding) return
+    // A stall that returns as soon as its limit opens is no pause. The instances cannot carry the load.
+    const hasReturned = spares.stall !== undefined && spares.stall !== stall && this.finding?.hasHelped !== false
+    spares.stall = stall
+    if (!hasReturned && (stall.seconds < 2 * MOMENT_SECONDS || stall.isEnding)) return
     this.#pauses.dueAt = 0
     this.finding = undefined
-    const dueAt = Math.max(spares.pauses.dueAt, spares.answeredAt + MOMENT_SECONDS)
+    const dueAt = Math.max(hasReturned ? 0 : spares.pauses.dueAt, spares.answeredAt + MOMENT_SECONDS)
     if (now < dueAt || requested > healthy || spares.stepsLeft === 0) return
     spares.stepsLeft -= 1
     spares.pauses.postpone(now)
     const from = Math.min(healthy, this.atMost ?? NONE)
     const others = outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting')
-    this.atMost = from + clamp(this.#leastSpares, STEP_FACTORS.most - 1, Math.floor(others / from / 2))
+    this.atMost =
+      from +
+      clamp(
+        hasReturned ? STEP_FACTORS.most - 1 : this.#leastSpares,
+        STEP_FACTORS.most - 1,
+        Math.floor(others / from / 2),
+      )
     this.wanted = this.atMost
   }
 
