@@ -107,7 +107,7 @@ export class Limiter {
     return this.#phase instanceof Opening
   }
 
-  /** While a route is swamped, only time raises the limit, and no sample or trial does. */
+  /** While a route is swamped, only time raises the limit far. `#adjust` caps what samples and trials ask for. */
   get #isSwamped(): boolean {
     return this.routes.some(route => route.isSwamped)
   }

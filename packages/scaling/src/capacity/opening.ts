@@ -26,7 +26,7 @@ const ERROR_MAX = 0.3
 const FLOOD_FACTOR = 15
 /** The dependencies of `healthy` catch up with their arrivals after a pause or a slowdown within so many latencies. */
 const CATCH_UP_LATENCIES = 1.5
-/** A dependency of `healthy` that becomes slow looks like a queue for this long. Routes whose load has grown by the factor do not wait for that. */
+/** A dependency of `healthy` that becomes slow looks like a queue for this long. Routes whose load has grown by `loadFactor` do not wait for that. With a fitting level, it takes `loadFactorIfFitting`. */
 const GRACE = { seconds: 4, loadFactor: 1.5, loadFactorIfFitting: 4 }
 
 /**

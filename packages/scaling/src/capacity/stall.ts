@@ -32,7 +32,7 @@ export class Stall {
   #answeredSeconds = 0
   /** The requests that were stuck at the beginning. */
   readonly stuck: number
-  /** True if the stuck requests are of a kind that used to be answered. Others may just be slower than their clients bear. */
+  /** True if the stuck requests are of a kind that the route usually answers. Others may just be slower than their clients bear. */
   readonly #wereAnswered: boolean
   #counts: { sends: number; quick: number }
   /** When a client last left, and the requests that have been sent since. */
@@ -51,7 +51,8 @@ export class Stall {
 
   /**
    * Quick requests may share a route with the stuck ones. At first, the limit holds back no more of them than are stuck
-   * anyway. That may never end the stall, so the limit keeps halving, and does so the slower the more quick requests it costs.
+   * anyway. That may never end the stall. So if the route usually answers the stuck kind, the limit keeps halving. It
+   * halves more slowly if the share of quick requests is higher.
    */
   get limit(): number {
     const { sends, quick } = this.#counts
