@@ -218,3 +218,16 @@ function play(seed: number): void {
 t.test('G4 N1 N2 in any sequence, the limit holds, the lightest goes next, and no slot is idle in vain', async t => {
   for (let seed = 1; seed <= 150; seed++) t.doesNotThrow(() => play(seed), `seed ${seed}`)
 })
+
+t.test(
+  'N7 requests that have waited for the first instance keep their order, beside turns for later routes',
+  async t => {
+    const w = new SortedWorld(1)
+    w.machine.update([], w.nowMs)
+    w.sendAll('a/x a/x a/x b/x a/x')
+    w.assign(3)
+    t.equal(w.served.map(({ name }) => name).join(' '), 'a/x a/x a/x')
+    w.send('c/x')
+    t.equal(w.next(3), 'c/x b/x a/x')
+  },
+)

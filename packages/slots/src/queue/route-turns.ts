@@ -4,7 +4,7 @@ import { ClientShare, RouteShare } from './shares.ts'
 import { Forecast, goesBefore, PASSED_OVER_MS, type TurnOrder, takeTurn } from './turn-order.ts'
 
 /**
- * Chooses among this router's requests in one flow by route, and then by client (rules N1 to N5). It scans the routes,
+ * Chooses among this router's requests in one flow by route, and then by client (rules N1 to N5, and N7). It scans the routes,
  * of which the caller has only a few.
  */
 export class RouteTurns {
@@ -30,6 +30,7 @@ export class RouteTurns {
   }
 
   next(order: TurnOrder): QueuedRequest {
+    if (order.isWarmingUp && this.#routes.length > 1) return this.#nextWhileWarmingUp(order)
     let best = this.#routes[0]!
     let overdue = best
     for (const route of this.#routes) {
@@ -73,6 +74,26 @@ export class RouteTurns {
     if (this.#longestRoute.length > client.route.waiting + 1) return this.heaviest
     const rival = this.#routes.find(({ share }) => share === client.route)?.longest
     return rival !== undefined && rival.length > client.waiting + 1 ? rival.at(0, true) : undefined
+  }
+
+  /**
+   * The routes whose next request has waited for the first instance count as one, and its oldest request goes first. Other
+   * routes still get turns, because a service may call itself.
+   */
+  #nextWhileWarmingUp(order: TurnOrder): QueuedRequest {
+    const backlog: { oldest?: QueuedRequest; inFlight: number } = { inFlight: 0 }
+    let best: RouteLine | undefined
+    for (const route of this.#routes) {
+      const request = route.next(order)
+      if (request.link.sinceMs > order.warmSinceMs) {
+        if (best === undefined || goesBefore(route, best, false)) best = route
+        continue
+      }
+      backlog.inFlight += route.inFlight
+      if (backlog.oldest === undefined || request.link.ticket < backlog.oldest.link.ticket) backlog.oldest = request
+    }
+    const { oldest, inFlight } = backlog
+    return oldest !== undefined && (best === undefined || inFlight <= best.inFlight) ? oldest : best!.next(order)
   }
 
   get #longestRoute(): RouteLine {

@@ -14,10 +14,17 @@ export class TurnOrder {
   isNewestFirst = false
   /** The latest time that is known. */
   nowMs: number = Number.NEGATIVE_INFINITY
+  /** When the first instance came, after a time without any. */
+  warmSinceMs: number = Number.NEGATIVE_INFINITY
   #leaveMs: number | undefined
 
   get patienceMs(): number {
     return PATIENCE_FACTOR * (this.#leaveMs ?? FIRST_LEAVE_MS)
+  }
+
+  /** True while the requests that have waited for the first instance keep their order (rule N7). */
+  get isWarmingUp(): boolean {
+    return !this.isNewestFirst && this.nowMs < this.warmSinceMs + PASSED_OVER_MS
   }
 
   advance(nowMs: number): void {

@@ -299,7 +299,9 @@ export class ReservationMachine {
   update(assignment: readonly AssignedInstance[], nowMs: number, limit?: RouteLimit): readonly InstanceId[] {
     this.#nowMs = nowMs
     this.#setLimit(limit)
+    const wasCold = this.#pool.entries.size === 0
     const idle = this.#pool.assign(assignment, nowMs)
+    if (wasCold && assignment.length > 0) this.#queue.order.warmSinceMs = nowMs
     if (this.#pool.slotsAssigned > 0) this.#failure = undefined
     this.#serve()
     return idle
