@@ -33,6 +33,7 @@ export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from './
 export { keepLast } from './bounds/terms.ts'
 export { type Handover, isAsGood, type Trouble, type UsualRoute } from './capacity/handover.ts'
 export { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from './capacity/observation.ts'
+export { PROBE_PAUSE_SECONDS } from './capacity/probe.ts'
 export { RESERVE_SECONDS } from './capacity/reserve.ts'
 export { ServiceCapacity, slotsOfInstance } from './capacity/service-capacity.ts'
 export {

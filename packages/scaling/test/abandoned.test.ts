@@ -37,5 +37,5 @@ t.test('H9 each further pause of a database adds no further spare instance', asy
     { seconds: 12, rate: 20, dependencySpeed: 0 },
   ]
   const { at } = run({ dependency: { querySeconds: 0.2 }, load: [...turn, ...turn, ...turn, ...turn, turn[0]!] })
-  t.equal(at(240).healthy, at(85).healthy)
+  t.strictSame([at(140).healthy, at(240).healthy], [2, 2])
 })

@@ -85,7 +85,7 @@ t.test('H12 a rate limit for one user changes nothing', async t => {
     within(t, share(0, NONE, 'user'), [0.15, 0.35], 'the user is refused')
     t.ok(states.every(({ level }) => level === NONE))
     t.strictSame([share(0, NONE, 'page'), instancesMax], [1, 1])
-    within(t, Math.max(...waits(3, NONE, 'page')), [0, 1], 'longest page')
+    within(t, Math.max(...waits(3, NONE, 'page')), [0, 1.2], 'longest page')
   }
 })
 

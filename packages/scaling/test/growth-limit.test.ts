@@ -70,7 +70,7 @@ t.test('H10 requests that wait for the level get instances, although their route
   level.learn(10, 0, true)
   const work = answered(3, 1.3, { inFlight: 40, waiting: 50 })
   const routes = [feed(calmRoute(), 1, work)]
-  const [limiter, seen] = [Limiter.forSuspects(routes), seenOf({ routes: [work], healthy: 4 })]
+  const [limiter, seen] = [Limiter.forSuspects(routes), seenOf({ routes: [work], healthy: 4, probeSeconds: 0.2 })]
   limiter.observe(routes, seen, false)
   const learned = { level, limiter, trials: new InstanceTrials(limiter, level) }
   t.strictSame(new TunedGrowth().limit(seen, learned, routes, 0), { atMost: 6, cause: 'more-slots' })

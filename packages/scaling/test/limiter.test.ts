@@ -15,6 +15,12 @@ function pass(capacity: ServiceCapacity, seconds: number, ...routes: RouteWork[]
   return capacity
 }
 
+/** Does the same while probes wait. */
+function blocked(capacity: ServiceCapacity, seconds: number, ...routes: RouteWork[]): ServiceCapacity {
+  repeat(seconds, () => capacity.observe(seenOf({ routes, probeSeconds: 0.2 })))
+  return capacity
+}
+
 /** A service that has had 10 requests of 0.1 s in flight for a while. */
 const warm = (...others: RouteWork[]) => pass(new ServiceCapacity(), 10, answered(10, 0.1), ...others)
 
@@ -130,35 +136,27 @@ t.test('H4 the evidence of a queue is longer latency without more throughput, or
   ]
   for (const [name, work, expected] of rows) {
     const { sample, routes } = sampleOf(work)
-    const verdict = new Opening('queue', { work: 11, slowdown: 1, inFlight: 10 }).judge(sample, routes, false)
+    const verdict = new Opening('queue', { work: 11, slowdown: 1, inFlight: 10 }).judge(sample, routes, false, true)
     t.equal(typeof verdict === 'string' ? verdict : undefined, expected, name)
   }
 })
 
-t.test('H4 a route that loses clients without more load gets 4 s before a verdict', async t => {
-  for (const [arrivals, range] of [
-    [10, [4, 5]],
-    [40, [1, 1]],
-  ] as const) {
-    const opening = new Opening('suspicion', { work: 11, slowdown: 1, inFlight: 10 })
-    const { sample, routes } = sampleOf(answered(2, 2, { dropped: 3, arrivals }))
-    const verdicts = Array.from({ length: 6 }, () => opening.judge(sample, routes, true))
-    within(t, 1 + verdicts.findIndex(verdict => typeof verdict === 'string'), range, `${arrivals} arrivals`)
-  }
+t.test('H5 latency alone begins no experiment unless a probe has waited', async t => {
+  const { sample, routes } = sampleOf(answered(10, 1))
+  const judge = (hasProbeWaited: boolean) =>
+    new Opening('suspicion', { work: 11, slowdown: 1, inFlight: 10 }).judge(sample, routes, false, hasProbeWaited)
+  t.strictSame([judge(false), judge(true)], [1, 'queue'])
 })
 
-t.test('H4 with a fitting level, those 4 s are given until the load is four times the usual one', async t => {
-  for (const [concurrencyLevel, arrivals, range] of [
-    [250, 25, [0, 2]],
-    [50, 25, [4, 6]],
-    [50, 60, [0, 2]],
+t.test('H4 a route whose throughput has fallen gets 4 s before a verdict', async t => {
+  for (const [work, range] of [
+    [3, [4, 5]],
+    [11, [1, 1]],
   ] as const) {
-    const work = answered(4, 1.5, { dropped: 3, arrivals })
-    const route = feed(calmRoute(), 1, work)
-    const limiter = Limiter.forSuspects([route])
-    while (limiter.isOpening && limiter.ageSeconds < 10)
-      limiter.observe([feed(route, TICK, work)], seenOf({ routes: [work], concurrencyLevel }), false)
-    within(t, limiter.ageSeconds, range, `level ${concurrencyLevel}, ${arrivals} arrivals`)
+    const opening = new Opening('suspicion', { work, slowdown: 1, inFlight: 10 })
+    const { sample, routes } = sampleOf(answered(2, 2, { dropped: 3, arrivals: 40 }))
+    const verdicts = Array.from({ length: 6 }, () => opening.judge(sample, routes, true))
+    within(t, 1 + verdicts.findIndex(verdict => typeof verdict === 'string'), range, `a work of ${work}`)
   }
 })
 
@@ -170,42 +168,6 @@ function showsQueue(route: RouteHistory, seconds: number, work: RouteWork): bool
   const verdict = new Opening('queue', before).judge(sample, [route], false)
   return verdict === 'queue' || verdict === 'overload'
 }
-
-t.test(
-  'H4 a route of long requests shows a queue only if it falls behind, and a young one at 8 times its base',
-  async t => {
-    for (const [name, knownSeconds, latency, arrivals, expected] of [
-      ['known, keeps pace', 10, 8, 2, false],
-      ['known, falls behind', 10, 8, 8, true],
-      ['young, falls behind', TICK, 8, 8, false],
-      ['young, falls far behind', TICK, 20, 8, true],
-    ] as const) {
-      const route = feed(new RouteHistory(workOf()), knownSeconds, answered(2, 2))
-      t.equal(showsQueue(route, 0.7, answered(2, latency, { arrivals, inFlight: 40 })), expected, name)
-    }
-  },
-)
-
-t.test('H4 long requests that pile up and lose clients are no flood', async t => {
-  for (const [base, expected] of [
-    [0.5, true],
-    [2, false],
-  ] as const) {
-    const route = feed(new RouteHistory(workOf()), TICK, answered(5, base, { inFlight: 0 }))
-    const work = answered(5, 3 * base, { inFlight: 100, dropped: 1 })
-    t.equal(showsQueue(feed(route, 0.5, work), 0.2, work), expected, `a base of ${base} s`)
-  }
-})
-
-t.test('H4 long polls that end together are no queue', async t => {
-  for (const [seconds, expected] of [
-    [0.5, false],
-    [1.5, true],
-  ] as const) {
-    const route = feed(new RouteHistory(workOf()), 20, answered(1, 0.02, { inFlight: 60 }))
-    t.equal(showsQueue(route, seconds, answered(5, 20, { inFlight: 60 })), expected, `late answers for ${seconds} s`)
-  }
-})
 
 t.test('H2 clients that leave requests of more than 15 s show no queue', async t => {
   for (const [latency, expected] of [
@@ -266,7 +228,8 @@ t.test('H5 an experiment ends even if its dip never takes effect', async t => {
     const route = calmRoute()
     const limiter = Limiter.forTrouble({ limit: 300, isStalled: false, hasQueued: false, routes: [] }, [route])
     const tick = (next: RouteWork) => limiter.observe([feed(route, TICK, next)], seenOf({ routes: [next] }), false)
-    for (let step = 0; step < 100 && limiter.steering === undefined; step++) tick(answered(20, 0.3 * 1.08 ** step))
+    for (let step = 0; step < 100 && limiter.steering === undefined; step++)
+      tick(answered(20, 0.3 * 1.08 ** step, { waiting: limiter.limit > 60 * 1.08 ** step * 1.3 + 1 ? 5_000 : 0 }))
     const { steering } = limiter
     t.ok(steering?.isExperiment, `${name}: it begins`)
     for (let step = 0; step < 100 && limiter.steering?.isExperiment; step++) tick(work)
@@ -385,11 +348,13 @@ t.test('H7 a new version and a new leader go on holding a stalled route back', a
   }
 })
 
-t.test('H9 a stall gets a spare instance after 4 s, unless another route answers', async t => {
+t.test('H9 a stall gets a spare instance after 4 s, or after 10 s if no probe waits', async t => {
   const [stall, page] = [{ ...STALL, waiting: 5_000 }, answered(5, 0.02, { route: '/page' })]
-  t.equal(pass(warm(), 4, stall).growthLimit?.atMost, 1)
-  t.equal(pass(warm(), 8, stall).growthLimit?.atMost, 2)
-  t.equal(pass(warm(page), 8, stall, page).growthLimit?.atMost, 1)
+  t.equal(blocked(warm(), 4, stall).growthLimit?.atMost, 1)
+  t.equal(blocked(warm(), 8, stall).growthLimit?.atMost, 2)
+  t.equal(pass(warm(), 8, stall).growthLimit?.atMost, 1)
+  t.equal(pass(warm(), 14, stall).growthLimit?.atMost, 2)
+  t.equal(pass(warm(page), 60, stall, page).growthLimit?.atMost, 2, 'only one beside a route that answers')
 })
 
 t.test('H5 streams that have had their answer never use up a limit', async t => {
@@ -425,9 +390,9 @@ t.test('H8 slots are shared evenly, and each instance gets 1 to concurrency-leve
 
 t.test('H9 a stall that returns as soon as its limit opens gets three spare instances at once', async t => {
   const stuck = workOf({ inFlight: 200, waiting: 50, dropped: 5 })
-  const capacity = pass(warm(), 3, stuck)
+  const capacity = blocked(warm(), 3, stuck)
   t.equal(capacity.growthLimit?.atMost, 1, 'the first stall may be a pause')
   for (let tick = 0; tick < 20 && capacity.finding.isStalled; tick++)
     pass(capacity, TICK, answered(1, 1, { inFlight: 1, waiting: 50 }))
-  t.equal(pass(capacity, 3, stuck).growthLimit?.atMost, 4)
+  t.equal(blocked(capacity, 3, stuck).growthLimit?.atMost, 4)
 })

@@ -27,7 +27,7 @@ export function seenOf(changes: Partial<Observation> = {}): Observation {
   const inFlight = routes.reduce((sum, route) => sum + route.inFlight, 0)
   const waiting = routes.reduce((sum, route) => sum + route.waiting, 0)
   const requests = { outstanding: inFlight + waiting, waiting, fullest: Math.ceil(inFlight / Math.max(1, healthy)) }
-  const instances = { healthy, requested: Math.max(1, healthy), held: 0, filledCores: 0 }
+  const instances = { healthy, requested: Math.max(1, healthy), held: 0, filledCores: 0, probeSeconds: 0 }
   return { seconds: TICK, routes, ...requests, ...instances, concurrencyLevel: 250, isTuned: true, ...changes }
 }
 

@@ -84,7 +84,8 @@ t.test('H10 a stall begins a reserve, and so does a limit that holds requests ba
 
 t.test('H10 a queue that ends before any trial has a verdict leaves a reserve', async t => {
   const capacity = warm()
-  for (let step = 0; step < 30; step++) pass(capacity, TICK, [answered(10, 0.3 * 1.08 ** step, { arrivals: 40 })])
+  for (let step = 0; step < 30; step++)
+    pass(capacity, TICK, [answered(10, 0.3 * 1.08 ** step, { arrivals: 40 })], { probeSeconds: 0.2 })
   t.equal(capacity.reserve, 0, 'no client has left')
   t.strictSame([pass(capacity, 20).slots, capacity.reserve], [NONE, 4])
 })
@@ -112,10 +113,10 @@ t.test('H10 the instances of a trial that fails are not kept', async t => {
 t.test('H10 a reserve grows for a slow route that loses clients, but only after a long stall', async t => {
   for (const [name, stallSeconds, changes, expected] of [
     ['no stall', 0, {}, 4],
-    ['a short stall', 3, {}, 4],
-    ['a long stall', 8, {}, 7],
-    ['full cores', 8, { filledCores: 2 }, 4],
-    ['a start', 8, { requested: 5 }, 4],
+    ['a short stall', 8, {}, 4],
+    ['a long stall', 14, {}, 7],
+    ['full cores', 14, { filledCores: 2 }, 4],
+    ['a start', 14, { requested: 5 }, 4],
   ] as const) {
     const capacity = pass(pass(warm(), stallSeconds, [STALL]), 40)
     t.equal(pass(capacity, 4, [HURT], changes).reserve, expected, name)

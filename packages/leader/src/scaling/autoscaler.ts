@@ -23,6 +23,7 @@ import { observeCapacity } from './observe-capacity.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { RuleFacts } from './rule-facts.ts'
 import { carryOut } from './scale-actions.ts'
+import { sendProbe } from './send-probe.ts'
 import { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
 import { StandbyKeeper } from './standby-keeper.ts'
@@ -129,6 +130,7 @@ export class Autoscaler {
     const traffic = this.#policies.measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
     observeCapacity(service, snapshot, traffic, nowMs, this.#state.clock)
+    sendProbe(this.#state, service)
     this.levels.follow(service)
     const facts = new RuleFacts(this.#state, service, nowMs)
     const bounds = findBounds(facts)

@@ -55,6 +55,7 @@ export function observeCapacity(
     outstanding: loads.outstanding,
     waiting: loads.waiting,
     fullest,
+    probeSeconds: service.probe?.waitedSeconds(nowMs) ?? 0,
     healthy,
     requested,
     held: obstacles.shortage === null ? Math.max(0, requested - scheduled) : 0,

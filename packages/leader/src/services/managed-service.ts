@@ -28,6 +28,7 @@ import { findFailing } from './find-failing.ts'
 import { type Expired, InstanceExpiry } from './instance-expiry.ts'
 import { isSameDescription } from './is-same-description.ts'
 import { LenderLists } from './lender-lists.ts'
+import type { InstanceProbe } from './instance-probe.ts'
 import { LostInstances } from './lost-instances.ts'
 import type { Deletion, Removal } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
@@ -121,6 +122,8 @@ export class ManagedService {
   readonly scaler: ServiceScaler
   /** The learned limits on the service's slots and instances. Only `observeCapacity` changes them. */
   capacity: ServiceCapacity | undefined
+  /** Only `sendProbe` creates and changes it. */
+  probe: InstanceProbe | undefined
   /**
    * The level that the store has or is about to get. Under a new leader, it applies until there is a `capacity`. Only
    * `StoredLevels` changes it.

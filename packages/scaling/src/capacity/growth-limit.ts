@@ -110,6 +110,9 @@ function audit(
   routes: readonly RouteHistory[],
 ): number {
   if (level.value === NONE && !routes.some(route => route.isSuspect || route.isLosing)) return NONE
+  // With a fitting level, a slow dependency needs all the instances that the policy asks for.
+  const isUnproven = limiter?.isOpening && !limiter.hasQueued && !routes.some(route => route.isSilent)
+  if (isUnproven && isFittingLevel(seen) && level.value === NONE) return NONE
   const isLong = (route: RouteHistory): boolean => route.isLasting || route.baseSeconds >= MOMENT_SECONDS
   const long = routes.filter(route => isLong(route) && !limiter?.routes.includes(route))
   const forLong = (totalOf(long, 'inFlight') + totalOf(long, 'waiting')) / Math.min(level.value, seen.concurrencyLevel)
@@ -125,13 +128,15 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   const hasSuspects = limiter.routes.some(route => route.isSuspect)
   if (isCold && !hasSuspects && isFittingLevel(seen)) return undefined
   const isHolding = limiter.isHolding || hasSuspects || (waiting > 0 && (isCold || !isOpening))
-  if (!isHolding && !hasFailed && trials.wanted === undefined) return undefined
+  // The policy remembers the backlog of a cold start for a while after it has gone.
+  if (!isHolding && !(isCold && requested === 1) && !hasFailed && trials.wanted === undefined) return undefined
   const slots = Math.min(level.value, concurrencyLevel)
   // Requests that wait for the level never reach the limit. Without further instances, neither would be tested again.
   const isAtLevel = (isOpening || waiting > 0) && !limiter.isHolding
-  const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + others / slots
   // A backlog that the limit has released may fill one large instance for a moment.
   const margin = requested === 1 && !isFittingLevel(seen) ? HEADROOM : 1
+  const ofOthers = margin > 1 && seen.fullest < slots ? Math.min(others, seen.fullest) : others
+  const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + ofOthers / slots
   const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed / margin))
   if (trials.trial !== undefined) return { atMost, cause: 'step' }
   return { atMost, cause: limiter.stall ? 'stall' : hasFailed ? 'no-gain' : isOpening ? 'more-slots' : 'step' }

@@ -53,7 +53,7 @@ export class InstanceTrials {
     if (stall !== undefined) this.#addSpares(seen, stall, now)
     const verdict = this.trial?.observe(seen, limiter)
     if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, now)
-    if (verdict !== undefined || this.trial !== undefined || steering === undefined || steering.isExperiment) return
+    if (verdict !== undefined || this.trial !== undefined || !steering?.isConfirmed) return
     // A deep queue behind the router takes too long to drain.
     if (last !== undefined && limiter.unmeasuredSeconds > MOMENT_SECONDS) this.#begin(last, seen, now)
     if (completed === undefined) return
@@ -71,13 +71,15 @@ export class InstanceTrials {
   }
 
   /**
-   * Most stalls are a pause of a dependency, and end by themselves. But if no route answers, other requests may have
-   * taken all workers. A verdict from before the stall no longer holds.
+   * Most stalls are a pause of a dependency, and end by themselves. But a pool may be full, which one step shows.
+   * If no route answers, other requests may have taken all workers. A verdict from before the stall no longer holds.
    */
   #addSpares({ healthy, requested, outstanding, routes }: Observation, stall: Stall, now: number): void {
     const [spares, limited] = [this.#spares, this.#limiter.routes]
     const isFree = (name: string): boolean => !limited.some(({ work }) => work.route === name)
-    if (routes.some(work => work.quickestSeconds < SILENCE_SECONDS && isFree(work.route))) spares.answeredAt = now
+    const isAnswering = routes.some(work => work.quickestSeconds < SILENCE_SECONDS && isFree(work.route))
+    if (isAnswering && spares.stepsLeft < FEW) spares.answeredAt = now
+    if (!this.#limiter.mayGuess) return
     // A stall that returns as soon as its limit opens is no pause. The instances cannot carry the load.
     const hasReturned = spares.stall !== undefined && spares.stall !== stall && this.finding?.hasHelped !== false
     spares.stall = stall

@@ -49,6 +49,8 @@ export interface Orders {
   readonly isLosingClients: boolean
   /** True while silence is news too, so that the next observation is due soon. */
   readonly isWatching: boolean
+  /** True while the leader should send health checks to the fullest instance. */
+  readonly isProbing: boolean
 }
 
 export class Learner {
@@ -126,6 +128,7 @@ export class Learner {
       // A test of the level must fill an instance.
       isSpread: this.#reserve.instances > 0 && level.slots === level.value,
       isLosingClients: limiter?.stall !== undefined || (waiting > 0 && limited.some(route => route.isLosing)),
+      isProbing: limiter?.needsProbe === true && !isFittingLevel(seen),
       isWatching: waiting > 0 || limiter !== undefined || this.#refusals.check !== undefined,
     }
   }
@@ -209,7 +212,7 @@ export class Learner {
       this.#reserve.keep(
         Math.min(healthy, trials?.trial?.plan.from ?? (((hasFailed || stall) && trials?.atMost) || NONE)),
       )
-    if (stall !== undefined && stall.seconds > 2 * MOMENT_SECONDS) this.#reserve.allowGrowth()
+    if (stall !== undefined && limiter?.mayGuess && stall.seconds > 2 * MOMENT_SECONDS) this.#reserve.allowGrowth()
     this.#reserve.observe(seen, routes, stall === undefined && trials?.trial === undefined && !hasFailed)
   }
 

@@ -5,6 +5,7 @@
 import type { Trouble } from './handover.ts'
 import type { Observation } from './observation.ts'
 import { OPENING_FACTORS, Opening, type Reference } from './opening.ts'
+import { Probe } from './probe.ts'
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { Stall } from './stall.ts'
@@ -51,6 +52,12 @@ export class Limiter {
   unmeasuredSeconds = 0
   ageSeconds = 0
   #phase: Phase
+  readonly #probe = new Probe()
+  /** True until the first phase of a new limit ends, and whether a silence of all routes ended it. */
+  #isFirstPhase = true
+  #isPause = false
+  /** The latency of the answers that ended the last stall. */
+  #stallLatency = 0
   #sample = new Sample()
   /** The recent sample with the most work, and the share of that which is beyond doubt. */
   #best: { readonly sample: Sample; share: number } | undefined
@@ -77,12 +84,15 @@ export class Limiter {
 
   /** Goes on where an earlier leader or version has stopped. */
   static forTrouble({ limit, isStalled, hasQueued }: Trouble, routes: readonly RouteHistory[]): Limiter {
+    // The store may lag behind a cut that routers still obey.
+    const inForce = totalOf(routes, 'waiting') > limit ? Math.max(FIRST_LIMIT, totalOf(routes, 'inFlight')) : NONE
     const limiter = new Limiter(
-      limit,
+      Math.min(limit, inForce),
       isStalled ? new Stall(routes) : new Opening(hasQueued ? 'queue' : 'suspicion'),
       routes,
     )
     limiter.hasQueued = hasQueued
+    limiter.#isFirstPhase = false
     return limiter
   }
 
@@ -112,6 +122,16 @@ export class Limiter {
     return this.routes.some(route => route.isSwamped)
   }
 
+  /** True while it is open whether the requests queue inside the instances. */
+  get needsProbe(): boolean {
+    return !this.steering?.isConfirmed && (this.isHolding || this.routes.some(route => route.isSuspect))
+  }
+
+  /** True if a stall may get instances without a trial. A short pause of a dependency must not split sessions. */
+  get mayGuess(): boolean {
+    return this.#probe.hasWaited || this.routes.some(route => route.losses.isLongTrouble)
+  }
+
   get isCold(): boolean {
     return this.#phase instanceof Opening && this.#phase.isCold
   }
@@ -139,18 +159,21 @@ export class Limiter {
   observe(all: readonly RouteHistory[], seen: Observation, isDraining: boolean): void {
     const { seconds, healthy, requested, filledCores } = seen
     this.completed = undefined
+    this.#probe.observe(seen)
+    if (this.#probe.hasWaited) this.steering?.confirm()
     this.#chooseRoutes(all)
     this.#makeRoom(seen)
     const report = new Sample().add(this.routes, seconds)
     const inFlight = totalOf(this.routes, 'inFlight')
     this.#followQueue(report, inFlight, all.length > 0)
     if (this.stall !== undefined) this.#followStall(this.stall, report)
-    else if (report.dropped > 0 && this.#isStalling(inFlight)) this.#beginStall()
-    else if (report.answers === 0 || (this.isOpening && this.#isSwamped)) this.#watchSilence(inFlight)
-    if (this.isCold) this.#watchColdRoutes()
+    else if (this.#isBlocked || (report.dropped > 0 && this.#isStalling(inFlight))) this.#beginStall()
+    else if (report.answers === 0 || (this.isOpening && this.#isSwamped)) this.#watchSilence(inFlight, healthy)
+    if (this.isCold && !this.#probe.hasWaited) this.#watchColdRoutes()
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     this.#isFresh ||= this.isOpening || hasDrained
     if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
+    if (this.isHolding && this.steering?.isCutCostly(report, inFlight)) this.#undoCut(this.steering.cause)
     if (this.#isFresh) this.#measure(report, inFlight, { isCpuFull: filledCores > 0, isStarting: requested > healthy })
     // Streams that have had their answer do not queue, and must not keep all other requests out.
     const streams = totalOf(this.routes, 'streams')
@@ -187,9 +210,14 @@ export class Limiter {
   #makeRoom(seen: Observation): void {
     const [{ healthy, concurrencyLevel }, before, streams] = [seen, this.#before, totalOf(this.routes, 'streams')]
     this.#before = { healthy, streams }
-    if (this.#phase instanceof Opening) this.#phase.isFitting = isFittingLevel(seen)
+    const [{ routes }, phase] = [this, this.#phase]
+    // A dependency that has become slow needs room for all requests that arrive before its first late answer.
+    if (this.#isFirstPhase && !this.#probe.hasWaited && phase instanceof Opening && phase.hasFallen(routes)) {
+      const perSecond = sumOf(routes, route => Math.min(route.arrivals.perSecond, SLOW * route.usualThroughput))
+      this.limit = Math.max(this.limit, Math.round(IMPATIENT_SECONDS * perSecond))
+    }
     if (this.isCold) this.limit += Math.max(0, streams - before.streams)
-    if (this.isOpening && !this.hasQueued && isFittingLevel(seen))
+    if (this.isOpening && !this.hasQueued && isFittingLevel(seen) && !this.#isSwamped)
       this.limit += concurrencyLevel * Math.max(0, healthy - before.healthy)
   }
 
@@ -214,17 +242,24 @@ export class Limiter {
     this.isOver = !isEarly && this.#needlessSeconds > keptSeconds
   }
 
+  /** Long polls may have taken all workers. Their clients do not leave, and the others never get a slot. */
+  get #isBlocked(): boolean {
+    return this.isHolding && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
+  }
+
   /** A limit that has just been cut gets time to work first, unless it is still far more than the answers can bear. */
   #isStalling(inFlight: number): boolean {
     const bearable = FEW * FEW + IMPATIENT_SECONDS * sumOf(this.routes, route => route.answers.perSecond)
     const isCutting =
       (inFlight > HEADROOM * this.limit + 1 && this.limit < bearable) || this.#phaseSeconds < 2 * MOMENT_SECONDS
-    if (this.isOpening ? this.#phaseSeconds < 1 : isCutting) return false
+    // The oldest requests that a stall has held back are lost before the first answers to newer ones come.
+    if (this.isOpening ? this.#phaseSeconds < Math.max(1, HEADROOM * this.#stallLatency) : isCutting) return false
     return this.routes.some(route => route.losses.isStalled)
   }
 
   #beginStall(): void {
     this.routes = this.routes.filter(isTroubled)
+    this.#isPause = this.#isFirstPhase && this.routes.every(route => route.isSilent)
     this.hasQueued = true
     const stall = new Stall(this.routes)
     this.#enter(stall, Math.min(this.limit, stall.limit + totalOf(this.routes, 'streams')))
@@ -247,9 +282,10 @@ export class Limiter {
       route.losses.forget()
     }
     // A dependency may stay slow after a pause, and each round of answers then takes long.
-    const usual = sumOf(routes, route => route.usualThroughput) * Math.min(IMPATIENT_SECONDS, stall.sample.latency) || 0
+    this.#stallLatency = Math.min(IMPATIENT_SECONDS, stall.sample.latency) || 0
+    const usual = sumOf(routes, route => route.usualThroughput) * this.#stallLatency
     // After a short pause, the requests that have waited meanwhile can still be answered in time.
-    const before = stall.seconds < 2 * MOMENT_SECONDS ? stall.stuck : 0
+    const before = this.#isPause && stall.seconds < 2 * MOMENT_SECONDS ? stall.stuck : 0
     this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams), usual / SLOW, before) + streams)
   }
 
@@ -257,7 +293,9 @@ export class Limiter {
    * A silence that no client leaves raises the limit, so that no limit can sustain one. It lets the usual throughput pass.
    * If that is unknown, it multiplies the limit ever more slowly.
    */
-  #watchSilence(inFlight: number): void {
+  #watchSilence(inFlight: number, healthy: number): void {
+    // An instance at which the probe waits would only queue further requests.
+    if (healthy === 1 && this.#probe.seconds > SILENCE_SECONDS / 2) return
     const [{ routes, limit, isCold }, phase] = [this, this.#phase]
     if (!this.isHolding || inFlight > HEADROOM * limit) return
     const baseSeconds = longestBaseOf(routes)
@@ -291,11 +329,16 @@ export class Limiter {
   #watchExperiment(steering: Steering, report: Sample, inFlight: number): void {
     if (this.unmeasuredSeconds <= MOMENT_SECONDS + SLOW * steering.cause.latency) return
     const isLate = report.latency > this.unmeasuredSeconds || (report.answers > 0 && isOverrun(this.routes))
-    if ((isLate && !report.isLasting) || this.routes.some(route => route.isLosing)) steering.confirm()
+    if ((isLate && !report.isLasting) || this.routes.some(route => route.isLosing)) steering.hurry()
     else if (report.answers > 0 || this.#silentSeconds > MOMENT_SECONDS) {
       for (const route of this.routes) route.tolerate()
       this.#open(SLOW * Math.max(inFlight, this.limit))
     }
+  }
+
+  #undoCut({ slowdown, inFlight }: Sample): void {
+    for (const route of this.routes) route.excuse(Math.max(1, slowdown))
+    this.#open(SLOW * inFlight)
   }
 
   #measure(report: Sample, inFlight: number, circumstances: Omit<Circumstances, 'wasHolding'>): void {
@@ -325,7 +368,7 @@ export class Limiter {
     // A base that was measured in an earlier queue would hide the next one.
     if (this.hasQueued && sample.crowding * Math.exp(sample.error) < PACE)
       for (const route of this.routes) route.rebase(sample.crowding)
-    const verdict = opening.judge(sample, this.routes, this.isHolding)
+    const verdict = opening.judge(sample, this.routes, this.isHolding, this.#probe.hasWaited)
     if (typeof verdict === 'number') this.#adjust(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
     else if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
     else if (verdict === 'harmless') for (const route of this.routes) route.tolerate()
@@ -360,6 +403,8 @@ export class Limiter {
     const isBaseSafe = cause.isLasting || !routes.some(route => route.isLosing)
     const floor = isBaseSafe ? work : Math.min(work, Math.max(1, cause.count / cause.seconds))
     const steering = new Steering({ cause, floor, isOverload, isBaseKnown })
+    if (this.#probe.hasWaited) steering.confirm()
+    this.hasQueued ||= isOverload && cause.isLosing && cause.isTooSlow
     const [inFlight, streams] = [Math.max(totalOf(routes, 'inFlight'), cause.inFlight), totalOf(routes, 'streams')]
     const dip = Math.min(this.limit, streams + DIP_SHARE * (inFlight - streams) + 1)
     this.#enter(steering, isOverload ? steering.firstLimit : dip)
@@ -371,6 +416,7 @@ export class Limiter {
 
   #enter(phase: Phase, limit: number): void {
     this.#phase = phase
+    this.#isFirstPhase = false
     this.#phaseSeconds = 0
     this.#change(limit)
   }

@@ -11,6 +11,8 @@ import { FEW, MANY, MEMORY_SECONDS, NONE, PATIENCE_SECONDS_MAX } from './tuning.
 const EXCUSED_SECONDS = 300
 /** In a stall, answered requests take less than this share of the time. They take more in the long tails of `healthy`. */
 const ANSWERED_SHARE = 0.1
+/** Lost requests are remembered for about this long, which spans the short stalls of a `pool` that is nearly enough. */
+const LOST_MEMORY_SECONDS = 60
 
 export class Losses {
   /** The time that the answers of the last observation have taken together. */
@@ -27,6 +29,9 @@ export class Losses {
   readonly #answered = new Rate()
   readonly #busy = new Rate()
   readonly #drops = new Rate()
+  readonly #arrivals = new Rate()
+  /** The clients that have lately left, as the time in which so many arrive. */
+  #lostSeconds = 0
 
   /** The clients that leave in a second. */
   get perSecond(): number {
@@ -36,6 +41,16 @@ export class Losses {
   /** True for a while after a stall, whose abandoned work may not have ended. */
   get wasStalled(): boolean {
     return this.#unstalledSeconds < 2 * PATIENCE_SECONDS_MAX
+  }
+
+  /** True after more losses than the short pauses of `healthy` cause. */
+  get isLongTrouble(): boolean {
+    return Math.max(this.heldSeconds, this.#lostSeconds) > MEMORY_SECONDS
+  }
+
+  /** True if the clients that leave are too many for a long tail. */
+  areManyBeside(answersPerSecond: number): boolean {
+    return this.isLosing && 2 * FEW * this.perSecond > answersPerSecond
   }
 
   /** True if several clients have lately left. */
@@ -63,6 +78,9 @@ export class Losses {
     this.#answered.add(this.answeredSeconds, seconds, 1)
     this.#busy.add(Math.max(0, work.inFlightSeconds - work.streams * seconds), seconds, 1)
     this.#drops.add(dropped, seconds, FEW - 1)
+    this.#arrivals.add(work.arrivals, seconds, MEMORY_SECONDS)
+    this.#lostSeconds *= Math.exp(-seconds / LOST_MEMORY_SECONDS)
+    this.#lostSeconds += (dropped + work.left) / Math.max(1, this.#arrivals.perSecond)
     this.#excusedSeconds -= seconds
     this.#givenUpSeconds -= seconds
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)

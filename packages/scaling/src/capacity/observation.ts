@@ -59,6 +59,8 @@ export interface Observation {
   readonly waiting: number
   /** The most requests that one instance has. */
   readonly fullest: number
+  /** For how long the health check that the leader has sent to the fullest instance has been waiting, or 0. */
+  readonly probeSeconds: number
   readonly healthy: number
   readonly requested: number
   /** The requested instances whose start has not begun although there is room, as when hosts have no free core. */

@@ -1,18 +1,8 @@
 /** Raises a limit for which there is no evidence yet, until it holds nothing back or a queue shows itself (rules H3 and H4). */
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
-import {
-  FEW,
-  HARMLESS_SECONDS,
-  HEADROOM,
-  IMPATIENT_SECONDS,
-  MOMENT_SECONDS,
-  NONE,
-  PACE,
-  SILENCE_SECONDS,
-  SLOW,
-} from './tuning.ts'
+import { isOverrun, totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
+import { FEW, HARMLESS_SECONDS, HEADROOM, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
@@ -26,8 +16,8 @@ const ERROR_MAX = 0.3
 const FLOOD_FACTOR = 15
 /** The dependencies of `healthy` catch up with their arrivals after a pause or a slowdown within so many latencies. */
 const CATCH_UP_LATENCIES = 1.5
-/** A dependency of `healthy` that becomes slow looks like a queue for this long. Routes whose load has grown by `loadFactor` do not wait for that. With a fitting level, it takes `loadFactorIfFitting`. */
-const GRACE = { seconds: 4, loadFactor: 1.5, loadFactorIfFitting: 4 }
+/** A dependency of `healthy` that becomes slow looks like a queue for this long. */
+const GRACE_SECONDS = 4
 
 /**
  * `overload` is a queue that cannot wait for an experiment, and `queue` is one that can. `no-queue` and `harmless` end
@@ -52,8 +42,6 @@ export class Opening {
   readonly origin: Origin
   /** True once requests have waited in routers during a sample. */
   hasHeld = false
-  /** True if the owner has chosen a level that fits. The policy then needs no help with a slow dependency. */
-  isFitting = false
   /** The time after which more requests in flight show in the throughput. */
   roundSeconds: number | undefined
   /** The samples since the limit last rose, and the one with the most work. */
@@ -75,6 +63,11 @@ export class Opening {
 
   get isCold(): boolean {
     return this.origin === 'cold-start'
+  }
+
+  /** Returns true if the throughput has been below the usual one since the suspicion began. More load would not do that. */
+  hasFallen(routes: Routes): boolean {
+    return this.origin === 'suspicion' && Math.max(this.#firstWork, this.#best.work) < PACE * usualWorkOf(routes)
   }
 
   /** Forgets the samples, because nothing has been answered since. */
@@ -102,7 +95,8 @@ export class Opening {
     return seconds >= dueSeconds && (answers >= FEW - 1 || (slowdown < SLOW && seconds > SILENCE_SECONDS))
   }
 
-  judge(sample: Sample, routes: Routes, isHolding: boolean): OpeningVerdict {
+  /** @param hasProbeWaited true if a probe has lately waited inside an instance */
+  judge(sample: Sample, routes: Routes, isHolding: boolean, hasProbeWaited: boolean): OpeningVerdict {
     const { slowdown, latency, seconds } = sample
     const [before, { hasHeld }] = [this.#before, this]
     const signs = this.#readSigns(sample, routes)
@@ -113,13 +107,19 @@ export class Opening {
       ? Math.min(latency, HEADROOM * this.roundSeconds!)
       : Math.min(latency, signs.isSlow ? NONE : seconds)
     this.hasHeld ||= totalOf(routes, 'waiting') > 0
-    if (signs.isSlow && !signs.hasRisen && isFlood(sample, routes)) return 'overload'
-    const isQueue = signs.isLossInQueue || (signs.isStrike && this.#isSure(sample, routes, signs, hasHeld))
-    if (isQueue && !this.#isInGrace(routes))
-      return (isHolding && this.origin !== 'suspicion') || this.#isOverloaded(sample, routes) ? 'overload' : 'queue'
+    const isStuck = !signs.hasRisen || routes.some(route => route.isSwamped)
+    if (signs.isSlow && isStuck && isFlood(sample, routes)) return 'overload'
+    // The dip of an experiment harms a healthy route, so it needs more reason than latency, such as a long backlog.
+    const isPlain = hasProbeWaited || (this.isCold && isDeep(sample))
+    const mayTest = isPlain || routes.some(isHarmed) || totalOf(routes, 'waiting') > SLOW * sample.inFlight
+    if (this.#showsQueue(sample, routes, signs, isPlain)) {
+      if ((isHolding && this.origin !== 'suspicion') || this.#isOverloaded(sample, routes)) return 'overload'
+      if (mayTest) return 'queue'
+    }
     if (this.#since === undefined || slowdown < SLOW) this.#since = new Sample()
-    if (!isHolding) return this.#judgeUnlimited(sample, routes, before.at(-1)!, signs)
-    return this.#chooseStep(sample, before, signs, hasHeld)
+    if (isHolding) return this.#chooseStep(sample, before, signs, hasHeld)
+    const verdict = this.#judgeUnlimited(sample, routes, before.at(-1)!, signs)
+    return verdict === 'queue' && !mayTest ? 'harmless' : verdict
   }
 
   /** Returns the factor for a limit that holds requests back. */
@@ -174,39 +174,37 @@ export class Opening {
     if (sample.waitSeconds < HARMLESS_SECONDS) return 'harmless'
     const isByLoad = this.#firstWork > PACE * usualWorkOf(routes)
     const isFirm = routes.some(route => route.isSlow && route.hasFirmBase)
-    // The first answers of a new route are its quickest, so its latency rises for a while without any queue. But short
-    // requests with a narrow spread do not triple theirs that way.
-    const hasTripled = sample.slowdown > Math.max(FEW - 1, sample.latency) && sample.error < ERROR_MAX / 2
-    if (!isFirm && hasTripled) return 'queue'
+    if (!isFirm && isDeep(sample)) return 'queue'
     if (!isByLoad || !isFirm) return 'no-queue'
     return ++this.#steadySamples > 1 && sample.error < ERROR_MAX ? 'queue' : 1
   }
 
-  /** Returns true if a strike is more than a short wait or a chance. */
-  #isSure(sample: Sample, routes: Routes, { isLosing }: Signs, hasHeld: boolean): boolean {
-    if (isLosing) return true
-    const isFirstLook = this.isCold && !sample.isScattered
-    if (sample.waitSeconds < HARMLESS_SECONDS / (isFirstLook ? OPENING_FACTORS.quick : 1)) return false
-    // Long polls that began together end together.
-    if (sample.isLasting && sample.seconds < 1 && sample.latency > IMPATIENT_SECONDS) return false
-    if (sample.latency > MOMENT_SECONDS && !showsLongQueue(sample, routes)) return false
-    const mayBeVague = sample.isLasting || (isFirstLook && hasHeld) || isBehind(sample, routes)
-    return !(sample.error > ERROR_MAX && (sample.isScattered || !mayBeVague))
-  }
-
-  #isInGrace(routes: Routes): boolean {
-    if (this.origin !== 'suspicion' || this.#seconds >= GRACE.seconds) return false
-    const offered = workOf(routes, route => route.arrivals.perSecond)
-    const factor = this.isFitting ? GRACE.loadFactorIfFitting : GRACE.loadFactor
-    return routes.some(route => route.hasFirmBase) && offered < factor * usualWorkOf(routes)
+  /** Returns true if neither a short wait, nor a slow dependency, nor long requests among quick ones explain the signs. */
+  #showsQueue(sample: Sample, routes: Routes, signs: Signs, isPlain: boolean): boolean {
+    const { isLasting, isScattered, waitSeconds, inFlight } = sample
+    if (this.#seconds < GRACE_SECONDS && this.hasFallen(routes) && routes.some(route => route.hasFirmBase)) return false
+    const isMixture = isLasting && FEW * totalOf(routes, 'streams') < inFlight
+    if (isMixture && !isPlain && !(signs.isLosing && waitSeconds > 1)) return false
+    const harmlessSeconds = HARMLESS_SECONDS / (this.isCold && !isScattered ? OPENING_FACTORS.quick : 1)
+    return signs.isLossInQueue || (signs.isStrike && (signs.isLosing || waitSeconds >= harmlessSeconds))
   }
 
   #isOverloaded(sample: Sample, routes: Routes): boolean {
+    if (isOverrun(routes)) return true
     // In a growing queue, more requests are in flight than the answers explain.
     const isGrowing = sample.gap > 0.5 + 2 * sample.error && sample.work > SLOW * usualWorkOf(routes)
     if (isBehind(sample, routes) || sample.isTooSlow || (isGrowing && !sample.isLasting)) return true
     return this.#since !== undefined && isBehind(this.#since, routes)
   }
+}
+
+/** The first answers of a new route are its quickest, but short requests with a narrow spread do not slow down this much. */
+function isDeep({ slowdown, latency, error, waitSeconds }: Sample): boolean {
+  return slowdown > Math.max(FEW, latency) && error < ERROR_MAX / 2 && waitSeconds > HARMLESS_SECONDS
+}
+
+function isHarmed({ losses, answers }: RouteHistory): boolean {
+  return losses.wasStalled || losses.areManyBeside(answers.perSecond)
 }
 
 /** Returns true if instances finish fewer requests than arrive, and neither chance nor a dependency's hiccup explains it. */
@@ -218,19 +216,11 @@ function isBehind(sample: Sample, routes: Routes): boolean {
   return growth > (chance * answers) / count || (sample.isLosing && seconds > SLOW)
 }
 
-/** The first answers of long requests are their quickest, so their latency rises for a long time without any queue. */
-function showsLongQueue(sample: Sample, routes: Routes): boolean {
-  const isYoung = !routes.some(route => route.isSlow && route.hasFirmBase)
-  const hasLongBase = sample.latency > sample.slowdown
-  if (!isYoung && !hasLongBase) return true
-  return isBehind(sample, routes) && !(isYoung && hasLongBase && sample.slowdown < 2 * FEW)
-}
-
 /** Requests that are long by nature also pile up until their first ones end. */
-function isFlood({ inFlight, latency, slowdown }: Sample, routes: Routes): boolean {
+function isFlood({ inFlight, latency, slowdown, isTooSlow }: Sample, routes: Routes): boolean {
   return (
     latency < slowdown &&
-    routes.some(route => route.isLosing) &&
+    routes.some(route => route.isLosing || (isTooSlow && route.isSwamped)) &&
     inFlight > FLOOD_FACTOR * (1 + usualInFlightOf(routes))
   )
 }

@@ -11,6 +11,8 @@ const FULL_SHARE = 0.9
 const CHECK_SECONDS = 1
 /** A quiet service of `faults` has few refusals, so they are remembered long. Those of a past flood must soon fade. */
 const MEMORY = { requests: 100, secondsMin: 30, secondsMax: 120, refusals: 50 }
+/** Rare refusals must come in more than so many separate seconds. Those of a `limited-user` may all fall into one burst. */
+const BURSTS_MIN = 2.3
 
 interface Check {
   readonly beganAt: number
@@ -19,6 +21,8 @@ interface Check {
   readonly share: number
   refusals: number
   sends: number
+  /** The observations in which an instance had all those slots in use. */
+  filled: number
 }
 
 export class Refusals {
@@ -29,7 +33,10 @@ export class Refusals {
   #sent = { count: 0, crowd: 0 }
   /** The same sums for each route. */
   readonly #byRoute = new Map<string, { sends: number; refusals: number }>()
+  #bursts = { count: 0, lastAt: -NONE }
+  /** The most requests that one instance has lately had, and the most beside which it has accepted another. */
   #peak = 0
+  #acceptedCrowd = 0
   /** Instances may work for clients who have left until shortly after their next answer. */
   #abandonedUntil = 0
   readonly #pauses = new Backoff(MEMORY_SECONDS / 2, 2 * MEMORY_SECONDS)
@@ -41,7 +48,11 @@ export class Refusals {
    */
   observe({ routes, seconds, fullest }: Observation, slots: number, now: number): number | undefined {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
-    this.#peak = Math.max(fullest, this.#peak * Math.exp(-seconds / (FEW * MEMORY_SECONDS)))
+    const fading = Math.exp(-seconds / (FEW * MEMORY_SECONDS))
+    const accepted = sumOf(routes, route => route.crowdAtSends - route.crowdAtRefusals) / Math.max(1, sends - count)
+    this.#peak = Math.max(fullest, this.#peak * fading)
+    this.#acceptedCrowd = Math.max(sends > count ? accepted : 0, this.#acceptedCrowd * fading)
+    if (this.check !== undefined && fullest >= this.check.slots) this.check.filled += 1
     if (routes.some(route => route.dropped > 0)) this.#abandonedUntil = NONE
     else if (routes.some(route => route.answers > 0))
       this.#abandonedUntil = Math.min(this.#abandonedUntil, now + CHECK_SECONDS)
@@ -49,6 +60,10 @@ export class Refusals {
     const isExplained = count > 0 && now < this.#abandonedUntil && fullest < this.#peak - 1 / 2
     if (isExplained) return this.check && this.#review(this.check, 0, 0, now)
     if (this.check !== undefined) return this.#review(this.check, count, sends, now)
+    if (this.#isRefuted) {
+      this.#forget()
+      this.#pauses.dueAt = Math.max(this.#pauses.dueAt, now + MEMORY_SECONDS / 2)
+    }
     const age = clamp(seconds / MEMORY.secondsMax, seconds / MEMORY.secondsMin, sends / MEMORY.requests)
     const kept = Math.exp(-age - count / MEMORY.refusals)
     const [refused, sent] = [this.#refused, this.#sent]
@@ -61,9 +76,12 @@ export class Refusals {
     sent.count = keptSends * sent.count + sends
     sent.crowd = keptSends * sent.crowd + sumOf(routes, route => route.crowdAtSends)
     const sparesRoutes = this.#followRoutes(routes, keptSends)
-    // The few refusals of a `limited-user` may all fall into one burst.
-    const needed = refused.count > sent.count / (2 * FEW) ? 2 * FEW - 1 : MANY
-    if (count === 0 || refused.count < needed || sparesRoutes || now < this.#pauses.dueAt) return undefined
+    if (count > 0 && now > this.#bursts.lastAt + CHECK_SECONDS)
+      this.#bursts = { count: this.#bursts.count + 1, lastAt: now }
+    this.#bursts.count *= kept
+    const areMany = refused.count >= 2 * FEW - 1 && refused.count > sent.count / (2 * FEW)
+    const areEnough = areMany || this.#bursts.count > BURSTS_MIN
+    if (count === 0 || !areEnough || this.#isRefuted || sparesRoutes || now < this.#pauses.dueAt) return undefined
     // Each router counts only its own requests in the crowd.
     const [crowd, atRefusal] = [refused.crowd / refused.count, Math.max(refused.crowd, refused.fullest) / refused.count]
     const atOthers = (sent.crowd - refused.crowd) / Math.max(1, sent.count - refused.count)
@@ -77,8 +95,22 @@ export class Refusals {
         share: refused.count / sent.count,
         refusals: 0,
         sends: 0,
+        filled: 0,
       }
     return undefined
+  }
+
+  /** True if an instance has accepted a request beside as many others as it had at its refusals. A full one would not. */
+  get #isRefuted(): boolean {
+    const { count, crowd, fullest } = this.#refused
+    return Math.max(crowd, fullest) < count * (this.#acceptedCrowd + 1 / 2)
+  }
+
+  #forget(): void {
+    this.#refused = { count: 0, crowd: 0, fullest: 0 }
+    this.#sent = { count: 0, crowd: 0 }
+    this.#bursts.count = 0
+    this.#byRoute.clear()
   }
 
   /** Returns true if some routes are spared. A full instance would refuse their requests too. */
@@ -102,15 +134,15 @@ export class Refusals {
     check.refusals += refusals
     check.sends += sends
     // A check in which hardly any refusal was to be expected proves nothing yet, as in a pause of a dependency.
-    const isTelling = check.share * check.sends >= 2
+    const haveEnded = FEW * check.refusals < check.share * check.sends
+    const isTelling = check.share * check.sends >= 2 && (check.filled > 1 || !haveEnded)
     // Long requests may hold all slots of an instance that refused most requests, so that none can be sent.
     const isBlocked = check.share > 1 / 2 && check.sends === 0 && now > check.beganAt + MOMENT_SECONDS
     if (!isBlocked && now < check.beganAt + (isTelling ? CHECK_SECONDS : MEMORY_SECONDS)) return undefined
     this.check = undefined
-    this.#refused = { count: 0, crowd: 0, fullest: 0 }
-    this.#sent = { count: 0, crowd: 0 }
-    this.#byRoute.clear()
-    if (isBlocked || FEW * check.refusals < check.share * check.sends) return check.slots
+    this.#forget()
+    // Slots that were never all in use cannot be what has ended the refusals.
+    if (isBlocked || (haveEnded && check.filled > 0)) return check.slots
     this.#pauses.postpone(now)
     return undefined
   }

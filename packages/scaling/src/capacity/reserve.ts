@@ -66,6 +66,6 @@ export class Reserve {
   }
 }
 
-function isHurt({ isLosing, isSlow, baseSeconds, losses, answers }: RouteHistory): boolean {
-  return isLosing && isSlow && baseSeconds < PATIENCE_SECONDS_MAX && 2 * FEW * losses.perSecond > answers.perSecond
+function isHurt({ isSlow, baseSeconds, losses, answers }: RouteHistory): boolean {
+  return isSlow && baseSeconds < PATIENCE_SECONDS_MAX && losses.areManyBeside(answers.perSecond)
 }

@@ -47,7 +47,8 @@ export class Sample {
   /** The answers of the routes that fill the instances. They tell how much chance is in `work`. */
   get count(): number {
     const weighted = this.#sum(part => part.answers * part.inFlightSeconds)
-    return weighted / this.#sum(part => part.inFlightSeconds) || this.answers
+    const busy = this.#sum(part => (part.route.base === undefined ? 0 : part.inFlightSeconds))
+    return busy > 0 ? weighted / busy : this.answers
   }
 
   /** True if so many clients have left that a long tail does not explain it. */

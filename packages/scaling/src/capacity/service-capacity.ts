@@ -1,5 +1,5 @@
 /**
- * Limits the instances of one service, and with `auto-tune` its requests in flight (rules H1 to H14). It has no clock
+ * Limits the instances of one service, and with `auto-tune` its requests in flight (rules H1 to H15). It has no clock
  * and no side effects, so the leader and the simulator run the same code.
  */
 import type { CapacityFinding } from '@waiter/services'
@@ -52,6 +52,11 @@ export class ServiceCapacity {
   /** True while the newest requests should go first. */
   get isLosingClients(): boolean {
     return this.#orders?.isLosingClients === true
+  }
+
+  /** True while the leader should probe the fullest instance. */
+  get isProbing(): boolean {
+    return this.#orders?.isProbing === true
   }
 
   /** The next observation is due after this time, or when an input changes. */

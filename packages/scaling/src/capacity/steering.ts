@@ -4,7 +4,7 @@ import { Experiment } from './experiment.ts'
 import { Knee } from './knee.ts'
 import type { RouteHistory } from './route-history.ts'
 import type { Sample } from './sample.ts'
-import { isOverrun } from './sums.ts'
+import { totalOf } from './sums.ts'
 import {
   FEW,
   HARMLESS_SECONDS,
@@ -59,7 +59,11 @@ export class Steering {
   /** True if the last sample probably had a queue, and if any sample has had one. */
   isFull = false
   isProven = false
+  /** It is undefined once the queue is confirmed. While the queue is urgent, it only watches the limit's own changes. */
   #experiment: Experiment | undefined
+  #isUrgent: boolean
+  /** The requests that have ended at an instance since the cut was last judged. */
+  #cut = { seconds: 0, ends: 0 }
   #belief: Knee
   #samplesToDip = FEW - 1
   #seconds = 0
@@ -79,15 +83,39 @@ export class Steering {
     this.#first = { slowdown: cause.slowdown, error }
     this.firstLimit = Math.max(leastAfter(cause), Math.min(DIP_SHARE * inFlight, HEADROOM * knee))
     this.knee = isTrusted && !isLasting ? knee : Math.max(knee, this.firstLimit / HEADROOM)
-    this.#experiment = isOverload ? undefined : new Experiment(cause)
+    this.#experiment = new Experiment(cause, isOverload)
+    this.#isUrgent = isOverload
     this.#belief = new Knee(DIP_SHARE * inFlight)
     this.#belief.learn(inFlight, crowding, error + doubt, seconds, isTrusted && !isScattered ? FEW : 2 * MANY)
     this.#surges.postpone(0)
   }
 
-  /** True until an experiment has confirmed a queue that is no overload. No instance may start for it before that. */
+  /** True while an experiment sets the limit, because the queue is neither confirmed nor urgent. */
   get isExperiment(): boolean {
-    return this.#experiment !== undefined
+    return this.#experiment !== undefined && !this.#isUrgent
+  }
+
+  /** True once the queue is beyond doubt. No instance may start for it before that. */
+  get isConfirmed(): boolean {
+    return this.#experiment === undefined
+  }
+
+  /** Lets the knee set the limit, because clients cannot wait for the experiment. */
+  hurry(): void {
+    this.#isUrgent = true
+  }
+
+  /**
+   * Returns true if a cut has halved the throughput, which it would not do in a queue (rule H6). Long requests would
+   * take far longer to give a sample.
+   */
+  isCutCostly({ seconds, answers, dropped }: Sample, inFlight: number): boolean {
+    if (this.isConfirmed || inFlight > DIP_SHARE * this.cause.inFlight + 1) return false
+    const cut = { seconds: this.#cut.seconds + seconds, ends: this.#cut.ends + answers + dropped }
+    const expected = this.cause.throughput * cut.seconds
+    const isDue = cut.seconds >= MOMENT_SECONDS && expected >= FEW
+    this.#cut = isDue ? { seconds: 0, ends: 0 } : cut
+    return isDue && SLOW * cut.ends < expected
   }
 
   /** Ends the experiment, because the queue is beyond doubt. */
@@ -130,7 +158,7 @@ export class Steering {
     if (this.#costlySamples > (isAudited ? 0 : 1)) return 'costly'
     if (dropped === 0 && this.#wasChance()) return 'no-queue'
     this.#seconds += sample.seconds
-    if (sample.isLasting) return this.#judgeLasting(sample, wasHolding)
+    if (sample.isLasting) return this.#judgeLasting(sample, totalOf(routes, 'streams'), wasHolding)
     const belief = this.#belief
     const found = belief.learn(inFlight, sample.crowding, sample.crowdingError, sample.seconds)
     const [low, middle, high] = [belief.quantile(UNLIKELY), belief.quantile(0.5), belief.quantile(1 - UNLIKELY)]
@@ -141,15 +169,18 @@ export class Steering {
     this.knee = Math.min(middle, inFlight)
     this.isFull = high < Math.sqrt(HEADROOM) * inFlight
     this.isProven ||= this.isFull
-    if (this.#experiment !== undefined)
-      return middle >= inFlight ? 'no-queue' : this.#test(this.#experiment, sample, routes)
+    if (this.isExperiment) return middle >= inFlight ? 'no-queue' : this.#test(this.#experiment!, sample)
+    const finding = this.#experiment?.judge(sample, this.isFull)
+    if (finding === 'no-queue') return finding
+    // The few answers of a small `pool` may never give a verdict.
+    if (finding === 'queue' || (this.isFull && wasHolding && this.#seconds > MEMORY_SECONDS)) this.confirm()
     if (isFree && middle > FEW * inFlight && dropped === 0) return 'no-queue'
     if (!wasHolding && SLOW * middle > inFlight && dropped === 0) return undefined
     return this.#chooseLimit(sample, low, middle)
   }
 
-  #test(experiment: Experiment, sample: Sample, routes: readonly RouteHistory[]): number | SteeringVerdict {
-    const verdict = experiment.judge(sample, this.isFull, isOverrun(routes))
+  #test(experiment: Experiment, sample: Sample): number | SteeringVerdict {
+    const verdict = experiment.judge(sample, this.isFull)
     if (verdict === undefined) return sample.inFlight * (experiment.isRiseDue ? SLOW : DIP_SHARE)
     if (verdict !== 'queue') return verdict
     this.confirm()
@@ -165,7 +196,9 @@ export class Steering {
       return Math.max(leastAfter(sample), Math.min(best, DIP_SHARE * inFlight))
     }
     if (knee >= inFlight) this.#surges.reset()
-    const isSettled = best < HEADROOM * inFlight && HEADROOM * best > inFlight && dropped === 0
+    // Several instances keep the limit from falling any further, so only a surge can refute a lower knee.
+    const isLowest = HEADROOM * best > inFlight || inFlight < FEW + 1
+    const isSettled = best < HEADROOM * inFlight && isLowest && dropped === 0
     if (!isSettled || this.#seconds < this.#surges.dueAt) return Math.max(leastAfter(sample), best)
     this.#surges.postpone(this.#seconds)
     this.#belief.doubt(SURGE_DOUBT)
@@ -173,14 +206,17 @@ export class Steering {
   }
 
   /** Streams and long requests keep their place whatever the latency is. Their queue is what waits, by Little's law. */
-  #judgeLasting(sample: Sample, wasHolding: boolean): number | SteeringVerdict | undefined {
+  #judgeLasting(sample: Sample, streams: number, wasHolding: boolean): number | SteeringVerdict | undefined {
     const [{ inFlight, crowding, waitSeconds }, before] = [sample, this.isFull ? this.#last : undefined]
     this.#last = sample
     const isCut = before !== undefined && wasHolding && inFlight < Math.sqrt(PACE) * before.inFlight
     if (isCut && waitSeconds > PACE * before.waitSeconds && sample.dropped === 0) return 'no-queue'
     this.knee = inFlight / crowding
     this.isFull = waitSeconds > HARMLESS_SECONDS || crowding > HEADROOM
-    if (this.isFull && this.isProven) this.confirm()
+    if (this.isFull && this.isProven) this.hurry()
+    // The first event of a stream is late only in a queue. Other long requests need more time to show one.
+    const isShown = SLOW * streams > inFlight || (wasHolding && this.#seconds > MEMORY_SECONDS / 2)
+    if (this.isFull && this.#isUrgent && isShown) this.confirm()
     this.isProven ||= this.isFull
     if (this.isFull) return Math.max(DIP_SHARE * inFlight, this.knee)
     return wasHolding ? surgeFrom(inFlight) : undefined

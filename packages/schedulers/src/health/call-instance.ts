@@ -13,6 +13,8 @@ export interface InstanceCall {
   readonly purpose: string
   /** The time-out for connecting and receiving the status. */
   readonly timeoutMs: number
+  /** Called when the instance has accepted the connection. */
+  readonly onConnected?: () => void
 }
 
 export type CallInstance = (call: InstanceCall, signal: AbortSignal) => Promise<ProbeResult>

@@ -41,6 +41,8 @@ export interface ProbeTarget extends ListenerTarget {
   readonly method?: 'GET' | 'POST'
   /** The value of `x-waiter-request-type`, which is also part of the user agent. The default is `health-check`. */
   readonly purpose?: string
+  /** Called when an address has accepted the connection. */
+  readonly onConnected?: () => void
 }
 
 type NoConnection =
@@ -61,6 +63,7 @@ export type ListenerResult = NoConnection | { readonly kind: 'found'; readonly h
 /** Performs one health check: connect, GET, read the status. Never throws. */
 export function probeHealth(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
   return connectFirst<ProbeResult>(target, signal, (socket, host, finish) => {
+    target.onConnected?.()
     try {
       ask(target, socket, host, finish)
     } catch {

@@ -48,12 +48,23 @@ export interface Order {
   /** With `auto-tune`, the path and then the client with the fewest requests in flight go first. */
   readonly takesTurns: boolean
   readonly isNewestFirst: boolean
+  /** The paths with requests from before this time count as one, because those have waited for the first instance. */
+  readonly coldUntil: number
 }
 
-export function chooseNext(flows: readonly Flow[], { takesTurns, isNewestFirst }: Order): Ticket | undefined {
+export function chooseNext(
+  flows: readonly Flow[],
+  { takesTurns, isNewestFirst, coldUntil }: Order,
+): Ticket | undefined {
+  const isCold = (flow: Flow): boolean => (flow.next(false)?.visit.sentAt ?? Number.POSITIVE_INFINITY) <= coldUntil
+  const cold =
+    takesTurns && coldUntil >= 0 && !isNewestFirst && flows.some(isCold)
+      ? [...new Set(flows.filter(isCold).map(flow => flow.counter))]
+      : []
+  const ofPath = ({ flow: { counter } }: Ticket): number =>
+    cold.includes(counter) ? cold.reduce((sum, one) => sum + one.inFlight, 0) : counter.inFlight
   const ofClient = ({ flow }: Ticket): number => (flow.route.isOneClient ? flow.inFlight + 0.5 : 0)
-  const byTurn = (a: Ticket, b: Ticket): number =>
-    takesTurns ? a.flow.counter.inFlight - b.flow.counter.inFlight || ofClient(a) - ofClient(b) : 0
+  const byTurn = (a: Ticket, b: Ticket): number => (takesTurns ? ofPath(a) - ofPath(b) || ofClient(a) - ofClient(b) : 0)
   const byAge = (a: Ticket, b: Ticket): number => (a.visit.sentAt - b.visit.sentAt) * (isNewestFirst ? -1 : 1)
   let best: Ticket | undefined
   for (const flow of flows) {

@@ -12,6 +12,8 @@ import { chooseNext, Flow, type Ticket } from './waiting-line.ts'
 const PRESSURE = { requests: 3, seconds: 60 }
 /** A client that leaves after another time is not counted as dropped. */
 const PATIENCE = { least: 0.5, most: 15 }
+/** The requests that have waited for the first instance keep their order for this long. */
+const WARMING_SECONDS = 5
 const NONE = Number.POSITIVE_INFINITY
 
 /** What the leader tells the router. */
@@ -58,6 +60,8 @@ export class WorldRouter implements Door {
   /** The requests that each route with a rate limit has had in one second. */
   readonly #rates = new Map<Route, { second: number; count: number }>()
   #pressedAt: number = -NONE
+  /** When requests last waited for the first instance. */
+  #coldAt: number = -NONE
 
   constructor(machine: Machine<Ticket>, setup: RouterSetup) {
     this.#machine = machine
@@ -71,6 +75,11 @@ export class WorldRouter implements Door {
   /** The most requests that one instance has. */
   get fullest(): number {
     return Math.max(0, ...this.#machine.instances.map(instance => this.#inUse.get(instance) ?? 0))
+  }
+
+  get fullestInstance(): Instance<Ticket> | undefined {
+    const { fullest } = this
+    return this.#machine.instances.find(instance => fullest > 0 && this.#inUse.get(instance) === fullest)
   }
 
   arrive(visit: Visit): void {
@@ -129,6 +138,7 @@ export class WorldRouter implements Door {
     if (this.#setup.queueTimeoutSeconds < NONE) this.#timeOut()
     if (this.waiting === 0) return
     const serving = this.#machine.instances.filter(({ state, isDraining }) => state === 'ready' && !isDraining)
+    if (serving.length === 0) this.#coldAt = this.now
     const most = Math.min(this.#setup.concurrencyLevel, this.orders.slotsEach)
     const top = slotsOfInstance(this.orders.slots, 0, Math.max(1, serving.length), most)
     const least = Math.min(top, ...serving.map(instance => this.#inUse.get(instance) ?? 0))
@@ -160,7 +170,11 @@ export class WorldRouter implements Door {
     const { routes = [], inFlight = NONE } = routeLimit ?? {}
     const isFull = routes.reduce((sum, route) => sum + (this.counters.get(route)?.inFlight ?? 0), 0) >= inFlight
     const flows = isFull ? this.#flows.filter(({ route }) => !routes.includes(route.path)) : this.#flows
-    return chooseNext(flows, { takesTurns: this.#setup.takesTurns, isNewestFirst })
+    return chooseNext(flows, {
+      takesTurns: this.#setup.takesTurns,
+      isNewestFirst,
+      coldUntil: this.now < this.#coldAt + WARMING_SECONDS ? this.#coldAt : -NONE,
+    })
   }
 
   #send(ticket: Ticket, instance: Instance<Ticket>): void {

@@ -6,6 +6,7 @@ import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
 import { type Host, type Instance, type Job, Machine } from './machine.ts'
 import type { Application, Dependency } from './scenario.ts'
 import type { Ticket } from './waiting-line.ts'
+import { WorldProbe } from './world-probe.ts'
 import { NO_ORDERS, WorldRouter } from './world-router.ts'
 
 /** An election and the new leader's first look take this long. */
@@ -37,6 +38,7 @@ export class WorldService {
   readonly router: WorldRouter
   readonly machine: Machine<Ticket>
   readonly #setup: ServiceSetup
+  readonly #probe: WorldProbe<Ticket>
   #startSeconds: number | undefined
   #memory: unknown
   #capacity: ServiceCapacity | undefined
@@ -56,6 +58,7 @@ export class WorldService {
     const { workers, refusal } = parts.application
     const { spec, isAutoTuned: takesTurns, queueTimeoutSeconds = NONE } = setup
     this.#setup = setup
+    this.#probe = new WorldProbe(workers)
     this.machine = new Machine<Ticket>(parts, setup, {
       onReady: ({ beganAt }) => {
         this.#startSeconds = this.router.now - beganAt
@@ -106,7 +109,13 @@ export class WorldService {
     const seen = { seconds, routes, outstanding, waiting, healthy, requested, filledCores, concurrencyLevel, isTuned }
     if (policy.name === 'adaptive' && !isPolicyAlone) this.#capacity ??= new ServiceCapacity()
     const capacity = this.#capacity
-    capacity?.observe({ ...seen, fullest: router.fullest, held: requested - begun })
+    capacity?.observe({
+      ...seen,
+      fullest: router.fullest,
+      held: requested - begun,
+      probeSeconds: this.#probe.read(now),
+    })
+    if (capacity?.isProbing) this.#probe.send(router.fullestInstance, now)
     if (now >= this.#stored.dueAt) this.#store(capacity?.learned, now)
     const counts = { healthy, requested, scheduled: requested, expiredHealthy: 0, expiredUnhealthy: 0 }
     const { decision, memory } = policy.decide({

@@ -1,0 +1,49 @@
+import t from 'tap'
+import { sendProbe } from '../src/scaling/send-probe.ts'
+
+const EFFECTIVE = { 'backend-proto': 'http', 'health-check-port-index': 0, 'health-check-url': '/status' }
+
+function setUp(changes: object = {}, isProbing = true) {
+  const calls = []
+  const clock = { atMs: 0, nowMs: () => clock.atMs }
+  const callInstance = call => new Promise(answer => calls.push({ ...call, answer }))
+  const service = {
+    capacity: { isProbing },
+    definition: { effective: { ...EFFECTIVE, ...changes } },
+    loads: { inUseByInstance: () => new Map(Object.entries({ a: 2, b: 9 })) },
+    instances: new Map(['a', 'b'].map((id, port) => [id, { reported: { host: id, port } }])),
+    probe: undefined,
+  }
+  return { calls, clock, service, send: () => sendProbe({ options: { callInstance }, clock }, service) }
+}
+
+t.test('H15 one probe at a time goes to the fullest instance, and waits from its connection on', async t => {
+  const { calls, clock, service, send } = setUp()
+  send()
+  clock.atMs = 1_000
+  send()
+  t.match(calls, [{ host: 'b', path: '/status', purpose: 'health-check' }])
+  t.strictSame([calls.length, service.probe.waitedSeconds(1_000)], [1, 0])
+  calls[0].onConnected()
+  t.equal(service.probe.waitedSeconds(1_500), 0.5)
+  calls[0].answer({ kind: 'response' })
+  await Promise.resolve()
+  send()
+  t.strictSame([calls.length, service.probe.waitedSeconds(1_500)], [1, 0])
+  clock.atMs = 1_250
+  send()
+  t.equal(calls.length, 2)
+})
+
+t.test('H15 no probe is sent unasked, or if it would not share the queue of clients', async t => {
+  for (const [name, changes, isProbing] of [
+    ['unasked', {}, false],
+    ['another port', { 'health-check-port-index': 1 }, true],
+    ['another protocol', { 'health-check-proto': 'h2c' }, true],
+    ['credentials', { 'health-check-authentication': 'standard' }, true],
+  ] as const) {
+    const { calls, send } = setUp(changes, isProbing)
+    send()
+    t.equal(calls.length, 0, name)
+  }
+})
