@@ -1,4 +1,4 @@
-/** What a probe that waits allows, and what the learner does without one. */
+/** These tests cover how the learner reacts to a probe that waits, and how it tests a queue without one. */
 import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
 import { Sample } from '../src/capacity/sample.ts'

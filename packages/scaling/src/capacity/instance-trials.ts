@@ -72,7 +72,7 @@ export class InstanceTrials {
 
   /**
    * Most stalls are a pause of a dependency, and end by themselves. But a pool may be full, which one step shows.
-   * If no route answers, other requests may have taken all workers. A verdict from before the stall no longer holds.
+   * If no route answers, other requests may have taken all workers. A stall voids the last trial's verdict.
    */
   #addSpares({ healthy, requested, outstanding, routes }: Observation, stall: Stall, now: number): void {
     const [spares, limited] = [this.#spares, this.#limiter.routes]

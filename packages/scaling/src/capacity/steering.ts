@@ -59,7 +59,7 @@ export class Steering {
   /** True if the last sample probably had a queue, and if any sample has had one. */
   isFull = false
   isProven = false
-  /** It is undefined once the queue is confirmed. While the queue is urgent, it only watches the limit's own changes. */
+  /** The experiment ends when the queue is confirmed. In an urgent queue, it reads the samples but sets no limit. */
   #experiment: Experiment | undefined
   #isUrgent: boolean
   /** The requests that have ended at an instance since the cut was last judged. */
