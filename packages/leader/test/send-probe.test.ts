@@ -1,3 +1,4 @@
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { sendProbe } from '../src/scaling/send-probe.ts'
 
@@ -5,7 +6,7 @@ const EFFECTIVE = { 'backend-proto': 'http', 'health-check-port-index': 0, 'heal
 
 function setUp(changes: object = {}, isProbing = true) {
   const calls = []
-  const clock = { atMs: 0, nowMs: () => clock.atMs }
+  const clock = new VirtualClock(0)
   const callInstance = call => new Promise(answer => calls.push({ ...call, answer }))
   const service = {
     capacity: { isProbing },
@@ -20,17 +21,18 @@ function setUp(changes: object = {}, isProbing = true) {
 t.test('H15 one probe at a time goes to the fullest instance, and waits from its connection on', async t => {
   const { calls, clock, service, send } = setUp()
   send()
-  clock.atMs = 1_000
+  await clock.advance(1_000)
   send()
   t.match(calls, [{ host: 'b', path: '/status', purpose: 'health-check' }])
-  t.strictSame([calls.length, service.probe.waitedSeconds(1_000)], [1, 0])
+  t.strictSame([calls.length, service.probe.waitedSeconds], [1, 0])
   calls[0].onConnected()
-  t.equal(service.probe.waitedSeconds(1_500), 0.5)
+  await clock.advance(460)
+  t.equal(service.probe.waitedSeconds, 0.46)
   calls[0].answer({ kind: 'response' })
   await Promise.resolve()
   send()
-  t.strictSame([calls.length, service.probe.waitedSeconds(1_500)], [1, 0])
-  clock.atMs = 1_250
+  t.strictSame([calls.length, service.probe.waitedSeconds], [1, 0])
+  await clock.advance(250)
   send()
   t.equal(calls.length, 2)
 })
@@ -46,4 +48,25 @@ t.test('H15 no probe is sent unasked, or if it would not share the queue of clie
     send()
     t.equal(calls.length, 0, name)
   }
+})
+
+t.test('H15 a wait counts only once the leader has had a chance to read the answer', async t => {
+  const { calls, clock, service, send } = setUp()
+  send()
+  calls[0].onConnected()
+  clock.advanceSync(100)
+  t.equal(service.probe.waitedSeconds, 0, 'the event loop has not turned')
+  calls[0].answer({ kind: 'response' })
+  await Promise.resolve()
+  await clock.settle()
+  t.strictSame([service.probe.waitedSeconds, clock.pendingTimers], [0, 0])
+})
+
+t.test('H15 the decision that follows 0.1 s later sees a probe that waits', async t => {
+  const { calls, clock, service, send } = setUp()
+  send()
+  await clock.advance(5)
+  calls[0].onConnected()
+  await clock.advance(95)
+  t.ok(service.probe.waitedSeconds > 0.09)
 })

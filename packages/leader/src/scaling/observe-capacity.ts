@@ -55,7 +55,7 @@ export function observeCapacity(
     outstanding: loads.outstanding,
     waiting: loads.waiting,
     fullest,
-    probeSeconds: service.probe?.waitedSeconds(nowMs) ?? 0,
+    probeSeconds: service.probe?.waitedSeconds ?? 0,
     healthy,
     requested,
     held: obstacles.shortage === null ? Math.max(0, requested - scheduled) : 0,

@@ -19,13 +19,13 @@ export function sendProbe({ options, signal, clock }: LeaderState, service: Mana
   if (portIndex !== 0 || proto !== effective['backend-proto'] || isAuthenticated) return
   const fullest = findFullest(service.loads.inUseByInstance())
   const instance = fullest === undefined ? undefined : service.instances.get(fullest)
-  service.probe ??= new InstanceProbe()
+  service.probe ??= new InstanceProbe(clock)
   const { probe } = service
-  if (instance === undefined || !probe.begin(clock.nowMs())) return
+  if (instance === undefined || !probe.begin()) return
   const { host, port } = instance.reported
   const call = { effective, host, port, method: 'GET', path, purpose: 'health-check', timeoutMs: TIMEOUT_MS } as const
-  const onConnected = (): void => probe.noteConnected(clock.nowMs())
-  void options.callInstance({ ...call, onConnected }, signal).then(() => probe.end(clock.nowMs()))
+  const onConnected = (): void => probe.noteConnected()
+  void options.callInstance({ ...call, onConnected }, signal).then(() => probe.end())
 }
 
 function findFullest(inUseByInstance: ReadonlyMap<InstanceId, number>): InstanceId | undefined {

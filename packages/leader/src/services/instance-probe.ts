@@ -1,31 +1,56 @@
-import type { Millis } from '@waiter/base'
+import type { CancelTimer, Clock } from '@waiter/base'
 import { PROBE_PAUSE_SECONDS } from '@waiter/scaling'
+
+/** A wait grows in steps of this length. Two and five of them just pass the 0.09 s and the 0.225 s of rule H15. */
+const STEP_MS = 46
+
+interface OpenProbe {
+  waitedMs: number
+  cancelStep?: CancelTimer
+}
 
 /** The state of the health check that the leader sends to a service under pressure. There is only one at a time. */
 export class InstanceProbe {
-  #isOpen = false
-  #connectedAtMs: Millis | undefined
+  readonly #clock: Clock
+  #open: OpenProbe | undefined
   #dueAtMs = Number.NEGATIVE_INFINITY
 
-  /** Returns for how long the instance has had the open probe, or 0. A leader that cannot connect learns nothing. */
-  waitedSeconds(nowMs: Millis): number {
-    return Math.max(0, nowMs - (this.#connectedAtMs ?? nowMs)) / 1_000
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** For how long the instance has had the open probe, or 0. A leader that cannot connect learns nothing. */
+  get waitedSeconds(): number {
+    return (this.#open?.waitedMs ?? 0) / 1_000
   }
 
   /** Returns false if a probe is open, or if the last one has only just ended. */
-  begin(nowMs: Millis): boolean {
-    if (this.#isOpen || nowMs < this.#dueAtMs) return false
-    this.#isOpen = true
+  begin(): boolean {
+    if (this.#open !== undefined || this.#clock.nowMs() < this.#dueAtMs) return false
+    this.#open = { waitedMs: 0 }
     return true
   }
 
-  noteConnected(nowMs: Millis): void {
-    this.#connectedAtMs = nowMs
+  noteConnected(): void {
+    if (this.#open !== undefined) this.#countStep(this.#open)
   }
 
-  end(nowMs: Millis): void {
-    this.#isOpen = false
-    this.#connectedAtMs = undefined
-    this.#dueAtMs = nowMs + PROBE_PAUSE_SECONDS * 1_000
+  end(): void {
+    this.#open?.cancelStep?.()
+    this.#open = undefined
+    this.#dueAtMs = this.#clock.nowMs() + PROBE_PAUSE_SECONDS * 1_000
+  }
+
+  /**
+   * The event loop reads its sockets between a timer and `soon`, so an answer that has arrived ends the probe before the
+   * step counts. The time by which a timer is late never counts.
+   */
+  #countStep(open: OpenProbe): void {
+    open.cancelStep = this.#clock.schedule(STEP_MS, () => {
+      this.#countStep(open)
+      this.#clock.soon(() => {
+        open.waitedMs += STEP_MS
+      })
+    })
   }
 }
