@@ -1,21 +1,25 @@
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { sendProbe } from '../src/scaling/send-probe.ts'
+import { abortStaleProbe, sendProbe } from '../src/scaling/send-probe.ts'
 
 const EFFECTIVE = { 'backend-proto': 'http', 'health-check-port-index': 0, 'health-check-url': '/status' }
 
 function setUp(changes: object = {}, isProbing = true) {
   const calls = []
   const clock = new VirtualClock(0)
-  const callInstance = call => new Promise(answer => calls.push({ ...call, answer }))
+  const callInstance = (call, signal) => new Promise(answer => calls.push({ ...call, signal, answer }))
+  const [a, b] = ['a', 'b'].map((id, port) => ({ instanceId: id, state: 'healthy', reported: { host: id, port } }))
+  const staying = [a, b]
   const service = {
     capacity: { isProbing },
     definition: { effective: { ...EFFECTIVE, ...changes } },
     loads: { inUseByInstance: () => new Map(Object.entries({ a: 2, b: 9 })) },
-    instances: new Map(['a', 'b'].map((id, port) => [id, { reported: { host: id, port } }])),
+    staying: () => staying,
     probe: undefined,
   }
-  return { calls, clock, service, send: () => sendProbe({ options: { callInstance }, clock }, service) }
+  const leader = new AbortController()
+  const send = () => sendProbe({ options: { callInstance }, clock, signal: leader.signal }, service)
+  return { calls, clock, service, staying, leader, send }
 }
 
 t.test('H15 one probe at a time goes to the fullest instance, and waits from its connection on', async t => {
@@ -69,4 +73,42 @@ t.test('H15 the decision that follows 0.1 s later sees a probe that waits', asyn
   calls[0].onConnected()
   await clock.advance(95)
   t.ok(service.probe.waitedSeconds > 0.09)
+})
+
+for (const [name, disqualify] of [
+  ['is unhealthy', ({ staying }) => Object.assign(staying[1], { state: 'unhealthy' })],
+  ['drains or has ended', ({ staying }) => staying.pop()],
+  ['is on standby', ({ service }) => Object.assign(service, { standby: { instanceId: 'b' } })],
+] as const) {
+  t.test(`H15 no probe goes to an instance that ${name}`, async t => {
+    const world = setUp()
+    disqualify(world)
+    world.send()
+    t.match(world.calls, [{ host: 'a' }])
+  })
+
+  t.test(`H15 a probe is aborted when its instance ${name}`, async t => {
+    const world = setUp()
+    const { calls, clock, service, send } = world
+    send()
+    calls[0].onConnected()
+    await clock.advance(1_000)
+    disqualify(world)
+    abortStaleProbe(service)
+    t.strictSame([calls[0].signal.aborted, service.probe.waitedSeconds, clock.pendingTimers], [true, 0, 0])
+    await clock.advance(250)
+    send()
+    calls[1].onConnected()
+    calls[0].answer({ kind: 'timeout' })
+    await clock.advance(460)
+    abortStaleProbe(service)
+    t.strictSame([calls[1].host, service.probe.waitedSeconds], ['a', 0.46], 'its late result does not end the next one')
+  })
+}
+
+t.test('H15 a probe is aborted when the leader stops', async t => {
+  const { calls, leader, send } = setUp()
+  send()
+  leader.abort()
+  t.equal(calls[0].signal.aborted, true)
 })

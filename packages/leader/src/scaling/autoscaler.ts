@@ -23,7 +23,7 @@ import { observeCapacity } from './observe-capacity.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { RuleFacts } from './rule-facts.ts'
 import { carryOut } from './scale-actions.ts'
-import { sendProbe } from './send-probe.ts'
+import { abortStaleProbe, sendProbe } from './send-probe.ts'
 import { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
 import { StandbyKeeper } from './standby-keeper.ts'
@@ -108,6 +108,7 @@ export class Autoscaler {
     this.standby.forget(service)
     this.shares.forget(service)
     this.levels.forget(service)
+    service.probe?.abort()
   }
 
   /** Returns the earliest time of the next decision. Decisions are rate-limited, except for cold starts. */
@@ -129,6 +130,7 @@ export class Autoscaler {
 
     const traffic = this.#policies.measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
+    abortStaleProbe(service)
     observeCapacity(service, snapshot, traffic, nowMs, this.#state.clock)
     sendProbe(this.#state, service)
     this.levels.follow(service)

@@ -1,7 +1,7 @@
-import type { InstanceId } from '@waiter/base'
 import { computeHealthCheckTarget } from '@waiter/services'
 import { InstanceProbe } from '../services/instance-probe.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
 /** A probe that is given up stays in the queue of its instance, so the next one must not follow soon. */
@@ -11,25 +11,40 @@ const TIMEOUT_MS = 60_000
  * Sends the health check to the instance with the most requests, if the learner asks for it (rule H15). The result
  * counts only as a wait, and never against the instance's health.
  */
-export function sendProbe({ options, signal, clock }: LeaderState, service: ManagedService): void {
+export function sendProbe(state: LeaderState, service: ManagedService): void {
   if (service.capacity?.isProbing !== true) return
   const { effective } = service.definition
   const { portIndex, proto, url: path, isAuthenticated } = computeHealthCheckTarget(effective)
   // Only a request like those of clients shares their queue.
   if (portIndex !== 0 || proto !== effective['backend-proto'] || isAuthenticated) return
-  const fullest = findFullest(service.loads.inUseByInstance())
-  const instance = fullest === undefined ? undefined : service.instances.get(fullest)
-  service.probe ??= new InstanceProbe(clock)
-  const { probe } = service
-  if (instance === undefined || !probe.begin()) return
+  const instance = findFullest(service)
+  if (instance === undefined) return
   const { host, port } = instance.reported
   const call = { effective, host, port, method: 'GET', path, purpose: 'health-check', timeoutMs: TIMEOUT_MS } as const
-  const onConnected = (): void => probe.noteConnected()
-  void options.callInstance({ ...call, onConnected }, signal).then(() => probe.end())
+  service.probe ??= new InstanceProbe(state.clock)
+  service.probe.send(instance.instanceId, (onConnected, signal) =>
+    state.options.callInstance({ ...call, onConnected }, AbortSignal.any([state.signal, signal])),
+  )
 }
 
-function findFullest(inUseByInstance: ReadonlyMap<InstanceId, number>): InstanceId | undefined {
-  let fullest: { readonly id?: InstanceId; readonly inUse: number } = { inUse: 0 }
-  for (const [id, inUse] of inUseByInstance) if (inUse > fullest.inUse) fullest = { id, inUse }
-  return fullest.id
+/** Aborts a probe whose instance would no longer get one. Call it before the learner reads the probe's wait. */
+export function abortStaleProbe(service: ManagedService): void {
+  const probed = service.probe?.instanceId
+  if (probed === undefined) return
+  if (!listCandidates(service).some(({ instanceId }) => instanceId === probed)) service.probe?.abort()
+}
+
+function listCandidates(service: ManagedService): TrackedInstance[] {
+  const onStandby = service.standby?.instanceId
+  return service.staying().filter(({ instanceId, state }) => state === 'healthy' && instanceId !== onStandby)
+}
+
+function findFullest(service: ManagedService): TrackedInstance | undefined {
+  const inUseByInstance = service.loads.inUseByInstance()
+  let fullest: { readonly instance?: TrackedInstance; readonly inUse: number } = { inUse: 0 }
+  for (const instance of listCandidates(service)) {
+    const inUse = inUseByInstance.get(instance.instanceId) ?? 0
+    if (inUse > fullest.inUse) fullest = { instance, inUse }
+  }
+  return fullest.instance
 }

@@ -1,10 +1,15 @@
-import type { CancelTimer, Clock } from '@waiter/base'
+import type { CancelTimer, Clock, InstanceId } from '@waiter/base'
 import { PROBE_PAUSE_SECONDS } from '@waiter/scaling'
+import type { CallInstance } from '@waiter/schedulers'
 
 /** A wait grows in steps of this length. Two and five of them just pass the 0.09 s and the 0.225 s of rule H15. */
 const STEP_MS = 46
 
+type Call = (onConnected: () => void, signal: AbortSignal) => ReturnType<CallInstance>
+
 interface OpenProbe {
+  readonly instanceId: InstanceId
+  readonly abort: AbortController
   waitedMs: number
   cancelStep?: CancelTimer
 }
@@ -24,18 +29,28 @@ export class InstanceProbe {
     return (this.#open?.waitedMs ?? 0) / 1_000
   }
 
-  /** Returns false if a probe is open, or if the last one has only just ended. */
-  begin(): boolean {
-    if (this.#open !== undefined || this.#clock.nowMs() < this.#dueAtMs) return false
-    this.#open = { waitedMs: 0 }
-    return true
+  /** The instance that has the open probe. */
+  get instanceId(): InstanceId | undefined {
+    return this.#open?.instanceId
   }
 
-  noteConnected(): void {
-    if (this.#open !== undefined) this.#countStep(this.#open)
+  /** Makes the call, unless a probe is open or the last one has only just ended. */
+  send(instanceId: InstanceId, call: Call): void {
+    if (this.#open !== undefined || this.#clock.nowMs() < this.#dueAtMs) return
+    const open: OpenProbe = { instanceId, abort: new AbortController(), waitedMs: 0 }
+    this.#open = open
+    void call(() => this.#countStep(open), open.abort.signal).then(() => {
+      if (this.#open === open) this.#end()
+    })
   }
 
-  end(): void {
+  abort(): void {
+    if (this.#open === undefined) return
+    this.#open.abort.abort()
+    this.#end()
+  }
+
+  #end(): void {
     this.#open?.cancelStep?.()
     this.#open = undefined
     this.#dueAtMs = this.#clock.nowMs() + PROBE_PAUSE_SECONDS * 1_000

@@ -122,7 +122,7 @@ export class ManagedService {
   readonly scaler: ServiceScaler
   /** The learned limits on the service's slots and instances. Only `observeCapacity` changes them. */
   capacity: ServiceCapacity | undefined
-  /** Only `sendProbe` creates and changes it. */
+  /** Only `sendProbe` creates it. */
   probe: InstanceProbe | undefined
   /**
    * The level that the store has or is about to get. Under a new leader, it applies until there is a `capacity`. Only
