@@ -104,6 +104,7 @@ function connectFirst<Result extends { readonly kind: string }>(
       clearTimeout(timer)
       signal.removeEventListener('abort', onAbort)
       if (result.kind !== 'response') socket?.destroy()
+      else if (socket !== undefined) limitBody(socket)
       resolve(result)
     }
     const onAbort = (): void => finish({ kind: 'timeout', host })
@@ -140,6 +141,12 @@ function connectFirst<Result extends { readonly kind: string }>(
     }
     tryHost(0)
   })
+}
+
+/** Closes the socket after `BODY_MS_MAX`. An idle time-out would never end a body that trickles. */
+function limitBody(socket: Socket): void {
+  const timer = setTimeout(() => socket.destroy(), BODY_MS_MAX).unref()
+  socket.once('close', () => clearTimeout(timer))
 }
 
 type Finish = (result: ProbeResult) => void
@@ -183,7 +190,6 @@ function askH1(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
     const status = readStatus(head)
     if (status !== null) {
       hasStatus = true
-      socket.setTimeout(BODY_MS_MAX, () => socket.destroy())
       finish({ kind: 'response', host, status })
     } else if (head.length > STATUS_LINE_BYTES_MAX || !looksLikeHttp(head)) {
       finish({ kind: 'hangup', host })
