@@ -2,7 +2,13 @@ import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { abortStaleProbe, sendProbe } from '../src/scaling/send-probe.ts'
 
-const EFFECTIVE = { 'backend-proto': 'http', 'health-check-port-index': 0, 'health-check-url': '/status' }
+const EFFECTIVE = {
+  'auto-tune': true,
+  'concurrency-level': 65,
+  'backend-proto': 'http',
+  'health-check-port-index': 0,
+  'health-check-url': '/status',
+}
 
 function setUp(changes: object = {}, isProbing = true) {
   const calls = []
@@ -13,7 +19,7 @@ function setUp(changes: object = {}, isProbing = true) {
   const service = {
     capacity: { isProbing },
     definition: { effective: { ...EFFECTIVE, ...changes } },
-    loads: { inUseByInstance: () => new Map(Object.entries({ a: 2, b: 9 })) },
+    loads: { inUseByInstance: () => new Map(Object.entries({ a: 2, b: 9 })), waiting: 1 },
     staying: () => staying,
     probe: undefined,
   }
@@ -111,4 +117,92 @@ t.test('H15 a probe is aborted when the leader stops', async t => {
   send()
   leader.abort()
   t.equal(calls[0].signal.aborted, true)
+})
+
+function setUpCalm(changes: object = {}) {
+  const world = setUp(changes, false)
+  const { calls, clock, service, send } = world
+  service.loads.waiting = 0
+  const measure = async (ms: number, kind = 'response') => {
+    send()
+    calls.at(-1).onConnected()
+    await clock.advance(ms)
+    calls.at(-1).answer({ kind })
+    await clock.advance(250)
+  }
+  return { ...world, measure }
+}
+
+t.test('H15 a probe waits only beyond twice the quickest of three calm ones', async t => {
+  const { calls, clock, service, send, measure } = setUpCalm()
+  for (const ms of [900, 300, 400]) await measure(ms)
+  send()
+  t.strictSame(
+    calls.map(call => call.host),
+    ['a', 'a', 'a'],
+  )
+  service.capacity.isProbing = true
+  send()
+  calls[3].onConnected()
+  await clock.advance(600)
+  t.equal(service.probe.waitedSeconds, 0)
+  await clock.advance(92)
+  t.equal(service.probe.waitedSeconds, 0.092)
+})
+
+t.test('H15 a calm probe without a response measures nothing, but is one of the three', async t => {
+  const { calls, clock, service, send, measure } = setUpCalm()
+  for (const ms of [500, 500, 500]) await measure(ms, 'hangup')
+  send()
+  t.equal(calls.length, 3)
+  service.capacity.isProbing = true
+  send()
+  calls[3].onConnected()
+  await clock.advance(92)
+  t.equal(service.probe.waitedSeconds, 0.092)
+})
+
+t.test('H15 a calm probe never waits, sets no timer, and gives way under pressure', async t => {
+  const { calls, clock, service, send } = setUpCalm()
+  send()
+  calls[0].onConnected()
+  await clock.advance(5_000)
+  send()
+  t.strictSame([calls.length, service.probe.waitedSeconds, clock.scheduled], [1, 0, 0])
+  service.capacity.isProbing = true
+  send()
+  t.strictSame([calls[0].signal.aborted, calls[1].host], [true, 'b'])
+  calls[0].answer({ kind: 'response' })
+  await clock.settle()
+  calls[1].onConnected()
+  await clock.advance(92)
+  t.equal(service.probe.waitedSeconds, 0.092)
+})
+
+t.test('H15 while requests wait, a calm probe goes only to an instance that has none', async t => {
+  const { calls, service, send } = setUp({}, false)
+  send()
+  t.equal(calls.length, 0)
+  service.loads.inUseByInstance = () => new Map([['a', 2]])
+  send()
+  t.match(calls, [{ host: 'b' }])
+})
+
+t.test('H15 a service that could not be probed gets no calm probe', async t => {
+  for (const changes of [
+    { 'auto-tune': false },
+    { affinity: 'cookie' },
+    { 'concurrency-level': 64 },
+    { 'health-check-port-index': 1 },
+    { 'health-check-proto': 'h2c' },
+    { 'health-check-authentication': 'standard' },
+  ]) {
+    const { calls, send } = setUpCalm(changes)
+    send()
+    t.equal(calls.length, 0, JSON.stringify(changes))
+  }
+  const { calls, service, send } = setUpCalm()
+  service.capacity = undefined
+  send()
+  t.equal(calls.length, 0, 'another policy')
 })

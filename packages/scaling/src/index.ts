@@ -36,6 +36,7 @@ export { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from './capa
 export { PROBE_PAUSE_SECONDS } from './capacity/probe.ts'
 export { RESERVE_SECONDS } from './capacity/reserve.ts'
 export { ServiceCapacity, slotsOfInstance } from './capacity/service-capacity.ts'
+export { isFittingLevel } from './capacity/tuning.ts'
 export {
   type ChooseVictimsInput,
   chooseSurplus,

@@ -1,28 +1,33 @@
+import { isFittingLevel } from '@waiter/scaling'
 import { computeHealthCheckTarget } from '@waiter/services'
 import { InstanceProbe } from '../services/instance-probe.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { hasLearner } from './observe-capacity.ts'
 
 /** A probe that is given up stays in the queue of its instance, so the next one must not follow soon. */
 const TIMEOUT_MS = 60_000
 
 /**
  * Sends the health check to the instance with the most requests, if the learner asks for it (rule H15). The result
- * counts only as a wait, and never against the instance's health.
+ * counts only as a wait, and never against the instance's health. At other times, it sends the few calm probes that
+ * measure how long the check takes by nature.
  */
 export function sendProbe(state: LeaderState, service: ManagedService): void {
-  if (service.capacity?.isProbing !== true) return
+  if (service.capacity === undefined) return
+  const isCalm = !service.capacity.isProbing
+  if (isCalm && !needsCalmProbe(service)) return
   const { effective } = service.definition
   const { portIndex, proto, url: path, isAuthenticated } = computeHealthCheckTarget(effective)
   // Only a request like those of clients shares their queue.
   if (portIndex !== 0 || proto !== effective['backend-proto'] || isAuthenticated) return
-  const instance = findFullest(service)
+  const instance = isCalm ? findCalmest(service) : findFullest(service)
   if (instance === undefined) return
   const { host, port } = instance.reported
   const call = { effective, host, port, method: 'GET', path, purpose: 'health-check', timeoutMs: TIMEOUT_MS } as const
   service.probe ??= new InstanceProbe(state.clock)
-  service.probe.send(instance.instanceId, (onConnected, signal) =>
+  service.probe.send(instance.instanceId, isCalm, (onConnected, signal) =>
     state.options.callInstance({ ...call, onConnected }, AbortSignal.any([state.signal, signal])),
   )
 }
@@ -32,6 +37,11 @@ export function abortStaleProbe(service: ManagedService): void {
   const probed = service.probe?.instanceId
   if (probed === undefined) return
   if (!listCandidates(service).some(({ instanceId }) => instanceId === probed)) service.probe?.abort()
+}
+
+function needsCalmProbe(service: ManagedService): boolean {
+  if (service.probe?.hasSentAllCalm || !hasLearner(service)) return false
+  return !isFittingLevel({ concurrencyLevel: service.definition.effective['concurrency-level'] })
 }
 
 function listCandidates(service: ManagedService): TrackedInstance[] {
@@ -47,4 +57,15 @@ function findFullest(service: ManagedService): TrackedInstance | undefined {
     if (inUse > fullest.inUse) fullest = { instance, inUse }
   }
   return fullest.instance
+}
+
+/** Returns the instance with the fewest requests. While requests wait, it must have none. */
+function findCalmest(service: ManagedService): TrackedInstance | undefined {
+  const inUseByInstance = service.loads.inUseByInstance()
+  let calmest: { readonly instance?: TrackedInstance; readonly inUse: number } = { inUse: Number.POSITIVE_INFINITY }
+  for (const instance of listCandidates(service)) {
+    const inUse = inUseByInstance.get(instance.instanceId) ?? 0
+    if (inUse < calmest.inUse) calmest = { instance, inUse }
+  }
+  return calmest.inUse === 0 || service.loads.waiting === 0 ? calmest.instance : undefined
 }

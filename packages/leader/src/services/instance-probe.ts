@@ -1,30 +1,42 @@
-import type { CancelTimer, Clock, InstanceId } from '@waiter/base'
+import type { CancelTimer, Clock, InstanceId, Millis } from '@waiter/base'
 import { PROBE_PAUSE_SECONDS } from '@waiter/scaling'
 import type { CallInstance } from '@waiter/schedulers'
 
 /** A wait grows in steps of this length. Two and five of them just pass the 0.09 s and the 0.225 s of rule H15. */
 const STEP_MS = 46
+const CALM_PROBES_MAX = 3
+/** A probe waits only for the time beyond this many times the duration of a calm one. */
+const CALM_FACTOR = 2
 
 type Call = (onConnected: () => void, signal: AbortSignal) => ReturnType<CallInstance>
 
 interface OpenProbe {
   readonly instanceId: InstanceId
   readonly abort: AbortController
+  readonly isCalm: boolean
+  /** Only a calm probe records it. */
+  connectedAtMs?: Millis
   waitedMs: number
   cancelStep?: CancelTimer
 }
 
-/** The state of the health check that the leader sends to a service under pressure. There is only one at a time. */
+/**
+ * The state of the health checks that the leader sends to a service, one at a time. Those under pressure show a wait. The
+ * calm ones show how long the check takes by nature.
+ */
 export class InstanceProbe {
   readonly #clock: Clock
   #open: OpenProbe | undefined
   #dueAtMs = Number.NEGATIVE_INFINITY
+  #calmProbes = 0
+  /** The duration of the quickest calm probe. */
+  #calmMs: number | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** For how long the instance has had the open probe, or 0. A leader that cannot connect learns nothing. */
+  /** For how long the open probe has waited, or 0. A leader that cannot connect learns nothing. */
   get waitedSeconds(): number {
     return (this.#open?.waitedMs ?? 0) / 1_000
   }
@@ -34,13 +46,25 @@ export class InstanceProbe {
     return this.#open?.instanceId
   }
 
-  /** Makes the call, unless a probe is open or the last one has only just ended. */
-  send(instanceId: InstanceId, call: Call): void {
-    if (this.#open !== undefined || this.#clock.nowMs() < this.#dueAtMs) return
-    const open: OpenProbe = { instanceId, abort: new AbortController(), waitedMs: 0 }
+  get hasSentAllCalm(): boolean {
+    return this.#calmProbes >= CALM_PROBES_MAX
+  }
+
+  /** Makes the call, unless a probe is open or the last one has only just ended. A calm one gives way to any other. */
+  send(instanceId: InstanceId, isCalm: boolean, call: Call): void {
+    if (!isCalm && this.#open?.isCalm) this.abort()
+    else if (this.#open !== undefined || this.#clock.nowMs() < this.#dueAtMs) return
+    const open: OpenProbe = { instanceId, isCalm, abort: new AbortController(), waitedMs: 0 }
     this.#open = open
-    void call(() => this.#countStep(open), open.abort.signal).then(() => {
-      if (this.#open === open) this.#end()
+    if (isCalm) this.#calmProbes += 1
+    const onConnected = (): void => {
+      if (isCalm) open.connectedAtMs = this.#clock.nowMs()
+      else this.#countStep(open, CALM_FACTOR * (this.#calmMs ?? 0))
+    }
+    void call(onConnected, open.abort.signal).then(({ kind }) => {
+      if (this.#open !== open) return
+      if (kind === 'response') this.#measure(open)
+      this.#end()
     })
   }
 
@@ -48,6 +72,11 @@ export class InstanceProbe {
     if (this.#open === undefined) return
     this.#open.abort.abort()
     this.#end()
+  }
+
+  #measure({ connectedAtMs }: OpenProbe): void {
+    if (connectedAtMs === undefined) return
+    this.#calmMs = Math.min(this.#calmMs ?? Number.POSITIVE_INFINITY, this.#clock.nowMs() - connectedAtMs)
   }
 
   #end(): void {
@@ -60,8 +89,8 @@ export class InstanceProbe {
    * The event loop reads its sockets between a timer and `soon`, so an answer that has arrived ends the probe before the
    * step counts. The time by which a timer is late never counts.
    */
-  #countStep(open: OpenProbe): void {
-    open.cancelStep = this.#clock.schedule(STEP_MS, () => {
+  #countStep(open: OpenProbe, afterMs = 0): void {
+    open.cancelStep = this.#clock.schedule(afterMs + STEP_MS, () => {
       this.#countStep(open)
       this.#clock.soon(() => {
         open.waitedMs += STEP_MS
