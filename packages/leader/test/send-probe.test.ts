@@ -206,3 +206,20 @@ t.test('H15 a service that could not be probed gets no calm probe', async t => {
   send()
   t.equal(calls.length, 0, 'another policy')
 })
+
+t.test('H15 a quick probe under pressure corrects a calm one that met a queue', async t => {
+  const { calls, clock, service, send } = setUpCalm()
+  for (const tookMs of [2_000, 0]) {
+    send()
+    calls.at(-1).onConnected()
+    await clock.advance(tookMs)
+    calls.at(-1).answer({ kind: 'response' })
+    await clock.settle()
+    await clock.advance(250)
+    service.capacity.isProbing = true
+  }
+  send()
+  calls[2].onConnected()
+  await clock.advance(92)
+  t.equal(service.probe.waitedSeconds, 0.092)
+})

@@ -14,7 +14,6 @@ interface OpenProbe {
   readonly instanceId: InstanceId
   readonly abort: AbortController
   readonly isCalm: boolean
-  /** Only a calm probe records it. */
   connectedAtMs?: Millis
   waitedMs: number
   cancelStep?: CancelTimer
@@ -29,7 +28,7 @@ export class InstanceProbe {
   #open: OpenProbe | undefined
   #dueAtMs = Number.NEGATIVE_INFINITY
   #calmProbes = 0
-  /** The duration of the quickest calm probe. */
+  /** The duration of the quickest probe since the first calm one. */
   #calmMs: number | undefined
 
   constructor(clock: Clock) {
@@ -58,8 +57,8 @@ export class InstanceProbe {
     this.#open = open
     if (isCalm) this.#calmProbes += 1
     const onConnected = (): void => {
-      if (isCalm) open.connectedAtMs = this.#clock.nowMs()
-      else this.#countStep(open, CALM_FACTOR * (this.#calmMs ?? 0))
+      open.connectedAtMs = this.#clock.nowMs()
+      if (!isCalm) this.#countStep(open, CALM_FACTOR * (this.#calmMs ?? 0))
     }
     void call(onConnected, open.abort.signal).then(({ kind }) => {
       if (this.#open !== open) return
@@ -74,8 +73,9 @@ export class InstanceProbe {
     this.#end()
   }
 
-  #measure({ connectedAtMs }: OpenProbe): void {
-    if (connectedAtMs === undefined) return
+  /** A calm probe may have met a queue inside its instance, so any quicker probe corrects it. */
+  #measure({ connectedAtMs, isCalm }: OpenProbe): void {
+    if (connectedAtMs === undefined || (!isCalm && this.#calmMs === undefined)) return
     this.#calmMs = Math.min(this.#calmMs ?? Number.POSITIVE_INFINITY, this.#clock.nowMs() - connectedAtMs)
   }
 
