@@ -141,7 +141,7 @@ t.test('a new leader goes on with a stall, which is written again only every 30 
   w.connect(ONE, 5)
   await w.load(10_000)
   Object.assign(w.clients, { count: 50, answersPerStep: 0, patienceMs: 2_000 })
-  await w.load(15_000)
+  await w.load(25_000)
   const writes = w.writes
   await w.load(65_000)
   t.strictSame([w.writes - writes, w.slots()], [2, 1])

@@ -31,11 +31,11 @@ t.test('H10 clients that leave a route which is well do not renew a reserve', as
   t.strictSame([at(50).healthy > 1, at(450).healthy], [true, 1])
 })
 
-t.test('H9 each further pause of a database adds no further spare instance', async t => {
+t.test('H10 each further pause of a database adds no further instance', async t => {
   const turn = [
     { seconds: 40, rate: 20 },
-    { seconds: 12, rate: 20, dependencySpeed: 0 },
+    { seconds: 20, rate: 20, dependencySpeed: 0 },
   ]
   const { at } = run({ dependency: { querySeconds: 0.2 }, load: [...turn, ...turn, ...turn, ...turn, turn[0]!] })
-  t.strictSame([at(140).healthy, at(240).healthy], [2, 2])
+  t.strictSame([at(140).healthy, at(260).healthy], [4, 4])
 })

@@ -105,7 +105,7 @@ const pause = (seconds: number) => ({
 t.test('H7 work for clients that have left gets few instances, and the service recovers from the stall', async t => {
   const { during, share, instancesMax } = run({ ...pause(8), retries: 2 })
   t.ok(during(15, 20).some(({ finding }) => finding.isStalled))
-  within(t, instancesMax, [1, 5], 'instances')
+  within(t, instancesMax, [1, 7], 'instances')
   within(t, share(40), [0.98, 1], 'timely')
 })
 

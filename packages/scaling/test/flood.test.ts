@@ -2,7 +2,8 @@
 import type { RouteWork } from '@waiter/scaling'
 import t from 'tap'
 import { Limiter } from '../src/capacity/limiter.ts'
-import type { RouteHistory } from '../src/capacity/route-history.ts'
+import { Opening } from '../src/capacity/opening.ts'
+import { RouteHistory } from '../src/capacity/route-history.ts'
 import { Sample } from '../src/capacity/sample.ts'
 import { Stall } from '../src/capacity/stall.ts'
 import { answered, calmRoute, feed, repeat, seenOf, TICK, workOf } from './observations.ts'
@@ -124,4 +125,33 @@ t.test('H7 a limit that was just cut delays a stall only if the answers can bear
     pass(limiter, 6, workOf({ inFlight: 2_000, waiting: 50, dropped: 50 }))
     t.equal(limiter.stall !== undefined, isStalled, `a limit of ${limiter.limit}`)
   }
+})
+
+t.test('H7 the late answers of a deep queue do not pass for quick requests in a stall', async t => {
+  const route = feed(calmRoute(), 5, answered(10, 8, { inFlight: 500 }))
+  t.equal(new Stall([route]).limit, 0)
+})
+
+t.test('H4 a limit does not rise for quick answers while most requests in flight have had none', async t => {
+  for (const [inFlight, expected] of [
+    [30, 3],
+    [200, 1],
+  ] as const) {
+    const routes = [feed(calmRoute(), TICK, answered(100, 0.03, { inFlight, inFlightSeconds: TICK * inFlight }))]
+    t.equal(new Opening('suspicion').judge(new Sample().add(routes, TICK), routes, true, false), expected)
+  }
+})
+
+t.test('H2 clients that leave long polls show no stall, because they have waited in a router first', async t => {
+  const polls = feed(new RouteHistory(workOf()), 30, answered(1, 20, { inFlight: 40 }))
+  const { isLosing, losses } = feed(polls, 10, workOf({ inFlight: 40, dropped: 1 }))
+  t.strictSame([isLosing, losses.isStalled], [false, false])
+})
+
+t.test('H4 an overload in which the load has tripled counts as a queue at once', async t => {
+  const route = calmRoute()
+  const limiter = limiterOf(1_000, [route])
+  for (let tick = 1; tick < 50 && limiter.steering === undefined; tick++)
+    pass(limiter, TICK, answered(10, 0.3 * 1.3 ** tick, { arrivals: 60, sends: 60, inFlight: 50 * tick }))
+  t.strictSame([limiter.steering !== undefined, limiter.hasQueued], [true, true])
 })

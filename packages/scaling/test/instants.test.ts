@@ -90,3 +90,16 @@ t.test('H5 a flood of queries is cut, although cache hits share their route', as
   within(t, abandonedUntil.at(-1) ?? 0, [0, 55], 'the end of the abandoned work')
   within(t, share(55), [0.99, 1], 'timely afterwards')
 })
+
+t.test('H1 instant answers that a new instance delays do not pull the base latency down', async t => {
+  const route = feed(new RouteHistory(workOf()), 10, beside(5, 5, 0.17))
+  within(t, feed(route, 5, answered(5, 0.06, { sends: 10, inFlight: 200 })).baseSeconds, [0.17, 0.19], 'base latency')
+})
+
+t.test('H3 a new version leaves instant answers out from its first observation on', async t => {
+  const capacity = new ServiceCapacity()
+  capacity.recall({ trouble: { limit: 100, isStalled: false, hasQueued: false, routes: [cached().usual] } })
+  capacity.observe(seenOf())
+  pass(capacity, TICK, beside(200, 0, 0, { sends: 300, inFlight: 100, inFlightSeconds: 3, waiting: 50 }))
+  t.equal(capacity.slots, 100)
+})

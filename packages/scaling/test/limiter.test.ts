@@ -348,15 +348,6 @@ t.test('H7 a new version and a new leader go on holding a stalled route back', a
   }
 })
 
-t.test('H9 a stall gets a spare instance after 4 s, or after 10 s if no probe waits', async t => {
-  const [stall, page] = [{ ...STALL, waiting: 5_000 }, answered(5, 0.02, { route: '/page' })]
-  t.equal(blocked(warm(), 4, stall).growthLimit?.atMost, 1)
-  t.equal(blocked(warm(), 8, stall).growthLimit?.atMost, 2)
-  t.equal(pass(warm(), 8, stall).growthLimit?.atMost, 1)
-  t.equal(pass(warm(), 14, stall).growthLimit?.atMost, 2)
-  t.equal(pass(warm(page), 60, stall, page).growthLimit?.atMost, 2, 'only one beside a route that answers')
-})
-
 t.test('H5 streams that have had their answer never use up a limit', async t => {
   const streams = { streams: 40, inFlight: 70, inFlightSeconds: 70 * TICK }
   const capacity = pass(pass(new ServiceCapacity(), 10, answered(10, 0.1, { streams: 40, inFlight: 50 })), 8, {
@@ -386,13 +377,4 @@ t.test('H8 slots are shared evenly, and each instance gets 1 to concurrency-leve
       [0, 1, 2].map(index => slotsOfInstance(slots, index, 3, 5)),
       expected,
     )
-})
-
-t.test('H9 a stall that returns as soon as its limit opens gets three spare instances at once', async t => {
-  const stuck = workOf({ inFlight: 200, waiting: 50, dropped: 5 })
-  const capacity = blocked(warm(), 3, stuck)
-  t.equal(capacity.growthLimit?.atMost, 1, 'the first stall may be a pause')
-  for (let tick = 0; tick < 20 && capacity.finding.isStalled; tick++)
-    pass(capacity, TICK, answered(1, 1, { inFlight: 1, waiting: 50 }))
-  t.equal(blocked(capacity, 3, stuck).growthLimit?.atMost, 4)
 })

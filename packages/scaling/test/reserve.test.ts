@@ -1,7 +1,8 @@
 /** When a reserve begins, grows and ends, and how it keeps its age through a handover. */
 import { type Handover, type Observation, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { answered, calmRoute, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
+import { Reserve } from '../src/capacity/reserve.ts'
+import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { DATABASE, median, run, runThrice, within } from './world.ts'
 
 const CALM = answered(10, 0.1)
@@ -90,7 +91,7 @@ t.test('H10 a queue that ends before any trial has a verdict leaves a reserve', 
   t.strictSame([pass(capacity, 20).slots, capacity.reserve], [NONE, 4])
 })
 
-t.test('H10 a service with a fitting level has no reserve', async t => {
+t.test('H10 a service with a fitting level has no reserve after a short stall', async t => {
   const fitting = { concurrencyLevel: 64 }
   const { reserve, isSpread } = pass(warm(fitting), 8, [STALL], fitting)
   t.strictSame([reserve, isSpread], [0, false])
@@ -110,24 +111,54 @@ t.test('H10 the instances of a trial that fails are not kept', async t => {
   t.equal(Math.max(...states.map(({ reserve }) => reserve)), 0)
 })
 
-t.test('H10 a reserve grows for a slow route that loses clients, but only after a long stall', async t => {
-  for (const [name, stallSeconds, changes, expected] of [
-    ['no stall', 0, {}, 4],
-    ['a short stall', 8, {}, 4],
-    ['a long stall', 14, {}, 7],
-    ['full cores', 14, { filledCores: 2 }, 4],
-    ['a start', 14, { requested: 5 }, 4],
-  ] as const) {
-    const capacity = pass(pass(warm(), stallSeconds, [STALL]), 40)
-    t.equal(pass(capacity, 4, [HURT], changes).reserve, expected, name)
-  }
+t.test('H10 a stall gets three further instances after 15 s, or after 4 s if a probe waits', async t => {
+  const fitting = { concurrencyLevel: 64 }
+  for (const [name, seconds, changes, expected] of [
+    ['a short stall', 12, {}, 4],
+    ['a long stall', 20, {}, 7],
+    ['a very long stall', 200, {}, 7],
+    ['a short stall with a probe', 4, { probeSeconds: 0.2 }, 4],
+    ['a longer stall with a probe', 8, { probeSeconds: 0.2 }, 7],
+    ['full cores', 20, { filledCores: 2 }, 4],
+    ['a start', 20, { requested: 5 }, 4],
+    ['a fitting level', 20, fitting, 7],
+  ] as const)
+    t.equal(pass(warm(), seconds, [STALL], changes).reserve, expected, name)
 })
 
-t.test('H10 a reserve that is handed over with a stall may grow too', async t => {
-  for (const isStalled of [true, false]) {
-    const capacity = recall({ reserve: 4, trouble: { limit: 10, isStalled, hasQueued: true, routes: [] } })
-    t.equal(pass(pass(capacity, 15), 4, [HURT]).reserve, isStalled ? 7 : 4)
+t.test('H10 a reserve grows in four steps while clients keep leaving, with longer and longer pauses', async t => {
+  const reserve = new Reserve()
+  const steps: number[][] = []
+  for (let [second, healthy] = [0, 1]; second < 100; second++) {
+    reserve.observe(seenOf({ routes: [STALL], healthy, seconds: 1 }), true, false)
+    if (reserve.instances > healthy) steps.push([second, reserve.instances])
+    healthy = Math.max(1, reserve.instances)
   }
+  t.strictSame(steps.flat(), [0, 4, 6, 7, 17, 10, 33, 13])
+})
+
+t.test('H10 lost clients count only while many go on leaving, and those of one wave count little', async t => {
+  const losing = () => feed(calmRoute(), 12, answered(0, 0, { arrivals: 10, left: 10 }))
+  within(t, losing().losses.lostSeconds, [10, 14], 'all clients of 12 s')
+  t.equal(feed(losing(), 4, CALM).losses.lostSeconds, 0)
+  t.equal(feed(calmRoute(), TICK, workOf({ left: 5_000 })).losses.lostSeconds, 0.5)
+})
+
+t.test('H10 a pool that the health check does not use gets instances before its queue is confirmed', async t => {
+  const runs = runThrice({
+    application: { pool: 8 },
+    routes: [
+      { name: 'quick', path: '/', usesPool: true, waitSeconds: 0.005, rate: 57 },
+      { name: 'slow', path: '/', usesPool: true, waitSeconds: 5.5, spread: 0.45, rate: 3 },
+    ],
+    load: [{ seconds: 60, rate: 1 }],
+  })
+  within(t, median(runs.map(({ share }) => share(35))), [0.97, 1], 'timely')
+})
+
+t.test('H11 requests are spread while there is a level, also without a reserve', async t => {
+  const capacity = pass(recall({ level: 8 }), 1)
+  t.strictSame([capacity.reserve, capacity.isSpread], [0, true])
 })
 
 t.test('H10 a level is not tested in the first minute of a reserve, and a test is not spread', async t => {

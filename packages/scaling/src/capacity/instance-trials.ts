@@ -7,11 +7,10 @@ import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
 import { Rate } from './rate.ts'
 import type { Sample } from './sample.ts'
-import type { Stall } from './stall.ts'
 import type { Steering } from './steering.ts'
 import { sumOf, totalOf, workOf } from './sums.ts'
 import { Trial, type TrialVerdict } from './trial.ts'
-import { FEW, HEADROOM, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import { FEW, HEADROOM, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** A step multiplies the instances by the first factor at most, which `workers` needs. The second one hides in its noise. */
 export const STEP_FACTORS = { most: 4, least: 1.5 } as const
@@ -20,27 +19,17 @@ export const BACKLOG_SECONDS = 4
 
 export class InstanceTrials {
   trial: Trial | undefined
-  /** The most instances. It is undefined until the first trial or spare instance. */
+  /** The most instances. It is undefined until the first trial. */
   atMost: number | undefined
   /** The instances that the policy must ask for, until a verdict says whether they are needed. */
   wanted: number | undefined
   finding: CapacityFinding['growth']
   readonly #limiter: Limiter
   readonly #level: Level
-  readonly #leastSpares: number
   readonly #pauses = new Backoff(MEMORY_SECONDS)
   readonly #left = new Rate()
-  /** The steps of spare instances that are left, when a route without a limit last answered promptly, and the last stall. */
-  readonly #spares = {
-    pauses: new Backoff(MEMORY_SECONDS),
-    stepsLeft: FEW,
-    answeredAt: 0,
-    stall: undefined as Stall | undefined,
-  }
 
-  /** @param hasReserve true if the service has kept the spare instances of an earlier trouble */
-  constructor(limiter: Limiter, level: Level, hasReserve = false) {
-    this.#leastSpares = hasReserve ? 0 : 1
+  constructor(limiter: Limiter, level: Level) {
     this.#limiter = limiter
     this.#level = level
   }
@@ -50,7 +39,8 @@ export class InstanceTrials {
     const { routes, steering, stall, completed, last } = limiter
     this.#left.add(totalOf(routes, 'left'), seen.seconds, 1)
     if (steering === undefined) this.#abandon(seen.healthy)
-    if (stall !== undefined) this.#addSpares(seen, stall, now)
+    // A stall voids the last trial's verdict.
+    if (stall !== undefined && stall.seconds > 2 * MOMENT_SECONDS) [this.finding, this.#pauses.dueAt] = [undefined, 0]
     const verdict = this.trial?.observe(seen, limiter)
     if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, now)
     if (verdict !== undefined || this.trial !== undefined || !steering?.isConfirmed) return
@@ -68,38 +58,6 @@ export class InstanceTrials {
     this.trial = undefined
     this.atMost = isStalled ? plan.from : healthy
     this.wanted = isStalled ? undefined : healthy
-  }
-
-  /**
-   * Most stalls are a pause of a dependency, and end by themselves. But a pool may be full, which one step shows.
-   * If no route answers, other requests may have taken all workers. A stall voids the last trial's verdict.
-   */
-  #addSpares({ healthy, requested, outstanding, routes }: Observation, stall: Stall, now: number): void {
-    const [spares, limited] = [this.#spares, this.#limiter.routes]
-    const isFree = (name: string): boolean => !limited.some(({ work }) => work.route === name)
-    const isAnswering = routes.some(work => work.quickestSeconds < SILENCE_SECONDS && isFree(work.route))
-    if (isAnswering && spares.stepsLeft < FEW) spares.answeredAt = now
-    if (!this.#limiter.mayGuess) return
-    // A stall that returns as soon as its limit opens is no pause. The instances cannot carry the load.
-    const hasReturned = spares.stall !== undefined && spares.stall !== stall && this.finding?.hasHelped !== false
-    spares.stall = stall
-    if (!hasReturned && (stall.seconds < 2 * MOMENT_SECONDS || stall.isEnding)) return
-    this.#pauses.dueAt = 0
-    this.finding = undefined
-    const dueAt = Math.max(hasReturned ? 0 : spares.pauses.dueAt, spares.answeredAt + MOMENT_SECONDS)
-    if (now < dueAt || requested > healthy || spares.stepsLeft === 0) return
-    spares.stepsLeft -= 1
-    spares.pauses.postpone(now)
-    const from = Math.min(healthy, this.atMost ?? NONE)
-    const others = outstanding - totalOf(limited, 'inFlight') - totalOf(limited, 'waiting')
-    this.atMost =
-      from +
-      clamp(
-        hasReturned ? STEP_FACTORS.most - 1 : this.#leastSpares,
-        STEP_FACTORS.most - 1,
-        Math.floor(others / from / 2),
-      )
-    this.wanted = this.atMost
   }
 
   /** The level may have been measured while the instances warmed up. A limit that finds no queue shows a higher one. */

@@ -2,9 +2,10 @@
  * Leaves _instant_ answers, such as cache hits, out of the figures of a route whose other requests do the work (rule H1).
  * They pass no bottleneck, so they would hide the queue of those requests.
  */
+import { clamp } from '../policies/decision.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, MOMENT_SECONDS, NONE } from './tuning.ts'
+import { FEW, HARMLESS_SECONDS, MOMENT_SECONDS, NONE, SLOW } from './tuning.ts'
 
 /** The shares are those of about this many answers. */
 const REMEMBERED_ANSWERS = 100
@@ -97,10 +98,11 @@ export class Instants {
   }
 }
 
-/** Counts answers as instant if they are far quicker than the base latency of the others. */
+/** Counts answers as instant if they are far quicker than the base latency of the others. They would pull it down. */
 function includeDelayed(work: RouteWork, base: number): RouteWork {
   const { answers, logSeconds, instants, instantLogSeconds, quickestOtherSeconds } = work
-  const border = Math.min(DELAYED_SECONDS, Math.exp(base) / SLOWER)
+  const baseSeconds = Math.exp(base)
+  const border = clamp(Math.min(DELAYED_SECONDS, baseSeconds / SLOW), HARMLESS_SECONDS, baseSeconds / FEW)
   if (quickestOtherSeconds + LATENCY_OFFSET_SECONDS >= border) return work
   const mean = secondsOf({ count: answers - instants, logSeconds: logSeconds - instantLogSeconds })
   if (mean < border) return { ...work, instants: answers, instantLogSeconds: logSeconds, quickestOtherSeconds: NONE }

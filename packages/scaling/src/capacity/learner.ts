@@ -3,7 +3,7 @@ import type { CapacityFinding } from '@waiter/services'
 import { BlockedWorkers } from './blocked-workers.ts'
 import { describeFinding, type Learned } from './describe-finding.ts'
 import { type GrowthLimit, TunedGrowth } from './growth-limit.ts'
-import { type Handover, keyOf, type Trouble } from './handover.ts'
+import { type Handover, keyOf, type Trouble, type UsualRoute } from './handover.ts'
 import { InstanceTrials } from './instance-trials.ts'
 import { Level } from './level.ts'
 import { firstLimitAfter, Limiter } from './limiter.ts'
@@ -12,7 +12,7 @@ import { Refusals } from './refusals.ts'
 import { Reserve } from './reserve.ts'
 import { RouteHistory } from './route-history.ts'
 import { totalOf } from './sums.ts'
-import { FEW, HEADROOM, isFittingLevel, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+import { FEW, HEADROOM, isFittingLevel, MEMORY_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** The limit on the routes that are remembered, and the time for which an idle one is. */
 export const REMEMBERED_ROUTES_MAX = 128
@@ -91,7 +91,6 @@ export class Learner {
   /** Begins with what an earlier leader or version knew. A version that has had requests before keeps its own level. */
   recall({ level, accepted, isUnsure, trouble, reserve, reserveAgeSeconds }: Handover): void {
     if (reserve !== undefined) this.#reserve.recall(reserve, reserveAgeSeconds ?? 0)
-    if (reserve !== undefined && trouble?.isStalled) this.#reserve.allowGrowth()
     if (level !== undefined && this.#routes.size === 0) this.level.recall({ level, accepted, isUnsure }, this.#now)
     const isIdle = [...this.#routes.values()].every(route => route.idleSeconds > 0)
     this.#inherited = isIdle ? trouble : undefined
@@ -125,8 +124,8 @@ export class Learner {
       level: Math.min(trials?.trial?.level ?? level.value, toFill),
       growthLimit: this.#growth.limit(seen, this.#learned, [...this.#routes.values()], others),
       reserve: this.#reserve.instances,
-      // A test of the level must fill an instance.
-      isSpread: this.#reserve.instances > 0 && level.slots === level.value,
+      // A level may be too high, so only its test may fill one instance while others are idle.
+      isSpread: (this.#reserve.instances > 0 || level.value < NONE) && level.slots === level.value,
       isLosingClients: limiter?.stall !== undefined || (waiting > 0 && limited.some(route => route.isLosing)),
       isProbing: limiter?.needsProbe === true && !isFittingLevel(seen),
       isWatching: waiting > 0 || limiter !== undefined || this.#refusals.check !== undefined,
@@ -152,7 +151,7 @@ export class Learner {
     this.#isWarm = true
     const limiter = this.#limiter
     if (limiter !== undefined) {
-      this.#trials ??= new InstanceTrials(limiter, level, this.#reserve.instances > 0)
+      this.#trials ??= new InstanceTrials(limiter, level)
       limiter.observe(routes, seen, this.#isDraining(seen))
       this.#trials.observe(seen, now)
       if (limiter.isOver) this.#endLimit(limiter, this.#trials, seen)
@@ -173,6 +172,9 @@ export class Learner {
     const news = new Map<string, RouteWork>(routes.map(work => [work.route, work]))
     for (const work of routes) if (!known.has(work.route)) known.set(work.route, new RouteHistory(work))
     for (const [route, history] of known) {
+      // The first answers may be instant ones of a backlog, which must be left out from the beginning.
+      const usual = news.has(route) ? this.#inheritedOf(history) : undefined
+      if (usual !== undefined) history.recall(usual)
       const isLimited =
         limiter !== undefined && (limiter.isCold || !limiter.isOpening) && limiter.routes.includes(history)
       history.observe(news.get(route) ?? { route, ...IDLE }, seconds, outstanding - waiting, isLimited)
@@ -185,13 +187,16 @@ export class Learner {
   #resume(routes: readonly RouteHistory[]): void {
     const trouble = this.#inherited
     if (trouble === undefined) return
-    const usualOf = ({ work }: RouteHistory) => trouble.routes.find(({ key }) => key === keyOf(work.route))
-    const held = routes.filter(route => route.idleSeconds === 0 && usualOf(route) !== undefined)
+    const held = routes.filter(route => route.idleSeconds === 0 && this.#inheritedOf(route) !== undefined)
     if (held.length === 0) return
+    for (const route of held) route.recall(this.#inheritedOf(route)!)
     this.#inherited = undefined
-    for (const route of held) route.recall(usualOf(route)!)
     this.#limiter = Limiter.forTrouble(trouble, held)
     this.#trials = undefined
+  }
+
+  #inheritedOf({ work }: RouteHistory): UsualRoute | undefined {
+    return this.#inherited?.routes.find(({ key }) => key === keyOf(work.route))
   }
 
   /** Only instances that have run during a trouble are kept, and not those that a trial has yet to judge or has found useless. */
@@ -212,8 +217,8 @@ export class Learner {
       this.#reserve.keep(
         Math.min(healthy, trials?.trial?.plan.from ?? (((hasFailed || stall) && trials?.atMost) || NONE)),
       )
-    if (stall !== undefined && limiter?.mayGuess && stall.seconds > 2 * MOMENT_SECONDS) this.#reserve.allowGrowth()
-    this.#reserve.observe(seen, routes, stall === undefined && trials?.trial === undefined && !hasFailed)
+    const mayGuess = limiter?.mayGuess === true && trials?.trial === undefined && !hasFailed
+    this.#reserve.observe(seen, mayGuess, stall !== undefined)
   }
 
   /** Further instances may be what has ended the queue, although no trial has shown it. */

@@ -22,6 +22,7 @@ import {
   MOMENT_SECONDS,
   NONE,
   PACE,
+  PATIENCE_SECONDS_MAX,
   SILENCE_SECONDS,
   SLOW,
 } from './tuning.ts'
@@ -127,9 +128,13 @@ export class Limiter {
     return !this.steering?.isConfirmed && (this.isHolding || this.routes.some(route => route.isSuspect))
   }
 
-  /** True if a stall may get instances without a trial. A short pause of a dependency must not split sessions. */
+  /** True if the routes may get instances without a trial. Neither a short pause nor the opening after it may split sessions. */
   get mayGuess(): boolean {
-    return this.#probe.hasWaited || this.routes.some(route => route.losses.isLongTrouble)
+    const isBlocked = this.#probe.hasWaited && (this.stall?.seconds ?? 0) > 2 * MOMENT_SECONDS
+    // The stalls that follow the short pauses of `healthy` last up to 15 s.
+    const dueSeconds = this.stall === undefined ? MEMORY_SECONDS : PATIENCE_SECONDS_MAX
+    const isLong = this.routes.some(({ losses }) => Math.max(losses.lostSeconds, losses.heldSeconds) > dueSeconds)
+    return isBlocked || (isLong && !this.isOpening)
   }
 
   get isCold(): boolean {
@@ -173,7 +178,9 @@ export class Limiter {
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     this.#isFresh ||= this.isOpening || hasDrained
     if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
-    if (this.isHolding && this.steering?.isCutCostly(report, inFlight)) this.#undoCut(this.steering.cause)
+    // Abandoned work takes throughput too, which is not the fault of the cut.
+    const isAudited = this.isHolding && !this.routes.some(route => route.isLosing)
+    if (isAudited && this.steering?.isCutCostly(report, inFlight)) this.#undoCut(this.steering.cause)
     if (this.#isFresh) this.#measure(report, inFlight, { isCpuFull: filledCores > 0, isStarting: requested > healthy })
     // Streams that have had their answer do not queue, and must not keep all other requests out.
     const streams = totalOf(this.routes, 'streams')
@@ -244,7 +251,8 @@ export class Limiter {
 
   /** Long polls may have taken all workers. Their clients do not leave, and the others never get a slot. */
   get #isBlocked(): boolean {
-    return this.isHolding && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
+    const isSilent = this.routes.some(route => route.isSilent)
+    return this.isHolding && isSilent && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
   }
 
   /** A limit that has just been cut gets time to work first, unless it is still far more than the answers can bear. */
@@ -272,7 +280,7 @@ export class Limiter {
     if (verdict === undefined) return
     if (verdict === 'queue') {
       // The first answers of these routes have waited through the stall. A base of one second is safe in any case.
-      for (const route of stall.unknown) route.rebase(Math.min(1, 1 / route.baseSeconds))
+      for (const route of routes) if (stall.unknown.includes(route)) route.rebase(Math.min(1, 1 / route.baseSeconds))
       this.last = stall.sample
       this.#steer(stall.sample, stall.sample.work, true, false)
       return
@@ -404,7 +412,7 @@ export class Limiter {
     const floor = isBaseSafe ? work : Math.min(work, Math.max(1, cause.count / cause.seconds))
     const steering = new Steering({ cause, floor, isOverload, isBaseKnown })
     if (this.#probe.hasWaited) steering.confirm()
-    this.hasQueued ||= isOverload && cause.isLosing && cause.isTooSlow
+    this.hasQueued ||= isOverload && ((cause.isLosing && cause.isTooSlow) || isOverrun(routes))
     const [inFlight, streams] = [Math.max(totalOf(routes, 'inFlight'), cause.inFlight), totalOf(routes, 'streams')]
     const dip = Math.min(this.limit, streams + DIP_SHARE * (inFlight - streams) + 1)
     this.#enter(steering, isOverload ? steering.firstLimit : dip)

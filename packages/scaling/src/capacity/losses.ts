@@ -2,7 +2,7 @@
 import { clamp } from '../policies/decision.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, MANY, MEMORY_SECONDS, NONE, PATIENCE_SECONDS_MAX } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, NONE, PATIENCE_SECONDS_MAX, SLOW } from './tuning.ts'
 
 /**
  * A route that was slow without a queue may lose clients for up to this long before it is tested again, as `slow-calls`
@@ -29,8 +29,9 @@ export class Losses {
   readonly #answered = new Rate()
   readonly #busy = new Rate()
   readonly #drops = new Rate()
+  /** The clients that leave at an instance or in a router. */
+  readonly #gone = new Rate()
   readonly #arrivals = new Rate()
-  /** The clients that have lately left, as the time in which so many arrive. */
   #lostSeconds = 0
 
   /** The clients that leave in a second. */
@@ -43,9 +44,9 @@ export class Losses {
     return this.#unstalledSeconds < 2 * PATIENCE_SECONDS_MAX
   }
 
-  /** True after more losses than the short pauses of `healthy` cause. */
-  get isLongTrouble(): boolean {
-    return Math.max(this.heldSeconds, this.#lostSeconds) > MEMORY_SECONDS
+  /** The clients that have lately left, as the time in which so many arrive. It is 0 unless many go on leaving. */
+  get lostSeconds(): number {
+    return 2 * FEW * this.#gone.perSecond > this.#arrivals.perSecond ? this.#lostSeconds : 0
   }
 
   /** True if the clients that leave are too many for a long tail. */
@@ -78,9 +79,12 @@ export class Losses {
     this.#answered.add(this.answeredSeconds, seconds, 1)
     this.#busy.add(Math.max(0, work.inFlightSeconds - work.streams * seconds), seconds, 1)
     this.#drops.add(dropped, seconds, FEW - 1)
+    this.#gone.add(dropped + work.left, seconds, 1)
     this.#arrivals.add(work.arrivals, seconds, MEMORY_SECONDS)
     this.#lostSeconds *= Math.exp(-seconds / LOST_MEMORY_SECONDS)
-    this.#lostSeconds += (dropped + work.left) / Math.max(1, this.#arrivals.perSecond)
+    // The clients of one wave leave together, as those of `waves` do after a slow start. That is one event.
+    const most = Math.max(1 / 2, SLOW * seconds)
+    this.#lostSeconds += Math.min(most, (dropped + work.left) / Math.max(1, this.#arrivals.perSecond))
     this.#excusedSeconds -= seconds
     this.#givenUpSeconds -= seconds
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)

@@ -2,7 +2,7 @@
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { isOverrun, totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
-import { FEW, HARMLESS_SECONDS, HEADROOM, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import { FEW, HARMLESS_SECONDS, HEADROOM, MANY, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
@@ -125,6 +125,8 @@ export class Opening {
   /** Returns the factor for a limit that holds requests back. */
   #chooseStep(sample: Sample, before: readonly Reference[], signs: Signs, hasHeld: boolean): number {
     const { latency, slowdown } = sample
+    // Quick requests of a backlog may end at once, while most requests in flight have had no answer.
+    if (!sample.isLasting && slowdown < PACE && sample.gap > Math.log(SLOW) && sample.inFlight > MANY) return 1
     // Long rounds leave time for only a few steps.
     const isAsQuick = latency > 1 && before[0]!.inFlight > 0 && slowdown < Math.sqrt(HEADROOM) * before[0]!.slowdown
     // Instances that have been flooded once are known to have a knee.
@@ -160,7 +162,7 @@ export class Opening {
       !hasRisen &&
       first.inFlight > 0 &&
       sample.latency > 1 &&
-      !routes.every(route => route.losses.isExcused || route.outlastsPatience)
+      !routes.every(route => route.losses.isExcused)
     return { hasRisen, isSlow, isLosing, isLengthening, isStrike, isLossInQueue }
   }
 
@@ -183,6 +185,9 @@ export class Opening {
   #showsQueue(sample: Sample, routes: Routes, signs: Signs, isPlain: boolean): boolean {
     const { isLasting, isScattered, waitSeconds, inFlight } = sample
     if (this.#seconds < GRACE_SECONDS && this.hasFallen(routes) && routes.some(route => route.hasFirmBase)) return false
+    // The first answers of long requests, such as `uploads`, are by far their quickest.
+    const isYoung = !isLasting && sample.latency > sample.slowdown && !routes.some(route => route.hasFirmBase)
+    if (isYoung && !isPlain && !signs.isLosing) return false
     const isMixture = isLasting && FEW * totalOf(routes, 'streams') < inFlight
     if (isMixture && !isPlain && !(signs.isLosing && waitSeconds > 1)) return false
     const harmlessSeconds = HARMLESS_SECONDS / (this.isCold && !isScattered ? OPENING_FACTORS.quick : 1)

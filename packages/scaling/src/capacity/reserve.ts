@@ -1,11 +1,10 @@
 /**
- * Keeps the instances that a service had while it lost clients (rule H10). They often end a trouble before a trial has found
- * a level. The policy would then stop them, and the trouble would return.
+ * Keeps the instances that a service had during a trouble, and adds some while its clients keep leaving (rule H10). They often
+ * end a trouble before a trial has found a level. The policy would then stop them, and the trouble would return.
  */
 import { STEP_FACTORS } from './instance-trials.ts'
 import type { Observation } from './observation.ts'
-import type { RouteHistory } from './route-history.ts'
-import { FEW, isFittingLevel, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PATIENCE_SECONDS_MAX } from './tuning.ts'
+import { FEW, isFittingLevel, MEMORY_SECONDS, NONE } from './tuning.ts'
 
 /** The reserve lasts this long after the last trouble, and so outlasts a short sleep of `faults`. */
 export const RESERVE_SECONDS = 300
@@ -13,6 +12,8 @@ export const RESERVE_SECONDS = 300
 const FRESH_SECONDS = 60
 /** A service that needs more instances than this has shown its level on the way. */
 const RESERVE_MAX = 16
+/** Each further step waits this much longer. The clients of a `pool` that has got enough instances stop leaving sooner. */
+const STEP_SECONDS = 5
 
 export class Reserve {
   /** The service keeps at least so many instances. It is 0 if there is no reserve. */
@@ -22,8 +23,8 @@ export class Reserve {
   #kept = 0
   /** The most requests that were outstanding lately. */
   #peak = 0
-  /** The steps of growth that a stall has earned, and for how long a slow route has lost clients since the last start. */
-  #stepsLeft = 0
+  /** The steps of growth so far, and for how long the service has lost clients since the last start. */
+  #steps = 0
   #hurtSeconds = 0
 
   get isFresh(): boolean {
@@ -43,29 +44,24 @@ export class Reserve {
     this.#peak = Math.max(this.#peak, instances)
   }
 
-  /** Only a service that has stalled gets instances without a trial. Any slow dependency of `healthy` would start some. */
-  allowGrowth(): void {
-    this.#stepsLeft = FEW - 1
-  }
-
-  /** @param mayGrow false while a stall, a trial or its verdict decides about further instances */
-  observe(seen: Observation, routes: readonly RouteHistory[], mayGrow: boolean): void {
+  /**
+   * @param isHurt true while the service loses so many clients that further instances are worth a guess
+   * @param isStalled true if hardly any answers come. If one step does not end that, a dependency has probably stopped.
+   */
+  observe(seen: Observation, isHurt: boolean, isStalled: boolean): void {
     const { seconds, outstanding, healthy, requested, filledCores } = seen
     this.ageSeconds += seconds
     this.#peak = Math.max(outstanding, this.#peak * Math.exp(-seconds / MEMORY_SECONDS))
-    if (this.ageSeconds > RESERVE_SECONDS) [this.#kept, this.#stepsLeft] = [0, 0]
-    this.#hurtSeconds = requested === healthy && routes.some(isHurt) ? this.#hurtSeconds + seconds : 0
-    if (mayGrow && filledCores === 0 && this.#stepsLeft > 0 && this.#hurtSeconds > MOMENT_SECONDS) {
-      this.#stepsLeft -= 1
+    if (this.ageSeconds > RESERVE_SECONDS) [this.#kept, this.#steps] = [0, 0]
+    this.#hurtSeconds = isHurt && requested === healthy && filledCores === 0 ? this.#hurtSeconds + seconds : 0
+    if (this.#steps < (isStalled ? 1 : FEW) && this.#hurtSeconds > this.#steps * STEP_SECONDS) {
+      this.#steps += 1
       this.#hurtSeconds = 0
-      this.keep(healthy + Math.min(healthy, STEP_FACTORS.most - 1))
+      this.keep(healthy + STEP_FACTORS.most - 1)
     }
     const instances = Math.min(this.#kept, Math.ceil(this.#peak))
-    // With a fitting level, the policy knows how many instances the requests need.
-    this.instances = instances > 1 && healthy > 0 && !isFittingLevel(seen) ? instances : 0
+    // With a fitting level, the policy knows how many instances the requests need, unless clients keep leaving.
+    const isNeeded = !isFittingLevel(seen) || this.#steps > 0
+    this.instances = instances > 1 && healthy > 0 && isNeeded ? instances : 0
   }
-}
-
-function isHurt({ isSlow, baseSeconds, losses, answers }: RouteHistory): boolean {
-  return isSlow && baseSeconds < PATIENCE_SECONDS_MAX && losses.areManyBeside(answers.perSecond)
 }

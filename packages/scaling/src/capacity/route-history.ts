@@ -118,11 +118,6 @@ export class RouteHistory {
     return (isBehind || this.losses.wasStalled) && isCrowd(inFlight - streams - explained, this.usualInFlight)
   }
 
-  /** True if answers take longer than routers watch clients. Those who leave sooner have waited in a router first. */
-  get outlastsPatience(): boolean {
-    return this.recentSeconds > PATIENCE_SECONDS_MAX && !this.isSlow
-  }
-
   get isLosing(): boolean {
     return this.losses.isLosing
   }
@@ -134,14 +129,12 @@ export class RouteHistory {
     if (this.isSlow || this.isSilent)
       return isLosing || isCrowd(inFlight, Math.max(this.usualInFlight, this.#tolerated))
     // The base may be unknown, or may have been measured in a queue. Then only the clients that leave show the queue.
-    return (
-      isLosing && !isExcused && !this.isUneven && this.recentSeconds > 1 && !this.outlastsPatience && inFlight > CROWD
-    )
+    return isLosing && !isExcused && !this.isUneven && this.recentSeconds > 1 && inFlight > CROWD
   }
 
   /** @param isLimited true while a limit finds the base latency, which this class then leaves alone */
   observe(reported: RouteWork, seconds: number, allInFlight: number, isLimited: boolean): void {
-    const work = this.#chooseWork(reported, seconds)
+    const work = this.#chooseWork(this.#excuseDrops(reported), seconds)
     const { arrivals, answers, inFlight, waiting } = work
     const overSeconds = clamp(
       SILENCE_SECONDS / 3,
@@ -202,6 +195,12 @@ export class RouteHistory {
     this.#last = { mean: base, answers: 0, reports: 2 }
     this.#doubtful = { answers: 0, logSeconds: 0 }
     this.#evenSeconds = NONE
+  }
+
+  /** If answers take longer than routers watch clients, those who leave sooner have waited in a router first. */
+  #excuseDrops(work: RouteWork): RouteWork {
+    if (this.recentSeconds <= PATIENCE_SECONDS_MAX || this.isSlow) return work
+    return { ...work, dropped: 0, left: work.left + work.dropped }
   }
 
   /** Returns the work that counts. If instant answers begin or cease to count, the base latency is another one. */

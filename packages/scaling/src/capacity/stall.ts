@@ -5,15 +5,7 @@
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { sumOf, totalOf } from './sums.ts'
-import {
-  FEW,
-  HEADROOM,
-  IMPATIENT_SECONDS,
-  MEMORY_SECONDS,
-  NONE,
-  PATIENCE_SECONDS_MAX,
-  SILENCE_SECONDS,
-} from './tuning.ts'
+import { FEW, HEADROOM, IMPATIENT_SECONDS, NONE, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
 
 /** The share of quick requests is that of about so many requests. At first, the stuck ones of `mixed-threads` block all. */
 const COUNTED_REQUESTS = 60
@@ -43,9 +35,10 @@ export class Stall {
     this.stuck = totalOf(routes, 'inFlight') - totalOf(routes, 'streams')
     this.#wereAnswered = routes.some(route => route.instants.areLeftOut)
     const leftOut = sumOf(routes, route => route.instants.leftOutRate.perSecond)
+    const prompt = routes.filter(route => !route.isSilent && route.recentSeconds <= IMPATIENT_SECONDS)
     this.#counts = {
       sends: 1 + leftOut + sumOf(routes, route => route.arrivals.perSecond),
-      quick: leftOut + sumOf(routes, route => (route.isSilent ? 0 : route.answers.perSecond)),
+      quick: leftOut + sumOf(prompt, route => route.answers.perSecond),
     }
   }
 
@@ -58,11 +51,6 @@ export class Stall {
     const { sends, quick } = this.#counts
     const halvingSeconds = this.#wereAnswered ? Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1 : NONE
     return (this.stuck * Math.max(0, Math.min(1, 2 - sends / quick))) / 2 ** (this.seconds / halvingSeconds)
-  }
-
-  /** True if a short stall has just had an answer, and may be over with the next one. */
-  get isEnding(): boolean {
-    return this.sample.answers > 0 && this.sample.seconds < IMPATIENT_SECONDS && this.seconds < MEMORY_SECONDS
   }
 
   /** @param limit the limit that is in force */

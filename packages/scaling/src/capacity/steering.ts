@@ -95,7 +95,7 @@ export class Steering {
     return this.#experiment !== undefined && !this.#isUrgent
   }
 
-  /** True once the queue is beyond doubt. No instance may start for it before that. */
+  /** True once the queue is beyond doubt. No trial may begin for it before that. */
   get isConfirmed(): boolean {
     return this.#experiment === undefined
   }
