@@ -6,6 +6,7 @@ import { recoveredShare, simulate, timelyShare } from '../../../benchmarks/traff
 import { within } from './world.ts'
 
 for (const [name, seed, contestant] of [
+  ['H4 a limit that opens again does not run into the last overload', 160_400, 'deployed'],
   ['H6 abandoned work does not undo a cut', 102_788, 'deployed'],
   ['H7 a stall leaves the base latency of long polls alone once it has freed them', 104_008, 'tuned'],
   ['H10 a pool whose queue is confirmed late gets instances meanwhile', 136_601, 'deployed'],

@@ -15,12 +15,6 @@ function pass(capacity: ServiceCapacity, seconds: number, ...routes: RouteWork[]
   return capacity
 }
 
-/** Does the same while probes wait. */
-function blocked(capacity: ServiceCapacity, seconds: number, ...routes: RouteWork[]): ServiceCapacity {
-  repeat(seconds, () => capacity.observe(seenOf({ routes, probeSeconds: 0.2 })))
-  return capacity
-}
-
 /** A service that has had 10 requests of 0.1 s in flight for a while. */
 const warm = (...others: RouteWork[]) => pass(new ServiceCapacity(), 10, answered(10, 0.1), ...others)
 

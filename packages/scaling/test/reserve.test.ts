@@ -126,6 +126,11 @@ t.test('H10 a stall gets three further instances after 15 s, or after 4 s if a p
     t.equal(pass(warm(), seconds, [STALL], changes).reserve, expected, name)
 })
 
+t.test('H10 a reserve does not grow within 10 s of full cores', async t => {
+  const capacity = pass(warm(), 20, [STALL], { filledCores: 2 })
+  t.strictSame([pass(capacity, 9, [STALL]).reserve, pass(capacity, 2, [STALL]).reserve], [4, 7])
+})
+
 t.test('H10 a reserve grows in four steps while clients keep leaving, with longer and longer pauses', async t => {
   const reserve = new Reserve()
   const steps: number[][] = []

@@ -59,6 +59,8 @@ export class Limiter {
   #isPause = false
   /** The latency of the answers that ended the last stall. */
   #stallLatency = 0
+  /** The requests in flight when the last overload was found. */
+  #overloadedAt: number = NONE
   #sample = new Sample()
   /** The recent sample with the most work, and the share of that which is beyond doubt. */
   #best: { readonly sample: Sample; share: number } | undefined
@@ -377,7 +379,7 @@ export class Limiter {
     if (this.hasQueued && sample.crowding * Math.exp(sample.error) < PACE)
       for (const route of this.routes) route.rebase(sample.crowding)
     const verdict = opening.judge(sample, this.routes, this.isHolding, this.#probe.hasWaited)
-    if (typeof verdict === 'number') this.#adjust(Math.max(this.limit, verdict > 1 ? verdict * inFlight : 0))
+    if (typeof verdict === 'number') this.#adjust(Math.max(this.limit, this.#stepFrom(inFlight, verdict)))
     else if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
     else if (verdict === 'harmless') for (const route of this.routes) route.tolerate()
     else {
@@ -390,6 +392,12 @@ export class Limiter {
       const isBaseKnown = opening.isCold || sample.work > PACE * usualWorkOf(this.routes)
       this.#steer(sample, Math.max(usual, sample.work), verdict === 'overload', isBaseKnown)
     }
+  }
+
+  /** A flood shows only a round or two after the step that began it. So steps are small near the last one. */
+  #stepFrom(inFlight: number, factor: number): number {
+    if (factor <= 1) return 0
+    return (this.hasQueued && FEW * factor * inFlight > this.#overloadedAt ? HEADROOM : factor) * inFlight
   }
 
   #applySteering(steering: Steering, sample: Sample, circumstances: Circumstances): void {
@@ -412,6 +420,7 @@ export class Limiter {
     const floor = isBaseSafe ? work : Math.min(work, Math.max(1, cause.count / cause.seconds))
     const steering = new Steering({ cause, floor, isOverload, isBaseKnown })
     if (this.#probe.hasWaited) steering.confirm()
+    if (isOverload) this.#overloadedAt = cause.inFlight
     this.hasQueued ||= isOverload && ((cause.isLosing && cause.isTooSlow) || isOverrun(routes))
     const [inFlight, streams] = [Math.max(totalOf(routes, 'inFlight'), cause.inFlight), totalOf(routes, 'streams')]
     const dip = Math.min(this.limit, streams + DIP_SHARE * (inFlight - streams) + 1)

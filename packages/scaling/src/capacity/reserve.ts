@@ -26,6 +26,8 @@ export class Reserve {
   /** The steps of growth so far, and for how long the service has lost clients since the last start. */
   #steps = 0
   #hurtSeconds = 0
+  /** The time since the instances last filled the cores. */
+  #freeSeconds: number = NONE
 
   get isFresh(): boolean {
     return this.instances > 0 && this.ageSeconds < FRESH_SECONDS
@@ -53,7 +55,10 @@ export class Reserve {
     this.ageSeconds += seconds
     this.#peak = Math.max(outstanding, this.#peak * Math.exp(-seconds / MEMORY_SECONDS))
     if (this.ageSeconds > RESERVE_SECONDS) [this.#kept, this.#steps] = [0, 0]
-    this.#hurtSeconds = isHurt && requested === healthy && filledCores === 0 ? this.#hurtSeconds + seconds : 0
+    // Full cores seem to be free for a moment now and then, and a start would only take CPU time from requests.
+    this.#freeSeconds = filledCores > 0 ? 0 : this.#freeSeconds + seconds
+    const mayStart = requested === healthy && this.#freeSeconds > MEMORY_SECONDS
+    this.#hurtSeconds = isHurt && mayStart ? this.#hurtSeconds + seconds : 0
     if (this.#steps < (isStalled ? 1 : FEW) && this.#hurtSeconds > this.#steps * STEP_SECONDS) {
       this.#steps += 1
       this.#hurtSeconds = 0
