@@ -2,7 +2,7 @@ import { z } from 'zod'
 import { descriptionSchema } from './service.ts'
 
 export const FOR_OWNER =
-  "An administrator starts a token without `run-as-user` as its owner, and not under the caller's account."
+  "For administrators. If the token has no `run-as-user`, its service runs as the token's owner instead of the caller."
 export const startedForSchema: z.ZodType = z
   .string()
   .optional()

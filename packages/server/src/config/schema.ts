@@ -389,7 +389,7 @@ export const settingsSchema = z.strictObject({
       'This many instances must have failed without a healthy one. One is enough if any further start would ' +
         'fail in the same way.',
     ),
-    'min-hosts': positive(1, 'These instances must have failed on this many hosts.'),
+    'min-hosts': positive(1, 'The failed instances must have run on at least this many different hosts.'),
   }),
   'ejection-config': section('How long a failing instance gets no requests.', {
     'eject-backoff-base-time-ms': positive(
