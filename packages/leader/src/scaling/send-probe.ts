@@ -32,7 +32,7 @@ export function sendProbe(state: LeaderState, service: ManagedService): void {
   )
 }
 
-/** Aborts a probe whose instance would no longer get one. Call it before the learner reads the probe's wait. */
+/** Aborts a probe whose instance is unhealthy, on standby or being removed. Call it before the learner reads the probe's wait. */
 export function abortStaleProbe(service: ManagedService): void {
   const probed = service.probe?.instanceId
   if (probed === undefined) return
