@@ -84,6 +84,32 @@ t.test('each end of a request counts for its route', async t => {
   }
 })
 
+t.test('a client that has outlasted the others in the queue is not dropped', async t => {
+  const w = begin(t, LIMITED)
+  w.runtime.machine.isNewestFirst = true
+  const [first, patient] = [w.request({ path: '/slow' }), w.request({ path: '/slow' })]
+  w.nowMs += 10_000
+  first.end(completed(200))
+  w.nowMs += 1_000
+  patient.leave()
+  t.has(routesOf(w)[0], { sends: 2, left: 1, dropped: 0 })
+})
+
+t.test('a patient stream gives its share back with its first event', async t => {
+  const w = begin(t, LIMITED)
+  w.runtime.machine.isNewestFirst = true
+  const [first, patient] = [w.request({ path: '/slow' }), w.request({ path: '/slow' })]
+  w.nowMs += 10_000
+  first.end(completed(200))
+  const { route } = targetOf(patient).share
+  const counts = [route.patient]
+  sendHead(patient, 200, STREAM)
+  targetOf(patient).onResponseBody()
+  counts.push(route.patient)
+  patient.end(completed(200))
+  t.strictSame([...counts, route.patient], [1, 0, 0])
+})
+
 t.test("very early and very late leavers are not dropped, and the router's lag does not count", async t => {
   const w = begin(t, PRESSED)
   routesOf(w, 25)

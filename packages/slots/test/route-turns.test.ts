@@ -62,6 +62,20 @@ t.test('N4 with the newest first, requests that outlast twice the usual patience
   t.equal(w.next(6), 'a/p a/3 a/q a/2 a/r a/1')
 })
 
+t.test('N4 patient requests that take long leave half of the slots to new ones', async t => {
+  const w = new SortedWorld(4)
+  w.machine.isNewestFirst = true
+  w.machine.noteLeft(1_000)
+  w.sendAll('a/0 a/0 a/0 a/0')
+  for (let count = 0; count < 10; count++) w.send('a/old')
+  w.nowMs += 2_000
+  for (let count = 0; count < 20; count++) {
+    w.send('a/new')
+    w.end(w.running.find(({ name }) => name !== 'a/old'))
+  }
+  t.strictSame(w.running.map(({ name }) => name).sort(), ['a/new', 'a/new', 'a/old', 'a/old'])
+})
+
 t.test('N5 a full queue rejects the newest request of the heaviest client on the heaviest route', async t => {
   const rows = [
     ['a/x a/x a/y b/x', 'c/x', 1],

@@ -15,6 +15,7 @@ export class Request extends QueuedRequest {
   readonly name: string
   readonly sinceMs: number
   slot: Slot | undefined
+  isPatient = false
   failure: QueueFailure | undefined
 
   constructor(world: SortedWorld, name: string) {
@@ -27,7 +28,8 @@ export class Request extends QueuedRequest {
   granted(slot: Slot): void {
     this.slot = slot
     this.#world.onGrant(this)
-    this.share?.addInFlight(1)
+    this.isPatient = this.#world.machine.isPatient(this.#world.nowMs - this.sinceMs)
+    this.share?.addInFlight(1, this.isPatient)
     this.#world.running.push(this)
     this.#world.served.push(this)
   }
@@ -93,7 +95,7 @@ export class SortedWorld {
     const before = this.served.length
     this.nowMs += 1
     this.running.splice(this.running.indexOf(request), 1)
-    request.share?.addInFlight(-1)
+    request.share?.addInFlight(-1, request.isPatient)
     this.machine.release(request.slot!, 'success', this.nowMs)
     return this.served[before]
   }

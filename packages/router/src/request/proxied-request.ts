@@ -126,7 +126,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     this.#isPending = true
     this.load.work?.begin(nowMs)
-    this.#ticket?.send(slot.instanceId, nowMs)
+    this.#ticket?.send(slot.instanceId, nowMs, runtime.machine.isPatient(nowMs - exchange.arrivedAtMs))
     if (!this.#isApart) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
     exchange.forward(this)
   }

@@ -35,6 +35,7 @@ export class RouteTicket {
   #sentAtMs = 0
   #status = 0
   #isStream = false
+  #isPatient = false
   /** True once the present attempt has counted as an answer, a refusal or a failure. */
   #isJudged = false
   /** True while the request is among its route's `streams`. */
@@ -49,17 +50,19 @@ export class RouteTicket {
     meter.news.arrivals += 1
   }
 
-  send(instanceId: InstanceId, nowMs: number): void {
+  /** @param isPatient true if the request has outlasted most clients in the queue */
+  send(instanceId: InstanceId, nowMs: number, isPatient: boolean): void {
     const { crowds } = this.#office
     this.#instanceId = instanceId
     this.#crowd = crowds.get(instanceId) ?? 0
     this.#sentAtMs = nowMs
+    this.#isPatient = isPatient
     this.#isJudged = false
     crowds.set(instanceId, this.#crowd + 1)
     this.#meter.news.sends += 1
     this.#meter.news.crowdAtSends += this.#crowd
     this.#meter.addInFlight(1, nowMs)
-    this.client.addInFlight(1)
+    this.client.addInFlight(1, isPatient)
   }
 
   /** Restarts the clock, because the time of an upload is the client's. */
@@ -96,6 +99,11 @@ export class RouteTicket {
       } else if (seconds < news.quickestOtherSeconds) news.quickestOtherSeconds = seconds
       this.#isStreaming = this.#isStream && this.#instanceId !== undefined
       if (this.#isStreaming) this.#meter.streams += 1
+      // A stream may last for hours, and must not use up the share of patient requests.
+      if (this.#isStreaming && this.#isPatient) {
+        this.#isPatient = false
+        this.client.route.patient -= 1
+      }
     }
     this.#isJudged = true
   }
@@ -118,7 +126,7 @@ export class RouteTicket {
 
   /** Counts a client that has given up before any byte of the body. Time in the router is not the instance's fault. */
   onLeft(nowMs: number): void {
-    const heldMs = this.#instanceId === undefined ? 0 : nowMs - this.#sentAtMs
+    const heldMs = this.#instanceId === undefined || this.#isPatient ? 0 : nowMs - this.#sentAtMs
     this.#meter.news[heldMs >= DROPPED_MS_MIN && heldMs <= DROPPED_MS_MAX ? 'dropped' : 'left'] += 1
   }
 
@@ -142,6 +150,6 @@ export class RouteTicket {
     if (crowd === 0) crowds.delete(instanceId)
     else crowds.set(instanceId, crowd)
     this.#meter.addInFlight(-1, nowMs)
-    this.client.addInFlight(-1)
+    this.client.addInFlight(-1, this.#isPatient)
   }
 }

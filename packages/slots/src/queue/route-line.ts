@@ -76,11 +76,15 @@ export class RouteLine implements Contender {
     this.#next.update(line)
   }
 
-  next({ isNewestFirst, nowMs, patienceMs }: TurnOrder): QueuedRequest {
+  next(order: TurnOrder): QueuedRequest {
+    const [{ isNewestFirst, nowMs }, { patient, inFlight }] = [order, this.share]
     this.#sortFor(isNewestFirst)
     if (this.#served % 2 === 0) {
       const line = this.#overdue.top!
-      const isOverdue = isNewestFirst ? nowMs - line.oldestMs >= patienceMs : nowMs - line.turnSinceMs >= PASSED_OVER_MS
+      // Clients wait longest for long requests. With every second turn, those would soon hold all slots.
+      const isOverdue = isNewestFirst
+        ? order.isPatient(nowMs - line.oldestMs) && 2 * patient <= inFlight
+        : nowMs - line.turnSinceMs >= PASSED_OVER_MS
       if (isOverdue) return line.at(0, false)
     }
     return this.#next.top!.at(0, isNewestFirst)

@@ -7,6 +7,8 @@ export class RouteShare {
   /** A hash of the route's name, by which routers recognise it. */
   readonly key: number
   inFlight = 0
+  /** Those of them that got their slot as patient requests (rule N4). */
+  patient = 0
   /** The requests in the queue or at the gate. Pinned ones are left out. */
   waiting = 0
   /** Only `RouteGate` changes it. */
@@ -30,7 +32,8 @@ export class ClientShare {
   }
 
   /** Counts a request that gets a slot (1), or whose work has ended (-1). Count the end before the slot is released. */
-  addInFlight(change: 1 | -1): void {
+  addInFlight(change: 1 | -1, isPatient = false): void {
+    if (isPatient) this.route.patient += change
     this.inFlight += change
     this.route.inFlight += change
     for (const line of this.lines) line.owner.reorder(line)

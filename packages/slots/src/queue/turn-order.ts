@@ -18,8 +18,9 @@ export class TurnOrder {
   warmSinceMs: number = Number.NEGATIVE_INFINITY
   #leaveMs: number | undefined
 
-  get patienceMs(): number {
-    return PATIENCE_FACTOR * (this.#leaveMs ?? FIRST_LEAVE_MS)
+  /** Returns true if the newest requests go first, and this one has outlasted most clients (rule N4). */
+  isPatient(waitedMs: number): boolean {
+    return this.isNewestFirst && waitedMs >= PATIENCE_FACTOR * (this.#leaveMs ?? FIRST_LEAVE_MS)
   }
 
   /** True while the requests that have waited for the first instance keep their order (rule N7). */

@@ -137,6 +137,11 @@ export class ReservationMachine {
     this.#queue.order.noteLeft(waitedMs)
   }
 
+  /** Returns true if a request that gets its slot after this wait is a patient one (rule N4). */
+  isPatient(waitedMs: number): boolean {
+    return this.#queue.order.isPatient(waitedMs)
+  }
+
   /** Like `reserve`, for a request that is pinned to an instance. */
   reservePinned(instanceId: InstanceId, nowMs: number): Slot | undefined {
     const entry = this.#pool.entries.get(instanceId)
