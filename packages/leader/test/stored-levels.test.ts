@@ -84,10 +84,10 @@ t.test('a stored level applies from the first assignment, even if the store is s
   t.equal(await w.load(8_000), 30)
   tokensKnown.resolve()
   t.equal(await w.load(20_000), 30)
-  t.strictSame([[...seen], w.writes], [[2], 0])
+  t.strictSame([[...seen], (await w.stored())?.level], [[2], 2])
 })
 
-t.test('a level is written at once, then only when it changes, and after a pause', async t => {
+t.test('a level is written at once, then only when it changes, and after a pause if it changes often', async t => {
   const learner = dictate(t)
   const w = await beginWith(t)
   w.connect(ONE, 5)
@@ -101,9 +101,10 @@ t.test('a level is written at once, then only when it changes, and after a pause
   t.strictSame(await after(500, first), [1, first])
   t.strictSame(await after(6_000, { ...first }), [1, first])
   t.strictSame(await after(500, { level: 2, accepted: 3 }), [2, { level: 2, accepted: 3 }])
-  for (const level of [3, 4, 5, 6]) t.match(await after(1_000, { level }), [2, { level: 2 }])
-  t.strictSame(await after(7_000, { level: 6 }), [3, { level: 6 }])
-  t.strictSame(await after(500, undefined), [4, undefined])
+  for (const level of [3, 4, 5]) t.strictSame(await after(500, { level }), [level, { level }])
+  for (const level of [6, 7, 8]) t.strictSame(await after(500, { level }), [5, { level: 5 }])
+  t.strictSame(await after(8_000, { level: 8 }), [6, { level: 8 }])
+  t.strictSame(await after(500, undefined), [7, undefined])
 })
 
 for (const [name, failure] of [
@@ -141,7 +142,8 @@ t.test('a new leader goes on with a stall, which is written again only every 30 
   w.connect(ONE, 5)
   await w.load(10_000)
   Object.assign(w.clients, { count: 50, answersPerStep: 0, patienceMs: 2_000 })
-  await w.load(25_000)
+  // Until then, the count of its lost clients grows.
+  await w.load(80_000)
   const writes = w.writes
   await w.load(65_000)
   t.strictSame([w.writes - writes, w.slots()], [2, 1])
@@ -153,7 +155,15 @@ t.test('a new leader goes on with a stall, which is written again only every 30 
 })
 
 t.test('a stored trouble counts only if it is whole, and at most a minute old', async t => {
-  const route = { key: 1, base: -2, variance: 0.3, inFlight: 5, throughput: 50, leavesOutInstants: false }
+  const route = {
+    key: 1,
+    base: -2,
+    variance: 0.3,
+    inFlight: 5,
+    throughput: 50,
+    leavesOutInstants: false,
+    lostSeconds: 2,
+  }
   const trouble = { limit: 1, isStalled: true, hasQueued: true, routes: [route] }
   const parse = (changes: object, wallMs = MINUTE) =>
     parseHandover(JSON.stringify({ level: 2, trouble: { ...trouble, ...changes }, writtenAt: 0 }), wallMs)

@@ -31,7 +31,14 @@ export { type BoundFacts, isAskedFor, type Superseded } from './bounds/bound-fac
 export { countBelow, findLongest, rangeForPolicy, resolveBounds } from './bounds/resolve-bounds.ts'
 export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from './bounds/rules.ts'
 export { keepLast } from './bounds/terms.ts'
-export { type Handover, isAsGood, type Trouble, type UsualRoute } from './capacity/handover.ts'
+export {
+  type Handover,
+  isAsGood,
+  nextWriteAt,
+  type Trouble,
+  type UsualRoute,
+  WRITE_PAUSE_SECONDS,
+} from './capacity/handover.ts'
 export { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from './capacity/observation.ts'
 export { PROBE_PAUSE_SECONDS } from './capacity/probe.ts'
 export { RESERVE_SECONDS } from './capacity/reserve.ts'

@@ -2,19 +2,54 @@
 import t from 'tap'
 import { drawFaults } from '../../../benchmarks/traffic/cases/draw-faults.ts'
 import { drawHealthy } from '../../../benchmarks/traffic/cases/draw-healthy.ts'
-import { recoveredShare, simulate, timelyShare } from '../../../benchmarks/traffic/simulated/judge.ts'
-import { within } from './world.ts'
+import { recoveredShare, simulate, timelyShare, worstRatio } from '../../../benchmarks/traffic/simulated/judge.ts'
+import { run, within } from './world.ts'
 
 for (const [name, seed, contestant] of [
   ['H4 a limit that opens again does not run into the last overload', 160_400, 'deployed'],
   ['H6 abandoned work does not undo a cut', 102_788, 'deployed'],
   ['H7 a stall leaves the base latency of long polls alone once it has freed them', 104_008, 'tuned'],
   ['H10 a pool whose queue is confirmed late gets instances meanwhile', 136_601, 'deployed'],
+  ['H1 a flood that gives few answers is noticed among instant ones', 1_022_355, 'deployed'],
+  ['H1 delayed instant answers of new instances do not hide a flood', 1_008_848, 'deployed'],
+  ['H1 the instant answers of a backlog stay left out after a deployment', 101_122, 'deployed'],
+  ['H3 the backlog of a cold start does not flood a new version', 1_002_331, 'deployed'],
+  ['H3 a new leader knows a route whose limit has just ended', 1_120_764, 'deployed'],
+  ['H4 clients that leave a flood make no room for further requests', 100_934, 'deployed'],
+  ['H7 a stall that outlasts its overload ends, although it shares a route with quick requests', 104_515, 'deployed'],
+  ['H10 lost clients count beyond a deployment', 1_038_760, 'deployed'],
+  ['H10 a small pool that is slow again after a stall gets instances', 1_013_697, 'deployed'],
+  ['H9 a short stall voids the verdict of a trial', 180_434, 'deployed'],
+  ['H12 refusals in two separate seconds are checked', 1_094_686, 'deployed'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
     within(t, recoveredShare(drawn, simulate(drawn, contestant, { hostKind: 'noisy', seed })), [0.99, 1], 'timely')
   })
+
+for (const [name, seed] of [
+  ['H7 one long request does not hide the end of a stall', 101_013],
+  ['H7 a route without requests in flight does not delay the opening of a cold start', 2_001_956],
+  ['H10 the small backlog of a cold start gets no second instance', 2_001_099],
+] as const)
+  t.test(name, async t => {
+    const drawn = drawHealthy(seed)
+    const [tuned, alone] = (['tuned', 'alone'] as const).map(who => simulate(drawn, who, { hostKind: 'noisy', seed }))
+    within(t, worstRatio(drawn, tuned!, alone!), [0.97, 2], 'timely')
+    t.equal(tuned!.instancesMax, alone!.instancesMax)
+  })
+
+t.test('H5 a full callee whose probe sees no queue gets instances, although its caller limits itself', async t => {
+  const { share } = run({
+    callee: { startCpuSeconds: 0.1, startWaitSeconds: 1, pool: 4 },
+    routes: [{ name: 'all', path: '/', rate: 1, waitSeconds: 0.005, call: { to: 'callee', waitSeconds: 0.5 } }],
+    load: [
+      { seconds: 20, rate: 6 },
+      { seconds: 60, rate: 35 },
+    ],
+  })
+  within(t, share(50), [0.97, 1], 'timely')
+})
 
 t.test('H4 uploads that are slower than the first few of their route get no cut', async t => {
   const seed = 102_259

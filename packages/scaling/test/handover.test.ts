@@ -1,5 +1,5 @@
 /** A new version and a new leader go on with a limit that is at work. */
-import { type Handover, isAsGood, type RouteWork, ServiceCapacity } from '@waiter/scaling'
+import { type Handover, isAsGood, nextWriteAt, type RouteWork, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
 import { answered, NONE, repeat, seenOf, workOf } from './observations.ts'
 import { run, within } from './world.ts'
@@ -20,8 +20,24 @@ function stalled(): Handover {
 
 t.test('H3 only a trouble is handed over, and without the names of its routes', async t => {
   t.equal(pass(new ServiceCapacity(), 10, CALM).learned, undefined)
-  t.match(stalled(), { trouble: { limit: 1, isStalled: true, routes: [{ inFlight: 10 }] } })
+  t.match(stalled(), { trouble: { limit: 2, isStalled: true, routes: [{ inFlight: 10 }] } })
   t.notMatch(JSON.stringify(stalled()), 'alice')
+})
+
+t.test('H3 a limit is handed over for 10 s after it has ended, without its evidence', async t => {
+  const capacity = new ServiceCapacity()
+  capacity.recall(stalled())
+  pass(capacity, 1, WAITING)
+  for (let tick = 0; tick < 300 && capacity.slots < NONE; tick++) pass(capacity, 0.1, CALM)
+  t.match(pass(capacity, 9, CALM).learned, { trouble: { isStalled: false, hasQueued: false } })
+  t.equal(pass(capacity, 2, CALM).learned, undefined)
+})
+
+t.test('four handovers may be written at once, and then one every 5 s', async t => {
+  const times = []
+  for (let [now, dueAt] = [0, -NONE]; now <= 15; now++)
+    for (; dueAt <= now; dueAt = nextWriteAt(dueAt, now)) times.push(now)
+  t.strictSame(times, [0, 0, 0, 0, 5, 10, 15])
 })
 
 t.test('H3 a trouble whose routes do not appear is forgotten after 10 s, with or without instances', async t => {
@@ -40,7 +56,7 @@ t.test('H3 a rollback takes the trouble over, unless the older version still has
   for (const isIdle of [true, false]) {
     const capacity = pass(pass(new ServiceCapacity(), 10, CALM), 5, ...(isIdle ? [] : [CALM]))
     capacity.recall(stalled())
-    t.equal(pass(capacity, 0.1, WAITING).slots, isIdle ? 1 : NONE)
+    t.equal(pass(capacity, 0.1, WAITING).slots, isIdle ? 2 : NONE)
   }
 })
 

@@ -37,7 +37,7 @@ export function repeat(seconds: number, tick: () => void): void {
 
 /** Shows the route the same work in each tick. */
 export function feed(history: RouteHistory, seconds: number, work: RouteWork): RouteHistory {
-  repeat(seconds, () => history.observe(work, TICK, work.inFlight, false))
+  repeat(seconds, () => history.observe(work, TICK, work.inFlight, 'none'))
   return history
 }
 

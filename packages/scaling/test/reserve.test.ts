@@ -144,8 +144,8 @@ t.test('H10 a reserve grows in four steps while clients keep leaving, with longe
 
 t.test('H10 lost clients count only while many go on leaving, and those of one wave count little', async t => {
   const losing = () => feed(calmRoute(), 12, answered(0, 0, { arrivals: 10, left: 10 }))
-  within(t, losing().losses.lostSeconds, [10, 14], 'all clients of 12 s')
-  t.equal(feed(losing(), 4, CALM).losses.lostSeconds, 0)
+  within(t, losing().losses.losingSeconds, [10, 14], 'all clients of 12 s')
+  t.equal(feed(losing(), 4, CALM).losses.losingSeconds, 0)
   t.equal(feed(calmRoute(), TICK, workOf({ left: 5_000 })).losses.lostSeconds, 0.5)
 })
 
@@ -169,9 +169,19 @@ t.test('H11 requests are spread while there is a level, also without a reserve',
 t.test('H10 a level is not tested in the first minute of a reserve, and a test is not spread', async t => {
   const capacity = recall({ level: 4, reserve: 4 })
   let seconds = 0
-  for (; seconds < 100 && pass(capacity, TICK).slotsEach === 4 && capacity.isSpread; ) seconds += TICK
+  const more = { healthy: 5 }
+  for (; seconds < 100 && pass(capacity, TICK, [CALM], more).slotsEach === 4 && capacity.isSpread; ) seconds += TICK
   within(t, seconds, [60, 75], 'the first test')
   t.strictSame([capacity.slotsEach, capacity.reserve, capacity.isSpread], [8, 4, false])
+  t.ok(capacity.isProbing)
+  t.equal(pass(capacity, TICK, [CALM], { ...more, probeSeconds: 0.1 }).slotsEach, 4, 'a probe that waits ends the test')
+})
+
+t.test('H11 a level is not tested while the reserve keeps all instances', async t => {
+  const capacity = recall({ level: 4, reserve: 4 })
+  const slots = new Set()
+  repeat(200, () => slots.add(pass(capacity, TICK).slotsEach))
+  t.strictSame([...slots], [4])
 })
 
 t.test('H10 a worker server with long polls stays well after a pause', async t => {

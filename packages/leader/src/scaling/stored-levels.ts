@@ -1,5 +1,5 @@
 import type { RecordWriter, ServiceId } from '@waiter/base'
-import { isAsGood } from '@waiter/scaling'
+import { isAsGood, nextWriteAt, WRITE_PAUSE_SECONDS } from '@waiter/scaling'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { parseHandover, TROUBLE_MS_MAX, toStored } from '../services/stored-handover.ts'
@@ -7,8 +7,7 @@ import type { LeaderState } from '../state/leader-state.ts'
 import { hasLearner } from './observe-capacity.ts'
 
 const PREFIX = STORE_PREFIXES.learnedLevels
-/** The pause after a write of one service's level. Each write goes through Raft. */
-const WRITE_PAUSE_MS = 5_000
+const MS_PER_SECOND = 1_000
 /** A record is written again if one of its times has fallen so far behind. */
 const RENEW_MS = TROUBLE_MS_MAX / 2
 const READ_RETRY_MS = 500
@@ -26,6 +25,8 @@ export class StoredLevels {
   readonly #unclaimed = new Map<ServiceId, string>()
   /** The services whose write or pause is under way, and for each whether another write must follow. */
   readonly #busy = new Map<ServiceId, boolean>()
+  /** The time in seconds from which each service may be written again. */
+  readonly #dueAt = new WeakMap<ManagedService, number>()
 
   constructor(state: LeaderState) {
     this.#state = state
@@ -86,7 +87,8 @@ export class StoredLevels {
     const isBusy = this.#busy.has(serviceId)
     this.#busy.set(serviceId, isBusy)
     if (isBusy) return
-    const level = this.#state.services.get(serviceId)?.storedLevel
+    const service = this.#state.services.get(serviceId)
+    const level = service?.storedLevel
     const endPause = (): void => {
       const isDue = this.#busy.get(serviceId)
       this.#busy.delete(serviceId)
@@ -96,7 +98,16 @@ export class StoredLevels {
       .put(serviceId, level && JSON.stringify(level))
       // The writer outlasts an outage by itself. If it gives up, it logs why.
       .catch(() => this.#busy.set(serviceId, true))
-      .then(() => this.#state.later(WRITE_PAUSE_MS, endPause))
+      .then(() => this.#state.later(MS_PER_SECOND * this.#takePause(service), endPause))
+  }
+
+  /** Counts a write, and returns the seconds until the next one. */
+  #takePause(service: ManagedService | undefined): number {
+    if (service === undefined) return WRITE_PAUSE_SECONDS
+    const now = this.#state.clock.nowMs() / MS_PER_SECOND
+    const dueAt = nextWriteAt(this.#dueAt.get(service) ?? Number.NEGATIVE_INFINITY, now)
+    this.#dueAt.set(service, dueAt)
+    return Math.max(0, dueAt - now)
   }
 }
 

@@ -59,8 +59,16 @@ function isTrouble(value: unknown): value is Trouble {
 }
 
 function isUsualRoute(value: unknown): value is UsualRoute {
-  const { key, base = 0, variance, inFlight, throughput, leavesOutInstants } = (value ?? {}) as Unknown<UsualRoute>
-  const hasFigures = [key, variance, inFlight, throughput].every(figure => isAtLeast(figure, 0))
+  const {
+    key,
+    base = 0,
+    variance,
+    inFlight,
+    throughput,
+    leavesOutInstants,
+    lostSeconds,
+  } = (value ?? {}) as Unknown<UsualRoute>
+  const hasFigures = [key, variance, inFlight, throughput, lostSeconds].every(figure => isAtLeast(figure, 0))
   return hasFigures && Number.isFinite(base) && typeof leavesOutInstants === 'boolean'
 }
 

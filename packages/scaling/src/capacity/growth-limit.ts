@@ -126,7 +126,7 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   const { isCold, isOpening } = limiter
   const hasFailed = trials.finding?.hasHelped === false
   const hasSuspects = limiter.routes.some(route => route.isSuspect)
-  if (isCold && !hasSuspects && isFittingLevel(seen)) return undefined
+  if (isCold && !hasSuspects && isFittingLevel(seen)) return limitSmallBacklog(seen)
   const isHolding = limiter.isHolding || hasSuspects || (waiting > 0 && (isCold || !isOpening))
   // The policy remembers the backlog of a cold start for a while after it has gone.
   if (!isHolding && !(isCold && requested === 1) && !hasFailed && trials.wanted === undefined) return undefined
@@ -140,6 +140,17 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed / margin))
   if (trials.trial !== undefined) return { atMost, cause: 'step' }
   return { atMost, cause: limiter.stall ? 'stall' : hasFailed ? 'no-gain' : isOpening ? 'more-slots' : 'step' }
+}
+
+/** The first instance would have worked off a small backlog at once, if the limit of its cold start had let it. */
+function limitSmallBacklog({
+  requested,
+  outstanding,
+  waiting,
+  concurrencyLevel,
+}: Observation): GrowthLimit | undefined {
+  const isSmall = outstanding - waiting < concurrencyLevel && outstanding <= STEP_FACTORS.least * concurrencyLevel
+  return requested === 1 && isSmall ? { atMost: 1, cause: 'more-slots' } : undefined
 }
 
 /** Returns the requests of the limited routes that need slots. Without evidence, those are what the arrivals bring. */

@@ -3,10 +3,12 @@
  * would take the queue for the usual latency. A handover holds no names of routes, so a leader may store it.
  */
 import type { LearnedLevel } from './level.ts'
-import { SLOW } from './tuning.ts'
+import { FEW, IMPATIENT_SECONDS, SLOW } from './tuning.ts'
 
 /** Keys have so few bits that they say next to nothing about a name. */
 const KEYS = 65_521
+/** In the long run, a service's handover is written at most this often. Each write goes through Raft. */
+export const WRITE_PAUSE_SECONDS = 5
 
 /** These figures were usual for a route before its trouble. `RouteHistory` explains them. */
 export interface UsualRoute {
@@ -17,9 +19,11 @@ export interface UsualRoute {
   readonly inFlight: number
   readonly throughput: number
   readonly leavesOutInstants: boolean
+  /** The clients that the route has lost in a recent stall, as `Losses` counts them. This counts also without a base. */
+  readonly lostSeconds: number
 }
 
-/** A limit that is at work. */
+/** A limit that is at work, or has just ended. */
 export interface Trouble {
   readonly limit: number
   readonly isStalled: boolean
@@ -52,6 +56,18 @@ export function isAsGood(stored: Handover | undefined, present: Handover | undef
     before.isStalled === now.isStalled &&
     before.hasQueued === now.hasQueued &&
     Math.max(before.limit, now.limit) <= SLOW * Math.min(before.limit, now.limit) &&
-    now.routes.every(({ key }) => before.routes.some(route => route.key === key))
+    now.routes.every(({ key, lostSeconds }) =>
+      before.routes.some(route => route.key === key && route.lostSeconds + IMPATIENT_SECONDS > lostSeconds),
+    )
   )
+}
+
+/**
+ * Returns the time from which a handover may be written again, after a write at `now`. A trouble changes several times in
+ * its first seconds, so a few writes may follow each other at once.
+ *
+ * @param dueAt what this function has returned for the last write
+ */
+export function nextWriteAt(dueAt: number, now: number): number {
+  return Math.max(dueAt, now - (FEW - 1) * WRITE_PAUSE_SECONDS) + WRITE_PAUSE_SECONDS
 }

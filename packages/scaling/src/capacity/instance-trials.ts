@@ -40,7 +40,7 @@ export class InstanceTrials {
     this.#left.add(totalOf(routes, 'left'), seen.seconds, 1)
     if (steering === undefined) this.#abandon(seen.healthy)
     // A stall voids the last trial's verdict.
-    if (stall !== undefined && stall.seconds > 2 * MOMENT_SECONDS) [this.finding, this.#pauses.dueAt] = [undefined, 0]
+    if (stall !== undefined) [this.finding, this.#pauses.dueAt] = [undefined, 0]
     const verdict = this.trial?.observe(seen, limiter)
     if (verdict !== undefined) this.#apply(this.trial!, verdict, seen, now)
     if (verdict !== undefined || this.trial !== undefined || !steering?.isConfirmed) return

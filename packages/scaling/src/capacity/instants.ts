@@ -5,7 +5,7 @@
 import { clamp } from '../policies/decision.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, HARMLESS_SECONDS, MOMENT_SECONDS, NONE, SLOW } from './tuning.ts'
+import { FEW, HARMLESS_SECONDS, MEMORY_SECONDS, MOMENT_SECONDS, NONE, SLOW } from './tuning.ts'
 
 /** The shares are those of about this many answers. */
 const REMEMBERED_ANSWERS = 100
@@ -23,6 +23,15 @@ interface Answers {
   logSeconds: number
 }
 
+interface RouteState {
+  /** The logarithm of the base latency. */
+  readonly base: number
+  /** True while a limit drains a queue, which gives instant answers among slow ones on any quick route. */
+  readonly isSteered: boolean
+  /** True if answers are late or missing. Otherwise, answers below the base may mean that the base is too high. */
+  readonly isStruggling: boolean
+}
+
 export class Instants {
   areLeftOut = false
   /** The answers that the last observation has left out, and their recent rate. */
@@ -34,6 +43,8 @@ export class Instants {
   #since = { seconds: NONE, count: 0, logSeconds: 0 }
   /** The recent requests, and the instant answers among them. Unlike other answers, these do not become fewer in a queue. */
   #sent = { count: 0, instants: 0 }
+  /** A decision that was handed over holds for a while, because the instant answers of a backlog come first. */
+  #keptSeconds = 0
 
   /** The recent answers that the route's figures cover. */
   get kept(): Readonly<Answers> {
@@ -41,24 +52,24 @@ export class Instants {
   }
 
   get otherShare(): number {
-    return this.#other.count / (this.#other.count + this.#instant.count)
+    const ofAnswers = this.#other.count / (this.#other.count + this.#instant.count)
+    // A flood gives few answers to the other requests. So each request that has got no instant answer counts as one of them.
+    return Math.max(ofAnswers, (this.#since.seconds === 0 && 1 - this.#sent.instants / this.#sent.count) || 0)
   }
 
   /** Goes on as an earlier learner has decided. What was counted so far is from the middle of a trouble. */
   recall(areLeftOut: boolean): void {
     this.areLeftOut = areLeftOut
+    this.#keptSeconds = MEMORY_SECONDS
     for (const sum of [this.#instant, this.#other]) add(sum, 0, 0, 0)
   }
 
-  /**
-   * Returns the work that counts.
-   *
-   * @param base the logarithm of the route's base latency
-   */
-  observe(reported: RouteWork, seconds: number, base: number): RouteWork {
-    const work = this.areLeftOut ? includeDelayed(reported, base) : reported
+  /** Returns the work that counts. */
+  observe(reported: RouteWork, seconds: number, route: RouteState): RouteWork {
+    const work = this.areLeftOut ? includeDelayed(reported, route) : reported
     this.#count(work, seconds)
-    this.areLeftOut = this.areLeftOut ? !this.#haveOthersGone() : this.#doOthersWork()
+    this.#keptSeconds -= seconds
+    this.areLeftOut = this.areLeftOut ? !this.#haveOthersGone() : !route.isSteered && this.#doOthersWork()
     this.leftOut = this.areLeftOut ? work.instants : 0
     this.leftOutRate.add(this.leftOut, seconds, 1)
     if (!this.areLeftOut) return reported
@@ -94,19 +105,31 @@ export class Instants {
   }
 
   #haveOthersGone(): boolean {
-    return this.#instant.count >= FEW / 2 && this.#sent.instants >= (1 - OTHER_SHARE.ends) * this.#sent.count
+    const { count, instants } = this.#sent
+    return this.#keptSeconds <= 0 && this.#instant.count >= FEW / 2 && instants >= (1 - OTHER_SHARE.ends) * count
   }
 }
 
 /** Counts answers as instant if they are far quicker than the base latency of the others. They would pull it down. */
-function includeDelayed(work: RouteWork, base: number): RouteWork {
+function includeDelayed(work: RouteWork, { base, isStruggling }: RouteState): RouteWork {
   const { answers, logSeconds, instants, instantLogSeconds, quickestOtherSeconds } = work
   const baseSeconds = Math.exp(base)
   const border = clamp(Math.min(DELAYED_SECONDS, baseSeconds / SLOW), HARMLESS_SECONDS, baseSeconds / FEW)
   if (quickestOtherSeconds + LATENCY_OFFSET_SECONDS >= border) return work
-  const mean = secondsOf({ count: answers - instants, logSeconds: logSeconds - instantLogSeconds })
+  const others = { count: answers - instants, logSeconds: logSeconds - instantLogSeconds }
+  const mean = secondsOf(others)
   if (mean < border) return { ...work, instants: answers, instantLogSeconds: logSeconds, quickestOtherSeconds: NONE }
-  return { ...work, quickestOtherSeconds: mean - LATENCY_OFFSET_SECONDS }
+  // So many answers as quick as the quickest one would bring the mean this far below the base.
+  const quickest = Math.log(quickestOtherSeconds + LATENCY_OFFSET_SECONDS)
+  const share = isStruggling && baseSeconds > HARMLESS_SECONDS ? (base - Math.log(mean)) / (base - quickest) : 0
+  const delayed = clamp(0, others.count - 1, Math.round(share * others.count))
+  add(others, 1, -delayed, -delayed * quickest)
+  return {
+    ...work,
+    instants: instants + delayed,
+    instantLogSeconds: instantLogSeconds + delayed * quickest,
+    quickestOtherSeconds: secondsOf(others) - LATENCY_OFFSET_SECONDS,
+  }
 }
 
 function add(sum: Answers, kept: number, count: number, logSeconds: number): void {

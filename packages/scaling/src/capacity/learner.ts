@@ -65,6 +65,8 @@ export class Learner {
   /** A trouble whose routes have not appeared yet, and the time since the first observation with it. */
   #inherited: Trouble | undefined
   #inheritedSeconds: number | undefined
+  /** The trouble of the last limit is handed over for a while, because the next wave of it may follow. */
+  #ended: { readonly trouble: Trouble; readonly until: number } | undefined
   #now = 0
   /** True once an observation has had a healthy instance, until one has none. */
   #isWarm = false
@@ -80,9 +82,9 @@ export class Learner {
     return { level: this.level, limiter: this.#limiter, trials: this.#trials }
   }
 
-  /** The handover is undefined while there is no level, no limit at work and no reserve. */
+  /** The handover is undefined while there is no level, no recent limit and no reserve. */
   get handover(): Handover | undefined {
-    const [{ learned }, trouble] = [this.level, this.#limiter?.trouble ?? this.#inherited]
+    const [{ learned }, trouble] = [this.level, this.#limiter?.trouble ?? this.#inherited ?? this.#ended?.trouble]
     const { instances: reserve, ageSeconds: reserveAgeSeconds } = this.#reserve
     if (trouble === undefined && reserve === 0) return learned
     return { ...learned, ...(trouble && { trouble }), ...(reserve > 0 && { reserve, reserveAgeSeconds }) }
@@ -103,6 +105,7 @@ export class Learner {
     this.#waiting = waiting
     this.#inheritedSeconds = this.#inheritedSeconds === undefined ? 0 : this.#inheritedSeconds + seen.seconds
     if (this.#inheritedSeconds > MEMORY_SECONDS) this.#inherited = undefined
+    if (this.#now >= (this.#ended?.until ?? NONE)) this.#ended = undefined
     if (healthy === 0) this.#forgetInstances()
     else this.#learn(this.#isWarm ? seen : { ...seen, seconds: 0 })
     this.#followReserve(seen, [...this.#routes.values()])
@@ -125,10 +128,10 @@ export class Learner {
       growthLimit: this.#growth.limit(seen, this.#learned, [...this.#routes.values()], others),
       reserve: this.#reserve.instances,
       // A level may be too high, so only its test may fill one instance while others are idle.
-      isSpread: (this.#reserve.instances > 0 || level.value < NONE) && level.slots === level.value,
+      isSpread: (this.#reserve.instances > 0 || level.value < NONE) && !level.isBeingTested,
       isLosingClients: limiter?.stall !== undefined || (waiting > 0 && limited.some(route => route.isLosing)),
-      isProbing: limiter?.needsProbe === true && !isFittingLevel(seen),
-      isWatching: waiting > 0 || limiter !== undefined || this.#refusals.check !== undefined,
+      isProbing: (limiter?.needsProbe === true || level.isBeingTested) && !isFittingLevel(seen),
+      isWatching: waiting > 0 || (limiter ?? this.#ended ?? this.#refusals.check) !== undefined,
     }
   }
 
@@ -164,7 +167,9 @@ export class Learner {
     // Steering spreads requests evenly, so that no instance would get the slots of a test.
     const isSteered = this.#limiter?.steering !== undefined
     const isLimited = isSteered || (this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0))
-    level.observe(seen, routes, isLimited || this.#reserve.isFresh, now)
+    // A test cannot save an instance while the reserve keeps all of them.
+    const isInVain = this.#reserve.instances >= seen.healthy && seen.waiting === 0 && !level.isUnsure
+    level.observe(seen, routes, isLimited || this.#reserve.isFresh || isInVain, now)
   }
 
   #followRoutes({ routes, seconds, outstanding, waiting }: Observation): RouteHistory[] {
@@ -177,7 +182,8 @@ export class Learner {
       if (usual !== undefined) history.recall(usual)
       const isLimited =
         limiter !== undefined && (limiter.isCold || !limiter.isOpening) && limiter.routes.includes(history)
-      history.observe(news.get(route) ?? { route, ...IDLE }, seconds, outstanding - waiting, isLimited)
+      const restraint = !isLimited ? 'none' : limiter.steering ? 'steered' : 'limited'
+      history.observe(news.get(route) ?? { route, ...IDLE }, seconds, outstanding - waiting, restraint)
       if (history.idleSeconds > (known.size > REMEMBERED_ROUTES_MAX ? 0 : IDLE_SECONDS_MAX)) known.delete(route)
     }
     return [...known.values()]
@@ -208,22 +214,21 @@ export class Learner {
     const isTroubled =
       stall !== undefined ||
       (limiter?.hasQueued && limiter.isHolding) ||
-      routes.some(
-        route =>
-          (route.isLosing && (route.isSlow || route.isSilent || route.isSwamped)) ||
-          (isLopsided && route.isSlow && route.isSuspect),
-      )
+      routes.some(route => (route.isLosing && route.isStruggling) || (isLopsided && route.isSlow && route.isSuspect))
     if (isTroubled)
       this.#reserve.keep(
         Math.min(healthy, trials?.trial?.plan.from ?? (((hasFailed || stall) && trials?.atMost) || NONE)),
       )
-    const mayGuess = limiter?.mayGuess === true && trials?.trial === undefined && !hasFailed
+    const hasRelapsed = healthy === 1 && !isFittingLevel(seen) && routes.some(route => route.hasRelapsed)
+    const mayGuess = (limiter?.mayGuess === true || hasRelapsed) && trials?.trial === undefined && !hasFailed
     this.#reserve.observe(seen, mayGuess, stall !== undefined)
   }
 
   /** Further instances may be what has ended the queue, although no trial has shown it. */
-  #endLimit({ steering }: Limiter, { wanted, finding }: InstanceTrials, { healthy }: Observation): void {
+  #endLimit({ steering, trouble }: Limiter, { wanted, finding }: InstanceTrials, { healthy }: Observation): void {
     if (wanted !== undefined || (steering?.isProven && finding === undefined)) this.#reserve.keep(healthy)
+    if (trouble !== undefined)
+      this.#ended = { trouble: { ...trouble, isStalled: false, hasQueued: false }, until: this.#now + MEMORY_SECONDS }
     this.#limiter = undefined
     this.#trials = undefined
   }

@@ -1,6 +1,7 @@
 /** Keeps the _level_, which is how many requests one instance works on at once, and tests it from time to time (rule H11). */
 import { Backoff } from './backoff.ts'
 import type { Observation } from './observation.ts'
+import { WAITED_SECONDS } from './probe.ts'
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { sumOf } from './sums.ts'
@@ -51,6 +52,10 @@ export class Level {
     return this.value < NONE && this.value >= this.#accepted
   }
 
+  get isBeingTested(): boolean {
+    return this.slots > this.value
+  }
+
   /** The slots of one instance. A test doubles them. */
   get slots(): number {
     if (this.#test === undefined) return this.value
@@ -86,8 +91,8 @@ export class Level {
     this.learn(level, now, isUnsure)
   }
 
-  /** @param isLimited true while a limit is at work, under which a test would show nothing */
-  observe(seen: Observation, routes: readonly RouteHistory[], isLimited: boolean, now: number): void {
+  /** @param isUntimely true while a test would show nothing, as under a limit, or is not worth its risk */
+  observe(seen: Observation, routes: readonly RouteHistory[], isUntimely: boolean, now: number): void {
     if (this.value === NONE) return
     const { healthy, waiting, outstanding, fullest } = seen
     this.#undoTest(routes, fullest, now)
@@ -97,6 +102,7 @@ export class Level {
     const test = this.#test
     const isRefusing = fullest > this.value && routes.some(({ work }) => work.refusals > 0)
     if (test !== undefined && isRefusing) this.#accepted = Math.min(this.#accepted, fullest)
+    const hasProbeWaited = seen.probeSeconds > WAITED_SECONDS
     const hurts = (route: RouteHistory): boolean =>
       (route.work.refusals > 0 && fullest >= this.value) || (isTroubled(route) && !test?.troubled.includes(route))
     if (
@@ -105,9 +111,9 @@ export class Level {
       this.value >= seen.concurrencyLevel
     )
       this.recall({ level: NONE }, now)
-    // A silence may be a pause of a dependency, so it confirms nothing.
-    else if (isLimited || healthy === 0 || (test !== undefined && routes.some(hurts)))
-      this.#endTest(routes.some(route => route.isSilent) ? 'void' : 'failed', now)
+    // A silence may be a pause of a dependency, and one late probe may be chance, so they confirm nothing.
+    else if (isUntimely || healthy === 0 || (test !== undefined && (hasProbeWaited || routes.some(hurts))))
+      this.#endTest(routes.some(route => route.isSilent) || (hasProbeWaited && this.isUnsure) ? 'void' : 'failed', now)
     else if (isComplete(this.#sample.add(routes, seen.seconds), waiting > 0, this.isUnsure))
       this.#review(routes, isUsed, now)
   }

@@ -29,6 +29,10 @@ import {
 
 /** So many requests of a cold start go first, and show the base latency. More would flood a small `full-database`. */
 const FIRST_LIMIT = 4
+/** Clients that leave lower only a limit above this. The floods of `faults` are larger, and the pauses of `healthy` pile up less. */
+const FLOOD_LIMIT = 200
+/** A stall's limit is this share of the usual work, up to 4. With a limit of 1, one long request of `healthy` would hide its end. */
+const STALL_SHARE = 1 / 6
 
 /** After a slow start, the first clients of `waves` have no patience left for a further round. */
 export function firstLimitAfter(waitedSeconds: number): number {
@@ -87,10 +91,13 @@ export class Limiter {
 
   /** Goes on where an earlier leader or version has stopped. */
   static forTrouble({ limit, isStalled, hasQueued }: Trouble, routes: readonly RouteHistory[]): Limiter {
+    const inFlight = totalOf(routes, 'inFlight')
     // The store may lag behind a cut that routers still obey.
-    const inForce = totalOf(routes, 'waiting') > limit ? Math.max(FIRST_LIMIT, totalOf(routes, 'inFlight')) : NONE
+    const inForce = totalOf(routes, 'waiting') > limit ? Math.max(FIRST_LIMIT, inFlight) : NONE
+    // A limit without evidence may have ended a while ago.
+    const least = isStalled || hasQueued || inFlight <= limit ? 0 : inFlight + FEW
     const limiter = new Limiter(
-      Math.min(limit, inForce),
+      Math.min(Math.max(limit, least), inForce),
       isStalled ? new Stall(routes) : new Opening(hasQueued ? 'queue' : 'suspicion'),
       routes,
     )
@@ -132,23 +139,26 @@ export class Limiter {
 
   /** True if the routes may get instances without a trial. Neither a short pause nor the opening after it may split sessions. */
   get mayGuess(): boolean {
-    const isBlocked = this.#probe.hasWaited && (this.stall?.seconds ?? 0) > 2 * MOMENT_SECONDS
+    const { stall } = this
+    // Some clients leave even a route that is well.
+    const hurt = this.routes.filter(route => (stall ? route.losses.hasJustLost : route.isStruggling))
+    const losingSeconds = Math.max(0, ...hurt.map(({ losses }) => losses.losingSeconds))
+    const blockedSeconds = Math.max(stall?.seconds ?? 0, this.isHolding ? Math.min(this.ageSeconds, losingSeconds) : 0)
+    if (this.#probe.hasWaited && blockedSeconds > 2 * MOMENT_SECONDS) return true
     // The stalls that follow the short pauses of `healthy` last up to 15 s.
-    const dueSeconds = this.stall === undefined ? MEMORY_SECONDS : PATIENCE_SECONDS_MAX
-    const isLong = this.routes.some(({ losses }) => Math.max(losses.lostSeconds, losses.heldSeconds) > dueSeconds)
-    return isBlocked || (isLong && !this.isOpening)
+    const dueSeconds = stall === undefined ? MEMORY_SECONDS : PATIENCE_SECONDS_MAX
+    return !this.isOpening && (losingSeconds > dueSeconds || hurt.some(({ losses }) => losses.heldSeconds > dueSeconds))
   }
 
   get isCold(): boolean {
     return this.#phase instanceof Opening && this.#phase.isCold
   }
 
-  /** Returns the state from which a later learner goes on, or undefined while the limit is only a precaution. */
+  /** Returns the state from which a later learner goes on, or undefined in a calm cold start. */
   get trouble(): Trouble | undefined {
-    const { routes, steering, stall, isHolding, limit } = this
+    const { routes, steering, stall, isCold, limit } = this
     const hasQueued = this.hasQueued || steering?.isExperiment === false
-    const isAtWork = isHolding && (hasQueued || steering !== undefined)
-    if (stall === undefined && !isAtWork && !routes.some(route => route.isSuspect)) return undefined
+    if (isCold && totalOf(routes, 'waiting') <= MANY && !routes.some(route => route.isSuspect)) return undefined
     // A stall that lets quick requests pass is found again. A new one would not know their share.
     return {
       limit,
@@ -172,11 +182,13 @@ export class Limiter {
     this.#makeRoom(seen)
     const report = new Sample().add(this.routes, seconds)
     const inFlight = totalOf(this.routes, 'inFlight')
+    // A request whose client has left frees its slot, but the instance goes on with it.
+    if (this.isOpening && this.#isSwamped && this.routes.some(route => route.isLosing))
+      this.limit = Math.max(Math.min(this.limit, FLOOD_LIMIT), this.limit - report.dropped)
     this.#followQueue(report, inFlight, all.length > 0)
     if (this.stall !== undefined) this.#followStall(this.stall, report)
     else if (this.#isBlocked || (report.dropped > 0 && this.#isStalling(inFlight))) this.#beginStall()
     else if (report.answers === 0 || (this.isOpening && this.#isSwamped)) this.#watchSilence(inFlight, healthy)
-    if (this.isCold && !this.#probe.hasWaited) this.#watchColdRoutes()
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     this.#isFresh ||= this.isOpening || hasDrained
     if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
@@ -278,7 +290,7 @@ export class Limiter {
   #followStall(stall: Stall, report: Sample): void {
     const [{ routes }, streams] = [this, totalOf(this.routes, 'streams')]
     const verdict = stall.observe(routes, report, this.limit)
-    this.limit = Math.max(1, Math.round(stall.limit)) + streams
+    this.limit = Math.round(Math.max(1, Math.min(FEW, STALL_SHARE * usualWorkOf(routes)), stall.limit)) + streams
     if (verdict === undefined) return
     if (verdict === 'queue') {
       // The first answers of these routes have waited through the stall. A base of one second is safe in any case.
@@ -308,7 +320,7 @@ export class Limiter {
     if (healthy === 1 && this.#probe.seconds > SILENCE_SECONDS / 2) return
     const [{ routes, limit, isCold }, phase] = [this, this.#phase]
     if (!this.isHolding || inFlight > HEADROOM * limit) return
-    const baseSeconds = longestBaseOf(routes)
+    const baseSeconds = longestBaseOf(routes.filter(({ work }) => work.inFlight > 0))
     const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
     // Even a queue would have given an answer by then.
@@ -324,15 +336,6 @@ export class Limiter {
     if (phase instanceof Opening) phase.restart()
     const [now, factor] = [Math.max(limit, inFlight), isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW]
     this.#change(Math.min(factor * now, now + FEW + MOMENT_SECONDS * usual))
-  }
-
-  /** The long requests of one route may take all of a cold start's limit, while another route has answered once. */
-  #watchColdRoutes(): void {
-    const [{ routes }, phase] = [this, this.#phase]
-    if (!this.isHolding || routes.length < 2 || this.#changedSeconds <= 2 * SILENCE_SECONDS) return
-    if (!(phase instanceof Opening) || routes.some(route => route.isSlow || route.isLosing)) return
-    phase.restart()
-    this.#adjust(OPENING_FACTORS.quick * this.limit)
   }
 
   /** An experiment whose dip gives no sample must end too. Only a deep queue still answers requests from before the dip. */
@@ -419,7 +422,11 @@ export class Limiter {
     const isBaseSafe = cause.isLasting || !routes.some(route => route.isLosing)
     const floor = isBaseSafe ? work : Math.min(work, Math.max(1, cause.count / cause.seconds))
     const steering = new Steering({ cause, floor, isOverload, isBaseKnown })
-    if (this.#probe.hasWaited) steering.confirm()
+    // Instant answers that are merely delayed would look like more load.
+    const isByLoad =
+      isBaseKnown && !this.isCold && isOverrun(routes) && !routes.some(route => route.instants.areLeftOut)
+    // The caller of a `chain` soon limits itself, so no queue would be left for an experiment.
+    if (this.#probe.hasWaited || (isOverload && isByLoad)) steering.confirm()
     if (isOverload) this.#overloadedAt = cause.inFlight
     this.hasQueued ||= isOverload && ((cause.isLosing && cause.isTooSlow) || isOverrun(routes))
     const [inFlight, streams] = [Math.max(totalOf(routes, 'inFlight'), cause.inFlight), totalOf(routes, 'streams')]
@@ -460,5 +467,5 @@ function isWell(route: RouteHistory, isStalled: boolean): boolean {
 }
 
 function isTroubled(route: RouteHistory): boolean {
-  return route.isSlow || route.isSilent || route.isLosing || route.isSwamped
+  return route.isStruggling || route.isLosing
 }

@@ -2,7 +2,7 @@
 import { clamp } from '../policies/decision.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
-import { FEW, MANY, MEMORY_SECONDS, NONE, PATIENCE_SECONDS_MAX, SLOW } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PATIENCE_SECONDS_MAX, SLOW } from './tuning.ts'
 
 /**
  * A route that was slow without a queue may lose clients for up to this long before it is tested again, as `slow-calls`
@@ -19,6 +19,8 @@ export class Losses {
   answeredSeconds = 0
   /** For how long the stalls of the present trouble have limited the route. */
   heldSeconds = 0
+  /** The clients that have lately left, divided by the arrivals in a second. */
+  lostSeconds = 0
   /** The clients that have lately left, less a share of the answers. */
   #lost = 0
   #unstalledSeconds: number = NONE
@@ -32,7 +34,6 @@ export class Losses {
   /** The clients that leave at an instance or in a router. */
   readonly #gone = new Rate()
   readonly #arrivals = new Rate()
-  #lostSeconds = 0
 
   /** The clients that leave in a second. */
   get perSecond(): number {
@@ -44,9 +45,22 @@ export class Losses {
     return this.#unstalledSeconds < 2 * PATIENCE_SECONDS_MAX
   }
 
-  /** The clients that have lately left, as the time in which so many arrive. It is 0 unless many go on leaving. */
-  get lostSeconds(): number {
-    return 2 * FEW * this.#gone.perSecond > this.#arrivals.perSecond ? this.#lostSeconds : 0
+  /** True if a client has lately left an instance. Under a limit of 1, the next one may leave only 10 s later. */
+  get hasJustLost(): boolean {
+    return this.#calmSeconds < MEMORY_SECONDS + MOMENT_SECONDS
+  }
+
+  /**
+   * This is `lostSeconds` for a minute after a stall, and otherwise 0, because some clients leave even a route that is
+   * well. It stops growing where no rule needs more, so that a handover need not be written again.
+   */
+  get lostInStallSeconds(): number {
+    return this.#unstalledSeconds < LOST_MEMORY_SECONDS ? Math.min(PATIENCE_SECONDS_MAX, this.lostSeconds) : 0
+  }
+
+  /** This is `lostSeconds` while many clients go on leaving, and otherwise 0. */
+  get losingSeconds(): number {
+    return 2 * FEW * this.#gone.perSecond > this.#arrivals.perSecond ? this.lostSeconds : 0
   }
 
   /** True if the clients that leave are too many for a long tail. */
@@ -81,10 +95,10 @@ export class Losses {
     this.#drops.add(dropped, seconds, FEW - 1)
     this.#gone.add(dropped + work.left, seconds, 1)
     this.#arrivals.add(work.arrivals, seconds, MEMORY_SECONDS)
-    this.#lostSeconds *= Math.exp(-seconds / LOST_MEMORY_SECONDS)
+    this.lostSeconds *= Math.exp(-seconds / LOST_MEMORY_SECONDS)
     // The clients of one wave leave together, as those of `waves` do after a slow start. That is one event.
     const most = Math.max(1 / 2, SLOW * seconds)
-    this.#lostSeconds += Math.min(most, (dropped + work.left) / Math.max(1, this.#arrivals.perSecond))
+    this.lostSeconds += Math.min(most, (dropped + work.left) / Math.max(1, this.#arrivals.perSecond))
     this.#excusedSeconds -= seconds
     this.#givenUpSeconds -= seconds
     const lost = this.#lost * Math.exp((-2 * seconds) / MEMORY_SECONDS) + dropped - answers / (2 * MANY)
@@ -92,6 +106,13 @@ export class Losses {
     this.#unstalledSeconds = this.isStalled ? 0 : this.#unstalledSeconds + seconds
     this.#calmSeconds = dropped > 0 ? 0 : this.#calmSeconds + seconds
     if (this.#calmSeconds > PATIENCE_SECONDS_MAX) this.heldSeconds = 0
+  }
+
+  /** Goes on with the losses of a stall that an earlier learner has seen. */
+  recall(lostSeconds: number): void {
+    if (lostSeconds === 0) return
+    this.lostSeconds = Math.max(this.lostSeconds, lostSeconds)
+    this.#unstalledSeconds = Math.min(this.#unstalledSeconds, 2 * PATIENCE_SECONDS_MAX)
   }
 
   /** Ends a suspicion, because the clients do not leave a queue. */

@@ -35,7 +35,10 @@ export interface RouteWork {
   readonly instants: number
   readonly instantLogSeconds: number
   readonly quickestOtherSeconds: number
-  /** The clients that left after an instance had had their request for 0.5 to 15 s, and before any byte of the body. */
+  /**
+   * The clients that left after an instance had had their request for 0.5 to 15 s, and before any byte of the body. Those
+   * that had outlasted most other clients in the router's queue do not count.
+   */
   readonly dropped: number
   /** The other clients that left before any byte of the body, mostly while they waited in the router. */
   readonly left: number

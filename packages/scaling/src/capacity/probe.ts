@@ -8,7 +8,7 @@ import { isFittingLevel, MOMENT_SECONDS, NONE } from './tuning.ts'
 /** The next probe follows this long after the last one has ended. `workers` then gets about one for each round. */
 export const PROBE_PAUSE_SECONDS = 0.25
 /** A probe has waited if the next decision still finds it open. A longer time would delay the first trial of `workers`. */
-const WAITED_SECONDS = 0.09
+export const WAITED_SECONDS = 0.09
 
 export class Probe {
   /** For how long the open probe has waited. */

@@ -12,7 +12,7 @@ const CHECK_SECONDS = 1
 /** A quiet service of `faults` has few refusals, so they are remembered long. Those of a past flood must soon fade. */
 const MEMORY = { requests: 100, secondsMin: 30, secondsMax: 120, refusals: 50 }
 /** Rare refusals must come in more than so many separate seconds. Those of a `limited-user` may all fall into one burst. */
-const BURSTS_MIN = 2.3
+const BURSTS_MIN = 1.4
 
 interface Check {
   readonly beganAt: number

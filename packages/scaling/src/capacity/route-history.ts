@@ -27,6 +27,11 @@ const CROWD = 6
 const UNEVEN_FACTOR = 10
 /** A larger variance than this takes several kinds of requests, such as `slow-calls` among pages. */
 const MIXTURE_VARIANCE = 1.8
+/** The queue of a `pool` that is nearly enough has grown this long some seconds before its clients leave again. */
+const RELAPSE_SECONDS = 1.5
+
+/** What the limit of a route does. In a cold start, a stall and steering, it finds the base latency itself. */
+export type Restraint = 'none' | 'limited' | 'steered'
 
 export class RouteHistory {
   work: RouteWork
@@ -59,6 +64,8 @@ export class RouteHistory {
   #tolerated = 0
   #silentSeconds = 0
   #evenSeconds = NONE
+  /** The least recent latency since the route's last stall. */
+  #leastSeconds = NONE
 
   constructor(work: RouteWork) {
     this.work = work
@@ -91,7 +98,8 @@ export class RouteHistory {
   get usual(): UsualRoute {
     const { variance, usualInFlight: inFlight, usualThroughput: throughput } = this
     const [key, base] = [keyOf(this.work.route), this.hasFirmBase ? this.base : undefined]
-    return { key, base, variance, inFlight, throughput, leavesOutInstants: this.instants.areLeftOut }
+    const [leavesOutInstants, lostSeconds] = [this.instants.areLeftOut, this.losses.lostInStallSeconds]
+    return { key, base, variance, inFlight, throughput, leavesOutInstants, lostSeconds }
   }
 
   /** True if requests usually stay far longer than the answers take, as streams do, or long requests among quick ones. */
@@ -118,8 +126,26 @@ export class RouteHistory {
     return (isBehind || this.losses.wasStalled) && isCrowd(inFlight - streams - explained, this.usualInFlight)
   }
 
+  /** True if the route's answers are late or missing. */
+  get isStruggling(): boolean {
+    return this.isSlow || this.isSilent || this.isSwamped
+  }
+
   get isLosing(): boolean {
     return this.losses.isLosing
+  }
+
+  /**
+   * True if the route has recovered from a stall, and is slow again while it answers as usual. An instance that is
+   * nearly enough does that. This is for routes with so few requests that clients would leave before an experiment ends.
+   */
+  get hasRelapsed(): boolean {
+    const [{ inFlight, streams }, { recentSeconds, usualThroughput }] = [this.work, this]
+    const isSlowAgain = recentSeconds > Math.max(RELAPSE_SECONDS, SLOW * this.#leastSeconds)
+    if (this.losses.lostInStallSeconds <= IMPATIENT_SECONDS || !isSlowAgain || recentSeconds >= PATIENCE_SECONDS_MAX)
+      return false
+    const isFilled = inFlight - streams > RELAPSE_SECONDS * usualThroughput
+    return isFilled && inFlight <= MANY && SLOW * this.answers.perSecond > usualThroughput
   }
 
   /** True if the route's requests may be queueing. A request that is merely long is no reason to think so. */
@@ -132,9 +158,8 @@ export class RouteHistory {
     return isLosing && !isExcused && !this.isUneven && this.recentSeconds > 1 && inFlight > CROWD
   }
 
-  /** @param isLimited true while a limit finds the base latency, which this class then leaves alone */
-  observe(reported: RouteWork, seconds: number, allInFlight: number, isLimited: boolean): void {
-    const work = this.#chooseWork(this.#excuseDrops(reported), seconds)
+  observe(reported: RouteWork, seconds: number, allInFlight: number, restraint: Restraint): void {
+    const work = this.#chooseWork(this.#excuseDrops(reported), seconds, restraint === 'steered')
     const { arrivals, answers, inFlight, waiting } = work
     const overSeconds = clamp(
       SILENCE_SECONDS / 3,
@@ -149,8 +174,12 @@ export class RouteHistory {
     this.idleSeconds = reported.arrivals + inFlight + waiting > 0 ? 0 : this.idleSeconds + seconds
     this.#silentSeconds = answers > 0 || inFlight === work.streams ? 0 : this.#silentSeconds + seconds
     this.#evenSeconds += seconds
-    if (answers > 0) this.#readAnswers(allInFlight, isLimited)
-    if (!this.isSlow && !this.isSilent && !this.isSwamped && seconds > 0) this.#followUsual(seconds)
+    if (answers > 0) this.#readAnswers(allInFlight, restraint !== 'none')
+    if (this.losses.isStalled) this.#leastSeconds = NONE
+    // The recent latency still includes answers from before the stall.
+    else if (answers > 0)
+      this.#leastSeconds = Math.min(this.#leastSeconds, Math.max(this.recentSeconds, Math.exp(this.#last.mean)))
+    if (!this.isStruggling && seconds > 0) this.#followUsual(seconds)
   }
 
   /** Multiplies the base latency. */
@@ -174,7 +203,8 @@ export class RouteHistory {
   }
 
   /** Goes on from what an earlier learner knew about a troubled route. It counts as slow until answers show otherwise. */
-  recall({ base, variance, inFlight, throughput, leavesOutInstants }: UsualRoute): void {
+  recall({ base, variance, inFlight, throughput, leavesOutInstants, lostSeconds }: UsualRoute): void {
+    this.losses.recall(lostSeconds)
     if (base === undefined) return
     this.#restart(base, Math.max(MANY, throughput * MEMORY_SECONDS))
     this.instants.recall(leavesOutInstants)
@@ -204,10 +234,14 @@ export class RouteHistory {
   }
 
   /** Returns the work that counts. If instant answers begin or cease to count, the base latency is another one. */
-  #chooseWork(reported: RouteWork, seconds: number): RouteWork {
+  #chooseWork(reported: RouteWork, seconds: number, isSteered: boolean): RouteWork {
     const { instants } = this
     const wereLeftOut = instants.areLeftOut
-    const work = instants.observe(reported, seconds, this.base ?? 0)
+    const work = instants.observe(reported, seconds, {
+      base: this.base ?? 0,
+      isSteered,
+      isStruggling: this.isStruggling,
+    })
     if (instants.areLeftOut === wereLeftOut) return work
     const { count, logSeconds } = instants.kept
     this.#restart(logSeconds / count, count)

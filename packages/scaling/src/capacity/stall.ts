@@ -5,7 +5,7 @@
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { sumOf, totalOf } from './sums.ts'
-import { FEW, HEADROOM, IMPATIENT_SECONDS, NONE, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
+import { FEW, HEADROOM, IMPATIENT_SECONDS, MANY, NONE, PATIENCE_SECONDS_MAX, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The share of quick requests is that of about so many requests. At first, the stuck ones of `mixed-threads` block all. */
 const COUNTED_REQUESTS = 60
@@ -22,6 +22,8 @@ export class Stall {
   /** The routes that had no firm base latency at the beginning. */
   readonly unknown: readonly RouteHistory[]
   #answeredSeconds = 0
+  /** When the load had fallen to under half of that which began the stall. */
+  #ebbedAt: number = NONE
   /** The requests that were stuck at the beginning. */
   readonly stuck: number
   /** True if the stuck requests are of a kind that the route usually answers. Others may just be slower than their clients bear. */
@@ -45,12 +47,14 @@ export class Stall {
   /**
    * Quick requests may share a route with the stuck ones. At first, the limit holds back no more of them than are stuck
    * anyway. That may never end the stall. So if the route usually answers the stuck kind, the limit keeps halving. It
-   * halves more slowly if the share of quick requests is higher.
+   * halves more slowly if the share of quick requests is higher. If the stall outlasts the load that began it, abandoned
+   * work is the likely cause, and the limit halves each second.
    */
   get limit(): number {
     const { sends, quick } = this.#counts
     const halvingSeconds = this.#wereAnswered ? Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1 : NONE
-    return (this.stuck * Math.max(0, Math.min(1, 2 - sends / quick))) / 2 ** (this.seconds / halvingSeconds)
+    const halvings = this.seconds / halvingSeconds + Math.max(0, this.seconds - this.#ebbedAt)
+    return (this.stuck * Math.max(0, Math.min(1, 2 - sends / quick))) / 2 ** halvings
   }
 
   /** @param limit the limit that is in force */
@@ -65,7 +69,8 @@ export class Stall {
     const { answers, seconds, throughput } = this.sample
     const isUseful = seconds > SILENCE_SECONDS / 2 && FEW * this.#answeredSeconds > this.sample.inFlight * seconds
     const isAnswering = report.answers > 0 && answers > 1 && isUseful
-    if (isAnswering && !isDraining) return 'over'
+    const isNearlyDone = inFlight < throughput && FEW * this.sample.dropped < answers
+    if (isAnswering && (!isDraining || isNearlyDone)) return 'over'
     if (isAnswering && seconds > 1 && inFlight > IMPATIENT_SECONDS * throughput) return 'queue'
     const { sends, quick } = this.#counts
     const isCostly = this.limit > 0 || (!this.#wereAnswered && 2 * FEW * quick > sends)
@@ -74,7 +79,9 @@ export class Stall {
 
   #count(routes: readonly RouteHistory[], { seconds, answers, dropped }: Sample, isDraining: boolean): void {
     const sends = totalOf(routes, 'sends')
+    const outstanding = totalOf(routes, 'inFlight') - totalOf(routes, 'streams') + totalOf(routes, 'waiting')
     this.seconds += seconds
+    if (dropped > 0 && this.stuck > MANY + SLOW * outstanding) this.#ebbedAt = Math.min(this.#ebbedAt, this.seconds)
     for (const { losses } of routes) losses.heldSeconds += seconds
     if (dropped > 0) this.#lastDrop = { at: this.seconds, sends: 0 }
     this.#lastDrop.sends += sends

@@ -1,4 +1,5 @@
 /** The requests that wait in the simulated router, and the order in which they get a slot. */
+import { sumOf } from '../../capacity/sums.ts'
 import type { RouteCounter } from '../route-counter.ts'
 import type { Route } from './scenario.ts'
 import type { Visit } from './visit.ts'
@@ -15,6 +16,8 @@ export interface Ticket {
   crowd: number
   /** True once a stream has sent its first event. */
   hasBody: boolean
+  /** True if it has got its slot as a patient request. */
+  isPatient: boolean
 }
 
 /** The requests of one route of the scenario, in their order. Requests that have stopped waiting are skipped. */
@@ -23,6 +26,9 @@ export class Flow {
   /** The counts of all routes with this path. */
   readonly counter: RouteCounter
   inFlight = 0
+  /** The patient requests in flight, and all requests that have got a slot. */
+  patient = 0
+  turns = 0
   readonly #tickets: Ticket[] = []
   #head = 0
 
@@ -50,11 +56,13 @@ export interface Order {
   readonly isNewestFirst: boolean
   /** The paths with requests from before this time count as one, because those have waited for the first instance. */
   readonly coldUntil: number
+  /** The requests from before this time are patient. They get every second turn of their path, and up to half of its slots. */
+  readonly patientUntil: number
 }
 
 export function chooseNext(
   flows: readonly Flow[],
-  { takesTurns, isNewestFirst, coldUntil }: Order,
+  { takesTurns, isNewestFirst, coldUntil, patientUntil }: Order,
 ): Ticket | undefined {
   const isCold = (flow: Flow): boolean => (flow.next(false)?.visit.sentAt ?? Number.POSITIVE_INFINITY) <= coldUntil
   const cold =
@@ -71,5 +79,12 @@ export function chooseNext(
     const next = flow.next(isNewestFirst)
     if (next !== undefined && (best === undefined || (byTurn(next, best) || byAge(next, best)) < 0)) best = next
   }
-  return best
+  return (best && isNewestFirst ? choosePatient(flows, best.flow.counter, patientUntil) : undefined) ?? best
+}
+
+function choosePatient(flows: readonly Flow[], path: RouteCounter, patientUntil: number): Ticket | undefined {
+  const own = flows.filter(({ counter }) => counter === path)
+  if (sumOf(own, flow => flow.turns) % 2 === 1 || 2 * sumOf(own, flow => flow.patient) > path.inFlight) return undefined
+  const oldest = own.flatMap(flow => flow.next(false) ?? []).reduce((a, b) => (b.visit.sentAt < a.visit.sentAt ? b : a))
+  return oldest.visit.sentAt <= patientUntil ? oldest : undefined
 }

@@ -14,6 +14,8 @@ const PRESSURE = { requests: 3, seconds: 60 }
 const PATIENCE = { least: 0.5, most: 15 }
 /** The requests that have waited for the first instance keep their order for this long. */
 const WARMING_SECONDS = 5
+/** While the newest go first, a request is patient after this multiple of the time after which clients leave on average. */
+const PATIENT = { factor: 2, firstSeconds: 5, weight: 0.125 }
 const NONE = Number.POSITIVE_INFINITY
 
 /** What the leader tells the router. */
@@ -62,6 +64,7 @@ export class WorldRouter implements Door {
   #pressedAt: number = -NONE
   /** When requests last waited for the first instance. */
   #coldAt: number = -NONE
+  #leaveSeconds: number | undefined
 
   constructor(machine: Machine<Ticket>, setup: RouterSetup) {
     this.#machine = machine
@@ -82,6 +85,11 @@ export class WorldRouter implements Door {
     return this.#machine.instances.find(instance => fullest > 0 && this.#inUse.get(instance) === fullest)
   }
 
+  get #patientUntil(): number {
+    const seconds = PATIENT.factor * (this.#leaveSeconds ?? PATIENT.firstSeconds)
+    return this.orders.isNewestFirst ? this.now - seconds : -NONE
+  }
+
   arrive(visit: Visit): void {
     const flow = this.#flowOf(visit.route)
     const isCold = !this.#machine.instances.some(({ state }) => state === 'ready')
@@ -92,7 +100,16 @@ export class WorldRouter implements Door {
     )
       this.#pressedAt = this.now
     const counter = this.now < this.#pressedAt + PRESSURE.seconds ? flow.counter : undefined
-    const ticket: Ticket = { visit, flow, counter, state: 'waiting', grantedAt: 0, crowd: 0, hasBody: false }
+    const ticket: Ticket = {
+      visit,
+      flow,
+      counter,
+      state: 'waiting',
+      grantedAt: 0,
+      crowd: 0,
+      hasBody: false,
+      isPatient: false,
+    }
     flow.push(ticket)
     this.#tickets.set(visit, ticket)
     this.waiting += 1
@@ -107,6 +124,8 @@ export class WorldRouter implements Door {
     const [{ counter, state }, waited] = [ticket, this.now - ticket.grantedAt]
     visit.isAwaited = false
     this.news.left += 1
+    const [borne, usual = borne] = [this.now - visit.sentAt, this.#leaveSeconds]
+    this.#leaveSeconds = usual + PATIENT.weight * (borne - usual)
     if (state === 'waiting') {
       if (counter !== undefined) counter.counts.left += 1
       this.#dequeue(ticket)
@@ -114,7 +133,7 @@ export class WorldRouter implements Door {
     }
     this.news.dropped += 1
     const isDropped = waited >= PATIENCE.least && waited <= PATIENCE.most && visit.route.form !== 'download'
-    if (counter !== undefined) counter.counts[isDropped ? 'dropped' : 'left'] += 1
+    if (counter !== undefined) counter.counts[isDropped && !ticket.isPatient ? 'dropped' : 'left'] += 1
     if (visit.route.form === 'stream') this.#machine.cancel(this.#slots.get(ticket)!, ticket)
     if (this.#setup.freesSlots || visit.route.form === 'stream') this.#release(ticket)
   }
@@ -124,6 +143,8 @@ export class WorldRouter implements Door {
     if (ticket.visit.route.form !== 'stream' || !this.#slots.has(ticket)) return
     this.#answer(ticket, true)
     ticket.hasBody = true
+    if (ticket.isPatient) ticket.flow.patient -= 1
+    ticket.isPatient = false
     if (ticket.counter !== undefined) ticket.counter.streams += 1
   }
 
@@ -174,6 +195,7 @@ export class WorldRouter implements Door {
       takesTurns: this.#setup.takesTurns,
       isNewestFirst,
       coldUntil: this.now < this.#coldAt + WARMING_SECONDS ? this.#coldAt : -NONE,
+      patientUntil: this.#patientUntil,
     })
   }
 
@@ -185,7 +207,10 @@ export class WorldRouter implements Door {
     this.waiting -= 1
     this.#slots.set(ticket, instance)
     this.#inUse.set(instance, ticket.crowd + 1)
+    ticket.isPatient = visit.sentAt <= this.#patientUntil
     flow.inFlight += 1
+    flow.turns += 1
+    if (ticket.isPatient) flow.patient += 1
     if (counter !== undefined) {
       counter.waiting -= 1
       counter.inFlight += 1
@@ -243,6 +268,7 @@ export class WorldRouter implements Door {
     this.#slots.delete(ticket)
     this.#inUse.set(instance, this.#inUse.get(instance)! - 1)
     ticket.flow.inFlight -= 1
+    if (ticket.isPatient) ticket.flow.patient -= 1
     if (ticket.counter !== undefined) ticket.counter.inFlight -= 1
     if (ticket.counter !== undefined && ticket.hasBody) ticket.counter.streams -= 1
     this.#close(ticket)

@@ -100,7 +100,7 @@ class WorldRun {
   #call(job: Job<Ticket>): void {
     const { route: caller, size } = job.request.visit
     const { to, waitSeconds } = caller.call!
-    const route = this.#calls.get(caller) ?? { name: 'call', path: '/call', waitSeconds }
+    const route = this.#calls.get(caller) ?? { name: 'call', path: '/call', waitSeconds, usesPool: true }
     this.#calls.set(caller, route)
     const { router } = to === 'self' ? this.#front : this.#services.at(-1)!
     const onAnswer = (): void => {

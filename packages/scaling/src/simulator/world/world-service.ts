@@ -1,5 +1,5 @@
 /** One simulated service with its router, its machine and its leader. The leader's decisions are those of the product. */
-import { type Handover, isAsGood } from '../../capacity/handover.ts'
+import { type Handover, isAsGood, nextWriteAt } from '../../capacity/handover.ts'
 import { ServiceCapacity } from '../../capacity/service-capacity.ts'
 import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
 import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
@@ -11,8 +11,6 @@ import { NO_ORDERS, WorldRouter } from './world-router.ts'
 
 /** An election and the new leader's first look take this long. */
 const ELECTION_SECONDS = 1.5
-/** A leader stores what it has learned at most this often. */
-const WRITE_PAUSE_SECONDS = 5
 const NONE = Number.POSITIVE_INFINITY
 
 export interface ServiceSetup extends Host {
@@ -46,7 +44,7 @@ export class WorldService {
   #planned = { orders: NO_ORDERS, instances: 1 }
   #leaderAt = 0
   /** A new leader finds this handover in the store. The next write may follow at `dueAt`. */
-  #stored: { readonly learned?: Handover | undefined; readonly dueAt: number } = { dueAt: 0 }
+  #stored: { readonly learned?: Handover | undefined; readonly dueAt: number } = { dueAt: -NONE }
   /** The instances of the last version, which serve until those of the new one are ready. */
   #outdated: readonly Instance<Ticket>[] = []
 
@@ -164,7 +162,8 @@ export class WorldService {
   }
 
   #store(learned: Handover | undefined, now: number): void {
-    if (!isAsGood(this.#stored.learned, learned)) this.#stored = { learned, dueAt: now + WRITE_PAUSE_SECONDS }
+    if (!isAsGood(this.#stored.learned, learned))
+      this.#stored = { learned, dueAt: nextWriteAt(this.#stored.dueAt, now) }
   }
 
   #staying(): Instance<Ticket>[] {
