@@ -30,6 +30,7 @@ for (const [name, seed, contestant] of [
 for (const [name, seed] of [
   ['H7 one long request does not hide the end of a stall', 101_013],
   ['H7 a route without requests in flight does not delay the opening of a cold start', 2_001_956],
+  ['H10 the long tail of a slow dependency does not pass for a relapse', 190_181],
   ['H10 the small backlog of a cold start gets no second instance', 2_001_099],
 ] as const)
   t.test(name, async t => {

@@ -29,6 +29,8 @@ const UNEVEN_FACTOR = 10
 const MIXTURE_VARIANCE = 1.8
 /** The queue of a `pool` that is nearly enough has grown this long some seconds before its clients leave again. */
 const RELAPSE_SECONDS = 1.5
+/** With a larger variance, as in the long tails of `healthy`, the recent latency doubles by chance. */
+const STEADY_VARIANCE = 0.2
 
 /** What the limit of a route does. In a cold start, a stall and steering, it finds the base latency itself. */
 export type Restraint = 'none' | 'limited' | 'steered'
@@ -141,7 +143,8 @@ export class RouteHistory {
    */
   get hasRelapsed(): boolean {
     const [{ inFlight, streams }, { recentSeconds, usualThroughput }] = [this.work, this]
-    const isSlowAgain = recentSeconds > Math.max(RELAPSE_SECONDS, SLOW * this.#leastSeconds)
+    const isSlowAgain =
+      this.variance < STEADY_VARIANCE && recentSeconds > Math.max(RELAPSE_SECONDS, SLOW * this.#leastSeconds)
     if (this.losses.lostInStallSeconds <= IMPATIENT_SECONDS || !isSlowAgain || recentSeconds >= PATIENCE_SECONDS_MAX)
       return false
     const isFilled = inFlight - streams > RELAPSE_SECONDS * usualThroughput
