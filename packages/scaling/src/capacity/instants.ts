@@ -119,7 +119,7 @@ function includeDelayed(work: RouteWork, { base, isStruggling }: RouteState): Ro
   const others = { count: answers - instants, logSeconds: logSeconds - instantLogSeconds }
   const mean = secondsOf(others)
   if (mean < border) return { ...work, instants: answers, instantLogSeconds: logSeconds, quickestOtherSeconds: NONE }
-  // So many answers as quick as the quickest one would bring the mean this far below the base.
+  // The estimate assumes that each delayed answer took as long as the quickest one, and each other took the base latency.
   const quickest = Math.log(quickestOtherSeconds + LATENCY_OFFSET_SECONDS)
   const share = isStruggling && baseSeconds > HARMLESS_SECONDS ? (base - Math.log(mean)) / (base - quickest) : 0
   const delayed = clamp(0, others.count - 1, Math.round(share * others.count))

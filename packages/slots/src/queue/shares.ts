@@ -7,7 +7,7 @@ export class RouteShare {
   /** A hash of the route's name, by which routers recognise it. */
   readonly key: number
   inFlight = 0
-  /** Those of them that got their slot as patient requests (rule N4). */
+  /** The requests in flight that got their slot as patient requests (rule N4). */
   patient = 0
   /** The requests in the queue or at the gate. Pinned ones are left out. */
   waiting = 0
