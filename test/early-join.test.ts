@@ -6,19 +6,19 @@ import { createHosts } from './support/several-hosts.ts'
 
 /**
  * A control process opens its port for probes after that for other nodes, and only then learns its own address. This
- * keeps the port closed until a router has had an answer, and asks again.
+ * keeps the port closed until a router has had an answer. The router may not ask again: a restarted node has its old
+ * address as soon as it has read its store.
  */
 const delayProbes = (port: number): string => `
 const { Server } = require('node:net')
 const { listen } = Server.prototype
-const askedAgain = Promise.withResolvers()
-let joins = 0
-require('node:diagnostics_channel').subscribe('http2.server.stream.start', ({ headers }) => {
-  if (headers[':path'].endsWith('/Join') && ++joins === 2) askedAgain.resolve()
+const answered = Promise.withResolvers()
+require('node:diagnostics_channel').subscribe('http2.server.stream.start', ({ headers, stream }) => {
+  if (headers[':path'].endsWith('/Join')) stream.once('close', answered.resolve)
 })
 Server.prototype.listen = function (...args) {
   if (args[0]?.port !== ${port} || !process.argv[1].includes('control-main')) return listen.apply(this, args)
-  askedAgain.promise.then(() => listen.apply(this, args))
+  answered.promise.then(() => listen.apply(this, args))
   return this
 }`
 
