@@ -1,6 +1,7 @@
 /** Cases of `benchmarks/traffic` in which the learner once did harm, each for another reason. */
 import t from 'tap'
 import { drawFaults } from '../../../benchmarks/traffic/cases/draw-faults.ts'
+import { drawFull } from '../../../benchmarks/traffic/cases/draw-full.ts'
 import { drawHealthy } from '../../../benchmarks/traffic/cases/draw-healthy.ts'
 import { recoveredShare, simulate, timelyShare, worstRatio } from '../../../benchmarks/traffic/simulated/judge.ts'
 import { run, within } from './world.ts'
@@ -21,6 +22,11 @@ for (const [name, seed, contestant] of [
   ['H10 a small pool that is slow again after a stall gets instances', 1_013_697, 'deployed'],
   ['H9 a short stall voids the verdict of a trial', 180_434, 'deployed'],
   ['H12 refusals in two separate seconds are checked', 1_094_686, 'deployed'],
+  ['H2 long polls that end together do not use up the limit of a stall', 3_002_414, 'tuned'],
+  ['H2 a stall in a cold start does not free a backlog that needs the same workers', 200_015, 'deployed'],
+  ['H4 requests beside instant ones do not pass for long ones in a cold start', 200_760, 'deployed'],
+  ['H4 time does not raise the limit of a flood that loses clients', 3_003_092, 'deployed'],
+  ['H5 long polls at one instance do not keep a cut from being measured', 3_005_012, 'tuned'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
@@ -32,6 +38,10 @@ for (const [name, seed] of [
   ['H7 a route without requests in flight does not delay the opening of a cold start', 2_001_956],
   ['H10 the long tail of a slow dependency does not pass for a relapse', 190_181],
   ['H10 the small backlog of a cold start gets no second instance', 2_001_099],
+  ['H10 the backlog of an instance that warms up gets no second instance', 2_001_992],
+  ['H2 new long polls do not starve a page that shares their cut', 2_002_112],
+  ['H4 slow calls that begin on a warm instance get no cut', 2_003_672],
+  ['H7 a route that fails slowly is not stalled', 2_003_344],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)
@@ -55,4 +65,10 @@ t.test('H5 a full callee whose probe sees no queue gets instances, although its 
 t.test('H4 uploads that are slower than the first few of their route get no cut', async t => {
   const seed = 102_259
   t.equal(timelyShare(simulate(drawHealthy(seed), 'tuned', { hostKind: 'noisy', seed }), 'uploads'), 1)
+})
+
+t.test('H4 the queue of a batch job does not become the base latency of its route', async t => {
+  const seed = 20
+  const result = simulate(drawFull('heavy-client', seed), 'deployed', { hostKind: 'noisy', seed })
+  within(t, timelyShare(result, 'light'), [0.85, 1], 'timely')
 })

@@ -1,6 +1,6 @@
 /** Notices that long requests have taken all workers of one instance, while other instances answer (rule H11). */
 import type { Observation } from './observation.ts'
-import type { RouteHistory } from './route-history.ts'
+import { LONG_SECONDS, type RouteHistory } from './route-history.ts'
 import { sumOf, totalOf } from './sums.ts'
 import { FEW, IMPATIENT_SECONDS, MEMORY_SECONDS, MOMENT_SECONDS, SLOW } from './tuning.ts'
 
@@ -21,7 +21,7 @@ export class BlockedWorkers {
     now: number,
   ): number | undefined {
     const troubled = routes.filter(route => route.isLosing || route.isSuspect)
-    const longRoutes = routes.filter(route => route.baseSeconds > MEMORY_SECONDS / 2 && !troubled.includes(route))
+    const longRoutes = routes.filter(route => route.baseSeconds > LONG_SECONDS && !troubled.includes(route))
     const [long, before] = [totalOf(longRoutes, 'inFlight'), this.#stuck]
     const isStill = before.answers > 0 && fullest <= before.fullest && fullest >= before.fullest - 1
     const mayBeBlocked = isDraining && troubled.length > 0 && long > 1 && fullest > long

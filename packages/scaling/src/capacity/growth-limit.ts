@@ -10,7 +10,7 @@ import { Rate } from './rate.ts'
 import type { RouteHistory } from './route-history.ts'
 import { StepAudit } from './step-audit.ts'
 import { sumOf, totalOf } from './sums.ts'
-import { HEADROOM, isFittingLevel, MOMENT_SECONDS, NONE } from './tuning.ts'
+import { HEADROOM, isFittingLevel, MOMENT_SECONDS, NONE, SLOW } from './tuning.ts'
 
 /** Why a service gets no more than a certain number of instances now. */
 export const GROWTH_REASONS = {
@@ -149,7 +149,7 @@ function limitSmallBacklog({
   waiting,
   concurrencyLevel,
 }: Observation): GrowthLimit | undefined {
-  const isSmall = outstanding - waiting < concurrencyLevel && outstanding <= STEP_FACTORS.least * concurrencyLevel
+  const isSmall = outstanding - waiting < concurrencyLevel && outstanding <= SLOW * concurrencyLevel
   return requested === 1 && isSmall ? { atMost: 1, cause: 'more-slots' } : undefined
 }
 

@@ -29,7 +29,7 @@ import {
 
 /** So many requests of a cold start go first, and show the base latency. More would flood a small `full-database`. */
 const FIRST_LIMIT = 4
-/** Clients that leave lower only a limit above this. The floods of `faults` are larger, and the pauses of `healthy` pile up less. */
+/** Clients that leave lower only a limit above this, and delay its rise. The floods of `faults` are larger, and the pauses of `healthy` pile up less. */
 const FLOOD_LIMIT = 200
 /** A stall's limit is this share of the usual work, up to 4. With a limit of 1, one long request of `healthy` would hide its end. */
 const STALL_SHARE = 1 / 6
@@ -190,7 +190,10 @@ export class Limiter {
     else if (this.#isBlocked || (report.dropped > 0 && this.#isStalling(inFlight))) this.#beginStall()
     else if (report.answers === 0 || (this.isOpening && this.#isSwamped)) this.#watchSilence(inFlight, healthy)
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
-    this.#isFresh ||= this.isOpening || hasDrained
+    // Long polls may keep an instance beyond its slots, so that it never seems to have drained.
+    const hasWaitedOut = this.#changedSeconds > Math.max(MEMORY_SECONDS / 2, FEW * report.latency)
+    const isLosing = this.routes.some(route => route.isLosing)
+    this.#isFresh ||= this.isOpening || hasDrained || (hasWaitedOut && !isLosing)
     if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
     // Abandoned work takes throughput too, which is not the fault of the cut.
     const isAudited = this.isHolding && !this.routes.some(route => route.isLosing)
@@ -221,10 +224,19 @@ export class Limiter {
       isCold
         ? this.ageSeconds < 2 * SILENCE_SECONDS ||
           route.baseSeconds < (known.includes(route) ? NONE : 2 * SILENCE_SECONDS)
-        : known.includes(route) && !(known.length > 1 && isWell(route, this.stall !== undefined))
+        : known.includes(route) && !(known.length > 1 && isWell(route, this.stall))
     this.routes = all.filter(route => route.isSuspect || isKept(route))
+    if (this.steering?.isConfirmed === false) this.#freeLongRoutes()
     const joined = sumOf(this.routes, route => (known.includes(route) ? 0 : route.work.inFlight))
     if (joined > 0 && known.length > 0 && !isCold && this.stall === undefined) this.#change(this.limit + joined)
+  }
+
+  /** Long polls or `uploads` that were taken for a queue would fill the limit, and starve the routes that share it. */
+  #freeLongRoutes(): void {
+    const long = this.routes.filter(route => route.mayBeLong)
+    if (long.length === this.routes.length) return
+    this.routes = this.routes.filter(route => !long.includes(route))
+    for (const route of long) route.excuse(route.recentSeconds / route.baseSeconds)
   }
 
   /** A limit without evidence keeps neither new instances of a fitting level idle, nor requests out because of streams. */
@@ -280,7 +292,9 @@ export class Limiter {
   }
 
   #beginStall(): void {
-    this.routes = this.routes.filter(isTroubled)
+    // A probe that waits shows that all routes need the same workers.
+    const isShared = this.isCold && this.#probe.hasWaited
+    this.routes = this.routes.filter(route => isTroubled(route) || (isShared && mayFlood(route)))
     this.#isPause = this.#isFirstPhase && this.routes.every(route => route.isSilent)
     this.hasQueued = true
     const stall = new Stall(this.routes)
@@ -320,6 +334,8 @@ export class Limiter {
     if (healthy === 1 && this.#probe.seconds > SILENCE_SECONDS / 2) return
     const [{ routes, limit, isCold }, phase] = [this, this.#phase]
     if (!this.isHolding || inFlight > HEADROOM * limit) return
+    // A flood that loses clients gets time to show itself as a stall or a queue.
+    if (limit >= FLOOD_LIMIT && routes.some(isFlooded) && this.#changedSeconds < MEMORY_SECONDS) return
     const baseSeconds = longestBaseOf(routes.filter(({ work }) => work.inFlight > 0))
     const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
@@ -461,9 +477,18 @@ export class Limiter {
 }
 
 /** Long polls would come to fill a limit that they share with quick requests, and a stall leaves no room for any route. */
-function isWell(route: RouteHistory, isStalled: boolean): boolean {
-  const isLong = route.base !== undefined && route.baseSeconds > MEMORY_SECONDS / 2
-  return !isTroubled(route) && (isLong || (isStalled && route.work.answers > 0))
+function isWell(route: RouteHistory, stall: Stall | undefined): boolean {
+  const mayLeaveStall = stall !== undefined && (stall.seconds > PATIENCE_SECONDS_MAX || !mayFlood(route))
+  return !isTroubled(route) && (route.isLong || (mayLeaveStall && route.work.answers > 0))
+}
+
+/** Returns true if little is known about a route, and all its waiting requests would flood an instance. */
+function mayFlood({ hasFirmBase, work }: RouteHistory): boolean {
+  return !hasFirmBase && work.waiting > MANY
+}
+
+function isFlooded(route: RouteHistory): boolean {
+  return route.isSwamped && route.isLosing
 }
 
 function isTroubled(route: RouteHistory): boolean {

@@ -31,6 +31,10 @@ export class Losses {
   readonly #answered = new Rate()
   readonly #busy = new Rate()
   readonly #drops = new Rate()
+  /** The requests that end with an error other than a refusal. Routers do not count them, so this is an estimate. */
+  readonly #failures = new Rate()
+  #inFlight = 0
+  #hasAnswered = false
   /** The clients that leave at an instance or in a router. */
   readonly #gone = new Rate()
   readonly #arrivals = new Rate()
@@ -80,6 +84,8 @@ export class Losses {
 
   /** True if instances spend nearly all their time on requests whose clients leave, and not on long polls. */
   get isStalled(): boolean {
+    // A route that gives nothing but errors, most of them in time, is broken and not stuck, as in `slow-500s`.
+    if (!this.#hasAnswered && this.#failures.perSecond > SLOW * this.#drops.perSecond) return false
     const busy = this.#busy.perSecond
     const isFutile = this.#answered.perSecond < ANSWERED_SHARE * busy
     return (
@@ -93,6 +99,10 @@ export class Losses {
     this.#answered.add(this.answeredSeconds, seconds, 1)
     this.#busy.add(Math.max(0, work.inFlightSeconds - work.streams * seconds), seconds, 1)
     this.#drops.add(dropped, seconds, FEW - 1)
+    const ends = work.sends + this.#inFlight - inFlight
+    this.#inFlight = inFlight
+    this.#hasAnswered ||= answers > 0
+    this.#failures.add(ends - answers - work.refusals - dropped - work.left, seconds, FEW - 1)
     this.#gone.add(dropped + work.left, seconds, 1)
     this.#arrivals.add(work.arrivals, seconds, MEMORY_SECONDS)
     this.lostSeconds *= Math.exp(-seconds / LOST_MEMORY_SECONDS)

@@ -174,7 +174,8 @@ export class Opening {
       HEADROOM * sample.slowdown > before.slowdown
     if (!signs.isSlow || !isSteady || signs.isLosing || sample.isLasting || totalOf(routes, 'waiting') > 0) return 1
     if (sample.waitSeconds < HARMLESS_SECONDS) return 'harmless'
-    const isByLoad = this.#firstWork > PACE * usualWorkOf(routes)
+    // The throughput of a shared dependency falls for a moment when the batch job of `heavy-client` begins.
+    const isByLoad = this.#firstWork > PACE * usualWorkOf(routes) || sample.work > HEADROOM * usualWorkOf(routes)
     const isFirm = routes.some(route => route.isSlow && route.hasFirmBase)
     if (!isFirm && isDeep(sample)) return 'queue'
     if (!isByLoad || !isFirm) return 'no-queue'
@@ -185,8 +186,10 @@ export class Opening {
   #showsQueue(sample: Sample, routes: Routes, signs: Signs, isPlain: boolean): boolean {
     const { isLasting, isScattered, waitSeconds, inFlight } = sample
     if (this.#seconds < GRACE_SECONDS && this.hasFallen(routes) && routes.some(route => route.hasFirmBase)) return false
-    // The first answers of long requests, such as `uploads`, are by far their quickest.
-    const isYoung = !isLasting && sample.latency > sample.slowdown && !routes.some(route => route.hasFirmBase)
+    // The first answers of long requests, such as `uploads`, are by far their quickest. Without an earlier queue,
+    // the latency alone makes that likely. A route that also gives instant answers has shown that the others are short.
+    const seemsLong = sample.latency > Math.min(sample.slowdown, this.origin === 'suspicion' ? 1 : NONE)
+    const isYoung = !isLasting && seemsLong && !routes.some(route => route.hasFirmBase || route.instants.areLeftOut)
     if (isYoung && !isPlain && !signs.isLosing) return false
     const isMixture = isLasting && FEW * totalOf(routes, 'streams') < inFlight
     if (isMixture && !isPlain && !(signs.isLosing && waitSeconds > 1)) return false

@@ -27,6 +27,8 @@ const CROWD = 6
 const UNEVEN_FACTOR = 10
 /** A larger variance than this takes several kinds of requests, such as `slow-calls` among pages. */
 const MIXTURE_VARIANCE = 1.8
+/** The long polls of `faults` take longer than this, and pages do not. */
+export const LONG_SECONDS = MEMORY_SECONDS / 2
 /** The queue of a `pool` that is nearly enough has grown this long some seconds before its clients leave again. */
 const RELAPSE_SECONDS = 1.5
 /** With a larger variance, as in the long tails of `healthy`, the recent latency doubles by chance. */
@@ -109,6 +111,18 @@ export class RouteHistory {
     return this.#usualBusy.perSecond > FEW * this.#usualSends.perSecond + 1
   }
 
+  /** True if the route's answers usually take far longer than those of pages, as long polls do. */
+  get isLong(): boolean {
+    return this.base !== undefined && this.baseSeconds > LONG_SECONDS
+  }
+
+  /** True if the answers are that long and no client leaves. The base rests on the few quickest, which were no pages either. */
+  get mayBeLong(): boolean {
+    return (
+      !this.hasFirmBase && !this.isLosing && this.recentSeconds > LONG_SECONDS && this.baseSeconds > SILENCE_SECONDS
+    )
+  }
+
   get isSlow(): boolean {
     return this.recentSeconds > SLOW * this.baseSeconds && !this.isUneven
   }
@@ -122,6 +136,9 @@ export class RouteHistory {
    * rests on counts, so the few quick answers of a flood cannot hide it.
    */
   get isSwamped(): boolean {
+    // The answers of `polls` come together, so their rate falls between two rounds.
+    const isWell = !this.isSlow && !this.isLosing && !this.losses.wasStalled
+    if (this.isLong && isWell && this.#silentSeconds < HEADROOM * this.baseSeconds) return false
     const [{ inFlight, streams }, { perSecond }] = [this.work, this.answers]
     const isBehind = this.hasFirmBase && perSecond < PACE * Math.min(this.usualThroughput, this.arrivals.perSecond)
     const explained = this.base === undefined ? 0 : perSecond * Math.max(IMPATIENT_SECONDS, SLOW * this.baseSeconds)
