@@ -42,6 +42,7 @@ for (const [name, seed] of [
   ['H2 new long polls do not starve a page that shares their cut', 2_002_112],
   ['H4 slow calls that begin on a warm instance get no cut', 2_003_672],
   ['H7 a route that fails slowly is not stalled', 2_003_344],
+  ['H7 a few long requests do not keep the first limit of a cold start from rising', 1_013_274],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)
@@ -71,4 +72,14 @@ t.test('H4 the queue of a batch job does not become the base latency of its rout
   const seed = 20
   const result = simulate(drawFull('heavy-client', seed), 'deployed', { hostKind: 'noisy', seed })
   within(t, timelyShare(result, 'light'), [0.85, 1], 'timely')
+})
+
+t.test('H4 the long tail of the first few requests gets no cut', async t => {
+  const seed = 2_003_615
+  within(
+    t,
+    timelyShare(simulate(drawHealthy(seed), 'tuned', { hostKind: 'noisy', seed }), 'page', 0, 15),
+    [0.7, 1],
+    'timely',
+  )
 })

@@ -339,10 +339,10 @@ export class Limiter {
     const baseSeconds = longestBaseOf(routes.filter(({ work }) => work.inFlight > 0))
     const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
-    // Even a queue would have given an answer by then.
+    // Even a queue would have given an answer by then. A few long requests may fill the first limit, and its step floods nothing.
     const dueSeconds = Math.max(
       leastSeconds,
-      (isCold ? 2 * FEW : SLOW) * baseSeconds,
+      (isCold && limit > FIRST_LIMIT ? 2 * FEW : SLOW) * baseSeconds,
       usual < NONE ? 0 : this.#silentSeconds / 2,
     )
     // The late answers of a swamped route need a round to show whether the last step has helped.

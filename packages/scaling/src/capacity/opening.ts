@@ -190,7 +190,9 @@ export class Opening {
     // the latency alone makes that likely. A route that also gives instant answers has shown that the others are short.
     const seemsLong = sample.latency > Math.min(sample.slowdown, this.origin === 'suspicion' ? 1 : NONE)
     const isYoung = !isLasting && seemsLong && !routes.some(route => route.hasFirmBase || route.instants.areLeftOut)
-    if (isYoung && !isPlain && !signs.isLosing) return false
+    // So few first requests flood nothing, and a long tail of `healthy` explains their latency as well as a queue does.
+    const areFew = this.isCold && inFlight < 2 * FEW + 1
+    if ((isYoung || areFew) && !isPlain && !signs.isLosing) return false
     const isMixture = isLasting && FEW * totalOf(routes, 'streams') < inFlight
     if (isMixture && !isPlain && !(signs.isLosing && waitSeconds > 1)) return false
     const harmlessSeconds = HARMLESS_SECONDS / (this.isCold && !isScattered ? OPENING_FACTORS.quick : 1)
