@@ -41,9 +41,11 @@ together. These keys are metadata:
 const SYSTEM = `Waiter itself sets the following metadata. \`GET /token?include=metadata\` shows them.
 `
 
-const PLATFORMS = `These depend on the [kind of platform](../operations/platforms.md). All other keys work on every kind. "Refused" means 400,
-"fails" that the service does not start, and "ignored" that it runs as if it did not have the key. For the last two, the write of the token
-gets a warning. So does a token that lacks a [grant](pods.md#access-rules) or an image for its pods.
+const PLATFORMS = `The keys and commands in the table below depend on the [kind of platform](../operations/platforms.md). All other keys
+work on every kind. In the table, "refused" means that Waiter answers 400, "fails" means that the service does not
+start, and "ignored" means that the service runs as if it did not have the key. If you write a token with a key that
+fails or is ignored, the write succeeds with a warning. You also get a warning if the token lacks a
+[grant](pods.md#access-rules) or an image for its pods.
 `
 
 const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules are fixed, but
