@@ -9,7 +9,7 @@ const MS_PER_SECOND = 1_000
 export interface StoredHandover extends Handover {
   /** When the trouble was last seen, by the wall clock. */
   readonly writtenAt?: number
-  /** When the service lost the clients for which it has its reserve, by the wall clock. */
+  /** When the service last had the trouble for which it has its reserve, by the wall clock. */
   readonly lostAt?: number
 }
 
