@@ -28,7 +28,7 @@ const UNEVEN_FACTOR = 10
 /** A larger variance than this takes several kinds of requests, such as `slow-calls` among pages. */
 const MIXTURE_VARIANCE = 1.8
 /** The long polls of `faults` take longer than this, and pages do not. */
-export const LONG_SECONDS = MEMORY_SECONDS / 2
+export const LONG_SECONDS: number = MEMORY_SECONDS / 2
 /** The queue of a `pool` that is nearly enough has grown this long some seconds before its clients leave again. */
 const RELAPSE_SECONDS = 1.5
 /** With a larger variance, as in the long tails of `healthy`, the recent latency doubles by chance. */
