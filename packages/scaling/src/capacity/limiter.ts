@@ -191,12 +191,12 @@ export class Limiter {
     else if (report.answers === 0 || (this.isOpening && this.#isSwamped)) this.#watchSilence(inFlight, healthy)
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     // Long polls may keep an instance beyond its slots, so that it never seems to have drained.
-    const hasWaitedOut = this.#changedSeconds > Math.max(MEMORY_SECONDS / 2, FEW * report.latency)
+    const isOverdue = this.#changedSeconds > Math.max(MEMORY_SECONDS / 2, FEW * report.latency)
     const isLosing = this.routes.some(route => route.isLosing)
-    this.#isFresh ||= this.isOpening || hasDrained || (hasWaitedOut && !isLosing)
+    this.#isFresh ||= this.isOpening || hasDrained || (isOverdue && !isLosing)
     if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
     // Abandoned work takes throughput too, which is not the fault of the cut.
-    const isAudited = this.isHolding && !this.routes.some(route => route.isLosing)
+    const isAudited = this.isHolding && !isLosing
     if (isAudited && this.steering?.isCutCostly(report, inFlight)) this.#undoCut(this.steering.cause)
     if (this.#isFresh) this.#measure(report, inFlight, { isCpuFull: filledCores > 0, isStarting: requested > healthy })
     // Streams that have had their answer do not queue, and must not keep all other requests out.
@@ -335,7 +335,8 @@ export class Limiter {
     const [{ routes, limit, isCold }, phase] = [this, this.#phase]
     if (!this.isHolding || inFlight > HEADROOM * limit) return
     // A flood that loses clients gets time to show itself as a stall or a queue.
-    if (limit >= FLOOD_LIMIT && routes.some(isFlooded) && this.#changedSeconds < MEMORY_SECONDS) return
+    const isFlooded = routes.some(route => route.isSwamped && route.isLosing)
+    if (limit >= FLOOD_LIMIT && isFlooded && this.#changedSeconds < MEMORY_SECONDS) return
     const baseSeconds = longestBaseOf(routes.filter(({ work }) => work.inFlight > 0))
     const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
@@ -485,10 +486,6 @@ function isWell(route: RouteHistory, stall: Stall | undefined): boolean {
 /** Returns true if little is known about a route, and all its waiting requests would flood an instance. */
 function mayFlood({ hasFirmBase, work }: RouteHistory): boolean {
   return !hasFirmBase && work.waiting > MANY
-}
-
-function isFlooded(route: RouteHistory): boolean {
-  return route.isSwamped && route.isLosing
 }
 
 function isTroubled(route: RouteHistory): boolean {

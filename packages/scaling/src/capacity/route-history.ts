@@ -116,7 +116,7 @@ export class RouteHistory {
     return this.base !== undefined && this.baseSeconds > LONG_SECONDS
   }
 
-  /** True if the answers are that long and no client leaves. The base rests on the few quickest, which were no pages either. */
+  /** True if a new route is probably long: its recent answers are, even its first ones were not quick, and no client leaves. */
   get mayBeLong(): boolean {
     return (
       !this.hasFirmBase && !this.isLosing && this.recentSeconds > LONG_SECONDS && this.baseSeconds > SILENCE_SECONDS
