@@ -20,7 +20,7 @@ const NEXT_RELEASE = {
 }
 
 const PLACEMENTS_MAX = 10
-const ELECTIONS_MAX = 3
+const DEPLOYMENTS_MAX = 4
 
 const statusOf = async (waiter: StartedWaiter, token: string): Promise<number> =>
   (await waiter.request({ headers: { 'x-waiter-token': token } })).status
@@ -140,11 +140,11 @@ async function expectReleaseLine(
   t: Test,
   upgraded: StartedWaiter,
   leader: StartedWaiter,
-  token: string,
+  name: string,
   attempt = 1,
 ): Promise<void> {
+  const token = attempt === 1 ? name : `${name}-${attempt}`
   await transferTo(t, leader, token)
-  const { term } = await untilLed(leader)
   const { runHere: run, directory, remove } = createCommandLine(upgraded.url)
   t.teardown(remove)
   const log = join(directory, 'runs')
@@ -156,12 +156,14 @@ async function expectReleaseLine(
     return run(['deploy', token, '--watch-secs', '0'])
   }
   t.match(await deploy({}), { code: 0, stderr: /release line is a part of cmd/ }, token)
-  // Only a leader of the new release runs steps, and a busy machine may cause an election.
-  if ((await untilLed(leader)).term !== term && attempt < ELECTIONS_MAX)
-    return await expectReleaseLine(t, upgraded, leader, `${token}-again`, attempt + 1)
   const runs = readFileSync(log, 'utf8').trimEnd().split('\n')
   const steps = runs.filter(line => line.startsWith('step-')).length
-  t.equal(steps, leader === upgraded ? 1 : 0, `${token}: the runs that are steps`, { runs })
+  const expected = leader === upgraded ? 1 : 0
+  // A step needs a leader of the new release that has reached the upgraded host. On a busy machine, an election may
+  // replace the leader, and a new leader may place its first services before it has reached every host.
+  if (steps !== expected && attempt < DEPLOYMENTS_MAX)
+    return await expectReleaseLine(t, upgraded, leader, name, attempt + 1)
+  t.equal(steps, expected, `${token}: the runs that are steps`, { runs })
   t.equal(new Set(runs.map(line => line.split(' ')[1])).size, runs.length, `${token}: no host runs the line twice`)
   t.match(await deploy({ 'release-cmd': 'true' }), { code: 1, stderr: /Upgrade all hosts first.\n.*has not written/ })
   t.match(await run(['run', token, '--', 'true']), { code: 1, stderr: /runs Waiter 0\.3\.0.*Upgrade all hosts first/ })

@@ -228,6 +228,18 @@ t.test(
   },
 )
 
+t.test('a line in cmd still runs as a step if the leader has reached no host at first', async t => {
+  const { w, tasks, deploy, exit, runs } = await begin(t)
+  const { place } = tasks
+  tasks.place = () => Promise.reject(schedulerError('WTR_NO_HOST', 'No host answers.'))
+  await deploy('1', line('1'))
+  t.strictSame([w.versions(), summaryOf(w)?.startProgress], [[], 'Its release step cannot begin. No host answers.'])
+  tasks.place = place
+  await ask(w)
+  await exit(0)
+  t.strictSame([w.versions(), runs()], [['1'], ['1']])
+})
+
 t.test('after a step, the old code is never compared, and serves again only if nearly all requests fail', async t => {
   for (const failedOfTen of [6, 10]) {
     const { w, deploy, exit } = await begin(t)

@@ -172,13 +172,17 @@ export class ReleaseSteps {
     if (step === undefined && record === undefined) return undefined
     const decision = this.#decide(service, token, record)
     if (decision.kind !== 'run') return explainStep(decision, token, service.id)
+    if (this.#leavesLineToInstances(service)) return undefined
     const unplaced = this.#unplaced.get(service)
-    // Where no task can run, the instances run the line that their command contains.
-    if (unplaced !== undefined && step?.isOnEachHost) return undefined
     if (this.#wanting.has(service) && !this.#due.has(service)) this.#due.mark(service)
     if (unplaced === undefined) return explainStep(decision, token, service.id)
     const message = `Its release step cannot begin. ${unplaced.message}`
     return { cause: unplaced.retryable ? 'release-step' : 'release-step-failed', message }
+  }
+
+  /** Where no task can run, the instances run the line in their command. A host that is only silent is waited for. */
+  #leavesLineToInstances(service: ManagedService): boolean {
+    return this.#unplaced.get(service)?.retryable === false && this.#stepOf(service)?.isOnEachHost === true
   }
 
   #decide(service: ManagedService, token: string, record: StepRecord | undefined): StepDecision {
@@ -215,7 +219,7 @@ export class ReleaseSteps {
       this.#decide(service, token, record).kind === 'run'
     if (!isDue(this.#store.find(token))) return undefined
     const place = await this.#place(service)
-    if (place === undefined) return this.#stepOf(service)?.isOnEachHost ? undefined : PLACE_RETRY_MS
+    if (place === undefined) return this.#leavesLineToInstances(service) ? undefined : PLACE_RETRY_MS
     if (this.#beginning.has(token) || this.#isLineRunning(token) || !isDue(this.#store.find(token)))
       return PLACE_RETRY_MS
     const run = this.#describeRun(service, token, place)
