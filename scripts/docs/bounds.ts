@@ -7,8 +7,9 @@ import { renderTable } from './markdown-table.ts'
 const GROUPS = [
   ['These rules bound all instances, including the replacements for expired ones:', TOTAL_RULES],
   [
-    'These rules apply only if the last instance would stop, after it has been healthy. They also postpone the deletion of the service.\n' +
-      'If that instance has expired, a rule with a fixed time gets a replacement for it:',
+    'The next three rules keep a last instance that would otherwise stop. They apply only if that instance has been healthy.\n' +
+      'They also postpone the deletion of the service. If the instance has expired, Waiter replaces it under `sessions` and\n' +
+      '`keep-warm`, which last for a fixed time, but not under `busy-check`. A superseded version gets no replacement:',
     LAST_INSTANCE_RULES,
   ],
   [
