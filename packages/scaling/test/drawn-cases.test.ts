@@ -27,6 +27,12 @@ for (const [name, seed, contestant] of [
   ['H4 requests beside instant ones do not pass for long ones in a cold start', 200_760, 'deployed'],
   ['H4 time does not raise the limit of a flood that loses clients', 3_003_092, 'deployed'],
   ['H5 long polls at one instance do not keep a cut from being measured', 3_005_012, 'tuned'],
+  ['H4 the steps of a swamped route are compared with each other', 220_103, 'deployed'],
+  ['H4 a step that only lengthens a wait of several seconds shows a queue', 3_001_886, 'deployed'],
+  ['H5 an experiment does not flood a dependency whose clients keep leaving', 220_585, 'tuned'],
+  ['H5 a base latency that is too low does not keep instances idle while clients leave', 4_000_782, 'deployed'],
+  ['H5 a limit at its lowest value is still raised from time to time', 200_103, 'tuned'],
+  ['H7 workers that long polls have taken are noticed, although the base includes a pause', 4_002_878, 'deployed'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
@@ -43,6 +49,7 @@ for (const [name, seed] of [
   ['H4 slow calls that begin on a warm instance get no cut', 2_003_672],
   ['H7 a route that fails slowly is not stalled', 2_003_344],
   ['H7 a few long requests do not keep the first limit of a cold start from rising', 1_013_274],
+  ['H10 a backlog that fills the first instance for a moment gets no second one', 4_100_127],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)
@@ -61,6 +68,12 @@ t.test('H5 a full callee whose probe sees no queue gets instances, although its 
     ],
   })
   within(t, share(50), [0.97, 1], 'timely')
+})
+
+t.test('H1 the delayed instant answers of a new version do not pull the base latency down', async t => {
+  const [drawn, seed] = [drawFaults(4_003_463), 4_003_463]
+  const result = simulate(drawn, 'tuned', { hostKind: 'noisy', seed })
+  within(t, timelyShare(result, undefined, drawn.reliefSeconds + 5, drawn.reliefSeconds + 15), [0.99, 1], 'timely')
 })
 
 t.test('H4 uploads that are slower than the first few of their route get no cut', async t => {

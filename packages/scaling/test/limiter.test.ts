@@ -204,7 +204,7 @@ t.test('H5 a queue of streams is confirmed when it comes back, after a dip has e
   }
   const steering = new Steering({ cause: take(streams(1, 34)), floor: 24, isOverload: false, isBaseKnown: true })
   const states = [streams(1, 34), streams(0.01, 24), streams(1, 34)].map(work => {
-    steering.judge(take(work), [route], { wasHolding: true, isCpuFull: false, isStarting: false })
+    steering.judge(take(work), [route], { wasHolding: true, least: 4, isCpuFull: false, isStarting: false })
     return steering.isExperiment
   })
   t.strictSame(states, [true, true, false])
@@ -254,7 +254,7 @@ t.test('H6 a limit is given up if a heavy tail turns out to explain its cause', 
     const steering = new Steering({ cause, floor: 10, isOverload: true, isBaseKnown: true })
     if (variance !== undefined) routes[0]!.variance = variance
     const next = sampleOf(answered(10, 0.2))
-    const verdict = steering.judge(next.sample, next.routes, { wasHolding: true, isCpuFull: false, isStarting: false })
+    const verdict = steering.judge(next.sample, next.routes, { wasHolding: true, least: 4, isCpuFull: false, isStarting: false })
     t.equal(verdict === 'no-queue', expected, name)
   }
 })

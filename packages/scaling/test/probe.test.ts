@@ -53,7 +53,7 @@ t.test('H6 a limit that cannot fall any further still surges', async t => {
   steering.settle(1.5, new Sample())
   const [route, sample] = [feed(calmRoute(), 1, answered(1, 0.4)), new Sample()]
   repeat(1, () => sample.add([route], TICK))
-  const circumstances = { wasHolding: true, isCpuFull: false, isStarting: false }
+  const circumstances = { wasHolding: true, least: 4, isCpuFull: false, isStarting: false }
   const limits = Array.from({ length: 6 }, () => steering.judge(sample, [route], circumstances))
   t.ok(limits.some(limit => Number(limit) > 5))
 })

@@ -10,7 +10,7 @@ import { Rate } from './rate.ts'
 import type { RouteHistory } from './route-history.ts'
 import { StepAudit } from './step-audit.ts'
 import { sumOf, totalOf } from './sums.ts'
-import { HEADROOM, isFittingLevel, MOMENT_SECONDS, NONE, SLOW } from './tuning.ts'
+import { HEADROOM, isFittingLevel, MOMENT_SECONDS, NONE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** Why a service gets no more than a certain number of instances now. */
 export const GROWTH_REASONS = {
@@ -126,7 +126,7 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   const { isCold, isOpening } = limiter
   const hasFailed = trials.finding?.hasHelped === false
   const hasSuspects = limiter.routes.some(route => route.isSuspect)
-  if (isCold && !hasSuspects && isFittingLevel(seen)) return limitSmallBacklog(seen)
+  if (isCold && !hasSuspects && isFittingLevel(seen)) return limitSmallBacklog(seen, limiter)
   const isHolding = limiter.isHolding || hasSuspects || (waiting > 0 && (isCold || !isOpening))
   // The policy remembers the backlog of a cold start for a while after it has gone.
   if (!isHolding && !(isCold && requested === 1) && !hasFailed && trials.wanted === undefined) return undefined
@@ -143,13 +143,10 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
 }
 
 /** The first instance would have worked off a small backlog at once, if the limit of its cold start had let it. */
-function limitSmallBacklog({
-  requested,
-  outstanding,
-  waiting,
-  concurrencyLevel,
-}: Observation): GrowthLimit | undefined {
-  const isSmall = outstanding - waiting < concurrencyLevel && outstanding <= SLOW * concurrencyLevel
+function limitSmallBacklog(seen: Observation, { routes }: Limiter): GrowthLimit | undefined {
+  const { requested, outstanding, waiting, concurrencyLevel } = seen
+  const isNearlyGone = waiting < SILENCE_SECONDS * sumOf(routes, route => route.answers.perSecond)
+  const isSmall = (outstanding - waiting < concurrencyLevel || isNearlyGone) && outstanding <= SLOW * concurrencyLevel
   return requested === 1 && isSmall ? { atMost: 1, cause: 'more-slots' } : undefined
 }
 

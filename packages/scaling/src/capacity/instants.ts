@@ -121,7 +121,8 @@ function includeDelayed(work: RouteWork, { base, isStruggling }: RouteState): Ro
   if (mean < border) return { ...work, instants: answers, instantLogSeconds: logSeconds, quickestOtherSeconds: NONE }
   // The estimate assumes that each delayed answer took as long as the quickest one, and each other took the base latency.
   const quickest = Math.log(quickestOtherSeconds + LATENCY_OFFSET_SECONDS)
-  const share = isStruggling && baseSeconds > HARMLESS_SECONDS ? (base - Math.log(mean)) / (base - quickest) : 0
+  const isMixed = baseSeconds > HARMLESS_SECONDS && (isStruggling || quickestOtherSeconds < DELAYED_SECONDS)
+  const share = isMixed ? (base - Math.log(mean)) / (base - quickest) : 0
   const delayed = clamp(0, others.count - 1, Math.round(share * others.count))
   add(others, 1, -delayed, -delayed * quickest)
   return {

@@ -198,11 +198,13 @@ export class Limiter {
     // Abandoned work takes throughput too, which is not the fault of the cut.
     const isAudited = this.isHolding && !isLosing
     if (isAudited && this.steering?.isCutCostly(report, inFlight)) this.#undoCut(this.steering.cause)
-    if (this.#isFresh) this.#measure(report, inFlight, { isCpuFull: filledCores > 0, isStarting: requested > healthy })
+    const least = this.#leastFor(healthy)
+    const circumstances = { least, isCpuFull: filledCores > 0, isStarting: requested > healthy }
+    if (this.#isFresh) this.#measure(report, inFlight, circumstances)
     // Streams that have had their answer do not queue, and must not keep all other requests out.
     const streams = totalOf(this.routes, 'streams')
     const isFree = this.isOpening && !this.hasQueued && !this.#isSwamped
-    this.limit = Math.max(this.limit, isFree ? healthy : Math.min(FEW, healthy), streams && streams + 2)
+    this.limit = Math.max(this.limit, isFree ? healthy : least, streams && streams + 2)
   }
 
   /** Raises the limit for a trial of instances. */
@@ -215,6 +217,21 @@ export class Limiter {
     this.steering?.settle(knee, sample)
     this.last = sample
     this.unmeasuredSeconds = 0
+  }
+
+  /**
+   * Returns the lowest limit. A base latency that is too low would cut it ever further, while clients leave the routers
+   * and instances are idle. A wait of a second behind the router loses none of them.
+   */
+  #leastFor(healthy: number): number {
+    const isLosing = this.steering?.isExperiment === false && this.#hasLost(IMPATIENT_SECONDS)
+    const perSecond = isLosing ? sumOf(this.routes, route => route.answers.perSecond) : 0
+    return Math.min(healthy, Math.max(FEW, Math.round(perSecond)))
+  }
+
+  /** Returns true if many clients keep leaving a route, and more have left than arrive in this time. */
+  #hasLost(seconds: number): boolean {
+    return this.routes.some(route => route.losses.losingSeconds > seconds)
   }
 
   /** A route whose answers take longer than the first moments of a cold start goes free, unless it is a suspect. */
@@ -277,8 +294,9 @@ export class Limiter {
 
   /** Long polls may have taken all workers. Their clients do not leave, and the others never get a slot. */
   get #isBlocked(): boolean {
-    const isSilent = this.routes.some(route => route.isSilent)
-    return this.isHolding && isSilent && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
+    // A route without a base latency, or with one that includes a pause, does not count as silent in time.
+    const isHurt = this.routes.some(route => route.isSilent || route.isLosing)
+    return this.isHolding && isHurt && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
   }
 
   /** A limit that has just been cut gets time to work first, unless it is still far more than the answers can bear. */
@@ -349,15 +367,19 @@ export class Limiter {
     // The late answers of a swamped route need a round to show whether the last step has helped.
     const lateSeconds = Math.max(0, ...routes.map(route => (route.isSwamped && route.isSlow ? route.recentSeconds : 0)))
     if (this.#changedSeconds < Math.max(dueSeconds, HEADROOM * Math.min(MEMORY_SECONDS, lateSeconds))) return
-    if (this.#silentSeconds < dueSeconds && !(this.isOpening && this.#isSwamped)) return
-    if (phase instanceof Opening) phase.restart()
+    const isSilent = this.#silentSeconds >= dueSeconds
+    if (!isSilent && !(this.isOpening && this.#isSwamped)) return
+    // Only the samples from before a step can show that it has added no answers. Lost clients would distort them.
+    if (phase instanceof Opening && (isSilent || isFlooded)) phase.restart()
     const [now, factor] = [Math.max(limit, inFlight), isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW]
     this.#change(Math.min(factor * now, now + FEW + MOMENT_SECONDS * usual))
   }
 
   /** An experiment whose dip gives no sample must end too. Only a deep queue still answers requests from before the dip. */
   #watchExperiment(steering: Steering, report: Sample, inFlight: number): void {
-    if (this.unmeasuredSeconds <= MOMENT_SECONDS + SLOW * steering.cause.latency) return
+    // The rise of an experiment would flood a dependency whose clients leave already.
+    if (this.#phaseSeconds > MOMENT_SECONDS && this.#hasLost(2 * IMPATIENT_SECONDS)) steering.hurry()
+    if (!steering.isExperiment || this.unmeasuredSeconds <= MOMENT_SECONDS + SLOW * steering.cause.latency) return
     const isLate = report.latency > this.unmeasuredSeconds || (report.answers > 0 && isOverrun(this.routes))
     if ((isLate && !report.isLasting) || this.routes.some(route => route.isLosing)) steering.hurry()
     else if (report.answers > 0 || this.#silentSeconds > MOMENT_SECONDS) {

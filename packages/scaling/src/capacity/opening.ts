@@ -152,10 +152,11 @@ export class Opening {
     const isPiling =
       sample.isLasting && sample.waitSeconds > 1 && (hasLosses || inFlight > HEADROOM * usualInFlightOf(routes))
     const isFollowing = isPushed && work / workBefore > (inFlight / first.inFlight) ** FOLLOWING_POWER
+    const isPushedInVain = isPushed && (this.isCold || sample.isTooSlow)
     const isStrike =
       isSlow &&
       inFlight > Math.max(SLOW, isLosing ? 0 : PACE * first.inFlight) &&
-      (isPiling || (!hasRisen && !isFollowing && (isLengthening || isLosing || (isPushed && this.isCold))))
+      (isPiling || (!hasRisen && !isFollowing && (isLengthening || isLosing || isPushedInVain)))
     // Clients that leave show a queue even if the base latency was measured in it.
     const isLossInQueue =
       isLosing &&

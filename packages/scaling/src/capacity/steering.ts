@@ -45,6 +45,8 @@ export interface Beginning {
 export interface Circumstances {
   /** True if requests have waited because of the limit. */
   readonly wasHolding: boolean
+  /** The limit does not fall below this. */
+  readonly least: number
   /** Full cores and starts take CPU time from the requests, which says nothing about the limit. */
   readonly isCpuFull: boolean
   readonly isStarting: boolean
@@ -150,7 +152,7 @@ export class Steering {
   judge(
     sample: Sample,
     routes: readonly RouteHistory[],
-    { wasHolding, isCpuFull, isStarting }: Circumstances,
+    { wasHolding, least, isCpuFull, isStarting }: Circumstances,
   ): number | SteeringVerdict | undefined {
     const { inFlight, dropped } = sample
     if (wasHolding && !isCpuFull) this.#costlySamples = this.#hasCost(sample) ? this.#costlySamples + 1 : 0
@@ -176,7 +178,7 @@ export class Steering {
     if (finding === 'queue' || (this.isFull && wasHolding && this.#seconds > MEMORY_SECONDS)) this.confirm()
     if (isFree && middle > FEW * inFlight && dropped === 0) return 'no-queue'
     if (!wasHolding && SLOW * middle > inFlight && dropped === 0) return undefined
-    return this.#chooseLimit(sample, low, middle)
+    return this.#chooseLimit(sample, low, middle, least)
   }
 
   #test(experiment: Experiment, sample: Sample): number | SteeringVerdict {
@@ -188,7 +190,7 @@ export class Steering {
   }
 
   /** At a constant limit, every knee below it explains the samples. So the limit dips and surges from time to time. */
-  #chooseLimit(sample: Sample, lowKnee: number, knee: number): number {
+  #chooseLimit(sample: Sample, lowKnee: number, knee: number, least: number): number {
     const { inFlight, throughput, dropped } = sample
     const best = Math.min(SLOW * inFlight, knee + Math.min((HEADROOM - 1) * knee, throughput * SILENCE_SECONDS))
     if (--this.#samplesToDip <= 0 && knee < inFlight && lowKnee < DIP_SHARE * HEADROOM * knee) {
@@ -197,7 +199,7 @@ export class Steering {
     }
     if (knee >= inFlight) this.#surges.reset()
     // Several instances keep the limit from falling any further, so only a surge can refute a lower knee.
-    const isLowest = HEADROOM * best > inFlight || inFlight < FEW + 1
+    const isLowest = HEADROOM * best > inFlight || inFlight < Math.max(FEW, least) + 1
     const isSettled = best < HEADROOM * inFlight && isLowest && dropped === 0
     if (!isSettled || this.#seconds < this.#surges.dueAt) return Math.max(leastAfter(sample), best)
     this.#surges.postpone(this.#seconds)
