@@ -33,6 +33,7 @@ for (const [name, seed, contestant] of [
   ['H5 a base latency that is too low does not keep instances idle while clients leave', 4_000_782, 'deployed'],
   ['H5 a limit at its lowest value is still raised from time to time', 200_103, 'tuned'],
   ['H7 workers that long polls have taken are noticed, although the base includes a pause', 4_002_878, 'deployed'],
+  ['H1 a cut that rests on the latency of instant answers does not last', 230_536, 'tuned'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)

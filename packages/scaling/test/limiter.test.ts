@@ -254,7 +254,12 @@ t.test('H6 a limit is given up if a heavy tail turns out to explain its cause', 
     const steering = new Steering({ cause, floor: 10, isOverload: true, isBaseKnown: true })
     if (variance !== undefined) routes[0]!.variance = variance
     const next = sampleOf(answered(10, 0.2))
-    const verdict = steering.judge(next.sample, next.routes, { wasHolding: true, least: 4, isCpuFull: false, isStarting: false })
+    const verdict = steering.judge(next.sample, next.routes, {
+      wasHolding: true,
+      least: 4,
+      isCpuFull: false,
+      isStarting: false,
+    })
     t.equal(verdict === 'no-queue', expected, name)
   }
 })

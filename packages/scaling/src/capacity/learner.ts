@@ -182,7 +182,7 @@ export class Learner {
       if (usual !== undefined) history.recall(usual)
       const isLimited =
         limiter !== undefined && (limiter.isCold || !limiter.isOpening) && limiter.routes.includes(history)
-      const restraint = !isLimited ? 'none' : limiter.steering ? 'steered' : 'limited'
+      const restraint = !isLimited ? 'none' : limiter.mayDrain(history) ? 'steered' : 'limited'
       history.observe(news.get(route) ?? { route, ...IDLE }, seconds, outstanding - waiting, restraint)
       if (history.idleSeconds > (known.size > REMEMBERED_ROUTES_MAX ? 0 : IDLE_SECONDS_MAX)) known.delete(route)
     }

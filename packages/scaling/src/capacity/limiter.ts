@@ -207,6 +207,16 @@ export class Limiter {
     this.limit = Math.max(this.limit, isFree ? healthy : least, streams && streams + 2)
   }
 
+  /**
+   * Returns true if a cut may explain instant answers among the slow ones of a route. It does not once a small limit has
+   * lost clients for a while, and answers are still slow. The base latency may then be that of the instant ones alone.
+   */
+  mayDrain({ recentSeconds }: RouteHistory): boolean {
+    const hasDrained = this.#phaseSeconds > 2 * MOMENT_SECONDS && totalOf(this.routes, 'inFlight') <= MANY
+    const isInVain = hasDrained && recentSeconds > HARMLESS_SECONDS && this.#hasLost(IMPATIENT_SECONDS)
+    return this.steering !== undefined && !isInVain
+  }
+
   /** Raises the limit for a trial of instances. */
   raise(limit: number): void {
     if (limit > this.limit) this.#adjust(limit)

@@ -34,7 +34,7 @@ const RELAPSE_SECONDS = 1.5
 /** With a larger variance, as in the long tails of `healthy`, the recent latency doubles by chance. */
 const STEADY_VARIANCE = 0.2
 
-/** A route is `limited` in a cold start or a stall, and `steered` in `Steering`. The limiter then finds its base latency. */
+/** A route is `limited` in a cold start or a stall, and `steered` while a cut drains its queue. The limiter then finds its base latency. */
 export type Restraint = 'none' | 'limited' | 'steered'
 
 export class RouteHistory {
