@@ -157,14 +157,14 @@ async function expectReleaseLine(
   }
   t.match(await deploy({}), { code: 0, stderr: /release line is a part of cmd/ }, token)
   const runs = readFileSync(log, 'utf8').trimEnd().split('\n')
+  t.equal(new Set(runs.map(line => line.split(' ')[1])).size, runs.length, `${token}: no host runs the line twice`)
   const steps = runs.filter(line => line.startsWith('step-')).length
   const expected = leader === upgraded ? 1 : 0
   // A step needs a leader of the new release that has reached the upgraded host. On a busy machine, an election may
   // replace the leader, and a new leader may place its first services before it has reached every host.
-  if (steps !== expected && attempt < DEPLOYMENTS_MAX)
+  if (steps <= 1 && steps !== expected && attempt < DEPLOYMENTS_MAX)
     return await expectReleaseLine(t, upgraded, leader, name, attempt + 1)
   t.equal(steps, expected, `${token}: the runs that are steps`, { runs })
-  t.equal(new Set(runs.map(line => line.split(' ')[1])).size, runs.length, `${token}: no host runs the line twice`)
   t.match(await deploy({ 'release-cmd': 'true' }), { code: 1, stderr: /Upgrade all hosts first.\n.*has not written/ })
   t.match(await run(['run', token, '--', 'true']), { code: 1, stderr: /runs Waiter 0\.3\.0.*Upgrade all hosts first/ })
 }

@@ -238,6 +238,9 @@ t.test('a line in cmd still runs as a step if the leader has reached no host at 
   await ask(w)
   await exit(0)
   t.strictSame([w.versions(), runs()], [['1'], ['1']])
+  tasks.place = () => Promise.reject(schedulerError('WTR_START_FAILED', 'The host runs too many tasks.'))
+  await deploy('2', line('2'))
+  t.strictSame([w.versions().includes('2'), runs()], [true, ['1']], 'a host that refuses the step starts the instance')
 })
 
 t.test('after a step, the old code is never compared, and serves again only if nearly all requests fail', async t => {

@@ -180,9 +180,10 @@ export class ReleaseSteps {
     return { cause: unplaced.retryable ? 'release-step' : 'release-step-failed', message }
   }
 
-  /** Where no task can run, the instances run the line in their command. A host that is only silent is waited for. */
+  /** Where no task can run, the instances run the line in their command. Without any host, they could not start either. */
   #leavesLineToInstances(service: ManagedService): boolean {
-    return this.#unplaced.get(service)?.retryable === false && this.#stepOf(service)?.isOnEachHost === true
+    const code = this.#unplaced.get(service)?.code
+    return code !== undefined && code !== 'WTR_NO_HOST' && this.#stepOf(service)?.isOnEachHost === true
   }
 
   #decide(service: ManagedService, token: string, record: StepRecord | undefined): StepDecision {
