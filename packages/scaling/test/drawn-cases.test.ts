@@ -34,6 +34,7 @@ for (const [name, seed, contestant] of [
   ['H5 a limit at its lowest value is still raised from time to time', 200_103, 'tuned'],
   ['H7 workers that long polls have taken are noticed, although the base includes a pause', 4_002_878, 'deployed'],
   ['H1 a cut that rests on the latency of instant answers does not last', 230_536, 'tuned'],
+  ['H6 a pause does not undo the cut of a flood that still drains', 240_619, 'tuned'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
@@ -51,6 +52,7 @@ for (const [name, seed] of [
   ['H7 a route that fails slowly is not stalled', 2_003_344],
   ['H7 a few long requests do not keep the first limit of a cold start from rising', 1_013_274],
   ['H10 a backlog that fills the first instance for a moment gets no second one', 4_100_127],
+  ['H7 the usual long polls of a route do not pass for a deep queue after a pause', 240_016],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)

@@ -195,8 +195,9 @@ export class Limiter {
     const isLosing = this.routes.some(route => route.isLosing)
     this.#isFresh ||= this.isOpening || hasDrained || (isOverdue && !isLosing)
     if (this.steering?.isExperiment) this.#watchExperiment(this.steering, report, inFlight)
-    // Abandoned work takes throughput too, which is not the fault of the cut.
-    const isAudited = this.isHolding && !isLosing
+    // Abandoned work takes throughput too, and so does a pause while a flood drains. Neither is the fault of the cut.
+    const isFloodDraining = this.hasQueued && inFlight > Math.max(MANY, HEADROOM * this.limit)
+    const isAudited = this.isHolding && !isLosing && !isFloodDraining
     if (isAudited && this.steering?.isCutCostly(report, inFlight)) this.#undoCut(this.steering.cause)
     const least = this.#leastFor(healthy)
     const circumstances = { least, isCpuFull: filledCores > 0, isStarting: requested > healthy }
