@@ -31,7 +31,7 @@ for (const [name, seed, contestant] of [
   ['H4 a step that only lengthens a wait of several seconds shows a queue', 3_001_886, 'deployed'],
   ['H5 an experiment does not flood a dependency whose clients keep leaving', 220_585, 'tuned'],
   ['H5 a base latency that is too low does not keep instances idle while clients leave', 4_000_782, 'deployed'],
-  ['H5 a limit at its lowest value is still raised from time to time', 200_103, 'tuned'],
+  ['H5 a limit does not stay at 4 beside 22 instances while clients leave', 200_103, 'tuned'],
   ['H7 workers that long polls have taken are noticed, although the base includes a pause', 4_002_878, 'deployed'],
   ['H1 a cut that rests on the latency of instant answers does not last', 230_536, 'tuned'],
   ['H6 a pause does not undo the cut of a flood that still drains', 240_619, 'tuned'],

@@ -305,7 +305,7 @@ export class Limiter {
 
   /** Long polls may have taken all workers. Their clients do not leave, and the others never get a slot. */
   get #isBlocked(): boolean {
-    // A route without a base latency, or with one that includes a pause, does not count as silent in time.
+    // A route with no base latency, or a very high one, counts as silent too late. So lost clients count too.
     const isHurt = this.routes.some(route => route.isSilent || (route.isLosing && !route.losses.isExcused))
     return this.isHolding && isHurt && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
   }
