@@ -35,6 +35,13 @@ for (const [name, seed, contestant] of [
   ['H7 workers that long polls have taken are noticed, although the base includes a pause', 4_002_878, 'deployed'],
   ['H1 a cut that rests on the latency of instant answers does not last', 230_536, 'tuned'],
   ['H6 a pause does not undo the cut of a flood that still drains', 240_619, 'tuned'],
+  ['H3 a cold start does not free a backlog while a probe waits', 4_004_242, 'deployed'],
+  ['H3 a cold start does not free a busy route just before its first answer', 240_986, 'tuned'],
+  ['H4 a limit that opens after a stall remembers its last sample', 100_927, 'tuned'],
+  ['H4 time does not raise a small limit that loses clients after a stall', 3_006_015, 'tuned'],
+  ['H6 a dependency that becomes slow under a cut does not bring the flood back', 1_042_478, 'deployed'],
+  ['H7 the requests of a flood do not pass for long ones after its stall', 4_401_785, 'tuned'],
+  ['H7 the throughput of a flood does not set the first limit after its stall', 1_099_895, 'deployed'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
@@ -53,6 +60,7 @@ for (const [name, seed] of [
   ['H7 a few long requests do not keep the first limit of a cold start from rising', 1_013_274],
   ['H10 a backlog that fills the first instance for a moment gets no second one', 4_100_127],
   ['H7 the usual long polls of a route do not pass for a deep queue after a pause', 240_016],
+  ['H4 a suspicion that has passed starts no second instance', 250_218],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)

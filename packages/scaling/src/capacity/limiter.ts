@@ -3,6 +3,7 @@
  * collects a sample at each limit, and moves between the phases `Opening`, `Steering` and `Stall` (rules H3 to H8).
  */
 import type { Trouble } from './handover.ts'
+import { isTroubled, isWell, mayFlood, staysInColdStart } from './limited-routes.ts'
 import type { Observation } from './observation.ts'
 import { OPENING_FACTORS, Opening, type Reference } from './opening.ts'
 import { Probe } from './probe.ts'
@@ -77,6 +78,8 @@ export class Limiter {
   #changedSeconds = 0
   #silentSeconds = 0
   #needlessSeconds = 0
+  /** For how long none of the routes has shown any sign of trouble. */
+  #wellSeconds = 0
 
   private constructor(limit: number, phase: Phase, routes: readonly RouteHistory[] = []) {
     this.limit = Math.round(limit)
@@ -189,6 +192,7 @@ export class Limiter {
     if (this.stall !== undefined) this.#followStall(this.stall, report)
     else if (this.#isBlocked || (report.dropped > 0 && this.#isStalling(inFlight))) this.#beginStall()
     else if (report.answers === 0 || (this.isOpening && this.#isSwamped)) this.#watchSilence(inFlight, healthy)
+    this.#watchWellRoutes(report)
     const hasDrained = report.latency <= this.#changedSeconds && inFlight <= HEADROOM * this.limit + 1 && !isDraining
     // Long polls may keep an instance beyond its slots, so that it never seems to have drained.
     const isOverdue = this.#changedSeconds > Math.max(MEMORY_SECONDS / 2, FEW * report.latency)
@@ -245,13 +249,13 @@ export class Limiter {
     return this.routes.some(route => route.losses.losingSeconds > seconds)
   }
 
-  /** A route whose answers take longer than the first moments of a cold start goes free, unless it is a suspect. */
+  /** Suspects join the limit, and routes that are well leave it. */
   #chooseRoutes(all: readonly RouteHistory[]): void {
     const [known, { isCold }] = [this.routes, this]
+    const coldStart = { ageSeconds: this.ageSeconds, isProbeHeld: this.#probe.isHeld }
     const isKept = (route: RouteHistory): boolean =>
       isCold
-        ? this.ageSeconds < 2 * SILENCE_SECONDS ||
-          route.baseSeconds < (known.includes(route) ? NONE : 2 * SILENCE_SECONDS)
+        ? staysInColdStart(route, known.includes(route), coldStart)
         : known.includes(route) && !(known.length > 1 && isWell(route, this.stall))
     this.routes = all.filter(route => route.isSuspect || isKept(route))
     if (this.steering?.isConfirmed === false) this.#freeLongRoutes()
@@ -326,6 +330,7 @@ export class Limiter {
     this.routes = this.routes.filter(route => isTroubled(route) || (isShared && mayFlood(route)))
     this.#isPause = this.#isFirstPhase && this.routes.every(route => route.isSilent)
     this.hasQueued = true
+    for (const route of this.routes) route.doubtLongRequests()
     const stall = new Stall(this.routes)
     this.#enter(stall, Math.min(this.limit, stall.limit + totalOf(this.routes, 'streams')))
   }
@@ -359,13 +364,13 @@ export class Limiter {
    * If that is unknown, it multiplies the limit ever more slowly.
    */
   #watchSilence(inFlight: number, healthy: number): void {
-    // An instance at which the probe waits would only queue further requests.
-    if (healthy === 1 && this.#probe.seconds > SILENCE_SECONDS / 2) return
+    if (healthy === 1 && this.#probe.isHeld) return
     const [{ routes, limit, isCold }, phase] = [this, this.#phase]
     if (!this.isHolding || inFlight > HEADROOM * limit) return
     // A flood that loses clients gets time to show itself as a stall or a queue.
     const isFlooded = routes.some(route => route.isSwamped && route.isLosing)
-    if (limit >= FLOOD_LIMIT && isFlooded && this.#changedSeconds < MEMORY_SECONDS) return
+    const floodLimit = this.hasQueued ? FLOOD_LIMIT / FEW : FLOOD_LIMIT
+    if (limit >= floodLimit && isFlooded && this.#changedSeconds < MEMORY_SECONDS) return
     const baseSeconds = longestBaseOf(routes.filter(({ work }) => work.inFlight > 0))
     const usual = sumOf(routes, route => (route.hasFirmBase && !route.isLasting ? route.usualThroughput : NONE))
     const leastSeconds = this.isOpening ? (isCold ? SILENCE_SECONDS : MOMENT_SECONDS) : MEMORY_SECONDS / 2
@@ -381,9 +386,20 @@ export class Limiter {
     const isSilent = this.#silentSeconds >= dueSeconds
     if (!isSilent && !(this.isOpening && this.#isSwamped)) return
     // Only the samples from before a step can show that it has added no answers. Lost clients would distort them.
-    if (phase instanceof Opening && (isSilent || isFlooded)) phase.restart()
+    // After a queue they are kept in any case, or every first sample would count as a gain.
+    if (phase instanceof Opening && phase.origin !== 'queue' && (isSilent || isFlooded)) phase.restart()
     const [now, factor] = [Math.max(limit, inFlight), isCold && baseSeconds === 0 ? OPENING_FACTORS.quick : SLOW]
     this.#change(Math.min(factor * now, now + FEW + MOMENT_SECONDS * usual))
+  }
+
+  /** A suspicion that has passed must not hold requests back until a round of `slow-calls` has given a sample. */
+  #watchWellRoutes({ seconds, answers }: Sample): void {
+    const phase = this.#phase
+    const hasTrouble = this.routes.some(route => route.isSuspect || isTroubled(route))
+    this.#wellSeconds = hasTrouble ? 0 : this.#wellSeconds + seconds
+    const hasPassed = phase instanceof Opening && phase.origin === 'suspicion' && this.#wellSeconds > MOMENT_SECONDS
+    if (hasPassed && this.isHolding && answers > 0 && this.#changedSeconds > SILENCE_SECONDS)
+      this.#change(OPENING_FACTORS.careful * this.limit)
   }
 
   /** An experiment whose dip gives no sample must end too. Only a deep queue still answers requests from before the dip. */
@@ -401,7 +417,8 @@ export class Limiter {
 
   #undoCut({ slowdown, inFlight }: Sample): void {
     for (const route of this.routes) route.excuse(Math.max(1, slowdown))
-    this.#open(SLOW * inFlight)
+    // A dependency that becomes slow also halves the throughput, and the flood that was cut must not return at once.
+    this.#open(Math.min(SLOW * inFlight, this.hasQueued ? FEW * this.limit : NONE))
   }
 
   #measure(report: Sample, inFlight: number, circumstances: Omit<Circumstances, 'wasHolding'>): void {
@@ -508,19 +525,4 @@ export class Limiter {
     this.#sample = new Sample()
     this.#isFresh = factor < Math.sqrt(HEADROOM)
   }
-}
-
-/** Long polls would come to fill a limit that they share with quick requests, and a stall leaves no room for any route. */
-function isWell(route: RouteHistory, stall: Stall | undefined): boolean {
-  const mayLeaveStall = stall !== undefined && (stall.seconds > PATIENCE_SECONDS_MAX || !mayFlood(route))
-  return !isTroubled(route) && (route.isLong || (mayLeaveStall && route.work.answers > 0))
-}
-
-/** Returns true if little is known about a route, and all its waiting requests would flood an instance. */
-function mayFlood({ hasFirmBase, work }: RouteHistory): boolean {
-  return !hasFirmBase && work.waiting > MANY
-}
-
-function isTroubled(route: RouteHistory): boolean {
-  return route.isStruggling || route.isLosing
 }

@@ -3,7 +3,7 @@
  * queue inside that instance. A quick one shows nothing, because it may pass the bottleneck.
  */
 import type { Observation } from './observation.ts'
-import { isFittingLevel, MOMENT_SECONDS, NONE } from './tuning.ts'
+import { isFittingLevel, MOMENT_SECONDS, NONE, SILENCE_SECONDS } from './tuning.ts'
 
 /** The next probe follows this long after the last one has ended. `workers` then gets about one for each round. */
 export const PROBE_PAUSE_SECONDS = 0.25
@@ -18,6 +18,11 @@ export class Probe {
   /** True if a probe has lately waited. */
   get hasWaited(): boolean {
     return this.#calmSeconds < MOMENT_SECONDS
+  }
+
+  /** True while the open probe has waited so long that the instance would only queue further requests. */
+  get isHeld(): boolean {
+    return this.seconds > SILENCE_SECONDS / 2
   }
 
   observe(seen: Observation): void {

@@ -62,8 +62,8 @@ export class RouteHistory {
   /** The answers that the base rests on, and the time that the usual figures rest on. */
   #baseAnswers = 0
   #usualSeconds = 0
-  readonly #usualBusy = new Rate()
-  readonly #usualSends = new Rate()
+  #usualBusy = new Rate()
+  #usualSends = new Rate()
   /** So many requests in flight were slow, but harmless. */
   #tolerated = 0
   #silentSeconds = 0
@@ -220,6 +220,18 @@ export class RouteHistory {
   /** Ends a suspicion until the route has still more requests in flight. It keeps the base, so a slow rise is noticed. */
   tolerate(): void {
     this.#tolerated = this.work.inFlight
+  }
+
+  /**
+   * A stall shows that a crowd of long requests was stuck, unless they are streams. The route's usual figures may then
+   * be those of a flood, and would let it return after the stall. The few of `mixed-threads` are really long.
+   */
+  doubtLongRequests(): void {
+    if (!this.isLasting || this.work.streams > 0 || this.usualInFlight <= MANY) return
+    this.#usualBusy = new Rate()
+    this.#usualSends = new Rate()
+    this.usualInFlight = MANY
+    this.usualThroughput = Math.min(this.usualThroughput, MANY)
   }
 
   /** Goes on from what an earlier learner knew about a troubled route. It counts as slow until answers show otherwise. */
