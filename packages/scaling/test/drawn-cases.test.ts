@@ -39,7 +39,7 @@ for (const [name, seed, contestant] of [
   ['H3 a cold start does not free a busy route just before its first answer', 240_986, 'tuned'],
   ['H4 a limit that opens after a stall remembers its last sample', 100_927, 'tuned'],
   ['H4 time does not raise a small limit that loses clients after a stall', 3_006_015, 'tuned'],
-  ['H6 a dependency that becomes slow under a cut does not bring the flood back', 1_042_478, 'deployed'],
+  ['H4 a queue that returns slowly after a stall is found before clients leave', 260_681, 'deployed'],
   ['H7 the requests of a flood do not pass for long ones after its stall', 4_401_785, 'tuned'],
   ['H7 the throughput of a flood does not set the first limit after its stall', 1_099_895, 'deployed'],
 ] as const)

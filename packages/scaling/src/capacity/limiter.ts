@@ -417,8 +417,7 @@ export class Limiter {
 
   #undoCut({ slowdown, inFlight }: Sample): void {
     for (const route of this.routes) route.excuse(Math.max(1, slowdown))
-    // A dependency that becomes slow also halves the throughput, and the flood that was cut must not return at once.
-    this.#open(Math.min(SLOW * inFlight, this.hasQueued ? FEW * this.limit : NONE))
+    this.#open(SLOW * inFlight)
   }
 
   #measure(report: Sample, inFlight: number, circumstances: Omit<Circumstances, 'wasHolding'>): void {

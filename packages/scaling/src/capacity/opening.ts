@@ -152,7 +152,9 @@ export class Opening {
     const isPiling =
       sample.isLasting && sample.waitSeconds > 1 && (hasLosses || inFlight > HEADROOM * usualInFlightOf(routes))
     const isFollowing = isPushed && work / workBefore > (inFlight / first.inFlight) ** FOLLOWING_POWER
-    const isPushedInVain = isPushed && (this.isCold || sample.isTooSlow)
+    // The queue of a `pool` that is nearly enough grows too slowly to show between two samples in a row.
+    const isReturning = this.origin === 'queue' && slowdown > HEADROOM * first.slowdown
+    const isPushedInVain = isPushed && (this.isCold || sample.isTooSlow || isReturning)
     const isStrike =
       isSlow &&
       inFlight > Math.max(SLOW, isLosing ? 0 : PACE * first.inFlight) &&
