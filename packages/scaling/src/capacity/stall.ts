@@ -28,6 +28,8 @@ export class Stall {
   readonly stuck: number
   /** True if the stuck requests are of a kind that the route usually answers. Others may just be slower than their clients bear. */
   readonly #wereAnswered: boolean
+  /** These add up, so that the quick answers at the end of a stall do not bring the limit back to the stuck requests. */
+  #halvings = 0
   #counts: { sends: number; quick: number }
   /** When a client last left, and the requests that have been sent since. */
   #lastDrop = { at: 0, sends: 0 }
@@ -52,9 +54,13 @@ export class Stall {
    */
   get limit(): number {
     const { sends, quick } = this.#counts
-    const halvingSeconds = this.#wereAnswered ? Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1 : NONE
-    const halvings = this.seconds / halvingSeconds + Math.max(0, this.seconds - this.#ebbedAt)
+    const halvings = this.#halvings + Math.max(0, this.seconds - this.#ebbedAt)
     return (this.stuck * Math.max(0, Math.min(1, 2 - sends / quick))) / 2 ** halvings
+  }
+
+  get #halvingSeconds(): number {
+    const { sends, quick } = this.#counts
+    return Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1
   }
 
   /** @param limit the limit that is in force */
@@ -83,6 +89,7 @@ export class Stall {
     const sends = totalOf(routes, 'sends')
     const outstanding = totalOf(routes, 'inFlight') - totalOf(routes, 'streams') + totalOf(routes, 'waiting')
     this.seconds += seconds
+    if (this.#wereAnswered) this.#halvings += seconds / this.#halvingSeconds
     if (dropped > 0 && this.stuck > MANY + SLOW * outstanding) this.#ebbedAt = Math.min(this.#ebbedAt, this.seconds)
     for (const { losses } of routes) losses.heldSeconds += seconds
     if (dropped > 0) this.#lastDrop = { at: this.seconds, sends: 0 }
