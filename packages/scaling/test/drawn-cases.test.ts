@@ -62,6 +62,7 @@ for (const [name, seed] of [
   ['H10 a backlog that fills the first instance for a moment gets no second one', 4_100_127],
   ['H7 the usual long polls of a route do not pass for a deep queue after a pause', 240_016],
   ['H4 a suspicion that has passed starts no second instance', 250_218],
+  ['H10 the backlog of a cold start that opens slowly gets no second instance', 280_200],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)

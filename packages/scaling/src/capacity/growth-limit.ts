@@ -136,7 +136,9 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   // A backlog that the limit has released may fill one large instance for a moment.
   const margin = requested === 1 && !isFittingLevel(seen) ? HEADROOM : 1
   const ofOthers = margin > 1 && seen.fullest < slots ? Math.min(others, seen.fullest) : others
-  const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + ofOthers / slots
+  // A second instance splits sessions, so the first one gets longer for the backlog that the limit has caused.
+  const admitted = admittedBy(limiter, seen, margin > 1 ? BACKLOG_SECONDS : MOMENT_SECONDS)
+  const needed = admitted / (isAtLevel ? slots : concurrencyLevel) + ofOthers / slots
   const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed / margin))
   if (trials.trial !== undefined) return { atMost, cause: 'step' }
   return { atMost, cause: limiter.stall ? 'stall' : hasFailed ? 'no-gain' : isOpening ? 'more-slots' : 'step' }
@@ -151,12 +153,16 @@ function limitSmallBacklog(seen: Observation, { routes }: Limiter): GrowthLimit 
 }
 
 /** Returns the requests of the limited routes that need slots. Without evidence, those are what the arrivals bring. */
-function admittedBy({ routes, limit, isOpening, isCold, hasQueued }: Limiter, { outstanding }: Observation): number {
+function admittedBy(
+  { routes, limit, isOpening, isCold, hasQueued }: Limiter,
+  { outstanding }: Observation,
+  backlogSeconds: number,
+): number {
   if (!isOpening || hasQueued) return Math.min(limit, outstanding)
   const offeredBy = ({ base, baseSeconds, arrivals, work }: RouteHistory): number =>
     base === undefined
       ? Math.min(work.inFlight + work.waiting, limit)
-      : (arrivals.perSecond + work.waiting / MOMENT_SECONDS) * baseSeconds
+      : (arrivals.perSecond + work.waiting / backlogSeconds) * baseSeconds
   const offered = HEADROOM * sumOf(routes, offeredBy)
   return Math.min(outstanding, isCold ? Math.min(offered, OPENING_FACTORS.quick * limit) : Math.max(offered, limit))
 }
