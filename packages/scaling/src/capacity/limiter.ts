@@ -353,10 +353,11 @@ export class Limiter {
     }
     // A dependency may stay slow after a pause, and each round of answers then takes long.
     this.#stallLatency = Math.min(IMPATIENT_SECONDS, stall.sample.latency) || 0
-    const usual = sumOf(routes, route => route.usualThroughput) * this.#stallLatency
+    // These answers may have waited through the pause, so they justify no more requests than were stuck.
+    const usual = Math.min(stall.stuck, (sumOf(routes, route => route.usualThroughput) * this.#stallLatency) / SLOW)
     // After a short pause, the requests that have waited meanwhile can still be answered in time.
     const before = this.#isPause && stall.seconds < 2 * MOMENT_SECONDS ? stall.stuck : 0
-    this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams), usual / SLOW, before) + streams)
+    this.#open(Math.max(FIRST_LIMIT, SLOW * (this.limit - streams), usual, before) + streams)
   }
 
   /**
