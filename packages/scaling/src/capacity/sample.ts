@@ -11,6 +11,7 @@ interface Part {
   logSeconds: number
   evenLogSeconds: number
   inFlightSeconds: number
+  quickestSeconds: number
 }
 
 /**
@@ -27,7 +28,6 @@ export class Sample {
   /** True if that holds for some route. */
   isLasting = false
   isScattered = false
-  #quickestSeconds: number = NONE
   readonly #parts: Part[] = []
 
   /** It is never 0, because its logarithm is used. */
@@ -108,6 +108,13 @@ export class Sample {
     return this.isScattered ? Math.sqrt(1.5 / this.count) : Math.hypot(this.error, this.gap / 3)
   }
 
+  /** The quick answers of one route must not hide the queue of a busier one that has no long requests. */
+  get #quickestSeconds(): number {
+    const [busiest] = this.#parts.toSorted((a, b) => secondsOf(b) - secondsOf(a))
+    if (busiest?.route.isLasting === false) return busiest.quickestSeconds
+    return Math.min(...this.#parts.map(part => part.quickestSeconds))
+  }
+
   /** Adds the last observation of these routes. */
   add(routes: readonly RouteHistory[], seconds: number): this {
     this.seconds += seconds
@@ -121,7 +128,7 @@ export class Sample {
       this.answers += answers
       this.dropped += dropped
       this.growth += route.growth
-      this.#quickestSeconds = Math.min(this.#quickestSeconds, quickestSeconds)
+      part.quickestSeconds = Math.min(part.quickestSeconds, quickestSeconds)
       part.answers += answers
       part.logSeconds += logSeconds
       part.inFlightSeconds += inFlightSeconds
@@ -134,7 +141,15 @@ export class Sample {
   #partOf(route: RouteHistory): Part {
     const known = this.#parts.find(part => part.route === route)
     if (known !== undefined) return known
-    this.#parts.push({ route, answers: 0, uneven: 0, logSeconds: 0, evenLogSeconds: 0, inFlightSeconds: 0 })
+    this.#parts.push({
+      route,
+      answers: 0,
+      uneven: 0,
+      logSeconds: 0,
+      evenLogSeconds: 0,
+      inFlightSeconds: 0,
+      quickestSeconds: NONE,
+    })
     return this.#parts.at(-1)!
   }
 
