@@ -282,7 +282,7 @@ export class Limiter {
       this.limit = Math.max(this.limit, Math.round(IMPATIENT_SECONDS * perSecond))
     }
     if (this.isCold) this.limit += Math.max(0, streams - before.streams)
-    if (this.isOpening && !this.hasQueued && isFittingLevel(seen) && !this.#isSwamped)
+    if (this.isOpening && !this.hasQueued && isFittingLevel(seen) && !this.#isSwamped && !this.#mayBeFlood(this.limit))
       this.limit += concurrencyLevel * Math.max(0, healthy - before.healthy)
   }
 
@@ -467,7 +467,13 @@ export class Limiter {
   /** A flood shows only a round or two after the step that began it. So steps are small near the last one. */
   #stepFrom(inFlight: number, factor: number): number {
     if (factor <= 1) return 0
-    return (this.hasQueued && FEW * factor * inFlight > this.#overloadedAt ? HEADROOM : factor) * inFlight
+    const isNear = this.hasQueued && FEW * factor * inFlight > this.#overloadedAt
+    return (isNear || this.#mayBeFlood(inFlight) ? HEADROOM : factor) * inFlight
+  }
+
+  /** A base latency that includes a pause of `faults` hides a flood, but the clients that leave it still show. */
+  #mayBeFlood(requests: number): boolean {
+    return requests >= FLOOD_LIMIT && this.routes.some(route => route.isLosing)
   }
 
   #applySteering(steering: Steering, sample: Sample, circumstances: Circumstances): void {
