@@ -197,7 +197,8 @@ export class Opening {
     const areFew = this.isCold && inFlight < 2 * FEW + 1
     if ((isYoung || areFew) && !isPlain && !signs.isLosing) return false
     const isMixture = isLasting && FEW * totalOf(routes, 'streams') < inFlight
-    if (isMixture && !isPlain && !(signs.isLosing && waitSeconds > 1)) return false
+    const isExpected = signs.isLosing || this.origin === 'queue'
+    if (isMixture && !isPlain && !(isExpected && waitSeconds > 1)) return false
     const harmlessSeconds = HARMLESS_SECONDS / (this.isCold && !isScattered ? OPENING_FACTORS.quick : 1)
     return signs.isLossInQueue || (signs.isStrike && (signs.isLosing || waitSeconds >= harmlessSeconds))
   }
