@@ -45,6 +45,11 @@ for (const [name, seed, contestant] of [
   ['H5 a quick route with a few stuck requests does not hide the queue of another', 300_964, 'deployed'],
   ['H4 a large limit that loses clients grows slowly, although its base includes a pause', 310_561, 'tuned'],
   ['H4 a flood that returns after a stall does not pass for long requests', 320_610, 'deployed'],
+  [
+    'H15 workers that long polls have taken are noticed, although clients leave only in the router',
+    330_581,
+    'deployed',
+  ],
   ['H7 the requests of a flood do not pass for long ones after its stall', 4_401_785, 'tuned'],
   ['H7 the throughput of a flood does not set the first limit after its stall', 1_099_895, 'deployed'],
 ] as const)

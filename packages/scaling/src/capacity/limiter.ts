@@ -311,7 +311,9 @@ export class Limiter {
   get #isBlocked(): boolean {
     // A route with no base latency, or a very high one, counts as silent too late. So lost clients count too.
     const isHurt = this.routes.some(route => route.isSilent || (route.isLosing && !route.losses.isExcused))
-    return this.isHolding && isHurt && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
+    // Clients that never get a slot leave in the routers.
+    const isLosing = isHurt || this.#hasLost(MEMORY_SECONDS)
+    return this.isHolding && isLosing && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
   }
 
   /** A limit that has just been cut gets time to work first, unless it is still far more than the answers can bear. */
