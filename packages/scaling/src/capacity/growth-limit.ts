@@ -136,9 +136,7 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   // A backlog that the limit has released may fill one large instance for a moment.
   const margin = requested === 1 && !isFittingLevel(seen) ? HEADROOM : 1
   const ofOthers = margin > 1 && seen.fullest < slots ? Math.min(others, seen.fullest) : others
-  // A second instance splits sessions, so the first one gets longer for the backlog that the limit has caused.
-  const admitted = admittedBy(limiter, seen, margin > 1 ? BACKLOG_SECONDS : MOMENT_SECONDS)
-  const needed = admitted / (isAtLevel ? slots : concurrencyLevel) + ofOthers / slots
+  const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + ofOthers / slots
   const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed / margin))
   if (trials.trial !== undefined) return { atMost, cause: 'step' }
   return { atMost, cause: limiter.stall ? 'stall' : hasFailed ? 'no-gain' : isOpening ? 'more-slots' : 'step' }
@@ -153,12 +151,11 @@ function limitSmallBacklog(seen: Observation, { routes }: Limiter): GrowthLimit 
 }
 
 /** Returns the requests of the limited routes that need slots. Without evidence, those are what the arrivals bring. */
-function admittedBy(
-  { routes, limit, isOpening, isCold, hasQueued }: Limiter,
-  { outstanding }: Observation,
-  backlogSeconds: number,
-): number {
+function admittedBy({ routes, limit, isOpening, isCold, hasQueued }: Limiter, seen: Observation): number {
+  const { outstanding, requested } = seen
   if (!isOpening || hasQueued) return Math.min(limit, outstanding)
+  // A second instance splits sessions, so the first one gets longer for the backlog that the limit has caused.
+  const backlogSeconds = requested === 1 && !isFittingLevel(seen) ? BACKLOG_SECONDS : MOMENT_SECONDS
   const offeredBy = ({ base, baseSeconds, arrivals, work }: RouteHistory): number =>
     base === undefined
       ? Math.min(work.inFlight + work.waiting, limit)
