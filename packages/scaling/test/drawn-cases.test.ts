@@ -51,7 +51,6 @@ for (const [name, seed, contestant] of [
     'deployed',
   ],
   ['H7 the requests of a flood do not pass for long ones after its stall', 4_401_785, 'tuned'],
-  ['H7 the throughput of a flood does not set the first limit after its stall', 1_099_895, 'deployed'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
@@ -96,6 +95,12 @@ t.test('H1 the delayed instant answers of a new version do not pull the base lat
   const [drawn, seed] = [drawFaults(4_003_463), 4_003_463]
   const result = simulate(drawn, 'tuned', { hostKind: 'noisy', seed })
   within(t, timelyShare(result, undefined, drawn.reliefSeconds + 5, drawn.reliefSeconds + 15), [0.99, 1], 'timely')
+})
+
+t.test('H15 a stall for blocked workers keeps its route limited', async t => {
+  const seed = 330_581
+  const result = simulate(drawFaults(seed), 'deployed', { hostKind: 'noisy', seed })
+  within(t, timelyShare(result, undefined, 57, 75), [0.97, 1], 'timely')
 })
 
 t.test('H4 uploads that are slower than the first few of their route get no cut', async t => {

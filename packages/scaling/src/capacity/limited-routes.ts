@@ -1,7 +1,7 @@
 /** Decides which routes stay under a limit that they share with others. */
 import type { RouteHistory } from './route-history.ts'
 import type { Stall } from './stall.ts'
-import { MANY, NONE, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
+import { MANY, MEMORY_SECONDS, NONE, PATIENCE_SECONDS_MAX, SILENCE_SECONDS } from './tuning.ts'
 
 /** A route is freed from the limit of a cold start after this time without an answer. Longer would delay the `polls` of `healthy`. */
 const COLD_SECONDS = 2 * SILENCE_SECONDS
@@ -34,6 +34,11 @@ export function isWell(route: RouteHistory, stall: Stall | undefined): boolean {
 /** Returns true if little is known about a route, and all its waiting requests would flood an instance. */
 export function mayFlood({ hasFirmBase, work }: RouteHistory): boolean {
   return !hasFirmBase && work.waiting > MANY
+}
+
+/** Returns true if many of a route's clients have left for a while, including those who never got a slot. */
+export function isShutOut({ losses }: RouteHistory): boolean {
+  return losses.losingSeconds > MEMORY_SECONDS
 }
 
 export function isTroubled(route: RouteHistory): boolean {

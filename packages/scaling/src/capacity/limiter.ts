@@ -3,7 +3,7 @@
  * collects a sample at each limit, and moves between the phases `Opening`, `Steering` and `Stall` (rules H3 to H8).
  */
 import type { Trouble } from './handover.ts'
-import { isTroubled, isWell, mayFlood, staysInColdStart } from './limited-routes.ts'
+import { isShutOut, isTroubled, isWell, mayFlood, staysInColdStart } from './limited-routes.ts'
 import type { Observation } from './observation.ts'
 import { OPENING_FACTORS, Opening, type Reference } from './opening.ts'
 import { Probe } from './probe.ts'
@@ -30,7 +30,10 @@ import {
 
 /** So many requests of a cold start go first, and show the base latency. More would flood a small `full-database`. */
 const FIRST_LIMIT = 4
-/** Clients that leave lower only a limit above this, and delay its rise. The floods of `faults` are larger, and the pauses of `healthy` pile up less. */
+/**
+ * Clients that leave lower only a limit above this, and delay its rise. After a queue, they delay it from a quarter of this.
+ * The floods of `faults` are larger, and the pauses of `healthy` pile up less.
+ */
 const FLOOD_LIMIT = 200
 /** A stall's limit is this share of the usual work, up to 4. With a limit of 1, one long request of `healthy` would hide its end. */
 const STALL_SHARE = 1 / 6
@@ -271,7 +274,7 @@ export class Limiter {
     for (const route of long) route.excuse(route.recentSeconds / route.baseSeconds)
   }
 
-  /** A limit without evidence keeps neither new instances of a fitting level idle, nor requests out because of streams. */
+  /** A limit without evidence makes room for streams, and for new instances of a fitting level unless it may be a flood. */
   #makeRoom(seen: Observation): void {
     const [{ healthy, concurrencyLevel }, before, streams] = [seen, this.#before, totalOf(this.routes, 'streams')]
     this.#before = { healthy, streams }
@@ -310,10 +313,10 @@ export class Limiter {
   /** Long polls may have taken all workers. Their clients do not leave, and the others never get a slot. */
   get #isBlocked(): boolean {
     // A route with no base latency, or a very high one, counts as silent too late. So lost clients count too.
-    const isHurt = this.routes.some(route => route.isSilent || (route.isLosing && !route.losses.isExcused))
-    // Clients that never get a slot leave in the routers.
-    const isLosing = isHurt || this.#hasLost(MEMORY_SECONDS)
-    return this.isHolding && isLosing && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
+    const isHurt = this.routes.some(
+      route => route.isSilent || ((route.isLosing || isShutOut(route)) && !route.losses.isExcused),
+    )
+    return this.isHolding && isHurt && Math.min(this.#probe.seconds, this.#silentSeconds) > IMPATIENT_SECONDS
   }
 
   /** A limit that has just been cut gets time to work first, unless it is still far more than the answers can bear. */
@@ -329,7 +332,7 @@ export class Limiter {
   #beginStall(): void {
     // A probe that waits shows that all routes need the same workers.
     const isShared = this.isCold && this.#probe.hasWaited
-    this.routes = this.routes.filter(route => isTroubled(route) || (isShared && mayFlood(route)))
+    this.routes = this.routes.filter(route => isTroubled(route) || isShutOut(route) || (isShared && mayFlood(route)))
     this.#isPause = this.#isFirstPhase && this.routes.every(route => route.isSilent)
     this.hasQueued = true
     for (const route of this.routes) route.doubtLongRequests()
@@ -398,7 +401,7 @@ export class Limiter {
   /** A suspicion that has passed must not hold requests back until a round of `slow-calls` has given a sample. */
   #watchWellRoutes({ seconds, answers }: Sample): void {
     const phase = this.#phase
-    const hasTrouble = this.routes.some(route => route.isSuspect || isTroubled(route))
+    const hasTrouble = this.#probe.hasWaited || this.routes.some(route => route.isSuspect || isTroubled(route))
     this.#wellSeconds = hasTrouble ? 0 : this.#wellSeconds + seconds
     const hasPassed = phase instanceof Opening && phase.origin === 'suspicion' && this.#wellSeconds > MOMENT_SECONDS
     if (hasPassed && this.isHolding && answers > 0 && this.#changedSeconds > SILENCE_SECONDS)
@@ -517,6 +520,7 @@ export class Limiter {
     this.#phase = phase
     this.#isFirstPhase = false
     this.#phaseSeconds = 0
+    this.#wellSeconds = 0
     this.#change(limit)
   }
 

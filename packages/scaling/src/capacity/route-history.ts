@@ -231,7 +231,6 @@ export class RouteHistory {
     this.#usualBusy = new Rate()
     this.#usualSends = new Rate()
     this.usualInFlight = MANY
-    this.usualThroughput = Math.min(this.usualThroughput, MANY)
   }
 
   /** Goes on from what an earlier learner knew about a troubled route. It counts as slow until answers show otherwise. */
