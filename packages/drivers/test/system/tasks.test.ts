@@ -117,3 +117,18 @@ t.test('a task runs as its user, also at a terminal', { skip: process.getuid?.()
     t.match(await followTask(tasks, task), { stdout: /^65534\r?\n$/, state: { exitCode: 0 } })
   }
 })
+
+// The program `script` returns the exit code of the last child that it collects, also of one that it has inherited.
+t.test('a command with input inherits no child, which would replace its exit code at a terminal', async t => {
+  const tasks = open()
+  const command = 'exec cat /proc/$$/task/$$/children'
+  const listChildren = async () => {
+    const task = { id: randomUUID(), place: 'host-a' }
+    await tasks.start(task, { definition, command, timeMsMax: 60_000, client: { user: 'ann' } })
+    return followTask(tasks, task)
+  }
+  for (const ran of await Promise.all([1, 2, 3].map(listChildren))) {
+    t.match(ran.state, { exitCode: 0 })
+    t.equal(ran.stdout, '')
+  }
+})

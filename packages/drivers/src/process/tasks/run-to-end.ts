@@ -60,16 +60,17 @@ export async function runToEnd(run: Command): Promise<Outcome> {
 }
 
 /**
- * Renders the script that runs the command. It waits for a line on descriptor 3, which the keeper sends when the limits are
+ * Renders the wrapper of the command. It waits for a line on descriptor 3, which the keeper sends when the limits are
  * in place. If that closes because the keeper has died, it kills its process group. The input passes through `cat`, because
  * Node gives a child a socket, which cannot be opened as `/dev/stdin`. Neither helper is a child of the command, which may
- * wait for all its children.
+ * wait for all its children. The wrapper also collects the shell that starts `cat`: if `script` inherited that child, it
+ * would return the child's exit code in place of the command's.
  */
 function renderWrapper({ openFiles, hasInput, joinsOutputs }: Command): string {
   const ignoreSignals = "trap '' HUP INT QUIT USR1 USR2"
   return `${joinsOutputs ? 'exec 2>&1; ' : ''}read -r -u 3 _ || exit 1
 ( { ${ignoreSignals}; read -r -u 3 _; kill -KILL 0; } >/dev/null 2>&1 & )
-exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat <&0 2>/dev/null &)` : '</dev/null'}
+exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat <&0 2>/dev/null &); wait $! 2>/dev/null` : '</dev/null'}
 ${UNVEIL}${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null`}
 exec "$0" -c "$1"`
 }
