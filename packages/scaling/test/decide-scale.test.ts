@@ -85,6 +85,14 @@ for (const [sentence, spec, facts, previous, seconds, expected] of [
     [9, 2],
   ],
   [
+    'W4 an expired instance does not make a service shrink below its target',
+    {},
+    { outstanding: 4, requested: 10, healthy: 9, expiredHealthy: 1 },
+    4,
+    1,
+    [4, -6],
+  ],
+  [
     'W4 once the replacement is healthy, the surplus goes',
     {},
     { outstanding: 10, requested: 11, expiredHealthy: 1 },

@@ -52,7 +52,7 @@ export function decideWithinBounds<Facts extends { readonly wanted: number }>(
   explain: Explain<Facts>,
 ): ScaleDecision {
   const target = clamp(spec.minInstances, spec.maxInstances, facts.wanted)
-  const replacements = target === 0 ? 0 : Math.max(0, computeReplacements(spec, snapshot, target))
+  const replacements = target === 0 ? 0 : computeReplacements(spec, snapshot, target)
   return new Decision(target, target + replacements, snapshot.requested, facts, explain)
 }
 

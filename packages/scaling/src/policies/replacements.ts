@@ -8,5 +8,6 @@ export function computeReplacements(spec: ScaleSpec, snapshot: ScaleSnapshot, wa
   const expired = snapshot.expiredHealthy + Math.min(snapshot.expiredUnhealthy, EXPIRED_UNHEALTHY_MAX)
   const isShrinkingAtRest = wanted < snapshot.requested && snapshot.requested === snapshot.healthy
   if (expired === 0 || isShrinkingAtRest) return 0
-  return Math.ceil(expired * spec.expiredInstanceRestartRate) - Math.max(0, snapshot.healthy - wanted)
+  const surplus = Math.max(0, snapshot.healthy - wanted)
+  return Math.max(0, Math.ceil(expired * spec.expiredInstanceRestartRate) - surplus)
 }
