@@ -7,9 +7,10 @@ import { renderTable } from './markdown-table.ts'
 const GROUPS = [
   ['These rules bound all instances, including the replacements for expired ones:', TOTAL_RULES],
   [
-    'The next three rules keep a last instance that would otherwise stop. They apply only if that instance has been healthy.\n' +
-      'They also postpone the deletion of the service. If the instance has expired, Waiter replaces it under `sessions` and\n' +
-      '`keep-warm`, which last for a fixed time, but not under `busy-check`. A superseded version gets no replacement:',
+    'The rules `sessions`, `keep-warm` and `busy-check` keep a last instance that would otherwise stop. They apply only if that\n' +
+      'instance has been healthy at some time. They also postpone the deletion of the service.\n\n' +
+      'If the kept instance expires, `sessions` and `keep-warm` start a replacement, unless a newer version has superseded the\n' +
+      'service. `busy-check` starts no replacement, but the expired instance may finish its job.',
     LAST_INSTANCE_RULES,
   ],
   [

@@ -16,32 +16,35 @@ and the label \`worker\` tells them apart. [monitoring.md](../operations/monitor
 To watch a service, begin with \`waiter_responses_total\` for its throughput and errors, \`waiter_request_seconds\` for its latency,
 \`waiter_requests_waiting\` for its queue, and \`waiter_instances_healthy\` for its instances.
 
-A metric that "needs a login" names tokens or host names, so Waiter leaves it out unless the scrape has credentials. The [glossary](glossary.md)
-explains terms such as _token_, _router_ and _leader_.
+The tables mark some metrics with "needs a login". Their labels contain the names of tokens or hosts, so Waiter leaves them out unless the scrape has
+credentials. The [glossary](glossary.md) explains terms such as _token_, _router_ and _leader_.
 
 Generated from the code by \`npm run gen:docs\`.
 `
 
 const SERIES = `## How long series last
 
-The series of a service go away when Waiter deletes the service. Waiter does so after the service's token is deleted and its last instance has
-stopped, after a newer version has replaced the service, or after \`waiter stop\`.
+All series of a service go away in these cases:
 
-A service that has scaled to zero keeps its series at first. The routers drop their series once the service has been idle for \`idle-timeout-mins\`.
-The leader keeps its counters of the service's starts and failures until the token changes.
+- The token has been deleted, and the service's last instance has stopped.
+- A newer version has replaced the service, and Waiter has deleted the service.
+- A user has run \`waiter stop\`.
+
+A service that has scaled to zero keeps all its series at first. After \`idle-timeout-mins\` without requests, it loses the series that routers count.
+The leader counts the service's starts and failures, and keeps these series until the token changes.
 
 Prometheus' \`rate()\` misses what a counter has counted before its first scrape, so it would miss a service's first errors. When a router gets its
 first request for a service, it therefore creates the series of \`waiter_responses_total\` for the statuses 500, 502, 503 and 504 with the value 0.
-The [alert rules](../operations/alerts.md) also count the errors and failed instances from before the first scrape of a series.
+An error may still come before the first scrape. So the [alert rules](../operations/alerts.md) for errors and failed instances also count the first value of a new series.
 
 ## Counts of instances in a large cluster
 
 If a cluster has more than eight router processes, \`waiter_instances_healthy\` and \`waiter_instances_requested\` can lag, because the leader sends
-these counts less often. The lag is up to 150 ms for each router process that serves the service, or one second if that is more. For example, it is
-up to 3 s for 20 processes.
+these counts less often. To get the longest lag, multiply the number of router processes that serve the service by 150 ms. With 20 processes, the
+counts lag by up to 3 s. If six or fewer processes serve the service, the longest lag is one second.
 
-If more than 32 processes serve the service, a change of less than 10 % can take four times as long, which is 24 s for 40 processes. A change from
-or to zero shows at once.
+If more than 32 processes serve the service and a count changes by less than 10 %, the lag can be four times as long. With 40 processes, that is
+4 × 40 × 150 ms = 24 s. A change from or to zero shows at once.
 `
 
 /** The page shows these texts where the `# HELP` line of a scrape is too short for a new reader. */

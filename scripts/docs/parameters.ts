@@ -52,7 +52,7 @@ const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it
 \`service-description-constraints\` can set lower limits.
 `
 
-const OVERRIDES = `An administrator or the service's manager can change these while the service runs, without a new version
+const OVERRIDES = `The service's \`run-as-user\` or an administrator can change the following parameters while the service runs, without a new version
 ([\`POST /apps/ID/override\`](api.md#services)). The service keeps its id, and its instances go on. \`DELETE\` undoes the changes.
 `
 
@@ -131,11 +131,17 @@ function renderRestrictions(): string {
 
 function renderPrivate(): string {
   const keys = working.filter(key => key.makesPrivate).map(code)
-  return `A token is _private_ if it has one of ${keys.join(', ')}.
-So is a [Kubernetes object](kubernetes-objects.md), and a token from its first [secret](secrets.md) until it is deleted, even if you unset all secrets.
+  return `A token is _private_ in each of these cases:
+
+- It has one of the keys ${keys.join(', ')}.
+- A [Kubernetes object](kubernetes-objects.md) defines it.
+- It has a [secret](secrets.md), or has had one. The token stays private until you delete the token, even if you unset all its secrets.
+
+These rules apply to a private token:
 
 - It does not share its service with another token, whatever \`service-mapping\` says.
 - A request gets 400 if it combines the token or its service id with other tokens, or with headers that describe a service.
-- It needs a fixed \`run-as-user\`, unless Waiter has one user, and it cannot have \`allowed-params\`. Each requester or value would otherwise get a service.
+- Its \`run-as-user\` must name one user, unless Waiter has only one. With \`*\` or no value, each requester would get a separate service.
+- It cannot have \`allowed-params\`, because each value of such a parameter would get a separate service.
 `
 }

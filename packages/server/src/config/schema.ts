@@ -329,7 +329,8 @@ export const settingsSchema = z.strictObject({
     .union([z.string().min(1), z.array(z.string().min(1)).min(1)])
     .default('localhost')
     .describe(
-      'Host names of the API, in addition to the name and the addresses of the machine. Waiter takes any ' +
+      'Host names of the API, in addition to those that Waiter knows by itself, such as the name of the machine ' +
+        'and the addresses in `host` and `cluster-config.advertise`. Waiter takes any ' +
         'other `Host` for the name of a token, the stored description of a service. Do not list a name under ' +
         'which a service serves web pages, because these pages could [use the API as their ' +
         'visitors](permissions.md#what-a-request-may-name-under-which-host).',
@@ -371,8 +372,9 @@ export const settingsSchema = z.strictObject({
   'cors-config': cors,
   'trusted-proxies': addresses.describe(
     'Addresses and networks of proxies in front of Waiter. Waiter trusts the `x-forwarded-` headers of ' +
-      'these proxies. If the list is empty, services get the `x-forwarded-` headers of proxies that connect ' +
-      'from a loopback address, and of the proxies that the authenticator `trusted-header` lists.',
+      'these proxies. If the list is empty, Waiter still passes these headers on to services from two kinds of ' +
+      'proxies: those that connect from a loopback address, and those that the authenticator `trusted-header` ' +
+      'lists. But only a proxy in `trusted-proxies` can tell Waiter itself that a request came by HTTPS.',
   ),
   'server-options': server,
   acme,
@@ -389,7 +391,11 @@ export const settingsSchema = z.strictObject({
       'This many instances must have failed without a healthy one. One is enough if any further start would ' +
         'fail in the same way.',
     ),
-    'min-hosts': positive(1, 'The failed instances must have run on at least this many different hosts.'),
+    'min-hosts': positive(
+      1,
+      'The failed instances must have run on at least this many different hosts. If instances listen on the ' +
+        'real addresses of their hosts, as in a cluster of several hosts, Waiter uses 1 whatever you set.',
+    ),
   }),
   'ejection-config': section('How long a failing instance gets no requests.', {
     'eject-backoff-base-time-ms': positive(
@@ -401,8 +407,8 @@ export const settingsSchema = z.strictObject({
       'How many failed requests get an instance replaced. If the instance is the only one of its service, ' +
         'the failures must come in a row, and go on for at least 10 s. If the service has other instances, the ' +
         'failures must occur in a test that [compares the instance with ' +
-        'them](instances.md#when-one-instance-is-sick). If the instance also refuses the connection of its ' +
-        'health check, it is replaced as soon as it has this many failures.',
+        'them](instances.md#when-one-instance-is-sick). Neither condition applies to an instance that ' +
+        'refuses connections, including that of its health check. It is replaced as soon as it has this many failures.',
     ),
     'max-eject-time-ms': positive(300_000, 'Longest ejection.'),
   }),
@@ -472,9 +478,11 @@ export const settingsSchema = z.strictObject({
     .max(64)
     .default([])
     .describe(
-      'Links on error pages: `{label, link: {type, value}}`. `variables: {id: cid}` replaces `{id}` in the link by the value of ' +
-        `\`cid\`. There are ${SUPPORT_FIELDS.map(field => `\`${field}\``).join(', ')}. With ` +
-        '`error-classes: [waiter.QueueLength]` the link appears for these errors only.',
+      'Links on error pages: `{label, link: {type, value}}`. An entry may have two further keys. `variables` ' +
+        'fills placeholders in the link: with `variables: {id: cid}`, Waiter replaces `{id}` by the field `cid`, ' +
+        `which is the id of the request. The fields are ${SUPPORT_FIELDS.map(field => `\`${field}\``).join(', ')}. ` +
+        '`error-classes` limits the link to some errors: with `error-classes: [waiter.QueueLength]`, it appears ' +
+        'only if the queue is full.',
     ),
   log: section('The logs of Waiter itself.', {
     level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Less important lines are not written.'),
