@@ -48,8 +48,8 @@ fails or is ignored, the write succeeds with a warning. You also get a warning i
 [grant](pods.md#access-rules) or an image for its pods.
 `
 
-const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules are fixed, but
-\`service-description-constraints\` can set lower limits.
+const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules cannot be relaxed. An
+operator can add stricter maximums with the setting [\`service-description-constraints\`](configuration.md#top-level).
 `
 
 const OVERRIDES = `The service's \`run-as-user\` or an administrator can change the following parameters while the service runs, without a new version
