@@ -330,10 +330,10 @@ export const settingsSchema = z.strictObject({
     .default('localhost')
     .describe(
       'Host names of the API, in addition to those that Waiter knows by itself, such as the name of the machine ' +
-        'and the addresses in `host` and `cluster-config.advertise`. Waiter takes any ' +
-        'other `Host` for the name of a token, the stored description of a service. Do not list a name under ' +
-        'which a service serves web pages, because these pages could [use the API as their ' +
-        'visitors](permissions.md#what-a-request-may-name-under-which-host).',
+        'and the addresses in `host` and `cluster-config.advertise`. If the `Host` of a request is not a host name ' +
+        'of the API, Waiter takes it for the name of a token, the stored description of a service. Do not list a ' +
+        'name under which a service serves web pages, because these pages could [use the API with the logins of ' +
+        'their visitors](permissions.md#what-a-request-may-name-under-which-host).',
     ),
   port: z
     .int()
@@ -371,10 +371,10 @@ export const settingsSchema = z.strictObject({
   'password-store-config': passwords,
   'cors-config': cors,
   'trusted-proxies': addresses.describe(
-    'Addresses and networks of proxies in front of Waiter. Waiter trusts the `x-forwarded-` headers of ' +
-      'these proxies. If the list is empty, Waiter still passes these headers on to services from two kinds of ' +
-      'proxies: those that connect from a loopback address, and those that the authenticator `trusted-header` ' +
-      'lists. But only a proxy in `trusted-proxies` can tell Waiter itself that a request came by HTTPS.',
+    'Addresses and networks of proxies in front of Waiter. Waiter passes the `x-forwarded-` headers of these ' +
+      'proxies on to services, and itself believes them when they say that a request came by HTTPS. If the list is ' +
+      'empty, Waiter believes no proxy about HTTPS. It then still passes the headers on if the proxy connects from a ' +
+      'loopback address, or if the authenticator `trusted-header` lists the proxy.',
   ),
   'server-options': server,
   acme,
@@ -393,8 +393,10 @@ export const settingsSchema = z.strictObject({
     ),
     'min-hosts': positive(
       1,
-      'The failed instances must have run on at least this many different hosts. If instances listen on the ' +
-        'real addresses of their hosts, as in a cluster of several hosts, Waiter uses 1 whatever you set.',
+      'The failed instances must have run on at least this many different hosts. The key has an effect only if ' +
+        '`cluster-config.advertise` is `127.0.0.1` (the default), `localhost` or `::1`. With any other address, ' +
+        'Waiter uses 1 whatever you set, on every platform. So Waiter ignores the key if its own nodes run on ' +
+        'several machines.',
     ),
   }),
   'ejection-config': section('How long a failing instance gets no requests.', {
@@ -404,11 +406,11 @@ export const settingsSchema = z.strictObject({
     ),
     'expiry-threshold': positive(
       5,
-      'How many failed requests get an instance replaced. If the instance is the only one of its service, ' +
-        'the failures must come in a row, and go on for at least 10 s. If the service has other instances, the ' +
-        'failures must occur in a test that [compares the instance with ' +
-        'them](instances.md#when-one-instance-is-sick). Neither condition applies to an instance that ' +
-        'refuses connections, including that of its health check. It is replaced as soon as it has this many failures.',
+      'How many failed requests get an instance replaced. If the instance is the only one of its service, the ' +
+        'failures must come in a row, and go on for at least 10 s. If the service has other instances, the failures ' +
+        'must occur in a test that [compares the instance with them](instances.md#when-one-instance-is-sick). In ' +
+        'both cases, Waiter acts sooner if the instance also refuses the connection of its health check: ' +
+        '`expiry-threshold` failed requests in a row are then enough.',
     ),
     'max-eject-time-ms': positive(300_000, 'Longest ejection.'),
   }),
@@ -478,11 +480,13 @@ export const settingsSchema = z.strictObject({
     .max(64)
     .default([])
     .describe(
-      'Links on error pages: `{label, link: {type, value}}`. An entry may have two further keys. `variables` ' +
-        'fills placeholders in the link: with `variables: {id: cid}`, Waiter replaces `{id}` by the field `cid`, ' +
-        `which is the id of the request. The fields are ${SUPPORT_FIELDS.map(field => `\`${field}\``).join(', ')}. ` +
-        '`error-classes` limits the link to some errors: with `error-classes: [waiter.QueueLength]`, it appears ' +
-        'only if the queue is full.',
+      'Links on error pages: `{label, link: {type, value}}`. Besides `label` and `link`, an entry may have the ' +
+        'keys `error-classes` and `variables`. `error-classes` limits the link to some errors: with ' +
+        '`error-classes: [waiter.QueueLength]`, it appears only if the queue is full. The class of an error is ' +
+        'in `details.error-class` of a JSON response. `variables` maps placeholders in the link to fields of the ' +
+        'error: with `variables: {svc: service-id}`, Waiter replaces `{svc}` by the id of the service. ' +
+        `The fields are ${SUPPORT_FIELDS.map(field => `\`${field}\``).join(', ')}. ` +
+        '`cid` is the correlation id of the request.',
     ),
   log: section('The logs of Waiter itself.', {
     level: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Less important lines are not written.'),

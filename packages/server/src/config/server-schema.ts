@@ -50,9 +50,10 @@ export const server = z
       .max(CERTIFICATES_MAX)
       .default([])
       .describe(
-        'Entries `{cert, key, names}` with two PEM files: the certificate with its chain, and its key. `names` lists the host names ' +
-          'for which Waiter serves this certificate. The default is the names in the certificate. For a name that no entry ' +
-          'has, Waiter serves the first entry. Waiter reads changed files again.',
+        'Entries `{cert, key, names}` with two PEM files: the certificate with its chain, and its key. `names` ' +
+          'lists the host names for which Waiter serves this certificate. The default is the names in the ' +
+          'certificate. For a name that no entry has, Waiter serves an automatic certificate (`acme`) if it has one ' +
+          'for that name, and otherwise the first entry. Waiter reads changed files again.',
       ),
     'acme-webroot': z
       .string()
