@@ -52,6 +52,7 @@ export function observeCapacity(
   service.capacity.observe({
     seconds,
     routes: loads.areRoutesKnown ? sorted : [unsorted],
+    arrivals: traffic.arrivals,
     outstanding: loads.outstanding,
     waiting: loads.waiting,
     fullest,

@@ -7,6 +7,7 @@ import { type Handover, keyOf, type Trouble, type UsualRoute } from './handover.
 import { InstanceTrials } from './instance-trials.ts'
 import { Level } from './level.ts'
 import { firstLimitAfter, Limiter } from './limiter.ts'
+import { LoadRise } from './load-rise.ts'
 import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
 import { Reserve } from './reserve.ts'
@@ -58,6 +59,7 @@ export class Learner {
   readonly #routes = new Map<string, RouteHistory>()
   readonly #refusals = new Refusals()
   readonly #reserve = new Reserve()
+  readonly #rise = new LoadRise()
   readonly #workers = new BlockedWorkers()
   readonly #growth = new TunedGrowth()
   #limiter: Limiter | undefined
@@ -103,6 +105,7 @@ export class Learner {
     const { healthy, outstanding, waiting } = seen
     this.#now += seen.seconds
     this.#waiting = waiting
+    this.#rise.observe(seen)
     this.#inheritedSeconds = this.#inheritedSeconds === undefined ? 0 : this.#inheritedSeconds + seen.seconds
     if (this.#inheritedSeconds > MEMORY_SECONDS) this.#inherited = undefined
     if (this.#now >= (this.#ended?.until ?? NONE)) this.#ended = undefined
@@ -220,7 +223,8 @@ export class Learner {
         Math.min(healthy, trials?.trial?.plan.from ?? (((hasFailed || stall) && trials?.atMost) || NONE)),
       )
     const hasRelapsed = healthy === 1 && !isFittingLevel(seen) && routes.some(route => route.hasRelapsed)
-    const mayGuess = (limiter?.mayGuess === true || hasRelapsed) && trials?.trial === undefined && !hasFailed
+    const mayGuess =
+      (limiter?.mayGuess(this.#rise.isSharp) === true || hasRelapsed) && trials?.trial === undefined && !hasFailed
     this.#reserve.observe(seen, mayGuess, stall !== undefined)
   }
 
