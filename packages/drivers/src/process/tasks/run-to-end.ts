@@ -70,7 +70,7 @@ function renderWrapper({ openFiles, hasInput, joinsOutputs }: Command): string {
   const ignoreSignals = "trap '' HUP INT QUIT USR1 USR2"
   return `${joinsOutputs ? 'exec 2>&1; ' : ''}read -r -u 3 _ || exit 1
 ( { ${ignoreSignals}; read -r -u 3 _; kill -KILL 0; } >/dev/null 2>&1 & )
-exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat <&0 2>/dev/null &); wait $! 2>/dev/null` : '</dev/null'}
+exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat <&0 2>/dev/null &); wait $! 2>/dev/null || :` : '</dev/null'}
 ${UNVEIL}${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null`}
 exec "$0" -c "$1"`
 }
