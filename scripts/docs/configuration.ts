@@ -41,9 +41,9 @@ WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE=/run/secrets/waiter
 
 - The value replaces the one in the file. It is read as YAML, unless the key takes text.
 - With \`_FILE\` at the end, the variable names a file with the value (at most 64 KiB). Use this for secrets.
-- A key whose own name ends in \`-file\` can be hidden by the \`_FILE\` rule. For example, Kubernetes has the keys \`access\`
-  and \`access-file\`. The variable \`…KUBERNETES__ACCESS_FILE\` sets \`access\` to the content of the named file, and does
-  not set \`access-file\`.
+- If a section has both a key \`x\` and a key \`x-file\`, the variable \`…X_FILE\` sets \`x\`, by the rule above. For example,
+  \`…KUBERNETES__ACCESS_FILE\` sets \`kubernetes.access\` to the content of the named file. Set \`kubernetes.access-file\` in the
+  YAML file instead. If there is no key \`x\`, the variable sets \`x-file\`: \`WAITER_ACME__CA_FILE\` sets \`acme.ca-file\`.
 - A variable without a matching key is an error. But Waiter ignores the variables that it gives to its own instances,
   those of the \`waiter\` command, such as \`WAITER_URL\`, and those that Kubernetes sets for a Service whose name is
   \`waiter\` or begins with \`waiter-\`.
