@@ -48,8 +48,11 @@ fails or is ignored, the write succeeds with a warning. You also get a warning i
 [grant](pods.md#access-rules) or an image for its pods.
 `
 
-const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules cannot be relaxed. An
-operator can add stricter maximums with the setting [\`service-description-constraints\`](configuration.md#top-level).
+const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of the rules in the table. These rules cannot be relaxed.
+
+An operator can set stricter maximums with the setting [\`service-description-constraints\`](configuration.md#top-level), and a value
+above such a maximum gets 400 too. By default, the setting limits \`cmd\` to 1200 characters, \`cpus\` to 32 and \`mem\` to 131072. So a
+\`cmd\` of 2000 characters is refused by default, although the table allows it.
 `
 
 const OVERRIDES = `The service's \`run-as-user\` or an administrator can change the following parameters while the service runs, without a new version
