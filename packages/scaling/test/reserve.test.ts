@@ -128,11 +128,12 @@ t.test('H10 a stall gets three further instances after 15 s, or after 4 s if a p
 })
 
 t.test('H10 a stall gets its further instances after 2 s if the load has just multiplied', async t => {
-  const [calm, more] = [{ arrivals: 2 }, { arrivals: 40 }]
+  const [calm, more] = [{ arrivals: 2 }, { arrivals: 80 }]
   const after = (seconds: number, changes: object) => pass(pass(warm(), 60, [CALM], calm), seconds, [CALM], changes)
   t.equal(pass(after(2, more), 6, [STALL], more).reserve, 7, 'a rise')
   t.equal(pass(after(2, calm), 6, [STALL], calm).reserve, 4, 'a steady load')
   t.equal(pass(after(15, more), 6, [STALL], more).reserve, 4, 'a rise that the instances have borne')
+  t.equal(pass(pass(after(2, calm), 3, [STALL], calm), 5, [STALL], more).reserve, 4, 'clients that try again')
 })
 
 t.test('H10 the load has risen after a cold start, but not for a new leader or with a few requests', async t => {
@@ -142,8 +143,8 @@ t.test('H10 the load has risen after a cold start, but not for a new leader or w
     [0, 4, false],
   ] as const) {
     const rise = new LoadRise()
-    rise.observe(seenOf({ healthy, seconds: 0 }))
-    repeat(5, () => rise.observe(seenOf({ arrivals: perSecond * TICK })))
+    rise.observe(seenOf({ healthy, seconds: 0 }), false)
+    repeat(3, () => rise.observe(seenOf({ arrivals: perSecond * TICK }), false))
     t.equal(rise.isSharp, isSharp)
   }
 })

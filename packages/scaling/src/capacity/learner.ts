@@ -105,7 +105,6 @@ export class Learner {
     const { healthy, outstanding, waiting } = seen
     this.#now += seen.seconds
     this.#waiting = waiting
-    this.#rise.observe(seen)
     this.#inheritedSeconds = this.#inheritedSeconds === undefined ? 0 : this.#inheritedSeconds + seen.seconds
     if (this.#inheritedSeconds > MEMORY_SECONDS) this.#inherited = undefined
     if (this.#now >= (this.#ended?.until ?? NONE)) this.#ended = undefined
@@ -222,6 +221,7 @@ export class Learner {
       this.#reserve.keep(
         Math.min(healthy, trials?.trial?.plan.from ?? (((hasFailed || stall) && trials?.atMost) || NONE)),
       )
+    this.#rise.observe(seen, stall !== undefined || routes.some(route => route.isSuspect))
     const hasRelapsed = healthy === 1 && !isFittingLevel(seen) && routes.some(route => route.hasRelapsed)
     const mayGuess =
       (limiter?.mayGuess(this.#rise.isSharp) === true || hasRelapsed) && trials?.trial === undefined && !hasFailed
