@@ -151,7 +151,7 @@ export class Limiter {
     const losingSeconds = Math.max(0, ...hurt.map(({ losses }) => losses.losingSeconds))
     const blockedSeconds = Math.max(stall?.seconds ?? 0, this.isHolding ? Math.min(this.ageSeconds, losingSeconds) : 0)
     if (this.#probe.hasWaited && blockedSeconds > 2 * MOMENT_SECONDS) return true
-    // The stalls that follow the short pauses of `healthy` last up to 15 s. Those of `mixed-threads` follow a rise.
+    // The stalls that follow the short pauses of `healthy` last up to 15 s. A `pool` that is too small stalls after a rise.
     const dueSeconds = stall === undefined ? MEMORY_SECONDS : hasLoadRisen ? MOMENT_SECONDS : PATIENCE_SECONDS_MAX
     return !this.isOpening && (losingSeconds > dueSeconds || hurt.some(({ losses }) => losses.heldSeconds > dueSeconds))
   }

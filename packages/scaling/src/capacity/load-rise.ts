@@ -2,7 +2,10 @@
 import type { Observation } from './observation.ts'
 import { FEW, MOMENT_SECONDS } from './tuning.ts'
 
-/** The usual load is that of about this time. A new load then counts as a rise for up to 7 s, in which the pool of `mixed-threads` fills. */
+/**
+ * The usual load is that of about this time, so a new load counts as a rise for up to 7 s. A `pool` whose places long
+ * requests take, and which no probe sees, becomes a suspect within that time.
+ */
 const USUAL_SECONDS = 25
 
 export class LoadRise {
