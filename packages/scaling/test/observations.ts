@@ -28,17 +28,7 @@ export function seenOf(changes: Partial<Observation> = {}): Observation {
   const waiting = routes.reduce((sum, route) => sum + route.waiting, 0)
   const requests = { outstanding: inFlight + waiting, waiting, fullest: Math.ceil(inFlight / Math.max(1, healthy)) }
   const instances = { healthy, requested: Math.max(1, healthy), held: 0, filledCores: 0, probeSeconds: 0 }
-  const arrivals = routes.reduce((sum, route) => sum + route.arrivals, 0)
-  return {
-    seconds: TICK,
-    routes,
-    arrivals,
-    ...requests,
-    ...instances,
-    concurrencyLevel: 250,
-    isTuned: true,
-    ...changes,
-  }
+  return { seconds: TICK, routes, ...requests, ...instances, concurrencyLevel: 250, isTuned: true, ...changes }
 }
 
 export function repeat(seconds: number, tick: () => void): void {

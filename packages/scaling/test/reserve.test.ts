@@ -1,7 +1,6 @@
 /** When a reserve begins, grows and ends, and how it keeps its age through a handover. */
 import { type Handover, type Observation, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { LoadRise } from '../src/capacity/load-rise.ts'
 import { Reserve } from '../src/capacity/reserve.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { DATABASE, median, run, runThrice, within } from './world.ts'
@@ -125,28 +124,6 @@ t.test('H10 a stall gets three further instances after 15 s, or after 4 s if a p
     ['a fitting level', 20, fitting, 7],
   ] as const)
     t.equal(pass(warm(), seconds, [STALL], changes).reserve, expected, name)
-})
-
-t.test('H10 a stall gets its further instances after 2 s if the load has just multiplied', async t => {
-  const [calm, more] = [{ arrivals: 2 }, { arrivals: 80 }]
-  const after = (seconds: number, changes: object) => pass(pass(warm(), 60, [CALM], calm), seconds, [CALM], changes)
-  t.equal(pass(after(2, more), 6, [STALL], more).reserve, 7, 'a rise')
-  t.equal(pass(after(2, calm), 6, [STALL], calm).reserve, 4, 'a steady load')
-  t.equal(pass(after(15, more), 6, [STALL], more).reserve, 4, 'a rise that the instances have borne')
-  t.equal(pass(pass(after(2, calm), 3, [STALL], calm), 5, [STALL], more).reserve, 4, 'clients that try again')
-})
-
-t.test('H10 the load has risen after a cold start, but not for a new leader or with a few requests', async t => {
-  for (const [healthy, perSecond, isSharp] of [
-    [0, 80, true],
-    [1, 80, false],
-    [0, 4, false],
-  ] as const) {
-    const rise = new LoadRise()
-    rise.observe(seenOf({ healthy, seconds: 0 }), false)
-    repeat(3, () => rise.observe(seenOf({ arrivals: perSecond * TICK }), false))
-    t.equal(rise.isSharp, isSharp)
-  }
 })
 
 t.test('H10 a reserve does not grow within 10 s of full cores', async t => {

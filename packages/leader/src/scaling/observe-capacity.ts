@@ -52,7 +52,6 @@ export function observeCapacity(
   service.capacity.observe({
     seconds,
     routes: loads.areRoutesKnown ? sorted : [unsorted],
-    arrivals: traffic.arrivals,
     outstanding: loads.outstanding,
     waiting: loads.waiting,
     fullest,

@@ -7,7 +7,6 @@ import { type Handover, keyOf, type Trouble, type UsualRoute } from './handover.
 import { InstanceTrials } from './instance-trials.ts'
 import { Level } from './level.ts'
 import { firstLimitAfter, Limiter } from './limiter.ts'
-import { LoadRise } from './load-rise.ts'
 import type { Observation, RouteLimit, RouteWork } from './observation.ts'
 import { Refusals } from './refusals.ts'
 import { Reserve } from './reserve.ts'
@@ -59,7 +58,6 @@ export class Learner {
   readonly #routes = new Map<string, RouteHistory>()
   readonly #refusals = new Refusals()
   readonly #reserve = new Reserve()
-  readonly #rise = new LoadRise()
   readonly #workers = new BlockedWorkers()
   readonly #growth = new TunedGrowth()
   #limiter: Limiter | undefined
@@ -221,10 +219,8 @@ export class Learner {
       this.#reserve.keep(
         Math.min(healthy, trials?.trial?.plan.from ?? (((hasFailed || stall) && trials?.atMost) || NONE)),
       )
-    this.#rise.observe(seen, stall !== undefined || routes.some(route => route.isSuspect))
     const hasRelapsed = healthy === 1 && !isFittingLevel(seen) && routes.some(route => route.hasRelapsed)
-    const mayGuess =
-      (limiter?.mayGuess(this.#rise.isSharp) === true || hasRelapsed) && trials?.trial === undefined && !hasFailed
+    const mayGuess = (limiter?.mayGuess === true || hasRelapsed) && trials?.trial === undefined && !hasFailed
     this.#reserve.observe(seen, mayGuess, stall !== undefined)
   }
 

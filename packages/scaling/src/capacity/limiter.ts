@@ -143,16 +143,16 @@ export class Limiter {
     return !this.steering?.isConfirmed && (this.isHolding || this.routes.some(route => route.isSuspect))
   }
 
-  /** Returns true if the routes may get instances without a trial. Neither a short pause nor the opening after it may split sessions. */
-  mayGuess(hasLoadRisen: boolean): boolean {
+  /** True if the routes may get instances without a trial. Neither a short pause nor the opening after it may split sessions. */
+  get mayGuess(): boolean {
     const { stall } = this
     // Some clients leave even a route that is well.
     const hurt = this.routes.filter(route => (stall ? route.losses.hasJustLost : route.isStruggling))
     const losingSeconds = Math.max(0, ...hurt.map(({ losses }) => losses.losingSeconds))
     const blockedSeconds = Math.max(stall?.seconds ?? 0, this.isHolding ? Math.min(this.ageSeconds, losingSeconds) : 0)
     if (this.#probe.hasWaited && blockedSeconds > 2 * MOMENT_SECONDS) return true
-    // The stalls that follow the short pauses of `healthy` last up to 15 s. A `pool` that is too small stalls after a rise.
-    const dueSeconds = stall === undefined ? MEMORY_SECONDS : hasLoadRisen ? MOMENT_SECONDS : PATIENCE_SECONDS_MAX
+    // The stalls that follow the short pauses of `healthy` last up to 15 s.
+    const dueSeconds = stall === undefined ? MEMORY_SECONDS : PATIENCE_SECONDS_MAX
     return !this.isOpening && (losingSeconds > dueSeconds || hurt.some(({ losses }) => losses.heldSeconds > dueSeconds))
   }
 

@@ -57,8 +57,6 @@ export interface Observation {
   readonly seconds: number
   /** The routes that have requests or news. Routers sort requests only with `auto-tune`, and only under pressure. */
   readonly routes: readonly RouteWork[]
-  /** The requests that have arrived since the last decision, whether a route counts them or not. */
-  readonly arrivals: number
   /** All requests in routers and at instances, including those that no route counts, such as WebSockets. */
   readonly outstanding: number
   readonly waiting: number

@@ -109,7 +109,6 @@ export class WorldService {
     const capacity = this.#capacity
     capacity?.observe({
       ...seen,
-      arrivals: traffic.arrivals,
       fullest: router.fullest,
       held: requested - begun,
       probeSeconds: this.#probe.read(now),
