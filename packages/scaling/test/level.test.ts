@@ -5,7 +5,7 @@ import { BlockedWorkers } from '../src/capacity/blocked-workers.ts'
 import { Level } from '../src/capacity/level.ts'
 import { Refusals } from '../src/capacity/refusals.ts'
 import { RouteHistory } from '../src/capacity/route-history.ts'
-import { answered, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
+import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { median, ONE_WORKER, run, within } from './world.ts'
 
 /** Keeps the slots of four instances full, each of which works on so many requests at once. Returns when tests began. */
@@ -41,6 +41,43 @@ t.test('H11 a trial that helps teaches the level, and the policy plans with it',
 
 t.test('H11 a level is not tested while a limit keeps all instances below it', async t => {
   for (const seed of [4, 7]) t.equal(run(ONE_WORKER, { seed }).at(20).level, 2, `seed ${seed}`)
+})
+
+t.test('H11 the late probes of two tests confirm an unsure level, so that instances may start', async t => {
+  for (const [name, lateTests, isDownloading, expected] of [
+    ['every test fills the workers', NONE, false, { value: 4, isUnsure: false }],
+    ['another route has one long download meanwhile', NONE, true, { value: 4, isUnsure: false }],
+    ['one probe is late by chance', 1, false, { value: NONE, isUnsure: false }],
+  ] as const) {
+    const [level, route] = [levelOf(4, true), new RouteHistory(workOf())]
+    const others = isDownloading ? [feed(calmRoute(), 2, workOf({ inFlight: 1 }))] : []
+    let [now, late] = [0, 0]
+    // The pauses between two tests would add up to more than this time.
+    repeat(4, () => {
+      const work = answered(4 * Math.min(250, level.slots), 0.1, { waiting: 10 })
+      const probeSeconds = level.isBeingTested && late++ < lateTests ? 0.2 : 0
+      now += TICK
+      level.observe(
+        seenOf({ routes: [work], healthy: 4, probeSeconds }),
+        [feed(route, TICK, work), ...others],
+        false,
+        now,
+      )
+    })
+    t.match(level, expected, name)
+  }
+})
+
+t.test('H11 a fresh reserve delays the test of an unsure level only while no request waits', async t => {
+  for (const waiting of [0, 10]) {
+    const [capacity, slots] = [new ServiceCapacity(), new Set<number>()]
+    capacity.recall({ level: 4, isUnsure: true, reserve: 4, reserveAgeSeconds: 0 })
+    repeat(15, () => {
+      capacity.observe(seenOf({ routes: [answered(12, 0.1, { waiting })], healthy: 4 }))
+      slots.add(capacity.slotsEach)
+    })
+    t.equal(slots.has(8), waiting > 0, `${waiting} wait`)
+  }
 })
 
 t.test('H11 a level doubles for as long as its tests pass', async t => {
@@ -152,6 +189,14 @@ t.test('H12 the level goes if refusals go on while no instance is full, unless c
     repeat(2, () => capacity.observe(seenOf({ routes: [{ ...refusing(8, 8, 8), dropped }] })))
     t.equal(capacity.level, expected, `${dropped} clients leave`)
   }
+})
+
+t.test('H12 a full instance is checked if it refuses many requests that are a small share', async t => {
+  const [refusals, crowds] = [new Refusals(), { crowdAtRefusals: 10 * 20, crowdAtSends: 10 * 20 + 140 * 12 }]
+  const work = answered(140, 0.01, { inFlight: 20, sends: 150, refusals: 10, ...crowds })
+  for (let now = 0; now < 5 && refusals.check === undefined; now += TICK)
+    refusals.observe(seenOf({ routes: [work] }), 250, now)
+  t.equal(refusals.check?.slots, 20)
 })
 
 t.test('H12 a check of refusals does not pass in a pause, in which nothing is sent', async t => {

@@ -41,6 +41,8 @@ export class Level {
   #answers = 0
   #strayRefusals = 0
   #usedAt = 0
+  /** True once a late probe has ended a test of this level. */
+  #wasProbeLate = false
 
   get learned(): LearnedLevel | undefined {
     const [{ value: level, isUnsure }, accepted] = [this, this.#accepted]
@@ -71,6 +73,7 @@ export class Level {
     // The few requests of a calm moment say nothing about an instance.
     this.value = Math.max(1, Math.round(Math.min(isUnsure ? Math.max(FEW, value) : value, this.#accepted)))
     this.#passed = undefined
+    this.#wasProbeLate = false
     this.isUnsure = isUnsure
     this.#test = undefined
     this.#sample = new Sample()
@@ -111,11 +114,18 @@ export class Level {
       this.value >= seen.concurrencyLevel
     )
       this.recall({ level: NONE }, now)
-    // A silence may be a pause of a dependency, and one late probe may be chance, so they confirm nothing.
     else if (isUntimely || healthy === 0 || (test !== undefined && (hasProbeWaited || routes.some(hurts))))
-      this.#endTest(routes.some(route => route.isSilent) || (hasProbeWaited && this.isUnsure) ? 'void' : 'failed', now)
+      this.#abortTest(routes, hasProbeWaited, now)
     else if (isComplete(this.#sample.add(routes, seen.seconds), waiting > 0, this.isUnsure))
-      this.#review(routes, isUsed, now)
+      this.#review(routes, isUsed, waiting > 0 && !hasProbeWaited, now)
+  }
+
+  /** A new silence may be a pause of a dependency, and one late probe may be chance, so they confirm nothing. */
+  #abortTest(routes: readonly RouteHistory[], hasProbeWaited: boolean, now: number): void {
+    const isChance = hasProbeWaited && this.isUnsure && !this.#wasProbeLate
+    this.#wasProbeLate ||= hasProbeWaited && this.#test !== undefined
+    const isPause = routes.some(route => route.isSilent && !this.#test?.troubled.includes(route))
+    this.#endTest(isChance || isPause ? 'void' : 'failed', now)
   }
 
   /** A queue inside one instance hides among the answers of the others, so a test may have passed wrongly. */
@@ -135,11 +145,13 @@ export class Level {
     return this.#strayRefusals
   }
 
-  #review(routes: readonly RouteHistory[], isUsed: boolean, now: number): void {
+  #review(routes: readonly RouteHistory[], isUsed: boolean, isUrgent: boolean, now: number): void {
     const sample = this.#sample
     this.#sample = new Sample()
     this.#answers += sample.answers
-    const isDue = now >= this.#pauses.dueAt && (!this.isRefused || this.#answers > CEILING_ANSWERS)
+    // An unsure level starts no instance, so requests must not wait for its next test.
+    const hasPaused = now >= this.#pauses.dueAt || (isUrgent && this.isUnsure)
+    const isDue = hasPaused && (!this.isRefused || this.#answers > CEILING_ANSWERS)
     if (this.#test !== undefined) this.#endTest(this.#hasPassed(sample, this.#test.before) ? 'passed' : 'failed', now)
     else if (isUsed && isDue) this.#test = { before: sample, troubled: routes.filter(isTroubled) }
   }
@@ -160,6 +172,7 @@ export class Level {
     if (result === 'passed') {
       this.#passed = { from: this.value, at: now }
       this.value = this.slots
+      this.#wasProbeLate = false
       if (this.value > this.#accepted) this.#accepted = NONE
       this.#pauses.reset()
     } else {

@@ -19,6 +19,8 @@ interface Check {
   readonly slots: number
   /** The share of the requests that were refused before. */
   readonly share: number
+  /** The requests that waited in routers before. */
+  readonly waiting: number
   refusals: number
   sends: number
   /** The observations in which an instance had all those slots in use. */
@@ -46,7 +48,7 @@ export class Refusals {
    *
    * @param slots the slots of one instance now
    */
-  observe({ routes, seconds, fullest }: Observation, slots: number, now: number): number | undefined {
+  observe({ routes, seconds, fullest, waiting }: Observation, slots: number, now: number): number | undefined {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
     const fading = Math.exp(-seconds / (FEW * MEMORY_SECONDS))
     const accepted = sumOf(routes, route => route.crowdAtSends - route.crowdAtRefusals) / Math.max(1, sends - count)
@@ -59,6 +61,12 @@ export class Refusals {
     // Requests whose clients have left may still fill an instance, and no router counts them.
     const isExplained = count > 0 && now < this.#abandonedUntil && fullest < this.#peak - 1 / 2
     if (isExplained) return this.check && this.#review(this.check, 0, 0, now)
+    if (this.check !== undefined && holdsTooMuch(this.check, waiting)) {
+      this.check = undefined
+      this.#forget()
+      // For a while, only frequent refusals begin another check.
+      this.#bursts.lastAt = now + 2 * MEMORY_SECONDS
+    }
     if (this.check !== undefined) return this.#review(this.check, count, sends, now)
     if (this.#isRefuted) {
       this.#forget()
@@ -78,7 +86,7 @@ export class Refusals {
     const sparesRoutes = this.#followRoutes(routes, keptSends)
     if (count > 0 && now > this.#bursts.lastAt + CHECK_SECONDS)
       this.#bursts = { count: this.#bursts.count + 1, lastAt: now }
-    this.#bursts.count *= kept
+    this.#bursts.count *= Math.exp(-age)
     const areMany = refused.count >= 2 * FEW - 1 && refused.count > sent.count / (2 * FEW)
     const areEnough = areMany || this.#bursts.count > BURSTS_MIN
     if (count === 0 || !areEnough || this.#isRefuted || sparesRoutes || now < this.#pauses.dueAt) return undefined
@@ -93,6 +101,7 @@ export class Refusals {
         beganAt: now,
         slots: Math.max(1, Math.floor(atRefusal + 0.01)),
         share: refused.count / sent.count,
+        waiting,
         refusals: 0,
         sends: 0,
         filled: 0,
@@ -146,4 +155,12 @@ export class Refusals {
     this.#pauses.postpone(now)
     return undefined
   }
+}
+
+/**
+ * Returns true if a check of rare refusals holds back far more requests than were refused. It would also slow a
+ * `limited-user` down, and so end the refusals of a rate limit. A full instance refuses many of these requests, and is checked again.
+ */
+function holdsTooMuch({ share, sends, waiting: before }: Check, waiting: number): boolean {
+  return share < 1 / (2 * FEW) && waiting - before > MANY + FEW * share * sends
 }
