@@ -71,6 +71,9 @@ for (const [name, seed] of [
   ['H7 the usual long polls of a route do not pass for a deep queue after a pause', 240_016],
   ['H4 a suspicion that has passed starts no second instance', 250_218],
   ['H10 the backlog of a cold start that opens slowly gets no second instance', 280_200],
+  ['H5 a short pause that loses no client gets no cut', 370_097],
+  ['H5 a slow dependency that loses a few clients gets no cut', 220_199],
+  ['H12 a rate limit does not pass for a full instance when the load rises', 4_100_409],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)
@@ -89,6 +92,11 @@ t.test('H5 a full callee whose probe sees no queue gets instances, although its 
     ],
   })
   within(t, share(50), [0.97, 1], 'timely')
+})
+
+t.test('H2 the cut of a small route does not hold a busy one', async t => {
+  const [drawn, seed] = [drawHealthy(3_101_096), 3_101_096]
+  within(t, timelyShare(simulate(drawn, 'tuned', { hostKind: 'noisy', seed }), 'page', 10, 30), [0.95, 1], 'timely')
 })
 
 t.test('H1 the delayed instant answers of a new version do not pull the base latency down', async t => {

@@ -324,10 +324,18 @@ t.test('H7 a stall also ends if requests end with errors, and no client leaves f
   t.notOk(pass(capacity, 2, workOf({ inFlight: 1, arrivals: 1, sends: 1 })).finding.isStalled)
 })
 
+t.test('H7 a stall ends after 15 s if requests that hang have taken its slots', async t => {
+  const hanging = workOf({ inFlight: 2, waiting: 50 })
+  const capacity = pass(pass(warm(), 8, STALL), 14, hanging)
+  t.equal(capacity.slots, 2)
+  within(t, pass(capacity, 2, hanging).slots, [4, 20], 'slots')
+})
+
 t.test('H7 a stall holds back no more quick requests than are stuck on their route, and only for a minute', async t => {
   const mixed = answered(9, 0.01, { inFlight: 30, arrivals: 10, sends: 10, dropped: 1, waiting: 1 })
   const capacity = pass(pass(new ServiceCapacity(), 10, answered(10, 0.01)), 10, mixed)
-  t.ok(capacity.finding.isStalled)
+  t.notOk(capacity.finding.isStalled, 'the route still answers, and has lost only 1 s worth of its requests')
+  t.ok(pass(capacity, 20, mixed).finding.isStalled)
   within(t, capacity.slots, [25, 28], 'the limit on 30 stuck requests')
   t.notOk(pass(capacity, 60, mixed).finding.isStalled)
 })

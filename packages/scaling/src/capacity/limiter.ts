@@ -35,8 +35,6 @@ const FIRST_LIMIT = 4
  * The floods of `faults` are larger, and the pauses of `healthy` pile up less.
  */
 const FLOOD_LIMIT = 200
-/** A stall's limit is this share of the usual work, up to 4. With a limit of 1, one long request of `healthy` would hide its end. */
-const STALL_SHARE = 1 / 6
 
 /** After a slow start, the first clients of `waves` have no patience left for a further round. */
 export function firstLimitAfter(waitedSeconds: number): number {
@@ -131,6 +129,10 @@ export class Limiter {
 
   get isOpening(): boolean {
     return this.#phase instanceof Opening
+  }
+
+  get #isCutEarly(): boolean {
+    return this.#phase instanceof Opening && this.#phase.mayBeSlowDependency(this.routes) && !this.#probe.hasWaited
   }
 
   /** While a route is swamped, only time raises the limit far. `#adjust` caps what samples and trials ask for. */
@@ -263,7 +265,10 @@ export class Limiter {
     this.routes = all.filter(route => route.isSuspect || isKept(route))
     if (this.steering?.isConfirmed === false) this.#freeLongRoutes()
     const joined = sumOf(this.routes, route => (known.includes(route) ? 0 : route.work.inFlight))
-    if (joined > 0 && known.length > 0 && !isCold && this.stall === undefined) this.#change(this.limit + joined)
+    // The cut of one route says nothing about a busier one, so the search begins again.
+    if (this.steering?.isConfirmed === false && joined > this.steering.cause.inFlight)
+      this.#open(this.limit + HEADROOM * joined + FEW)
+    else if (joined > 0 && known.length > 0 && !isCold && this.stall === undefined) this.#change(this.limit + joined)
   }
 
   /** Long polls or `uploads` that were taken for a queue would fill the limit, and starve the routes that share it. */
@@ -326,7 +331,7 @@ export class Limiter {
       (inFlight > HEADROOM * this.limit + 1 && this.limit < bearable) || this.#phaseSeconds < 2 * MOMENT_SECONDS
     // The oldest requests that a stall has held back are lost before the first answers to newer ones come.
     if (this.isOpening ? this.#phaseSeconds < Math.max(1, HEADROOM * this.#stallLatency) : isCutting) return false
-    return this.routes.some(route => route.losses.isStalled)
+    return this.routes.some(route => route.losses.isStalled && (route.isSilent || !this.#isCutEarly))
   }
 
   #beginStall(): void {
@@ -343,7 +348,7 @@ export class Limiter {
   #followStall(stall: Stall, report: Sample): void {
     const [{ routes }, streams] = [this, totalOf(this.routes, 'streams')]
     const verdict = stall.observe(routes, report, this.limit)
-    this.limit = Math.round(Math.max(1, Math.min(FEW, STALL_SHARE * usualWorkOf(routes)), stall.limit)) + streams
+    this.limit = stall.limitFor(routes) + streams
     if (verdict === undefined) return
     if (verdict === 'queue') {
       // The first answers of these routes have waited through the stall. A base of one second is safe in any case.
@@ -457,6 +462,7 @@ export class Limiter {
     if (typeof verdict === 'number') this.#adjust(Math.max(this.limit, this.#stepFrom(inFlight, verdict)))
     else if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
     else if (verdict === 'harmless') for (const route of this.routes) route.tolerate()
+    else if (this.#isCutEarly) this.#adjust(Math.max(this.limit, HEADROOM * inFlight))
     else {
       // One route says nothing about another, so those that are known to be well go free.
       const troubled = this.routes.filter(

@@ -1,8 +1,8 @@
 /** Raises a limit for which there is no evidence yet, until it holds nothing back or a queue shows itself (rules H3 and H4). */
-import type { RouteHistory } from './route-history.ts'
+import { LONG_SECONDS, type RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { isOverrun, totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
-import { FEW, HARMLESS_SECONDS, HEADROOM, MANY, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import { FEW, HARMLESS_SECONDS, HEADROOM, MANY, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const
@@ -68,6 +68,18 @@ export class Opening {
   /** Returns true if the throughput has been below the usual one since the suspicion began. More load would not do that. */
   hasFallen(routes: Routes): boolean {
     return this.origin === 'suspicion' && Math.max(this.#firstWork, this.#best.work) < PACE * usualWorkOf(routes)
+  }
+
+  /**
+   * Returns true while a cut would probably do more harm than the trouble. A slow dependency of `healthy` looks like a
+   * queue, but it does not begin with more answers than usual, and it loses few clients. `shrinking-database` soon loses more.
+   */
+  mayBeSlowDependency(routes: Routes): boolean {
+    const isByLoad = this.#firstWork >= Math.sqrt(HEADROOM) * usualWorkOf(routes) || isOverrun(routes)
+    const isBearable = routes.every(
+      route => route.losses.lostSeconds < MOMENT_SECONDS && route.recentSeconds < LONG_SECONDS,
+    )
+    return this.origin === 'suspicion' && this.#firstWork > 0 && !isByLoad && isBearable
   }
 
   /** Forgets the samples, because nothing has been answered since. */

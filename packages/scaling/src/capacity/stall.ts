@@ -4,13 +4,16 @@
  */
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { sumOf, totalOf, usualInFlightOf } from './sums.ts'
+import { sumOf, totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
 import { FEW, HEADROOM, IMPATIENT_SECONDS, MANY, NONE, PATIENCE_SECONDS_MAX, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The share of quick requests is that of about so many requests. At first, the stuck ones of `mixed-threads` block all. */
 const COUNTED_REQUESTS = 60
 /** A limit that costs quick requests is given up after this time, also if it was lifted in between. The abandoned work of `faults` ends sooner. */
 const FUTILE_SECONDS = 60
+
+/** The limit is at least this share of the usual work, up to 4. With a limit of 1, one long request of `healthy` would hide the end. */
+const USUAL_SHARE = 1 / 6
 
 /** `queue` means that answers come again, but from a deep queue. `futile` means that the limit has cured nothing. */
 export type StallVerdict = 'over' | 'queue' | 'futile'
@@ -33,6 +36,8 @@ export class Stall {
   #counts: { sends: number; quick: number }
   /** When a client last left, and the requests that have been sent since. */
   #lastDrop = { at: 0, sends: 0 }
+  /** When a client last left, or a request was last sent. */
+  #movedAt = 0
 
   constructor(routes: readonly RouteHistory[]) {
     this.unknown = routes.filter(route => !route.hasFirmBase)
@@ -58,6 +63,11 @@ export class Stall {
     return (this.stuck * Math.max(0, Math.min(1, 2 - sends / quick))) / 2 ** halvings
   }
 
+  /** Returns the limit, raised to the minimum that these routes need to show the end of the stall. */
+  limitFor(routes: readonly RouteHistory[]): number {
+    return Math.round(Math.max(1, Math.min(FEW, USUAL_SHARE * usualWorkOf(routes)), this.limit))
+  }
+
   get #halvingSeconds(): number {
     const { sends, quick } = this.#counts
     return Math.max(1, (quick / Math.max(0, sends - quick)) ** 2) || 1
@@ -71,7 +81,8 @@ export class Stall {
     this.#count(routes, report, isDraining)
     // Requests may also end with errors, which are no answers.
     const isMoving = this.#lastDrop.sends > FEW || inFlight + totalOf(routes, 'waiting') === 0
-    if (isMoving && this.seconds > this.#lastDrop.at + PATIENCE_SECONDS_MAX) return 'over'
+    // The only slot may have gone to a request that hangs, and whose client waits for ever.
+    if (this.seconds > (isMoving ? this.#lastDrop.at : this.#movedAt) + PATIENCE_SECONDS_MAX) return 'over'
     const { answers, seconds, throughput } = this.sample
     const isUseful = seconds > SILENCE_SECONDS / 2 && FEW * this.#answeredSeconds > this.sample.inFlight * seconds
     const isAnswering = report.answers > 0 && answers > 1 && isUseful
@@ -94,6 +105,7 @@ export class Stall {
     for (const { losses } of routes) losses.heldSeconds += seconds
     if (dropped > 0) this.#lastDrop = { at: this.seconds, sends: 0 }
     this.#lastDrop.sends += sends
+    if (dropped + sends > 0) this.#movedAt = this.seconds
     const [leftOut, kept] = [sumOf(routes, route => route.instants.leftOut), Math.exp(-sends / COUNTED_REQUESTS)]
     const quick = routes.filter(({ losses, work }) => losses.answeredSeconds < SILENCE_SECONDS * work.answers)
     this.#counts.sends = kept * this.#counts.sends + sends + leftOut
