@@ -99,6 +99,22 @@ t.test('H2 the cut of a small route does not hold a busy one', async t => {
   within(t, timelyShare(simulate(drawn, 'tuned', { hostKind: 'noisy', seed }), 'page', 10, 30), [0.95, 1], 'timely')
 })
 
+t.test('H10 a limit just above the level of the only instance does not keep further instances away', async t => {
+  const seed = 380_016
+  const result = simulate(drawFull('refusals', seed), 'deployed', { hostKind: 'noisy', seed })
+  within(t, timelyShare(result, undefined, 40), [0.99, 1], 'timely')
+})
+
+t.test('H9 trials do not start hundreds of instances for a full database', async t => {
+  const seed = 380_028
+  within(
+    t,
+    simulate(drawFull('stuck-route', seed), 'deployed', { hostKind: 'noisy', seed }).instancesMax,
+    [1, 64],
+    'instances',
+  )
+})
+
 t.test('H1 the delayed instant answers of a new version do not pull the base latency down', async t => {
   const [drawn, seed] = [drawFaults(4_003_463), 4_003_463]
   const result = simulate(drawn, 'tuned', { hostKind: 'noisy', seed })

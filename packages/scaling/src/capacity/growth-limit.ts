@@ -132,9 +132,11 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   if (!isHolding && !(isCold && requested === 1) && !hasFailed && trials.wanted === undefined) return undefined
   const slots = Math.min(level.value, concurrencyLevel)
   // Requests that wait for the level never reach the limit. Without further instances, neither would be tested again.
-  const isAtLevel = (isOpening || waiting > 0) && !limiter.isHolding
+  const isBelowLimit = !limiter.isHolding || (isOpening && limiter.limit > seen.healthy * slots)
+  const isAtLevel = (isOpening || waiting > 0) && isBelowLimit
   // A backlog that the limit has released may fill one large instance for a moment.
-  const margin = requested === 1 && !isFittingLevel(seen) ? HEADROOM : 1
+  const isLarge = !isFittingLevel(seen) && (level.value === NONE || level.isUnsure)
+  const margin = requested === 1 && isLarge ? HEADROOM : 1
   const ofOthers = margin > 1 && seen.fullest < slots ? Math.min(others, seen.fullest) : others
   const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + ofOthers / slots
   const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed / margin))

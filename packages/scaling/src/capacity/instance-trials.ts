@@ -10,7 +10,7 @@ import type { Sample } from './sample.ts'
 import type { Steering } from './steering.ts'
 import { sumOf, totalOf, workOf } from './sums.ts'
 import { Trial, type TrialVerdict } from './trial.ts'
-import { FEW, HEADROOM, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
+import { FEW, HEADROOM, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, PACE, SLOW } from './tuning.ts'
 
 /** A step multiplies the instances by the first factor at most, which `workers` needs. The second one hides in its noise. */
 export const STEP_FACTORS = { most: 4, least: 1.5 } as const
@@ -81,6 +81,9 @@ export class InstanceTrials {
     const [{ routes, steering, limit, bestWork }, level] = [this.#limiter, this.#level]
     // Each instance can work on one request. If far fewer requests make progress, the bottleneck is elsewhere.
     if (from > FEW && SLOW * Math.min(limit, HEADROOM * steering!.knee) < from) return
+    // The knee may be far too high after trials whose requests only piled up, as in `stuck-route`. The answers cannot be.
+    if (from > MANY / 2 && !before.isLasting && !before.isScattered && FEW * Math.max(before.work, bestWork) < from)
+      return
     // Many instances grow by a large step only if they are known to be full.
     const isAtLevel = !level.isUnsure && outstanding - waiting >= PACE * level.value * from
     const most = isAtLevel ? NONE : Math.max(from + STEP_FACTORS.most - 1, STEP_FACTORS.least * from)
