@@ -124,6 +124,20 @@ t.test("very early and very late leavers are not dropped, and the router's lag d
   t.strictSame(routesOf(w), [])
 })
 
+t.test("the router's lag does not make an answer instant", async t => {
+  for (const [tookMs, seconds] of [
+    [170, 0.03],
+    [20, 0.02],
+  ] as const) {
+    const w = begin(t, PRESSED)
+    routesOf(w, 50)
+    const fake = w.request()
+    w.nowMs += tookMs
+    fake.end(completed(200))
+    t.has(routesOf(w)[0], { instants: 0, ...answerAfter(seconds) }, `${tookMs} ms`)
+  }
+})
+
 t.test('a refusal names the crowd that its request met', async t => {
   const w = begin(t, PRESSED)
   const fakes = [w.request(), w.request({ path: '/b' }), w.request()]

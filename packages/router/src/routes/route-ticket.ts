@@ -88,7 +88,10 @@ export class RouteTicket {
       news.refusals += 1
       news.crowdAtRefusals += this.#crowd
     } else if (status < 500) {
-      const seconds = Math.max(0, nowMs - this.#sentAtMs - LAG_FACTOR * this.#office.lagMs) / 1_000
+      const tookMs = nowMs - this.#sentAtMs
+      const withoutLag = (tookMs - LAG_FACTOR * this.#office.lagMs) / 1_000
+      // The lag is an estimate. If it made a slow answer instant, the leader would take the route for a mix of two kinds.
+      const seconds = Math.max(0, withoutLag, Math.min(tookMs / 1_000, INSTANT_SECONDS))
       const logSeconds = Math.log(seconds + LATENCY_FLOOR_SECONDS)
       news.answers += 1
       news.logSeconds += logSeconds
