@@ -131,17 +131,24 @@ function limitWhileHolding(seen: Observation, learned: Learned, others: number):
   // The policy remembers the backlog of a cold start for a while after it has gone.
   if (!isHolding && !(isCold && requested === 1) && !hasFailed && trials.wanted === undefined) return undefined
   const slots = Math.min(level.value, concurrencyLevel)
-  // Requests that wait for the level never reach the limit. Without further instances, neither would be tested again.
-  const isBelowLimit = !limiter.isHolding || (isOpening && limiter.limit > seen.healthy * slots)
-  const isAtLevel = (isOpening || waiting > 0) && isBelowLimit
-  // A backlog that the limit has released may fill one large instance for a moment.
-  const isLarge = !isFittingLevel(seen) && (level.value === NONE || level.isUnsure)
-  const margin = requested === 1 && isLarge ? HEADROOM : 1
+  const [isAtLevel, margin] = [waitsForLevel(seen, limiter, slots), marginFor(seen, level)]
   const ofOthers = margin > 1 && seen.fullest < slots ? Math.min(others, seen.fullest) : others
   const needed = admittedBy(limiter, seen) / (isAtLevel ? slots : concurrencyLevel) + ofOthers / slots
   const atMost = Math.max(1, trials.atMost ?? requested, Math.ceil(needed / margin))
   if (trials.trial !== undefined) return { atMost, cause: 'step' }
   return { atMost, cause: limiter.stall ? 'stall' : hasFailed ? 'no-gain' : isOpening ? 'more-slots' : 'step' }
+}
+
+/** Requests that wait for the level never reach the limit. Without further instances, neither would be tested again. */
+function waitsForLevel({ healthy, waiting }: Observation, limiter: Limiter, slots: number): boolean {
+  const { isOpening, isHolding, limit } = limiter
+  return isOpening ? !isHolding || limit > healthy * slots : !isHolding && waiting > 0
+}
+
+/** A backlog that the limit has released may fill one large instance for a moment. */
+function marginFor(seen: Observation, level: Level): number {
+  const isLarge = !isFittingLevel(seen) && (level.value === NONE || level.isUnsure)
+  return seen.requested === 1 && isLarge ? HEADROOM : 1
 }
 
 /** The first instance would have worked off a small backlog at once, if the limit of its cold start had let it. */
