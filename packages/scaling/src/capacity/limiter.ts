@@ -131,7 +131,8 @@ export class Limiter {
     return this.#phase instanceof Opening
   }
 
-  get #isCutEarly(): boolean {
+  /** True while it is too early for a cut, because a slow dependency may explain the trouble. */
+  get #isTooEarlyToCut(): boolean {
     return this.#phase instanceof Opening && this.#phase.mayBeSlowDependency(this.routes) && !this.#probe.hasWaited
   }
 
@@ -331,7 +332,7 @@ export class Limiter {
       (inFlight > HEADROOM * this.limit + 1 && this.limit < bearable) || this.#phaseSeconds < 2 * MOMENT_SECONDS
     // The oldest requests that a stall has held back are lost before the first answers to newer ones come.
     if (this.isOpening ? this.#phaseSeconds < Math.max(1, HEADROOM * this.#stallLatency) : isCutting) return false
-    return this.routes.some(route => route.losses.isStalled && (route.isSilent || !this.#isCutEarly))
+    return this.routes.some(route => route.losses.isStalled && (route.isSilent || !this.#isTooEarlyToCut))
   }
 
   #beginStall(): void {
@@ -462,7 +463,7 @@ export class Limiter {
     if (typeof verdict === 'number') this.#adjust(Math.max(this.limit, this.#stepFrom(inFlight, verdict)))
     else if (verdict === 'no-queue') for (const route of this.routes) route.excuse(sample.slowdown)
     else if (verdict === 'harmless') for (const route of this.routes) route.tolerate()
-    else if (this.#isCutEarly) this.#adjust(Math.max(this.limit, HEADROOM * inFlight))
+    else if (this.#isTooEarlyToCut) this.#adjust(Math.max(this.limit, HEADROOM * inFlight))
     else {
       // One route says nothing about another, so those that are known to be well go free.
       const troubled = this.routes.filter(
