@@ -1,9 +1,13 @@
 import { randomUUID } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { createServer, type ServerResponse } from 'node:http'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { schedulerError } from '@waiter/schedulers'
 import { createExampleDefinition, followTask, taskContract } from '@waiter/testkit/scheduler-contract'
+import { ContainerTasks, openHostEngine } from '../../src/containers/index.ts'
 import { readStat } from '../../src/process/process-table.ts'
 import { type HostTaskOptions, HostTaskRunner } from '../../src/process/tasks/host-task-runner.ts'
 import { ProcessTasks } from '../../src/process/tasks/process-tasks.ts'
@@ -74,6 +78,30 @@ t.test('a release step does not look for its own files, and outwaits a silent st
   const hopeless = open({ host: { ...runner.host, clock }, startSteps: [{ appliesTo: () => true, prepare }] })
   t.match((await followTask(hopeless, await start(hopeless, 'true'))).state, { cause: 'not-started' })
   t.equal(nowMs, 40_000)
+})
+
+t.test('a host accepts a task while its engine is slow to describe itself, and the task waits for that', async t => {
+  const directory = mkdtempSync(join(tmpdir(), 'waiter-engine-'))
+  const engine = openHostEngine(join(directory, 'socket'), { hostId: 'host-a', directory })
+  const info = Promise.withResolvers<ServerResponse>()
+  const server = createServer(({ url, method }, response) => {
+    if (url === '/v1.41/info') return info.resolve(response)
+    response.writeHead(method === 'GET' ? 200 : 500).end(JSON.stringify({ ApiVersion: '1.41', message: `no ${url}` }))
+  }).listen(engine.client.socket)
+  t.teardown(() => {
+    server.close().closeAllConnections()
+    rmSync(directory, { recursive: true })
+  })
+  await once(server, 'listening')
+  const startSteps = [{ appliesTo: () => true, prepare: async () => ({ image: 'shop' }) }]
+  const tasks = open({ containers: new ContainerTasks(engine, 100), startSteps })
+  const service = createExampleDefinition('s-image', '', { image: 'shop' })
+  await tasks.check('host-a', service)
+  const task = await start(tasks, 'true', service)
+  const response = await info.promise
+  t.strictSame((await tasks.read(task, { from: 0, waitMs: 0 })).state, { kind: 'preparing' })
+  response.end('{}')
+  t.match((await followTask(tasks, task)).state, { message: /containers\/create/ }, 'it goes on to its container')
 })
 
 t.test('a task is held to the memory of its service', async t => {

@@ -82,7 +82,7 @@ const CASES: Readonly<Record<string, (world: World) => Promise<void>>> = {
   'a task gets the variables of its service, and reports both streams and its exit code': async world => {
     await world.start('cat; echo $GREETING >/dev/stdout; echo oh >/dev/stderr; exit 3')
     const seen = await followTask(world.tasks, world.task)
-    assert.deepEqual([seen.stdout, seen.stderr, endOf(seen)], ['hello\n', 'oh\n', ['exited', 3]])
+    assert.deepEqual([seen.stdout, seen.stderr, endOf(seen)], ['hello\n', 'oh\n', ['exited', 3]], JSON.stringify(seen))
   },
   'an id runs once, and another process learns the outcome': async ({ subject, tasks, task, start }) => {
     const other = subject.open()

@@ -36,7 +36,7 @@ export interface EngineFacts {
   readonly ulimits: { readonly nofile: number; readonly nproc: number }
 }
 
-export async function readEngineFacts(client: EngineClient, signal: AbortSignal): Promise<EngineFacts> {
+export async function readEngineFacts(client: EngineClient, signal?: AbortSignal): Promise<EngineFacts> {
   const info = await client.json<EngineInfo>({ method: 'GET', path: '/info', signal })
   const isPodman = (await client.version()).kind === 'podman'
   return judgeEngine(info, readFileSync('/proc/self/limits', 'latin1'), {

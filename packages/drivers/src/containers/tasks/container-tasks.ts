@@ -32,15 +32,16 @@ export class ContainerTasks implements TaskDriver {
     this.#pidsMax = pidsMax
   }
 
+  /** A ping stays quick on a busy host, whereas Podman runs several programs to answer `/info`. */
   async check(): Promise<void> {
-    await readEngineFacts(this.#engine.client, AbortSignal.timeout(CALL_MS_MAX))
+    await this.#engine.client.json({ method: 'GET', path: '/_ping', timeoutMs: CALL_MS_MAX })
   }
 
-  async describe({ id, order, environment, additions }: TaskStart): Promise<ContainerLaunch> {
+  async prepare({ id, order, environment, additions }: TaskStart): Promise<() => ContainerLaunch> {
     const { client, ownerId, separateNetworks } = this.#engine
     const { definition, client: user } = order
     if (additions.image === undefined) throw new Error(`This host has no image for ${definition.id}.`)
-    const facts = await readEngineFacts(client, AbortSignal.timeout(CALL_MS_MAX))
+    const facts = await readEngineFacts(client)
     const directories = findDirectories({ definition, additions })
     const input = {
       definition,
@@ -53,7 +54,7 @@ export class ContainerTasks implements TaskDriver {
     }
     const network = await separateNetworks?.provideAutomatic(definition.effective['run-as-user'])
     const spec = createTaskSpec(input, id, order, network)
-    return {
+    const launch = {
       socket: client.socket,
       isPodman: (await client.version()).kind === 'podman',
       name: this.#nameOf(id),
@@ -61,6 +62,7 @@ export class ContainerTasks implements TaskDriver {
       memMb: definition.effective.mem,
       terminal: user?.terminal,
     }
+    return () => launch
   }
 
   async clear(id: string): Promise<void> {

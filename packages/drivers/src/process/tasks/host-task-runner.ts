@@ -133,7 +133,8 @@ export class HostTaskRunner implements HostTasks {
     const { definition, client } = order
     try {
       const start = await this.#prepare(id, order)
-      if (!this.#isClosed) await this.#launch(start)
+      const describe = await this.#options[driverOf(definition)]!.prepare(start)
+      if (!this.#isClosed) await this.#launch(start, describe)
     } catch (cause) {
       // The steps fail when this process stops. The task is then unknown again, and another process may start it.
       if (this.#isClosed) return
@@ -173,17 +174,16 @@ export class HostTaskRunner implements HostTasks {
     }
   }
 
-  #launch(start: TaskStart): Promise<void> {
+  #launch(start: TaskStart, describe: () => object): Promise<void> {
     const { definition, timeMsMax, client } = start.order
-    const driver = driverOf(definition)
     return this.#keepers.launch({
       id: start.id,
-      driver,
+      driver: driverOf(definition),
       owner: ownerOf(definition),
       user: client?.user,
       timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
       graceMs: computeStopGraceMs(definition.effective),
-      describe: () => this.#options[driver]!.describe(start),
+      describe,
     })
   }
 

@@ -67,17 +67,18 @@ export class ProcessTasks implements TaskDriver {
     this.#dataDir = dataDir
   }
 
-  async describe({ id, order, identity, environment, additions }: TaskStart): Promise<ProcessLaunch> {
-    return this.describeCommand(id, {
-      command: order.command,
-      directory: additions.workingDirectory,
-      environment: { HOST: '127.0.0.1', ...environment },
-      user: order.definition.effective['run-as-user'],
-      identity,
-      memMb: order.definition.effective.mem,
-      hasInput: order.client !== undefined,
-      terminal: order.client?.terminal,
-    })
+  async prepare({ id, order, identity, environment, additions }: TaskStart): Promise<() => ProcessLaunch> {
+    return () =>
+      this.describeCommand(id, {
+        command: order.command,
+        directory: additions.workingDirectory,
+        environment: { HOST: '127.0.0.1', ...environment },
+        user: order.definition.effective['run-as-user'],
+        identity,
+        memMb: order.definition.effective.mem,
+        hasInput: order.client !== undefined,
+        terminal: order.client?.terminal,
+      })
   }
 
   /** Creates the HOME and the cgroup of a task, and returns what its keeper needs. */

@@ -18,8 +18,11 @@ export interface TaskDriver {
   readonly program: string
   /** @throws WaiterError if this host cannot run the task now */
   check?(): Promise<void>
-  /** Returns the JSON that the keeper's `RunTask` gets. */
-  describe(start: TaskStart): Promise<object>
+  /**
+   * Does what may take long, such as asking an engine, while the task still counts as preparing. The returned function is
+   * called only if this process wins the task's claim. It returns the JSON that the keeper's `RunTask` gets.
+   */
+  prepare(start: TaskStart): Promise<() => object>
   /** Ends and removes whatever is left of a task whose keeper has gone. */
   clear(id: string): Promise<void>
 }
