@@ -51,6 +51,8 @@ for (const [name, seed, contestant] of [
     'deployed',
   ],
   ['H7 the requests of a flood do not pass for long ones after its stall', 4_401_785, 'tuned'],
+  ['H1 instant answers do not hide a queue of several seconds after its stall', 360_735, 'deployed'],
+  ['H10 a limit that no answer opens does not keep further instances away', 6_001_044, 'deployed'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
@@ -74,6 +76,7 @@ for (const [name, seed] of [
   ['H5 a short pause that loses no client gets no cut', 370_097],
   ['H5 a slow dependency that loses a few clients gets no cut', 220_199],
   ['H12 a rate limit does not pass for a full instance when the load rises', 4_100_409],
+  ['H5 a few streams do not take the whole cut that they share with a page', 370_036],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)

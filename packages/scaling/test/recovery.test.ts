@@ -71,3 +71,14 @@ t.test('H12 refusals of an instance that works for clients who have left do not 
   for (let count = 0; count < 10 && refusals.check === undefined; count++) tick(full)
   t.equal(refusals.check?.slots, 4)
 })
+
+t.test('H11 a test that ends the wait of requests does not confirm an unsure level beside a fresh reserve', async t => {
+  const capacity = new ServiceCapacity()
+  capacity.recall({ level: 4, isUnsure: true, reserve: 2, reserveAgeSeconds: 0 })
+  pass(capacity, 6, answered(3, 0.1), { healthy: 2 })
+  repeat(8, () => {
+    const inFlight = Math.min(12, 2 * capacity.slotsEach)
+    pass(capacity, TICK, answered(inFlight, 0.1, { waiting: 12 - inFlight }), { healthy: 2 })
+  })
+  t.match(capacity.learned, { level: 8, isUnsure: true })
+})

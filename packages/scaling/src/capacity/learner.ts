@@ -169,8 +169,8 @@ export class Learner {
     const isLimited = isSteered || (this.#limiter !== undefined && (this.#limiter.isHolding || suspects.length > 0))
     // A test cannot save an instance while the reserve keeps all of them.
     const isInVain = this.#reserve.instances >= seen.healthy && seen.waiting === 0 && !level.isUnsure
-    // An unsure level starts no instance, so it must be tested while requests wait.
-    const isRisky = this.#reserve.isFresh && !(level.isUnsure && seen.waiting > 0)
+    // An unsure level starts no instance, so it must be tested while requests wait. The test itself may end their wait.
+    const isRisky = this.#reserve.isFresh && !(level.isUnsure && (seen.waiting > 0 || level.isBeingTested))
     level.observe(seen, routes, isLimited || isRisky || isInVain, now)
   }
 

@@ -156,7 +156,10 @@ export class Limiter {
     if (this.#probe.hasWaited && blockedSeconds > 2 * MOMENT_SECONDS) return true
     // The stalls that follow the short pauses of `healthy` last up to 15 s.
     const dueSeconds = stall === undefined ? MEMORY_SECONDS : PATIENCE_SECONDS_MAX
-    return !this.isOpening && (losingSeconds > dueSeconds || hurt.some(({ losses }) => losses.heldSeconds > dueSeconds))
+    // Requests that are stuck behind the long polls of `faults` may fill a limit, so that no answer can open it.
+    const isOpeningInVain = this.hasQueued && this.isHolding && this.#phaseSeconds > MEMORY_SECONDS
+    if (this.isOpening && !isOpeningInVain) return false
+    return losingSeconds > dueSeconds || hurt.some(({ losses }) => losses.heldSeconds > dueSeconds)
   }
 
   get isCold(): boolean {
@@ -247,7 +250,10 @@ export class Limiter {
   #leastFor(healthy: number): number {
     const isLosing = this.steering?.isExperiment === false && this.#hasLost(IMPATIENT_SECONDS)
     const perSecond = isLosing ? sumOf(this.routes, route => route.answers.perSecond) : 0
-    return Math.min(healthy, Math.max(FEW, Math.round(perSecond)))
+    // A few `streams` or `downloads` would fill a small limit, and leave another route too few answers to refute the cut.
+    const isSharedOnSuspicion = this.steering?.isConfirmed === false && this.routes.length > 1
+    const forSharing = isSharedOnSuspicion ? 2 * FEW + totalOf(this.routes, 'streams') : 0
+    return Math.max(forSharing, Math.min(healthy, Math.max(FEW, Math.round(perSecond))))
   }
 
   /** Returns true if many clients keep leaving a route, and more have left than arrive in this time. */
