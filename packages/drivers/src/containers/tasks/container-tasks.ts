@@ -6,7 +6,7 @@ import type { HostEngine } from '../host-engine.ts'
 import { findDirectories } from '../run/container-host.ts'
 import { createTaskSpec } from '../run/container-spec.ts'
 import { removeContainer } from '../run/container-workload.ts'
-import { readEngineFacts } from '../run/engine-facts.ts'
+import { type EngineFacts, readEngineFacts } from '../run/engine-facts.ts'
 
 const CALL_MS_MAX = 5_000
 
@@ -37,11 +37,15 @@ export class ContainerTasks implements TaskDriver {
     await this.#engine.client.json({ method: 'GET', path: '/_ping', timeoutMs: CALL_MS_MAX })
   }
 
-  async prepare({ id, order, environment, additions }: TaskStart): Promise<() => ContainerLaunch> {
+  async prepare(start: TaskStart): Promise<() => Promise<ContainerLaunch>> {
+    const facts = await readEngineFacts(this.#engine.client)
+    return () => this.#describe(start, facts)
+  }
+
+  async #describe({ id, order, environment, additions }: TaskStart, facts: EngineFacts): Promise<ContainerLaunch> {
     const { client, ownerId, separateNetworks } = this.#engine
     const { definition, client: user } = order
     if (additions.image === undefined) throw new Error(`This host has no image for ${definition.id}.`)
-    const facts = await readEngineFacts(client)
     const directories = findDirectories({ definition, additions })
     const input = {
       definition,
@@ -54,7 +58,7 @@ export class ContainerTasks implements TaskDriver {
     }
     const network = await separateNetworks?.provideAutomatic(definition.effective['run-as-user'])
     const spec = createTaskSpec(input, id, order, network)
-    const launch = {
+    return {
       socket: client.socket,
       isPodman: (await client.version()).kind === 'podman',
       name: this.#nameOf(id),
@@ -62,7 +66,6 @@ export class ContainerTasks implements TaskDriver {
       memMb: definition.effective.mem,
       terminal: user?.terminal,
     }
-    return () => launch
   }
 
   async clear(id: string): Promise<void> {

@@ -59,7 +59,7 @@ export class BuildTasks {
         lifeline,
         timeMsMax: this.#host.buildMsMax,
         graceMs: 0,
-        describe: () => this.#processes.describeCommand(id, command),
+        describe: async () => this.#processes.describeCommand(id, command),
       })
       const state = await this.#follow(id, build, () => release.abort(describeFlood()))
       this.#keepers.records.remove(id)

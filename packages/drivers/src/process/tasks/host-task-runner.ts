@@ -174,7 +174,7 @@ export class HostTaskRunner implements HostTasks {
     }
   }
 
-  #launch(start: TaskStart, describe: () => object): Promise<void> {
+  #launch(start: TaskStart, describe: () => Promise<object>): Promise<void> {
     const { definition, timeMsMax, client } = start.order
     return this.#keepers.launch({
       id: start.id,

@@ -67,8 +67,8 @@ export class ProcessTasks implements TaskDriver {
     this.#dataDir = dataDir
   }
 
-  async prepare({ id, order, identity, environment, additions }: TaskStart): Promise<() => ProcessLaunch> {
-    return () =>
+  async prepare({ id, order, identity, environment, additions }: TaskStart): Promise<() => Promise<ProcessLaunch>> {
+    return async () =>
       this.describeCommand(id, {
         command: order.command,
         directory: additions.workingDirectory,

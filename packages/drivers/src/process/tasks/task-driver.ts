@@ -19,10 +19,11 @@ export interface TaskDriver {
   /** @throws WaiterError if this host cannot run the task now */
   check?(): Promise<void>
   /**
-   * Does what may take long, such as asking an engine, while the task still counts as preparing. The returned function is
-   * called only if this process wins the task's claim. It returns the JSON that the keeper's `RunTask` gets.
+   * Reads what may take long, such as an engine's abilities, while the task still counts as preparing. The returned function is
+   * called only if this process wins the task's claim. It creates what the task needs, and returns
+   * the JSON that the keeper's `RunTask` gets.
    */
-  prepare(start: TaskStart): Promise<() => object>
+  prepare(start: TaskStart): Promise<() => Promise<object>>
   /** Ends and removes whatever is left of a task whose keeper has gone. */
   clear(id: string): Promise<void>
 }

@@ -33,7 +33,7 @@ export interface ReadyTask extends Pick<KeeperPlan<object>, 'timeMsMax' | 'grace
   /** If set, this process follows the task. The task is stopped when the signal aborts, or when this process dies. */
   readonly lifeline?: AbortSignal
   /** Returns the JSON that the keeper's `RunTask` gets. The keeper answers no call until it has that. */
-  describe(): object
+  describe(): Promise<object>
 }
 
 /** Starts and calls the keepers of a host's tasks (`keepTask`). All that it knows of them is on disk. */
@@ -112,7 +112,7 @@ export class TaskKeepers {
   async #plan({ id, driver, user, lifeline, timeMsMax, graceMs, describe }: ReadyTask): Promise<KeeperPlan<object>> {
     try {
       const follower = lifeline !== undefined ? 'starter' : user !== undefined ? 'user' : 'nobody'
-      return { launch: describe(), timeMsMax, graceMs, follower }
+      return { launch: await describe(), timeMsMax, graceMs, follower }
     } catch (cause) {
       this.records.finish(id, { state: TASK_ENDS.notStarted((cause as Error).message) })
       await this.#options[driver]!.clear(id)
