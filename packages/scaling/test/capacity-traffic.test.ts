@@ -159,3 +159,14 @@ t.test('H11 instances that run anyway share the requests of a server with one wo
   const { waits } = run({ ...ONE_WORKER, load: [{ seconds: 90, rate: 25 }] }, { spec: { minInstances: 6 } })
   within(t, Math.max(...waits(30)), [0.1, 2], 'longest request')
 })
+
+t.test('H1 slow calls among instant answers do not pass for a queue after a pause of their database', async t => {
+  const routes = [
+    { name: 'quick', path: '/', rate: 10, waitSeconds: 0.008 },
+    { name: 'slow', path: '/', rate: 4, querySeconds: 0.01, waitSeconds: 6, spread: 0.4 },
+  ]
+  const load = [...steady(25), { seconds: 12, rate: 1, dependencySpeed: 0 }, ...steady(40), { seconds: 40, rate: 3 }]
+  const runs = runThrice({ routes, load })
+  within(t, median(runs.map(({ share }) => share(55))), [0.99, 1], 'timely afterwards')
+  t.equal(median(runs.map(({ instancesMax }) => instancesMax)), 1)
+})

@@ -51,7 +51,6 @@ for (const [name, seed, contestant] of [
     'deployed',
   ],
   ['H7 the requests of a flood do not pass for long ones after its stall', 4_401_785, 'tuned'],
-  ['H1 instant answers do not hide a queue of several seconds after its stall', 360_735, 'deployed'],
   ['H10 a limit that no answer opens does not keep further instances away', 6_001_044, 'deployed'],
 ] as const)
   t.test(name, async t => {

@@ -30,8 +30,6 @@ interface RouteState {
   readonly isSteered: boolean
   /** True if answers are late or missing. Otherwise, answers below the base may mean that the base is too high. */
   readonly isStruggling: boolean
-  /** True for a while after a stall. */
-  readonly wasStalled: boolean
 }
 
 export class Instants {
@@ -71,7 +69,7 @@ export class Instants {
     const work = this.areLeftOut ? includeDelayed(reported, route) : reported
     this.#count(work, seconds)
     this.#keptSeconds -= seconds
-    this.areLeftOut = this.areLeftOut ? !this.#haveOthersGone() : !route.isSteered && this.#doOthersWork(route)
+    this.areLeftOut = this.areLeftOut ? !this.#haveOthersGone() : !route.isSteered && this.#doOthersWork()
     this.leftOut = this.areLeftOut ? work.instants : 0
     this.leftOutRate.add(this.leftOut, seconds, 1)
     if (!this.areLeftOut) return reported
@@ -99,12 +97,11 @@ export class Instants {
     add(this.#other, kept, isBetween ? since.count : 0, isBetween ? since.logSeconds : 0)
   }
 
-  #doOthersWork({ wasStalled }: RouteState): boolean {
+  #doOthersWork(): boolean {
     const [instant, other, { otherShare }] = [this.#instant, this.#other, this]
     if (instant.count < FEW / 2 || other.count < FEW || otherShare <= OTHER_SHARE.begins) return false
-    // Longer requests are long polls or `slow-calls`, whose latency says nothing about a queue. Those do not stall.
-    const mayQueue = secondsOf(other) < MOMENT_SECONDS || wasStalled
-    return mayQueue && otherShare * secondsOf(other) > SLOWER * secondsOf(instant)
+    // Longer requests are long polls or `slow-calls`, whose latency says nothing about a queue.
+    return secondsOf(other) < MOMENT_SECONDS && otherShare * secondsOf(other) > SLOWER * secondsOf(instant)
   }
 
   #haveOthersGone(): boolean {

@@ -146,7 +146,7 @@ export class Limiter {
     return !this.steering?.isConfirmed && (this.isHolding || this.routes.some(route => route.isSuspect))
   }
 
-  /** True if the routes may get instances without a trial. Neither a short pause nor the opening after it may split sessions. */
+  /** True if the routes may get instances without a trial. Neither a short pause nor a quick opening after it may split sessions. */
   get mayGuess(): boolean {
     const { stall } = this
     // Some clients leave even a route that is well.

@@ -272,7 +272,6 @@ export class RouteHistory {
       base: this.base ?? 0,
       isSteered,
       isStruggling: this.isStruggling,
-      wasStalled: this.losses.wasStalled,
     })
     if (instants.areLeftOut === wereLeftOut) return work
     const { count, logSeconds } = instants.kept
