@@ -157,8 +157,8 @@ export class Limiter {
     // The stalls that follow the short pauses of `healthy` last up to 15 s.
     const dueSeconds = stall === undefined ? MEMORY_SECONDS : PATIENCE_SECONDS_MAX
     // Requests that are stuck behind the long polls of `faults` may fill a limit, so that no answer can open it.
-    const isOpeningInVain = this.hasQueued && this.isHolding && this.#phaseSeconds > MEMORY_SECONDS
-    if (this.isOpening && !isOpeningInVain) return false
+    const isOpeningSlowly = this.hasQueued && this.isHolding && this.#phaseSeconds > MEMORY_SECONDS
+    if (this.isOpening && !isOpeningSlowly) return false
     return losingSeconds > dueSeconds || hurt.some(({ losses }) => losses.heldSeconds > dueSeconds)
   }
 
