@@ -34,8 +34,8 @@ export interface StartChoice<Service> {
  * Chooses the service that may start an instance now, if there is one.
  *
  * A first instance has requests that nobody else can answer, so it waits only while other first instances take all
- * cores and its owner has a share of them. A further instance waits for a core that is free. One start is admitted even
- * if no core is.
+ * cores and its owner has a share of them. A further instance waits for a core that is free. If other work fills the
+ * cores, each service still gets one start at a time, as long as there are fewer starts than cores.
  */
 export function chooseStart<Service>(choice: StartChoice<Service>): Service | undefined {
   const { cores, freeCores, starts, waiting, hasInstance, ownerOf } = choice
@@ -43,7 +43,9 @@ export function chooseStart<Service>(choice: StartChoice<Service>): Service | un
   let load = 0
   let firstLoad = 0
   const overdueLoads = new Map<Service, number>()
+  const ownLoads = new Map<Service, number>()
   for (const start of starts) {
+    ownLoads.set(start.service, (ownLoads.get(start.service) ?? 0) + start.load)
     if (start.cpuMs >= HOLDS_OTHERS_CPU_MS_MAX || start.ageMs >= HOLDS_OTHERS_MS_MAX)
       overdueLoads.set(start.service, (overdueLoads.get(start.service) ?? 0) + start.load)
     else {
@@ -58,7 +60,9 @@ export function chooseStart<Service>(choice: StartChoice<Service>): Service | un
   let further: Service | undefined
   for (const service of waiting) {
     if (!hasInstance(service)) return service
-    if (hasRoom(load + (overdueLoads.get(service) ?? 0), Math.min(cores, freeCores))) further ??= service
+    const isStarting = !hasRoom(ownLoads.get(service) ?? 0, 1)
+    const usableCores = isStarting ? Math.min(cores, freeCores) : cores
+    if (hasRoom(load + (overdueLoads.get(service) ?? 0), usableCores)) further ??= service
   }
   return further
 }
