@@ -4,9 +4,10 @@
  */
 import { parseArgs } from 'node:util'
 import { HOST_KINDS } from '@waiter/scaling/simulator'
-import { drawFaults } from '../cases/draw-faults.ts'
+import { drawFaults, type FaultCase } from '../cases/draw-faults.ts'
 import { drawFull, FULL_KINDS } from '../cases/draw-full.ts'
 import { drawHealthy } from '../cases/draw-healthy.ts'
+import { drawLongRequests } from '../cases/draw-long-requests.ts'
 import { isServedWell, ratioToFixed, recoveredShare, simulate, worstRatio } from './judge.ts'
 
 const CASES_MAX = 10_000
@@ -14,7 +15,8 @@ const CASES_MAX = 10_000
 const DRAWS_MAX = 10
 const PARTS = {
   healthy: { cases: 200, run: runHealthy },
-  faults: { cases: 1_000, run: runFaults },
+  faults: { cases: 1_000, run: (count: number) => runFaults(drawFaults, count) },
+  'long-requests': { cases: 200, run: (count: number) => runFaults(drawLongRequests, count) },
   full: { cases: 30, run: runFull },
 }
 
@@ -80,11 +82,11 @@ function runHealthy(count: number): Row[] {
   })
 }
 
-function runFaults(count: number): Row[] {
+function runFaults(draw: (seed: number) => FaultCase, count: number): Row[] {
   const contestants = ['alone', 'plain', 'tuned', 'deployed'] as const
   const all = Array.from({ length: count }, (_, index) => {
     const seed = firstSeed + index
-    const drawn = drawFaults(seed)
+    const drawn = draw(seed)
     const shares = contestants.map(contestant => recoveredShare(drawn, simulate(drawn, contestant, { hostKind, seed })))
     if (Math.min(...shares.slice(2)) < 0.99 || shares[1]! < shares[0]!)
       list(drawn.scenario.name, { shares: shares.map(round) })

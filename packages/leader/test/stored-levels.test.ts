@@ -173,6 +173,7 @@ t.test('a stored trouble counts only if it is whole, and at most a minute old', 
     parse({ limit: 0 }),
     parse({ routes: [null] }),
     parse({ routes: [{ ...route, base: null }] }),
+    parse({ routes: [{ ...route, longInFlight: 'many' }] }),
   ])
     t.strictSame([parsed?.level, parsed?.trouble], [2, undefined])
 })

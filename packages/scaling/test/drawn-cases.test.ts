@@ -3,6 +3,7 @@ import t from 'tap'
 import { drawFaults } from '../../../benchmarks/traffic/cases/draw-faults.ts'
 import { drawFull } from '../../../benchmarks/traffic/cases/draw-full.ts'
 import { drawHealthy } from '../../../benchmarks/traffic/cases/draw-healthy.ts'
+import { drawLongRequests } from '../../../benchmarks/traffic/cases/draw-long-requests.ts'
 import { recoveredShare, simulate, timelyShare, worstRatio } from '../../../benchmarks/traffic/simulated/judge.ts'
 import { run, within } from './world.ts'
 
@@ -82,6 +83,20 @@ for (const [name, seed] of [
     const [tuned, alone] = (['tuned', 'alone'] as const).map(who => simulate(drawn, who, { hostKind: 'noisy', seed }))
     within(t, worstRatio(drawn, tuned!, alone!), [0.97, 2], 'timely')
     t.equal(tuned!.instancesMax, alone!.instancesMax)
+  })
+
+for (const [name, seed] of [
+  ['H7 long requests get their earlier load back after a pause', 175],
+  ['H7 long requests among quick ones do not pass for a queue after a pause', 160],
+  ['H7 the long load outlasts a second pause', 133],
+  ['H7 a new version knows the long load', 94],
+  ['H7 a new leader does not cut long requests a minute after a pause', 11],
+] as const)
+  t.test(name, async t => {
+    const drawn = drawLongRequests(seed)
+    const result = simulate(drawn, 'deployed', { hostKind: 'noisy', seed })
+    within(t, recoveredShare(drawn, result), [0.99, 1], 'timely')
+    within(t, timelyShare(result, undefined, drawn.reliefSeconds + 40), [0.99, 1], 'timely until the end')
   })
 
 t.test('H5 a full callee whose probe sees no queue gets instances, although its caller limits itself', async t => {

@@ -67,8 +67,11 @@ function isUsualRoute(value: unknown): value is UsualRoute {
     throughput,
     leavesOutInstants,
     lostSeconds,
+    longInFlight = 0,
   } = (value ?? {}) as Unknown<UsualRoute>
-  const hasFigures = [key, variance, inFlight, throughput, lostSeconds].every(figure => isAtLeast(figure, 0))
+  const hasFigures = [key, variance, inFlight, throughput, lostSeconds, longInFlight].every(figure =>
+    isAtLeast(figure, 0),
+  )
   return hasFigures && Number.isFinite(base) && typeof leavesOutInstants === 'boolean'
 }
 

@@ -21,6 +21,8 @@ export interface UsualRoute {
   readonly leavesOutInstants: boolean
   /** The clients that the route has lost in a recent stall, as `Losses` counts them. This counts also without a base. */
   readonly lostSeconds: number
+  /** The requests in flight that `LongLoad` remembers. This counts also without a base. */
+  readonly longInFlight?: number | undefined
 }
 
 /** A limit that is at work, or has just ended. */

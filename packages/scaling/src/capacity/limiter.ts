@@ -11,7 +11,7 @@ import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { Stall } from './stall.ts'
 import { type Circumstances, DIP_SHARE, Steering } from './steering.ts'
-import { isOverrun, longestBaseOf, sumOf, totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
+import { isOverrun, longestBaseOf, longLoadOf, sumOf, totalOf, usualInFlightOf, usualWorkOf, workOf } from './sums.ts'
 import {
   FEW,
   HARMLESS_SECONDS,
@@ -219,6 +219,7 @@ export class Limiter {
     const streams = totalOf(this.routes, 'streams')
     const isFree = this.isOpening && !this.hasQueued && !this.#isSwamped
     this.limit = Math.max(this.limit, isFree ? healthy : least, streams && streams + 2)
+    this.#keepLongLoad(streams)
   }
 
   /**
@@ -254,6 +255,16 @@ export class Limiter {
     const isSharedOnSuspicion = this.steering?.isConfirmed === false && this.routes.length > 1
     const forSharing = isSharedOnSuspicion ? 2 * FEW + totalOf(this.routes, 'streams') : 0
     return Math.max(forSharing, Math.min(healthy, Math.max(FEW, Math.round(perSecond))))
+  }
+
+  /** Long requests that pile up again after a stall are no queue, if the routes keep up with their earlier load. */
+  #keepLongLoad(streams: number): void {
+    const [{ routes, steering }, long] = [this, longLoadOf(this.routes)]
+    const least = Math.round(HEADROOM * long) + FEW + streams
+    if (long === 0 || this.stall !== undefined || this.limit >= least) return
+    if (steering !== undefined && routes.every(route => route.longLoad.isKeepingUp))
+      this.#undoCut(this.last ?? steering.cause)
+    this.limit = Math.max(this.limit, least)
   }
 
   /** Returns true if many clients keep leaving a route, and more have left than arrive in this time. */

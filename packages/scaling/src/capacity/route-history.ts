@@ -2,6 +2,7 @@
 import { clamp } from '../policies/decision.ts'
 import { keyOf, type UsualRoute } from './handover.ts'
 import { Instants } from './instants.ts'
+import { LongLoad } from './long-load.ts'
 import { Losses } from './losses.ts'
 import { LATENCY_OFFSET_SECONDS, type RouteWork } from './observation.ts'
 import { Rate } from './rate.ts'
@@ -46,6 +47,7 @@ export class RouteHistory {
   readonly answers: Rate = new Rate()
   readonly losses: Losses = new Losses()
   readonly instants: Instants = new Instants()
+  readonly longLoad: LongLoad = new LongLoad()
   /** The requests in flight, the throughput, and the requests of other routes in flight, while this one was not slow. */
   usualInFlight = 0
   usualThroughput = 0
@@ -103,7 +105,8 @@ export class RouteHistory {
     const { variance, usualInFlight: inFlight, usualThroughput: throughput } = this
     const [key, base] = [keyOf(this.work.route), this.hasFirmBase ? this.base : undefined]
     const [leavesOutInstants, lostSeconds] = [this.instants.areLeftOut, this.losses.lostInStallSeconds]
-    return { key, base, variance, inFlight, throughput, leavesOutInstants, lostSeconds }
+    const longInFlight = this.longLoad.inFlight
+    return { key, base, variance, inFlight, throughput, leavesOutInstants, lostSeconds, longInFlight }
   }
 
   /** True if requests usually stay far longer than the answers take, as streams do, or long requests among quick ones. */
@@ -199,7 +202,9 @@ export class RouteHistory {
     // The recent latency still includes answers from before the stall.
     else if (answers > 0)
       this.#leastSeconds = Math.min(this.#leastSeconds, Math.max(this.recentSeconds, Math.exp(this.#last.mean)))
-    if (!this.isStruggling && seconds > 0) this.#followUsual(seconds)
+    const { isStruggling } = this
+    if (!isStruggling && seconds > 0) this.#followUsual(seconds)
+    this.longLoad.observe(work, seconds, { isHurt: this.isLosing || this.losses.wasStalled, isStruggling })
   }
 
   /** Multiplies the base latency. */
@@ -234,7 +239,8 @@ export class RouteHistory {
   }
 
   /** Goes on from what an earlier learner knew about a troubled route. It counts as slow until answers show otherwise. */
-  recall({ base, variance, inFlight, throughput, leavesOutInstants, lostSeconds }: UsualRoute): void {
+  recall({ base, variance, inFlight, throughput, leavesOutInstants, lostSeconds, longInFlight }: UsualRoute): void {
+    this.longLoad.inFlight = longInFlight ?? 0
     this.losses.recall(lostSeconds)
     if (base === undefined) return
     this.#restart(base, Math.max(MANY, throughput * MEMORY_SECONDS))

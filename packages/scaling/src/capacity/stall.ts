@@ -4,7 +4,7 @@
  */
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
-import { sumOf, totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
+import { longLoadOf, sumOf, totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
 import { FEW, HEADROOM, IMPATIENT_SECONDS, MANY, NONE, PATIENCE_SECONDS_MAX, SILENCE_SECONDS, SLOW } from './tuning.ts'
 
 /** The share of quick requests is that of about so many requests. At first, the stuck ones of `mixed-threads` block all. */
@@ -88,7 +88,7 @@ export class Stall {
     const isAnswering = report.answers > 0 && answers > 1 && isUseful
     const isNearlyDone = inFlight < throughput && FEW * this.sample.dropped < answers
     // The route's usual long polls are no queue.
-    const areUsual = inFlight <= Math.min(MANY, usualInFlightOf(routes))
+    const areUsual = inFlight <= Math.max(longLoadOf(routes), Math.min(MANY, usualInFlightOf(routes)))
     if (isAnswering && (!isDraining || isNearlyDone || areUsual)) return 'over'
     if (isAnswering && seconds > 1 && inFlight > IMPATIENT_SECONDS * throughput) return 'queue'
     const { sends, quick } = this.#counts

@@ -39,6 +39,11 @@ export function isOverrun(routes: Routes): boolean {
   return offered > least && routes.some(route => route.hasFirmBase)
 }
 
+/** Returns the long requests that these routes had in flight before a recent stall. */
+export function longLoadOf(routes: Routes): number {
+  return sumOf(routes, ({ losses, longLoad }) => (losses.lostInStallSeconds > 0 ? longLoad.inFlight : 0))
+}
+
 /** Returns the requests that these routes have had in flight without a queue. */
 export function usualInFlightOf(routes: Routes): number {
   return sumOf(routes, route => route.usualInFlight)
