@@ -53,6 +53,9 @@ for (const [name, seed, contestant] of [
   ],
   ['H7 the requests of a flood do not pass for long ones after its stall', 4_401_785, 'tuned'],
   ['H10 a limit that no answer opens does not keep further instances away', 6_001_044, 'deployed'],
+  ['H10 a route that is shut out before its first answer gets instances', 420_473, 'deployed'],
+  ['H4 a limit that opens after a stall takes small steps once answers are slow', 420_815, 'deployed'],
+  ['H4 a limit takes small steps while answers are slow and clients leave the router', 7_001_588, 'deployed'],
 ] as const)
   t.test(name, async t => {
     const drawn = drawFaults(seed)
@@ -77,6 +80,8 @@ for (const [name, seed] of [
   ['H5 a slow dependency that loses a few clients gets no cut', 220_199],
   ['H12 a rate limit does not pass for a full instance when the load rises', 4_100_409],
   ['H5 a few streams do not take the whole cut that they share with a page', 370_036],
+  ['H12 the backlog of a rate limit does not pass for a full instance', 420_078],
+  ['H7 long polls among the pages of one route are not cut below the load that they have had', 7_000_764],
 ] as const)
   t.test(name, async t => {
     const drawn = drawHealthy(seed)

@@ -1,8 +1,8 @@
 /** Notices that long requests have taken all workers of one instance, while other instances answer (rule H11). */
 import type { Observation } from './observation.ts'
-import { LONG_SECONDS, type RouteHistory } from './route-history.ts'
+import type { RouteHistory } from './route-history.ts'
 import { sumOf, totalOf } from './sums.ts'
-import { FEW, IMPATIENT_SECONDS, MEMORY_SECONDS, MOMENT_SECONDS, SLOW } from './tuning.ts'
+import { FEW, IMPATIENT_SECONDS, LONG_SECONDS, MEMORY_SECONDS, MOMENT_SECONDS, SLOW } from './tuning.ts'
 
 export class BlockedWorkers {
   /** Since when the fullest instance has finished next to nothing, and the prompt answers of the others meanwhile. */

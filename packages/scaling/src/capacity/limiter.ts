@@ -149,8 +149,10 @@ export class Limiter {
   /** True if the routes may get instances without a trial. Neither a short pause nor a quick opening after it may split sessions. */
   get mayGuess(): boolean {
     const { stall } = this
-    // Some clients leave even a route that is well.
-    const hurt = this.routes.filter(route => (stall ? route.losses.hasJustLost : route.isStruggling))
+    // Some clients leave even a route that is well. One that has never answered cannot seem slow.
+    const isHurt = (route: RouteHistory): boolean =>
+      (route.base === undefined && isShutOut(route)) || route.isStruggling
+    const hurt = this.routes.filter(route => (stall ? route.losses.hasJustLost : isHurt(route)))
     const losingSeconds = Math.max(0, ...hurt.map(({ losses }) => losses.losingSeconds))
     const blockedSeconds = Math.max(stall?.seconds ?? 0, this.isHolding ? Math.min(this.ageSeconds, losingSeconds) : 0)
     if (this.#probe.hasWaited && blockedSeconds > 2 * MOMENT_SECONDS) return true
@@ -257,12 +259,12 @@ export class Limiter {
     return Math.max(forSharing, Math.min(healthy, Math.max(FEW, Math.round(perSecond))))
   }
 
-  /** Long requests that pile up again after a stall are no queue, if the routes keep up with their earlier load. */
+  /** Long requests pile up by their nature. They are no queue if the routes keep up with their earlier load. */
   #keepLongLoad(streams: number): void {
     const [{ routes, steering }, long] = [this, longLoadOf(this.routes)]
     const least = Math.round(HEADROOM * long) + FEW + streams
     if (long === 0 || this.stall !== undefined || this.limit >= least) return
-    if (steering !== undefined && routes.every(route => route.longLoad.isKeepingUp))
+    if (steering?.isConfirmed === false && routes.every(route => route.longLoad.isKeepingUp))
       this.#undoCut(this.last ?? steering.cause)
     this.limit = Math.max(this.limit, least)
   }
@@ -493,10 +495,13 @@ export class Limiter {
     }
   }
 
-  /** A flood shows only a round or two after the step that began it. So steps are small near the last one. */
+  /** A flood shows only a round or two after the step that began it. So steps are small near the last one, and once answers are slow. */
   #stepFrom(inFlight: number, factor: number): number {
     if (factor <= 1) return 0
-    const isNear = this.hasQueued && FEW * factor * inFlight > this.#overloadedAt
+    const isSlowing = inFlight > MANY && this.routes.some(route => route.isSlow)
+    const isNear =
+      (this.hasQueued && FEW * factor * inFlight > this.#overloadedAt) ||
+      (isSlowing && (this.hasQueued || this.#hasLost(IMPATIENT_SECONDS)))
     return (isNear || this.#mayBeFlood(inFlight) ? HEADROOM : factor) * inFlight
   }
 

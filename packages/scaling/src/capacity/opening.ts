@@ -1,8 +1,19 @@
 /** Raises a limit for which there is no evidence yet, until it holds nothing back or a queue shows itself (rules H3 and H4). */
-import { LONG_SECONDS, type RouteHistory } from './route-history.ts'
+import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'
 import { isOverrun, totalOf, usualInFlightOf, usualWorkOf } from './sums.ts'
-import { FEW, HARMLESS_SECONDS, HEADROOM, MANY, MOMENT_SECONDS, NONE, PACE, SILENCE_SECONDS, SLOW } from './tuning.ts'
+import {
+  FEW,
+  HARMLESS_SECONDS,
+  HEADROOM,
+  LONG_SECONDS,
+  MANY,
+  MOMENT_SECONDS,
+  NONE,
+  PACE,
+  SILENCE_SECONDS,
+  SLOW,
+} from './tuning.ts'
 
 /** The limit grows by the first factor while throughput follows, as `async` needs. `full-database` bears only the second. */
 export const OPENING_FACTORS = { quick: 3, careful: 1.7 } as const

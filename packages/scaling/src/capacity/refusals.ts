@@ -87,8 +87,7 @@ export class Refusals {
     if (count > 0 && now > this.#bursts.lastAt + CHECK_SECONDS)
       this.#bursts = { count: this.#bursts.count + 1, lastAt: now }
     this.#bursts.count *= Math.exp(-age)
-    const areMany = refused.count >= 2 * FEW - 1 && refused.count > sent.count / (2 * FEW)
-    const areEnough = areMany || this.#bursts.count > BURSTS_MIN
+    const areEnough = this.#areFrequent(routes.length, now) || this.#bursts.count > BURSTS_MIN
     if (count === 0 || !areEnough || this.#isRefuted || sparesRoutes || now < this.#pauses.dueAt) return undefined
     // Each router counts only its own requests in the crowd.
     const [crowd, atRefusal] = [refused.crowd / refused.count, Math.max(refused.crowd, refused.fullest) / refused.count]
@@ -113,6 +112,14 @@ export class Refusals {
   get #isRefuted(): boolean {
     const { count, crowd, fullest } = this.#refused
     return Math.max(crowd, fullest) < count * (this.#acceptedCrowd + 1 / 2)
+  }
+
+  /** The backlog of a `limited-user` exceeds its rate limit in one burst. So one route of several must show a second one. */
+  #areFrequent(routes: number, now: number): boolean {
+    const refusedRoutes = sumOf([...this.#byRoute.values()], ({ refusals }) => Number(refusals >= 1 / 2))
+    const areBurstsCounted = now >= this.#bursts.lastAt
+    if (routes > 1 && refusedRoutes === 1 && areBurstsCounted) return false
+    return this.#refused.count >= 2 * FEW - 1 && this.#refused.count > this.#sent.count / (2 * FEW)
   }
 
   #forget(): void {

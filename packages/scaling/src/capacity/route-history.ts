@@ -10,6 +10,7 @@ import {
   FEW,
   HEADROOM,
   IMPATIENT_SECONDS,
+  LONG_SECONDS,
   MANY,
   MEMORY_SECONDS,
   MOMENT_SECONDS,
@@ -18,18 +19,15 @@ import {
   PATIENCE_SECONDS_MAX,
   SILENCE_SECONDS,
   SLOW,
+  UNEVEN_FACTOR,
 } from './tuning.ts'
 
 /** The variance of the logarithm of a latency, until it is measured. With less, the tails of `healthy` pass for queues. */
 export const FIRST_VARIANCE = 0.3
 /** A route is crowded with this many requests beyond its usual peaks. A few `uploads` more prove nothing. */
 const CROWD = 6
-/** A queue delays every request. So an answer that is this much quicker than the others refutes one, as in `polls`. */
-const UNEVEN_FACTOR = 10
 /** A larger variance than this takes several kinds of requests, such as `slow-calls` among pages. */
 const MIXTURE_VARIANCE = 1.8
-/** The long polls of `faults` take longer than this, and pages do not. */
-export const LONG_SECONDS: number = MEMORY_SECONDS / 2
 /** The queue of a `pool` that is nearly enough has grown this long some seconds before its clients leave again. */
 const RELAPSE_SECONDS = 1.5
 /** With a larger variance, as in the long tails of `healthy`, the recent latency doubles by chance. */

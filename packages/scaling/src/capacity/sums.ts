@@ -39,9 +39,11 @@ export function isOverrun(routes: Routes): boolean {
   return offered > least && routes.some(route => route.hasFirmBase)
 }
 
-/** Returns the long requests that these routes had in flight before a recent stall. */
+/** Returns the long requests that these routes have borne. They may be a steady queue, so they count only in two cases. */
 export function longLoadOf(routes: Routes): number {
-  return sumOf(routes, ({ losses, longLoad }) => (losses.lostInStallSeconds > 0 ? longLoad.inFlight : 0))
+  return sumOf(routes, ({ losses, longLoad }) =>
+    losses.lostInStallSeconds > 0 || longLoad.isMixed ? longLoad.inFlight : 0,
+  )
 }
 
 /** Returns the requests that these routes have had in flight without a queue. */

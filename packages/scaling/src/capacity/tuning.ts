@@ -20,6 +20,10 @@ export const IMPATIENT_SECONDS = 3
 export const HARMLESS_SECONDS = 0.25
 /** Averages and verdicts last about this long, which bridges the gaps in the overload of `shrinking-database`. */
 export const MEMORY_SECONDS = 10
+/** The long polls of `faults` take longer than this, and pages do not. */
+export const LONG_SECONDS: number = MEMORY_SECONDS / 2
+/** A queue delays every request. So an answer that is this much quicker than the others refutes one, as in `polls`. */
+export const UNEVEN_FACTOR = 10
 /** An owner who sets `concurrency-level` this low has chosen it to fit, as in `tuned`. */
 const FITTING_LEVEL_MAX = 64
 /** Routers count a client as dropped only if it leaves within this time. */
