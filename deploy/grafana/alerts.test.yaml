@@ -1,5 +1,5 @@
 # promtool test rules deploy/grafana/alerts.test.yaml
-# These tests use the real durations. test/alerts.test.ts causes the conditions in a cluster.
+# These tests use the real durations. test/monitoring/alerts.test.ts causes the conditions in a cluster.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 group_eval_order: [waiter-cluster, waiter-services]

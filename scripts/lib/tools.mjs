@@ -30,7 +30,7 @@ export const TOOLS = {
     step: ['benchmarks/step/main.ts', 'how soon the leader reacts to a burst'],
     traffic: ['benchmarks/traffic/live/main.ts', 'whether the autoscaler harms services with mixed, real traffic'],
     turns: ['benchmarks/turns/main.ts', 'how long requests wait when only one of two services fits'],
-    upgrade: ['test/upgrade-hosts.test.ts', 'three hosts are upgraded under traffic'],
+    upgrade: ['test/compatibility/upgrade-hosts.test.ts', 'three hosts are upgraded under traffic'],
     wakes: ['benchmarks/wakes/main.ts', 'the cold start of a chain of three services, with and without wakes'],
   },
   sim: {

@@ -1,0 +1,31 @@
+import t from 'tap'
+import { observeCapacity } from '../../src/scaling/observe-capacity.ts'
+import { ServiceLoads } from '../../src/services/service-loads.ts'
+
+const SNAPSHOT = { healthy: 2, requested: 6, scheduled: 3, expiredHealthy: 0, expiredUnhealthy: 0 }
+
+function observe(obstacles: object, snapshot: object) {
+  const seen = []
+  const service = {
+    loads: new ServiceLoads(),
+    scaler: { policyName: 'adaptive', secondsSinceDecision: () => 1 },
+    definition: { effective: { 'auto-tune': true } },
+    capacity: { observe: observation => seen.push(observation) },
+    obstacles: { shortage: null, filledCores: 0, ...obstacles },
+    successions: new Map(),
+  }
+  observeCapacity(service, { ...SNAPSHOT, ...snapshot }, {}, 0)
+  return seen[0]
+}
+
+t.test('H13 full cores count unless an instance is being replaced', async t => {
+  t.equal(observe({ filledCores: 2 }, {}).filledCores, 2)
+  t.equal(observe({ filledCores: 2 }, { expiredHealthy: 1 }).filledCores, 0)
+  t.equal(observe({ filledCores: 2 }, { expiredUnhealthy: 1 }).filledCores, 0)
+  t.equal(observe({}, {}).filledCores, 0)
+})
+
+t.test('starts that have not begun count as held unless room is short', async t => {
+  t.equal(observe({}, {}).held, 3)
+  t.equal(observe({ shortage: {} }, {}).held, 0)
+})

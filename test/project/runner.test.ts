@@ -1,0 +1,209 @@
+import { spawnSync } from 'node:child_process'
+import { basename, join, relative } from 'node:path'
+import t from 'tap'
+import { hasLongTests, listSuite, planProcesses } from '../../scripts/lib/test-plan.mjs'
+import { runTestProcess } from '../../scripts/lib/test-process.mjs'
+import { TestSummary } from '../../scripts/lib/test-summary.mjs'
+
+const FILES = {
+  'passes.ts': `import t from 'tap'
+t.test('is quiet', async t => t.equal(1, 1))`,
+  'fails.ts': `import t from 'tap'
+t.test('compares', async t => t.strictSame({ a: 1 }, { a: 2 }))
+t.test('throws', () => { setImmediate(() => { throw new Error('from a timer') }) })`,
+  'cannot-load.ts': `throw new Error('while loading')`,
+  'exits.ts': `import t from 'tap'
+t.test('exits', () => process.exit(0))`,
+}
+
+const describe = (tests: { name: string; outcome: string; reason?: string }[]) =>
+  tests.map(({ name, outcome, reason }) => `${outcome} ${basename(name)}${reason === undefined ? '' : ` (${reason})`}`)
+
+t.test('each test counts once, however many assertions it has', async t => {
+  const source = `import t from 'tap'
+t.test('many', async t => { for (let count = 0; count < 9; count++) t.equal(count, count) })
+t.test('only throws if it fails', async () => {})
+t.test('group', async t => {
+  t.equal(1, 1)
+  t.test('good', async t => t.equal(1, 1))
+  t.test('bad twice', async t => { t.equal(1, 2); t.equal('ok 1 - quoted\\n# Subtest: quoted\\n...\\n', '') })
+  t.test('left out #1', { skip: 'needs root' }, async t => t.equal(1, 1))
+})
+t.test('bad parent', async t => { t.equal(1, 2); t.test('child', async t => t.equal(1, 1)) })
+t.test('finds out late', async t => t.pass('IPv6', { skip: 'optional: no IPv6' }))
+t.test('plans nothing', t => t.plan(0, 'no plan'))
+t.test('is not written')
+t.equal(1, 1)
+t.equal(2, 2)`
+  const file = join(t.testdir({ 'all.ts': source }), 'all.ts')
+  t.strictSame(describe((await runTestProcess([file], { timeoutMs: 60_000 }).ended).tests), [
+    'passed all.ts > many',
+    'passed all.ts > only throws if it fails',
+    'passed all.ts > group > good',
+    'failed all.ts > group > bad twice',
+    'skipped all.ts > group > left out #1 (needs root)',
+    'passed all.ts > bad parent > child',
+    'failed all.ts > bad parent',
+    'skipped all.ts > finds out late > IPv6 (optional: no IPv6)',
+    'skipped all.ts > plans nothing (no plan)',
+    'skipped all.ts > is not written (no reason is given)',
+  ])
+})
+
+t.test('a test that cannot run fails the command, unless it is optional or skips are allowed', async t => {
+  const source = `import t from 'tap'
+t.test('runs', async t => t.equal(1, 1))
+t.test('in a browser', { skip: 'not installed: chromium' }, async () => {})`
+  const long = "import t from 'tap'\nt.plan(0, 'optional: too long')"
+  const folder = relative('.', t.testdir({ 'some.ts': source, 'long.ts': long }))
+  const run = (...options: string[]) => {
+    const args = ['scripts/test.mjs', ...options, `${folder}/some.ts`, `${folder}/long.ts`]
+    const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+    const lines = stdout.replaceAll(`${folder}/`, '').trimEnd().split('\n')
+    return [status, ...lines.filter(line => /^(?:FAILED|skipped) /.test(line)), lines.at(-1)]
+  }
+  t.strictSame(run(), [
+    1,
+    'FAILED some.ts > in a browser: it cannot run (not installed: chromium), and only --allow-skips would skip it',
+    'skipped long.ts (optional: too long)',
+    '1 passed, 1 failed, 1 skipped',
+  ])
+  t.strictSame(run('--allow-skips'), [
+    0,
+    'skipped long.ts (optional: too long)',
+    'skipped some.ts > in a browser (not installed: chromium)',
+    '1 passed, 0 failed, 2 skipped',
+  ])
+})
+
+t.test('a command takes over the summaries of the commands that it runs', async t => {
+  const printed: string[] = []
+  const summary = new TestSummary({ print: (line: string) => void printed.push(line) })
+  t.equal(await summary.include(['skipped a (why)', '3 passed, 0 failed, 1 skipped'], 'on docker: '), 0)
+  t.equal(await summary.include(['FAILED b', '2 passed, 1 failed, 0 skipped'], 'on podman: '), 1)
+  t.equal(await summary.include(['it has crashed']), undefined)
+  t.equal(summary.finish(), 1)
+  t.strictSame(printed, [
+    'FAILED on podman: b',
+    'it has crashed',
+    'skipped on docker: a (why)',
+    '5 passed, 1 failed, 1 skipped',
+  ])
+  t.equal(new TestSummary({ print: () => undefined }).finish(), 1, 'a run without tests fails')
+})
+
+t.test('without root or programs, the container and cluster suites fail or name what they skip', async t => {
+  for (const [main, suite] of [
+    ['test/containers/rig/test-main.ts', 'containers'],
+    ['test/cluster/test-main.ts', 'cluster'],
+  ] as const) {
+    // With this PATH, no program of /usr/bin is found.
+    const run = (...options: string[]) =>
+      spawnSync(process.execPath, [main, ...options], { env: { PATH: t.testdirName }, encoding: 'utf8' })
+    t.match(run(), { status: 1, stdout: /^0 passed, [1-9]\d* failed, \d+ skipped\n$/m }, suite)
+    const { status, stdout } = run('--allow-skips')
+    t.equal(status, 0)
+    t.strictSame(
+      listSuite(suite).filter((file: string) => !stdout.includes(`${file} (`)),
+      [],
+    )
+  }
+})
+
+t.test('a shared process loses no failure', async t => {
+  const folder = t.testdir(FILES)
+  const run = (...names: string[]) =>
+    runTestProcess(
+      names.map(name => join(folder, name)),
+      { timeoutMs: 60_000 },
+    ).ended
+  const { tests, report } = await run('fails.ts', 'passes.ts')
+  t.strictSame(describe(tests), [
+    'failed fails.ts > compares',
+    'failed fails.ts > throws',
+    'passed passes.ts > is quiet',
+  ])
+  t.match(report.join('\n'), /fails\.ts\s+lineNumber: 2\n.*from a timer/s)
+  t.notMatch(report.join('\n'), 'is quiet')
+  t.match((await run('passes.ts', 'cannot-load.ts')).report.join('\n'), /not ok.*while loading/s)
+  t.type((await run('passes.ts', 'exits.ts')).problem, 'string')
+})
+
+t.test('in a shared process, an uncaught error after an await fails the test that is running', async t => {
+  const folder = t.testdir({
+    'passes.ts': FILES['passes.ts'],
+    'late.ts': `import t from 'tap'
+const hang = () => new Promise(() => {})
+t.test('throws', async () => { await null; setImmediate(() => { throw new Error('thrown') }); await hang() })
+t.test('group', async t => {
+  t.test('rejects', async () => { await new Promise(setImmediate); Promise.reject(new Error('rejected')); await hang() })
+  t.test('goes on', async t => t.equal(1, 1))
+})`,
+    'afterwards.ts': `import t from 'tap'
+t.test('has ended', async () => { await null; setTimeout(() => { throw new Error('afterwards') }) })`,
+  })
+  const run = (...names: string[]) =>
+    runTestProcess(
+      names.map(name => join(folder, name)),
+      { timeoutMs: 60_000 },
+    ).ended
+  const { tests, report } = await run('late.ts', 'passes.ts')
+  t.strictSame(describe(tests), [
+    'failed late.ts > throws',
+    'failed late.ts > group > rejects',
+    'passed late.ts > group > goes on',
+    'passed passes.ts > is quiet',
+  ])
+  t.match(report.join('\n'), /not ok 1 - thrown.*not ok 1 - rejected/s)
+  t.type((await run('passes.ts', 'afterwards.ts')).problem, 'string', 'after the last test, it fails the process')
+})
+
+t.test('the tests of a shared process begin when all its files are loaded', async t => {
+  const folder = t.testdir({
+    'first.ts': "import t from 'tap'\nt.test('begins', async t => t.equal(globalThis.isLoaded, true))",
+    'last.ts': 'await new Promise(setImmediate)\nglobalThis.isLoaded = true\nexport {}',
+  })
+  const files = ['first.ts', 'last.ts'].map(name => join(folder, name))
+  t.strictSame(describe((await runTestProcess(files, { timeoutMs: 60_000 }).ended).tests), ['passed first.ts > begins'])
+})
+
+t.test('test directories work in a process with many files', async t => {
+  const test = "import t from 'tap'\nt.test('writes', async t => t.ok(t.testdir({ file: '' })))"
+  const file = join(t.testdir({ 'writes.ts': test }), 'writes.ts')
+  const { tests } = await runTestProcess(Array(20).fill(file), { timeoutMs: 60_000 }).ended
+  t.strictSame(describe(tests), ['passed writes.ts > writes'])
+})
+
+t.test('filling the compile cache compiles what a file imports, and runs nothing', async t => {
+  const folder = t.testdir({
+    'first.ts': `import './second.ts'`,
+    'second.ts': `console.log('ran' as string)`,
+  })
+  const env = { NODE_COMPILE_CACHE: join(folder, 'cache'), NODE_DEBUG_NATIVE: 'COMPILE_CACHE' }
+  const run = (...args: string[]) =>
+    spawnSync(process.execPath, [...args, join(folder, 'first.ts')], { env, encoding: 'utf8' })
+  t.match(run('scripts/lib/fill-compile-cache.mjs'), { status: 0, stdout: /^$/ })
+  t.match(run(), { stdout: 'ran', stderr: /code cache for ESM \S+second\.ts was accepted/ })
+})
+
+t.test('the test commands together run each test file once', async t => {
+  const listed = ['default', 'e2e', 'containers', 'cluster'].flatMap(listSuite)
+  const planned = planProcesses(listed).flatMap(({ files }) => files)
+  const tracked = spawnSync('git', ['ls-files', '*.test.ts'], { encoding: 'utf8' }).stdout.trim().split('\n')
+  t.equal(new Set(planned).size, planned.length)
+  t.strictSame(
+    tracked.filter(file => !planned.includes(file)),
+    [],
+  )
+})
+
+t.test('npm test has the simulations and a first request, and none of the long tests', async t => {
+  const files: string[] = listSuite('default')
+  const elsewhere: string[] = ['e2e', 'containers', 'cluster'].flatMap(listSuite)
+  t.strictSame(
+    elsewhere.filter(file => /simulat|first-request/.test(file)),
+    [],
+  )
+  t.ok(files.some(file => file.endsWith('/first-request.test.ts')))
+  t.strictSame(files.filter(hasLongTests), [])
+})
