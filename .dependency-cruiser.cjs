@@ -1,5 +1,5 @@
 // The layer table of docs/internals/architecture.md, as rules. `npm run layers` also fails when nothing was cruised.
-const PURE = 'base|services|slots|scaling|raft-ts|gossip'
+const PURE = 'base|services|status|applications|slots|scaling|raft-ts|gossip'
 const src = names => `^packages/(${names})/src`
 
 /** The picture in docs/internals/architecture.md. A package imports only packages in lower rows, types included. */
@@ -10,7 +10,7 @@ const ROWS = [
   'router|leader|drivers|dashboard',
   'auth|protocol|acme',
   'proxy|schedulers|store|releases',
-  'slots|scaling',
+  'slots|scaling|status|applications',
   'services|raft-ts|gossip',
   'base',
 ]
@@ -119,9 +119,9 @@ module.exports = {
       to: { path: '^packages/base/src/node/' },
     },
     {
-      name: 'slots-and-scaling-import-base-and-services',
+      name: 'pure-rules-import-base-and-services',
       severity: 'error',
-      from: { path: src('slots|scaling') },
+      from: { path: src('slots|scaling|status|applications') },
       to: { path: '^packages/(?!base/|services/)', pathNot: '^packages/$1/' },
     },
     {
@@ -145,14 +145,14 @@ module.exports = {
       name: 'certificate-decisions-are-pure',
       severity: 'error',
       from: { path: '^packages/acme/src/decide/' },
-      to: { path: '.', pathNot: '^packages/(acme/src/decide|base|services)/' },
+      to: { path: '.', pathNot: '^packages/(acme/src/decide|base|services|status)/' },
     },
     {
       name: 'the-dashboard-knows-no-shell',
       comment: 'The router gives it its data and its connections.',
       severity: 'error',
       from: { path: src('dashboard') },
-      to: { path: '^packages/(?!dashboard/|base/|services/)' },
+      to: { path: '^packages/(?!dashboard/|base/|services/|status/)' },
     },
     {
       name: 'the-page-runs-in-browsers',
@@ -188,7 +188,7 @@ module.exports = {
       severity: 'error',
       from: { path: src('cli') },
       to: {
-        path: '^packages/(?!cli/|base/|services/|releases/|scaling/|server/)',
+        path: '^packages/(?!cli/|base/|services/|status/|applications/|releases/|scaling/|server/)',
         pathNot: '^packages/store/src/port\\.ts$',
       },
     },

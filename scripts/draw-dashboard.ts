@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { createPrng, type Millis, type Prng } from '@waiter/base'
 import { latencyBucket } from '@waiter/services'
-import { axisOf, describeAxis, type UsageHistory } from '@waiter/services/status'
+import { axisOf, describeAxis, type UsageHistory } from '@waiter/status'
 import { eventually, startWaiter } from '@waiter/testkit'
 import { addCount, Row } from '../packages/leader/src/history/row.ts'
 import { ALL_SERVICES } from '../packages/leader/src/history/series.ts'

@@ -1,7 +1,7 @@
 // `npm run bench -- dockerfiles FOLDER`; README.md describes it.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { checkDockerfile, describeDockerfileProblem } from '@waiter/services'
+import { checkDockerfile, describeDockerfileProblem } from '@waiter/applications'
 
 const ACCEPTED_SHARE_MIN = 0.95
 

@@ -21,7 +21,7 @@ import {
   startRpcServer,
 } from '@waiter/protocol'
 import { LATENCY_BUCKETS } from '@waiter/services'
-import type { HistoryQuery } from '@waiter/services/status'
+import type { HistoryQuery } from '@waiter/status'
 import { LeaderCalls } from '../../packages/router/src/agent/leader-calls.ts'
 import { controlEngineFlags } from '../../packages/server/src/process/control-engine-flags.ts'
 import { MALLOC_SETTINGS } from '../../packages/server/src/process/supervised-child.ts'

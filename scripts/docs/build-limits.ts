@@ -24,7 +24,7 @@ import {
   BASE_IMAGES_MAX,
   DOCKERFILE_CHARS_MAX,
   STAGES_MAX,
-} from '../../packages/services/src/builds/dockerfile/read.ts'
+} from '../../packages/applications/src/builds/dockerfile/read.ts'
 import { RELEASE_STEP_SECS_MAX } from '../../packages/services/src/release-step/release-step.ts'
 import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf } from './limit-cells.ts'
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { detailsOfView } from '@waiter/protocol'
-import { createSimpleEntitlements, type Settings } from '@waiter/services'
+import { createSimpleEntitlements } from '@waiter/services'
+import type { Settings } from '@waiter/status/diagnosis'
 import t from 'tap'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
 

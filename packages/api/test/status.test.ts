@@ -3,11 +3,11 @@ import {
   createServicesConfig,
   nextRollout,
   type RolloutRecord,
-  type Settings,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import type { ServiceStatus, StatusChanges, StatusRow } from '@waiter/services/status'
+import type { ServiceStatus, StatusChanges, StatusRow } from '@waiter/status'
+import type { Settings } from '@waiter/status/diagnosis'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'

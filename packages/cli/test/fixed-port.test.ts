@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { DeploymentReport } from '@waiter/services/status'
+import type { DeploymentReport } from '@waiter/status'
 import t from 'tap'
 import { PortFinder, settleFixedPort } from '../src/deploy/fixed-port.ts'
 import type { Plan } from '../src/deploy/plan.ts'

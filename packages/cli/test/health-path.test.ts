@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { DeploymentReport } from '@waiter/services/status'
+import type { DeploymentReport } from '@waiter/status'
 import t from 'tap'
 import { HealthPathFinder } from '../src/deploy/health-path.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'

@@ -1,6 +1,6 @@
 // The messages between the dashboard page and its router. They are not a public API, as both come from the same
 // release.
-import type { CertificateStatus, Explanation, StatusRow, StatusState } from '@waiter/services/status'
+import type { CertificateStatus, Explanation, StatusRow, StatusState } from '@waiter/status'
 
 export type Filter = StatusState | 'all' | 'attention'
 export type Figure = 'instances' | 'running-requests' | 'waiting-requests' | 'requests' | 'errors'

@@ -1,4 +1,4 @@
-import type { HistoryColumns, UsageHistory } from '@waiter/services/status'
+import type { HistoryColumns, UsageHistory } from '@waiter/status'
 import t from 'tap'
 import type { Size } from '../src/messages.ts'
 import { chartsOf, instanceTimeOf, withoutQuietStart } from '../src/page/history/charts.ts'

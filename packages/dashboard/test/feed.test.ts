@@ -1,6 +1,6 @@
 import { mock } from 'node:test'
 import { silentLogger, WaiterError } from '@waiter/base'
-import { compareRows, type Explanation, type StatusRow } from '@waiter/services/status'
+import { compareRows, type Explanation, type StatusRow } from '@waiter/status'
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
 import type { Output } from '../src/feed/channel.ts'

@@ -1,5 +1,5 @@
 import { createServicesConfig, type TokenRecord } from '@waiter/services'
-import type { CertificateStatus } from '@waiter/services/status'
+import type { CertificateStatus } from '@waiter/status'
 import t from 'tap'
 import { describeHosts, describeReleases, describeSettings, describeSize } from '../src/feed/describe-setup.ts'
 

@@ -1,11 +1,11 @@
+import { changeSecrets } from '@waiter/applications'
 import {
-  changeSecrets,
   computeServiceId,
   createServicesConfig,
+  resolveVersion,
   type ServiceDefinition,
   type TokenRecord,
 } from '@waiter/services'
-import { resolveVersion } from '@waiter/services/status'
 import t from 'tap'
 import { SecretsReader, type SecretsReaderOptions } from '../src/control/secrets-reader.ts'
 import { openSecretSealer } from '../src/secret-sealer.ts'

@@ -53,7 +53,7 @@ export {
 } from './access/cors.ts'
 export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
 export { mayOperate } from './access/editor-access.ts'
-export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
+export { ENV_OWNER_VARIABLE, envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
 export {
   type Credential,
   type HostKind,
@@ -88,12 +88,13 @@ export type {
   PodBuildOrder,
 } from './builds/build-order.ts'
 export { findLanguage, LANGUAGES, type Language } from './builds/language.ts'
-export { BUILT_IMAGE } from './builds/built-image.ts'
-export { explainForeignBuild, findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
-export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile } from './builds/dockerfile/read.ts'
-export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
-export type { BaseImage } from './builds/dockerfile/scope.ts'
-export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
+export { BUILT_IMAGE, explainNoDockerfile, findEnginePlatform, findImagePlatform } from './builds/built-image.ts'
+export {
+  explainForeignBuild,
+  explainNoCommandBuild,
+  findBuiltProblem,
+  findDeployProblem,
+} from './builds/deploy-problem.ts'
 export {
   createServicesConfig,
   type MetricGroupMapping,
@@ -102,7 +103,12 @@ export {
   type TokenConfig,
   type TokenDefaults,
 } from './config.ts'
-export { DATA_PROBLEMS, type DataProblem, describeKeptData } from './data/data-problems.ts'
+export {
+  DATA_DIRECTORIES_PER_OWNER_MAX,
+  DATA_PROBLEMS,
+  type DataProblem,
+  describeKeptData,
+} from './data/data-problems.ts'
 export {
   DATA_FOLDER,
   type DataRecord,
@@ -115,7 +121,7 @@ export {
   nameDataDirectory,
   parseDataRecord,
 } from './data/data-record.ts'
-export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
+export { COMMIT_ID, commitOf, type GitCommit, shortCommitId, SUBJECT_CHARS_MAX } from './deployments/deploy-commit.ts'
 export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './description/affinity.ts'
 export { containerPortsOf } from './description/container-ports.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
@@ -132,7 +138,7 @@ export {
   type InstanceEnvironmentInput,
 } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
-export { findOversize } from './description/oversize.ts'
+export { describeOversize, findOversize } from './description/oversize.ts'
 export {
   type BackendProto,
   findParameter,
@@ -148,6 +154,7 @@ export {
 export {
   chooseDefaultPolicy,
   chooseScaling,
+  chooseUnsetPolicy,
   isParameterSet,
   type ScalingChoice,
   WAITER_SCALING,
@@ -176,29 +183,8 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
-export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './diagnosis/capacity-finding.ts'
-export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './diagnosis/causes.ts'
-export { describeCalm } from './diagnosis/describe-calm.ts'
-export {
-  type Fault,
-  QUOTED_SETTINGS,
-  type RecentTraffic,
-  type Settings,
-  type Supply,
-  type TroubleFacts,
-} from './diagnosis/facts.ts'
-export { faultOfObstacle } from './diagnosis/faults.ts'
-export { findTroubles } from './diagnosis/find-troubles.ts'
-export {
-  recognizeFault,
-  recognizeObstacle,
-  recognizeSkewMs,
-  saysUnknownPath,
-  saysWrongSecret,
-  symptomOf,
-  withEndCause,
-} from './diagnosis/released-messages.ts'
-export { doInstancesFail } from './diagnosis/trouble.ts'
+export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './causes/capacity-finding.ts'
+export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './causes/causes.ts'
 export { plainAbout, schemaOfKeys } from './keys/key-schema.ts'
 export { findKey, PARAMETERS, type ParameterName, SYSTEM_KEYS, TOKEN_KEYS, type TokenKey } from './keys/key-table.ts'
 export { STREAM_CLOSE_SECS } from './keys/metadata-entries.ts'
@@ -263,12 +249,14 @@ export {
   withBypass,
 } from './request/interstitial.ts'
 export {
+  checkNoWake,
   compileNoWake,
   type FixedAnswer,
   NO_WAKE_MS_MAX,
   type NoWakeMatcher,
+  type NoWakeRule,
 } from './request/no-wake.ts'
-export { QUIET_MS, type QuietSender, QuietSenders } from './request/quiet-senders.ts'
+export { QUIET_LIMITS, QUIET_MS, type QuietSender, QuietSenders } from './request/quiet-senders.ts'
 export { REQUEST_MESSAGES } from './request/request-messages.ts'
 export {
   computeRequestTimeouts,
@@ -303,7 +291,6 @@ export {
 } from './rollout/always-on.ts'
 export { warnOfWakes } from './rollout/wake-warnings.ts'
 export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
-export { decideStep, explainStep, type StepDecision, type StepObstacle } from './release-step/decide-step.ts'
 export {
   embedReleaseLine,
   extendFallback,
@@ -347,26 +334,21 @@ export {
   methodOf,
   type ScheduleEntry,
   timeoutMsOf,
+  type WindowEntry,
+  zoneOf,
 } from './schedule/schedule-entry.ts'
-export type { CallOrder, CallRecord, ScheduleRecord } from './schedule/schedule-record.ts'
+export type { CallOrder, CallRecord, EntryRecord, ScheduleRecord } from './schedule/schedule-record.ts'
 export {
-  changeSecrets,
-  isReservedSecretName,
-  SECRETS_BYTES_MAX,
-  SECRETS_PER_TOKEN_MAX,
-  type SecretsChange,
-  type SecretsChanged,
-} from './secrets/change-secrets.ts'
-export {
+  contextOf,
   describeUnreadable,
   type OpenSecrets,
   openSecrets,
   renewSecrets,
   SECRETS_REVISION_FIELD,
   type SecretSealer,
+  secretsIdOf,
   type SecretsRecord,
   type SecretsRef,
-  secretsIdOf,
   secretsRefOf,
 } from './secrets/secrets-record.ts'
 export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
@@ -394,15 +376,17 @@ export {
 export { type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
-export type {
-  CorsRule,
-  PreviousToken,
-  ServiceMapping,
-  SourceToken,
-  TokenError,
-  TokenRecord,
-  TokenSystemMetadata,
-  TokenUserMetadata,
+export { authorizeTokenPost } from './tokens/token-authorization.ts'
+export {
+  type CorsRule,
+  previousOf,
+  type PreviousToken,
+  type ServiceMapping,
+  type SourceToken,
+  type TokenError,
+  type TokenRecord,
+  type TokenSystemMetadata,
+  type TokenUserMetadata,
 } from './tokens/token.ts'
 export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './tokens/token-body.ts'
 export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './tokens/token-delete.ts'
@@ -423,6 +407,7 @@ export {
   chooseTokenName,
   chooseTokenNameForPost,
   chooseTokenNameForRead,
+  tokenError,
   type TokenNameSources,
 } from './tokens/token-name.ts'
 export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './tokens/token-post.ts'
@@ -433,6 +418,7 @@ export { validateTokenBody } from './tokens/validate-token-body.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
 export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
 export {
+  canonicalJson,
   isJsonObject,
   type JsonLimits,
   type JsonObject,
@@ -440,7 +426,7 @@ export {
   ownValue,
   parseLimitedJson,
 } from './values/json.ts'
-export { ENV_VALUE_BYTES_MAX, isEnvName, listed } from './values/map-checks.ts'
+export { ENV_VALUE_BYTES_MAX, isEnvName, isReservedEnvName, listed } from './values/map-checks.ts'
 export { compilePattern, type Pattern } from './values/pattern.ts'
 export type { ValueSchema } from './values/value-checks.ts'
 export {
@@ -461,6 +447,15 @@ export {
   medianBucket,
 } from './versions/latency-histogram.ts'
 export { Probation, type TrafficLook, type VersionTraffic, type VersionVerdict } from './versions/probation.ts'
+export {
+  changesOf,
+  editableOf,
+  listVersions,
+  planRollback,
+  resolveVersion,
+  type TokenVersion,
+  type VersionContext,
+} from './versions/token-versions.ts'
 export type { TrafficFigures } from './versions/traffic-log.ts'
 export {
   joinTokenSets,

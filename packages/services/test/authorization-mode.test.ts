@@ -1,11 +1,11 @@
 import {
   type AuthorizationMode,
   createSimpleEntitlements,
+  planRollback,
   renderToken,
   type ServicesConfig,
   type TokenRecord,
 } from '@waiter/services'
-import { planRollback } from '@waiter/services/status'
 import t from 'tap'
 import { complete, config, posted, type Request, record, resolved, root } from './fixtures.ts'
 

@@ -1,5 +1,5 @@
-import { createSimpleEntitlements, type TokenRecord } from '@waiter/services'
-import { listOperatedServices, listVersions } from '@waiter/services/status'
+import { createSimpleEntitlements, listVersions, type TokenRecord } from '@waiter/services'
+import { listOperatedServices } from '@waiter/status'
 import t from 'tap'
 import { complete, config, record } from './fixtures.ts'
 

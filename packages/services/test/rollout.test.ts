@@ -1,22 +1,22 @@
 import {
-  decideTokenDelete,
   createSimpleEntitlements,
+  decideTokenDelete,
   isRolledBack,
   type JsonObject,
   mayGoBack,
   mayStandIn,
   nextRollout,
   OVERTIME_MS,
+  planRollback,
   PROBATION_MS,
   projectWithdrawals,
   type RolloutObservation,
   type RolloutRecord,
   type ServicesConfig,
-  type TokenRecord,
   tokenEtag,
+  type TokenRecord,
   type Withdrawal,
 } from '@waiter/services'
-import { planRollback } from '@waiter/services/status'
 import fc from 'fast-check'
 import t from 'tap'
 import { complete, config as defaultConfig, posted, record as tokenOf } from './fixtures.ts'

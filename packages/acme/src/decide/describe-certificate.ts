@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import type { CertificateStatus } from '@waiter/services/status'
+import type { CertificateStatus } from '@waiter/status'
 import type { CertificateRecord } from './records.ts'
 import { computeFreeAttemptMs, computeLastRenewalMs } from './schedule.ts'
 import type { Source } from './wanted-names.ts'

@@ -1,6 +1,6 @@
 import { BoundedMap, type Clocks, countOf, type Logger } from '@waiter/base'
 import { foldHost, isWildcard, STORE_PREFIXES, type TokenRecord, wildcardOf } from '@waiter/services'
-import type { CertificateStatus } from '@waiter/services/status'
+import type { CertificateStatus } from '@waiter/status'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import { describeCertificate } from '../decide/describe-certificate.ts'
 import { type CertificateRecord, type KeySealer, parseRecord } from '../decide/records.ts'

@@ -1,7 +1,7 @@
 import { askRouters } from '@waiter/router'
-import { computeEffectiveDescription, mayInspect, worksOn } from '@waiter/services'
-import { type AdviceInput, advise } from '@waiter/services/advice'
-import { resolveVersion, type Suggestion } from '@waiter/services/status'
+import { computeEffectiveDescription, mayInspect, resolveVersion, worksOn } from '@waiter/services'
+import type { Suggestion } from '@waiter/status'
+import { type AdviceInput, advise } from '@waiter/status/advice'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { readHistory } from '../status/read-history.ts'
 

@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import { Feed, loadFiles, type PageFiles, parseView, renderLogin, renderPage } from '@waiter/dashboard'
 import { REQUEST_MESSAGES } from '@waiter/services'
-import type { StatusRow } from '@waiter/services/status'
+import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import { clusterOf, renderMembers } from '../cluster/cluster-routes.ts'
 import { describeOutages } from '../cluster/platform-routes.ts'

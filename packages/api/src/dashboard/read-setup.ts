@@ -1,6 +1,6 @@
 import { describeHosts, describeReleases, describeSettings, describeSize, type Setup } from '@waiter/dashboard'
-import { descriptionKey } from '@waiter/services'
-import { listVersions, resolveVersion, type StatusRow } from '@waiter/services/status'
+import { descriptionKey, listVersions, resolveVersion } from '@waiter/services'
+import type { StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
 import { urlsOfToken } from '../tokens/token-url.ts'
 

@@ -1,14 +1,14 @@
 import { WaiterError } from '@waiter/base'
 import type { MembersView } from '@waiter/protocol'
+import { usesDataOf } from '@waiter/applications'
 import {
-  type DataRecord,
   dataKeyOf,
   dataPathOf,
+  type DataRecord,
   findParameter,
   kindOf,
   listed,
   readVolumePlace,
-  usesDataOf,
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, mayManage, requireAdministrator } from '../api-context.ts'

@@ -6,12 +6,12 @@ import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } 
 import {
   describeTemporaryFiles,
   recentPlacesOf,
+  temporaryFilesKeyOf,
   type TemporaryFilesNotice,
   type TemporaryFilesRecord,
   type Tenant,
-  temporaryFilesKeyOf,
 } from '@waiter/services/data'
-import type { StatusRow } from '@waiter/services/status'
+import type { StatusRow } from '@waiter/status'
 import { updateRecord } from '@waiter/store/port'
 import { type ApiCall, type ApiParts, mayLookInside, mayManage, userOf } from '../api-context.ts'
 import type { SharedReads } from '../status/shared-reads.ts'

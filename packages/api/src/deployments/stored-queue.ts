@@ -1,5 +1,4 @@
 import { ok, type Result, WaiterError } from '@waiter/base'
-import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import {
   beginDeployment,
   type DeploymentCall,
@@ -11,7 +10,8 @@ import {
   withoutForgotten,
   writeDeployment,
   writeRollback,
-} from '@waiter/services/deployments'
+} from '@waiter/applications'
+import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 import { type Companion, isAtomicWithTokens, type TokenService, tokenBusy } from '../writers/token-service.ts'
 

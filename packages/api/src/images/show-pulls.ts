@@ -1,6 +1,6 @@
 import { mergeDefaults, STORE_PREFIXES } from '@waiter/services'
 import type { PullNews, PullReport } from '@waiter/services/images'
-import type { DeploymentReport, StatusRow } from '@waiter/services/status'
+import type { DeploymentReport, StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
 
 /** Puts the progress or failure of each token's pull before the reason for its state. */

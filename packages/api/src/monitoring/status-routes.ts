@@ -1,4 +1,4 @@
-import type { DeploymentReport, StatusRow } from '@waiter/services/status'
+import type { DeploymentReport, StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, integer, text } from '../contract/query.ts'
@@ -42,7 +42,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'One row for each.', json: overviewSchema } },
     },
     async ({ call, query: { owner, name, limit } }) => {
-      const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/services/status')])
+      const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/status')])
       const names = name === undefined ? undefined : [...new Set(name.split(','))]
       await overview.refresh(names)
       const clockProblem = parts.options.findClockProblem?.()

@@ -2,17 +2,19 @@ import { WaiterError } from '@waiter/base'
 import { isReleaseId } from '@waiter/releases'
 import {
   type BuildContext,
-  type BuildEvent,
   DOCKERFILE_CHARS_MAX,
+  planBuild,
+  planDockerfileBuild,
+  planPull,
+  SECRETS_PER_TOKEN_MAX,
+} from '@waiter/applications'
+import {
+  type BuildEvent,
   dataKeyOf,
   type HostOrder,
   isEnvName,
   type JsonObject,
   parseDataRecord,
-  planBuild,
-  planDockerfileBuild,
-  planPull,
-  SECRETS_PER_TOKEN_MAX,
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'

@@ -1,5 +1,5 @@
-import { tokenEtag } from '@waiter/services'
-import { resolveVersion, type ServiceDetails, type TokenStanding } from '@waiter/services/status'
+import { resolveVersion, tokenEtag } from '@waiter/services'
+import type { ServiceDetails, TokenStanding } from '@waiter/status'
 import { Deployments, type TokenCall } from '../status/deployments.ts'
 import { type StatusParts, TokenInspector } from '../status/token-inspector.ts'
 

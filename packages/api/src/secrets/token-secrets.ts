@@ -1,15 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { quoteWord, WaiterError } from '@waiter/base'
+import { changeSecrets, type SecretsChange, type SecretsChanged } from '@waiter/applications'
 import {
   addSecretsId,
-  changeSecrets,
   findSecretsProblems,
   isPermitted,
   openSecrets,
   refuseOtherWriter,
   roleTowardsToken,
-  type SecretsChange,
-  type SecretsChanged,
   type SecretsRecord,
   STORE_PREFIXES,
   type TokenRecord,

@@ -2,34 +2,34 @@ import { quoteWord, type WaiterError } from '@waiter/base'
 import {
   chooseStarter,
   descriptionKey,
+  editableOf,
   findUnmetCondition,
   isPermitted,
   type JsonObject,
   mayInspect,
   mayOperate,
+  planRollback,
   refuseOtherWriter,
+  resolveVersion,
   roleTowards,
   roleTowardsToken,
+  tokenEtag,
   type TokenPostDecision,
   type TokenRecord,
-  tokenEtag,
 } from '@waiter/services'
 import {
-  type DeploymentReport,
   deploymentOf,
+  type DeploymentReport,
   describeTrafficElsewhere,
-  editableOf,
   type HistoryEntry,
   historyOf,
-  planRollback,
   planSuccession,
   type Restart,
-  resolveVersion,
   type ServiceStatus,
   type StepOutputReport,
   type TokenStanding,
   type VersionWritten,
-} from '@waiter/services/status'
+} from '@waiter/status'
 import { StoredQueue } from '../deployments/stored-queue.ts'
 import { findGoneReleases, RELEASE_GONE, requireUsableRelease } from '../releases/release-access.ts'
 import { tokenFailure } from '../writers/token-service.ts'

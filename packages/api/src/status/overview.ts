@@ -1,6 +1,6 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import { isPermitted, roleTowardsToken } from '@waiter/services'
-import type { Explanation, StatusRow } from '@waiter/services/status'
+import type { Explanation, StatusRow } from '@waiter/status'
 import { warnOfDisks } from './disk-warnings.ts'
 import { NO_LEADER, noLeaderError } from './no-leader.ts'
 import { warnOfRedis } from './redis-warning.ts'

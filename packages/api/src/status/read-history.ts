@@ -9,7 +9,7 @@ import {
   type HistoryQuery,
   mapColumns,
   type UsageHistory,
-} from '@waiter/services/status'
+} from '@waiter/status'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 

@@ -1,5 +1,5 @@
 import { type ScheduleRecord, STORE_PREFIXES } from '@waiter/services'
-import { describeSchedule, type ScheduleStatus, type StatusRow } from '@waiter/services/status'
+import { describeSchedule, type ScheduleStatus, type StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
 import type { SharedReads } from './shared-reads.ts'
 

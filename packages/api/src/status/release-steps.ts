@@ -9,7 +9,7 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/services/status'
+import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/status'
 import type { StatusParts } from './token-inspector.ts'
 
 /** A retry gives up after this many changes of the record by the leader. */

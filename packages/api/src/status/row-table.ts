@@ -1,15 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Millis, ServiceId } from '@waiter/base'
 import type { KnownToken } from '@waiter/router'
-import { findMissingRequired, type TokenRecord } from '@waiter/services'
-import {
-  hasRouteNames,
-  rowOfService,
-  rowOfToken,
-  type ServiceStatus,
-  type StatusRow,
-  type TokenVersion,
-} from '@waiter/services/status'
+import { findMissingRequired, type TokenRecord, type TokenVersion } from '@waiter/services'
+import { hasRouteNames, rowOfService, rowOfToken, type ServiceStatus, type StatusRow } from '@waiter/status'
 import { StatusReplica } from './status-replica.ts'
 import type { StatusParts, TokenInspector } from './token-inspector.ts'
 

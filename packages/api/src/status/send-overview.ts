@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { StatusRow } from '@waiter/services/status'
+import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import { sendPieces } from '../send-pieces.ts'
 

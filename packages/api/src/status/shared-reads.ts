@@ -1,4 +1,4 @@
-import type { StatusRow } from '@waiter/services/status'
+import type { StatusRow } from '@waiter/status'
 
 /** The slices of one long answer keep here what they have read, so that each source is asked only once. */
 export interface SharedReads {

@@ -1,6 +1,6 @@
 import type { ServiceId } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
-import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
+import type { ServiceStatus, StatusCursor } from '@waiter/status'
 
 /** Limits the pages per update. If services change faster than they are read, the rest waits for the next update. */
 const PAGES_MAX = 200

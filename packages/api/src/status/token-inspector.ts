@@ -2,10 +2,12 @@ import { type ServiceId, WaiterError } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
 import type { RouterOptions, TokenReplica } from '@waiter/router'
 import {
+  listVersions,
   mayInspect,
   type RolloutReader,
   type SuspensionRecord,
   type TokenRecord,
+  type TokenVersion,
   type WithdrawalRecord,
 } from '@waiter/services'
 import {
@@ -15,7 +17,6 @@ import {
   type Explanation,
   hasRouteNames,
   listOperatedServices,
-  listVersions,
   mayInspectRoutes,
   type Occurrence,
   rowOfService,
@@ -23,8 +24,7 @@ import {
   type ServiceDetails,
   type ServiceStatus,
   type TokenStanding,
-  type TokenVersion,
-} from '@waiter/services/status'
+} from '@waiter/status'
 import type { TokenService } from '../writers/token-service.ts'
 
 export const OLD_LEADER =

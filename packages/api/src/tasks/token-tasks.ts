@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
+import { planRun, refuseRun, type RunPlan } from '@waiter/applications'
 import type { TaskInput, TaskOrder, TaskReceipt, TaskRef } from '@waiter/services'
-import { planRun, type RunPlan, refuseRun } from '@waiter/services/status'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 import { TokenInspector } from '../status/token-inspector.ts'

@@ -1,5 +1,4 @@
-import { findPlatform, type TokenRecord } from '@waiter/services'
-import { resolveVersion } from '@waiter/services/status'
+import { findPlatform, resolveVersion, type TokenRecord } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
 
 /** Returns a warning if the pods of a token that was just written lack a grant or an image. */

@@ -1,5 +1,5 @@
 import { warnOfWakes } from '@waiter/services'
-import type { StatusRow } from '@waiter/services/status'
+import type { StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 

@@ -286,7 +286,7 @@ export class TokenService {
 /** Refuses a bad expression or time zone. `decideTokenPost` checks only their form, because it cannot load `croner`. */
 async function checkCronTimes({ token, body: { schedule, deleted }, nowMs }: PostInput): Promise<void> {
   if (schedule === undefined || deleted === true || checkSchedule(schedule, 'schedule') !== undefined) return
-  const { findCronProblems } = await import('@waiter/services/schedule')
+  const { findCronProblems } = await import('@waiter/applications/schedule')
   const problems = findCronProblems(schedule as unknown as readonly ScheduleEntry[], nowMs).join('\n')
   if (problems === '') return
   const details = { token, 'friendly-error-message': problems }

@@ -1,6 +1,6 @@
 import { type Clock, WaiterError } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
-import type { CertificateStatus } from '@waiter/services/status'
+import type { CertificateStatus } from '@waiter/status'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { describeCertificate } from '../status/certificates.ts'
 import { ask } from '../status/status-api.ts'

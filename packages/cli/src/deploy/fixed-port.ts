@@ -1,6 +1,6 @@
 // A process that ignores $PORT needs the key `fixed-port`. A container has ports of its own, so `env.PORT` is enough.
 import { quoteWord, WaiterError } from '@waiter/base'
-import type { DeploymentReport } from '@waiter/services/status'
+import type { DeploymentReport } from '@waiter/status'
 import type { JsonObject } from '../documents/json-document.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { RECORD, readRecord } from './deploy-keys.ts'

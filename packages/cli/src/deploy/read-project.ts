@@ -122,7 +122,7 @@ async function parseManifest(file: DocumentFile): Promise<JsonObject> {
 /** Refuses a bad expression or time zone before the upload and the build. `parseAppFile` checks only their form. */
 async function checkCronTimes({ keys: { schedule } }: AppFile, fileName: string): Promise<void> {
   if (!Array.isArray(schedule)) return
-  const { findCronProblems } = await import('@waiter/services/schedule')
+  const { findCronProblems } = await import('@waiter/applications/schedule')
   const problems = findCronProblems(schedule, Date.now())
   if (problems.length > 0) throw cliError('document', problems.map(problem => `${fileName}: ${problem}`).join('\n'))
 }

@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
-import { type Symptom, symptomOf } from '@waiter/services'
-import type { GitCommit } from '@waiter/services/deployments'
+import type { GitCommit, Symptom } from '@waiter/services'
+import { symptomOf } from '@waiter/status/diagnosis'
 import type { FormatOptions } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { EXIT } from '../errors.ts'

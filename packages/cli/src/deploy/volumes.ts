@@ -1,6 +1,7 @@
 import { quoteWord } from '@waiter/base'
+import { listLastingVolumes } from '@waiter/applications'
 import { findMemberLacking } from '@waiter/services'
-import { isKeepable, KEPT_PATHS_MAX, liesIn, listLastingVolumes } from '@waiter/services/data'
+import { isKeepable, KEPT_PATHS_MAX, liesIn } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
 import type { Compose, Target } from './write-version.ts'
 

@@ -1,6 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { MemberRelease } from '@waiter/services'
-import type { GitCommit } from '@waiter/services/deployments'
+import type { GitCommit, MemberRelease } from '@waiter/services'
 import { chooseTarget } from '../commands/find.ts'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'

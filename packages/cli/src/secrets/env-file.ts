@@ -1,5 +1,6 @@
 import { parseEnv } from 'node:util'
-import { isEnvName, isReservedSecretName } from '@waiter/services'
+import { isReservedSecretName } from '@waiter/applications'
+import { isEnvName } from '@waiter/services'
 import { cliError } from '../errors.ts'
 
 /** The variables of a `.env` file. */

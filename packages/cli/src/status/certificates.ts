@@ -1,4 +1,4 @@
-import type { CertificateStatus } from '@waiter/services/status'
+import type { CertificateStatus } from '@waiter/status'
 import { printableLine } from '../output/printable.ts'
 import { renderTime } from './text.ts'
 

@@ -6,7 +6,7 @@ import type {
   ExplainedFailedPlace,
   Occurrence,
   StatusRow,
-} from '@waiter/services/status'
+} from '@waiter/status'
 import { findDestination } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'

@@ -1,4 +1,4 @@
-import type { StatusState } from '@waiter/services/status'
+import type { StatusState } from '@waiter/status'
 import type { Io, Style } from '../io.ts'
 import { renderAge } from '../output/format.ts'
 import { printableLine } from '../output/printable.ts'

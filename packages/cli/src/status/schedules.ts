@@ -1,5 +1,5 @@
 import { countOf } from '@waiter/base'
-import type { ScheduleStatus } from '@waiter/services/status'
+import type { ScheduleStatus } from '@waiter/status'
 import { renderMs, renderTime } from './text.ts'
 
 /** A skipped call is shown for this long although later ones were made. */

@@ -1,5 +1,4 @@
 import { WaiterError } from '@waiter/base'
-import { saysUnknownPath } from '@waiter/services'
 import type { DiskReport, TemporaryFilesNotice } from '@waiter/services/data'
 import type {
   CertificateStatus,
@@ -12,7 +11,8 @@ import type {
   StepOutputReport,
   Suggestion,
   VersionWritten,
-} from '@waiter/services/status'
+} from '@waiter/status'
+import { saysUnknownPath } from '@waiter/status/diagnosis'
 import { cliError, ERRORS } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'

@@ -1,6 +1,6 @@
 import { StringDecoder } from 'node:string_decoder'
 import { WaiterError } from '@waiter/base'
-import type { StepReport } from '@waiter/services/status'
+import type { StepReport } from '@waiter/status'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { ask } from './status-api.ts'

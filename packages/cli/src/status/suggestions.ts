@@ -1,5 +1,5 @@
 import { quoteWord, WaiterError } from '@waiter/base'
-import type { Suggestion } from '@waiter/services/status'
+import type { Suggestion } from '@waiter/status'
 import type { CommandContext } from '../context.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { printableLine } from '../output/printable.ts'

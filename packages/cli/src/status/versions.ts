@@ -1,6 +1,6 @@
 import { countOf } from '@waiter/base'
-import { type GitCommit, shortCommitId } from '@waiter/services/deployments'
-import type { HistoryEntry } from '@waiter/services/status'
+import { type GitCommit, shortCommitId } from '@waiter/services'
+import type { HistoryEntry } from '@waiter/status'
 import { type Copy, findToken } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { Backoff, type BackoffLimits, WaiterError, withoutTerminalCodes } from '@waiter/base'
-import type { Deployment, DeploymentReport } from '@waiter/services/status'
+import type { Deployment, DeploymentReport } from '@waiter/status'
 import { type AsMeOptions, describeOwnersService, warnOfLending } from '../commands/owners-service.ts'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'

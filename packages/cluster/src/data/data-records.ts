@@ -1,19 +1,18 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger, Term } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
+import { type DataClaim, decideDataClaim } from '@waiter/applications'
 import {
-  type DataClaim,
+  dataKeyOf,
   type DataProblem,
   type DataRecord,
-  dataKeyOf,
-  decideDataClaim,
   nameDataDirectory,
-  type PrivateIdentity,
   parseDataRecord,
+  type PrivateIdentity,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import { type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/services/data'
+import { temporaryFilesKeyOf, type TemporaryFilesRecord } from '@waiter/services/data'
 import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
 
 const PREFIX = STORE_PREFIXES.dataDirectories

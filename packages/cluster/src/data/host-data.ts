@@ -1,14 +1,8 @@
 import { join } from 'node:path'
 import { type CancelTimer, type Clock, type Logger, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError } from '@waiter/schedulers'
-import {
-  DATA_PROBLEMS,
-  type DataClaim,
-  type DataRecord,
-  dataClaimOf,
-  findDataProblem,
-  type ServiceDefinition,
-} from '@waiter/services'
+import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
+import { DATA_PROBLEMS, type DataRecord, type ServiceDefinition } from '@waiter/services'
 import { CONTAINER_DATA_PATH, expandDataVariable } from '@waiter/services/data'
 import { type Account, createDirectory, deleteDirectory, findDirectoryOwner, openFolder } from './data-folder.ts'
 import type { DataRecords } from './data-records.ts'

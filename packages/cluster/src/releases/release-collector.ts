@@ -1,7 +1,7 @@
 import type { Clocks, Logger } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
+import type { DeploymentQueue } from '@waiter/applications'
 import { STORE_PREFIXES } from '@waiter/services'
-import type { DeploymentQueue } from '@waiter/services/deployments'
 import type { KeyValueStore, Version } from '@waiter/store/port'
 import { listNamedReleases, NAMING_PREFIXES } from './named-releases.ts'
 import type { ReleaseRecords, StoredRelease } from './release-records.ts'

@@ -1,6 +1,7 @@
 // The JSON in which a host sends the events of its scheduler to the leader.
 import type { SchedulerEvent, ServiceRecord } from '@waiter/schedulers'
-import { describeObstacle, type Obstacle, recognizeObstacle, withEndCause } from '@waiter/services'
+import { describeObstacle, type Obstacle } from '@waiter/services'
+import { recognizeObstacle, withEndCause } from '@waiter/status/diagnosis'
 
 type Troubled = Pick<ServiceRecord, 'startTrouble' | 'startError'>
 

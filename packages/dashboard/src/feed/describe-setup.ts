@@ -1,6 +1,7 @@
 import {
   chooseScaling,
   computeEffectiveDescription,
+  editableOf,
   formatHostEntry,
   hideEnv,
   hostEntriesOf,
@@ -10,8 +11,9 @@ import {
   type ServiceDescription,
   type ServicesConfig,
   type TokenRecord,
+  type TokenVersion,
 } from '@waiter/services'
-import { type CertificateStatus, editableOf, type TokenVersion } from '@waiter/services/status'
+import type { CertificateStatus } from '@waiter/status'
 import type { HostName, Setting, Setup, Size } from '../messages.ts'
 
 /** These parameters come first, and are shown even if they have their default values. */

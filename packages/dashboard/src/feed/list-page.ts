@@ -1,4 +1,4 @@
-import { HISTORY_TOKENS_MAX, type StatusRow } from '@waiter/services/status'
+import { HISTORY_TOKENS_MAX, type StatusRow } from '@waiter/status'
 import type { Filter, Listing, ListView } from '../messages.ts'
 import type { Cell } from './row-index.ts'
 

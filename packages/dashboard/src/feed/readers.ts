@@ -1,4 +1,4 @@
-import type { Explanation, StatusRow } from '@waiter/services/status'
+import type { Explanation, StatusRow } from '@waiter/status'
 import type { ListView, Members, Parts, ServiceView, Setup, View } from '../messages.ts'
 import { choosePlotted, listPage } from './list-page.ts'
 import type { RowChange, RowIndex } from './row-index.ts'

@@ -1,4 +1,4 @@
-import { compareRows, type StatusRow } from '@waiter/services/status'
+import { compareRows, type StatusRow } from '@waiter/status'
 
 /**
  * Holds one service's status row in the sorted lists. An update replaces the row in place, unless it changes the

@@ -1,8 +1,8 @@
 import type { VolumeRecords } from '@waiter/schedulers'
+import { decideDataClaim } from '@waiter/applications'
 import {
-  type DataRecord,
   dataKeyOf,
-  decideDataClaim,
+  type DataRecord,
   nameVolumeClaim,
   type ServiceDefinition,
   type ServiceDescription,

@@ -1,6 +1,12 @@
 import { PassThrough } from 'node:stream'
-import { createServicesConfig, objectOfToken, type ServicesConfig, type TokenRecord } from '@waiter/services'
-import { computeStanding, listVersions, type ServiceStatus } from '@waiter/services/status'
+import {
+  createServicesConfig,
+  listVersions,
+  objectOfToken,
+  type ServicesConfig,
+  type TokenRecord,
+} from '@waiter/services'
+import { computeStanding, type ServiceStatus } from '@waiter/status'
 import { createTestLogger } from '@waiter/testkit'
 import { VirtualClock } from '@waiter/testkit/clock'
 import type { ApiClient, Query } from '../../src/kubernetes/api/api-client.ts'

@@ -1,7 +1,7 @@
 import { type Clock, type Logger, type Millis, sleep, type Term } from '@waiter/base'
 import type { HistoryHosts, RecordedDemand } from '@waiter/protocol'
 import type { Scheduler } from '@waiter/schedulers'
-import { axisOf, describeAxis, type HistoryQuery, type UsageHistory } from '@waiter/services/status'
+import { axisOf, describeAxis, type HistoryQuery, type UsageHistory } from '@waiter/status'
 import type { ManagedService } from '../services/managed-service.ts'
 import { DEMAND_LIMITS, DemandSeries } from './demand-series.ts'
 import { HistoryCopies } from './history-copies.ts'

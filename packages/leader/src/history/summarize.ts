@@ -7,7 +7,7 @@ import {
   type HistoryColumns,
   mapColumns,
   type UsageHistory,
-} from '@waiter/services/status'
+} from '@waiter/status'
 import { Row, type Span } from './row.ts'
 import { type FoundSeries, keysOf, type Series, tokenKey } from './series.ts'
 

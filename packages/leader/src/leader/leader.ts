@@ -17,7 +17,7 @@ import {
 } from '@waiter/protocol'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import { limitOfCapacity, type ServiceDefinition } from '@waiter/services'
-import type { HistoryQuery, UsageHistory } from '@waiter/services/status'
+import type { HistoryQuery, UsageHistory } from '@waiter/status'
 import type { SessionUpdate } from '@waiter/slots'
 import { History } from '../history/history.ts'
 import { RouterLifecycle } from '../routers/router-lifecycle.ts'

@@ -1,6 +1,6 @@
 import { type Millis, type RecordWriter, SetClock, type WorkQueue } from '@waiter/base'
+import type { SchedulePlan } from '@waiter/applications/schedule'
 import { type CallOrder, type ScheduleRecord, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
-import type { SchedulePlan } from '@waiter/services/schedule'
 import type { LeaderState } from '../state/leader-state.ts'
 
 /** Timers ignore a step of the wall clock, so that clock is read this often while any token has a schedule. */
@@ -67,7 +67,7 @@ export class TokenSchedules {
   async #reconcile(name: string): Promise<Millis | undefined> {
     const { clock } = this.#state
     const token = this.#parts.findLive(name)
-    const planner = token?.schedule?.length ? await import('@waiter/services/schedule') : undefined
+    const planner = token?.schedule?.length ? await import('@waiter/applications/schedule') : undefined
     let plan: SchedulePlan | undefined
     // Routers change the state of calls in the same record. After such a conflict, the plan is made again.
     await this.#writer.update(name, text => {

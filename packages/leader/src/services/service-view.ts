@@ -1,6 +1,6 @@
 import { type Clocks, wallTimeOf } from '@waiter/base'
 import type { ServiceView } from '@waiter/protocol'
-import type { StandbyStatus } from '@waiter/services/status'
+import type { StandbyStatus } from '@waiter/status'
 import type { ManagedService } from './managed-service.ts'
 import { summarizeService } from './summarize-service.ts'
 import { recordOf } from './tracked-instance.ts'

@@ -5,9 +5,9 @@ import {
   type FailureCounts,
   type FailureKind,
   LATENCY_BUCKETS,
-  type RecentTraffic,
   type TrafficFigures,
 } from '@waiter/services'
+import type { RecentTraffic } from '@waiter/status/diagnosis'
 import type { LoadFigures } from './router-load.ts'
 import { countUsedBuckets, withBuckets } from './short-histogram.ts'
 

@@ -1,7 +1,7 @@
 import { type Clocks, wallTimeOf } from '@waiter/base'
 import type { Superseded } from '@waiter/scaling'
 import { sessionIdleSecsOf } from '@waiter/services'
-import type { ServiceDetails } from '@waiter/services/status'
+import type { ServiceDetails } from '@waiter/status'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 

@@ -1,7 +1,8 @@
 import type { Clocks, Millis } from '@waiter/base'
 import type { LeaderFacts } from '@waiter/protocol'
 import { explainStart, type StartCause } from '@waiter/scaling'
-import { describeObstacle, type Fault, type Supply } from '@waiter/services'
+import { describeObstacle } from '@waiter/services'
+import type { Fault, Supply } from '@waiter/status/diagnosis'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded, onLeaderClock, recordOf } from '../services/tracked-instance.ts'
 

@@ -1,5 +1,5 @@
 import type { Millis, ServiceId } from '@waiter/base'
-import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
+import type { ServiceStatus, StatusCursor } from '@waiter/status'
 import type { ManagedService } from '../services/managed-service.ts'
 
 /** The limit on services per call, so that a call does not delay the leader's other work. */

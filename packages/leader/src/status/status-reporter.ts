@@ -1,7 +1,7 @@
 import { BoundedMap, type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
 import { asSentence, COLD_STARTS_MAX, describeInstances, describeStatus, EVENTS_MAX, stateOf } from '@waiter/protocol'
 import { describeHeld, type Superseded } from '@waiter/scaling'
-import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/services/status'
+import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/status'
 import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { describeStandby, viewOf } from '../services/service-view.ts'

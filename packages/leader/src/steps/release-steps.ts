@@ -1,9 +1,8 @@
 import { type Millis, WaiterError, type WorkQueue } from '@waiter/base'
+import { decideStep, explainStep, type StepDecision, type StepObstacle } from '@waiter/applications'
 import {
   addStepRun,
   type Descriptor,
-  decideStep,
-  explainStep,
   findStepSuccess,
   findUnfinishedRun,
   isSingleInstance,
@@ -11,15 +10,13 @@ import {
   mayHaveRunUnrecorded,
   platformOfPlace,
   type ReleaseStep,
-  type RolloutRecord,
   releaseStepOf,
+  type RolloutRecord,
   type ServiceDefinition,
-  type StepDecision,
-  type StepObstacle,
   type StepRecord,
   type StepRun,
-  type TokenRecord,
   tokenEtag,
+  type TokenRecord,
 } from '@waiter/services'
 import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'

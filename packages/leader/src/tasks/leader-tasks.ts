@@ -1,6 +1,7 @@
 import { type Millis, OwnerShares, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
 import type { Resources } from '@waiter/scaling'
 import { noTasks, type TaskRunner } from '@waiter/schedulers'
+import { refuseRun } from '@waiter/applications'
 import {
   createSimpleEntitlements,
   isTaskOver,
@@ -11,7 +12,6 @@ import {
   type TaskState,
   type TokenRecord,
 } from '@waiter/services'
-import { refuseRun } from '@waiter/services/status'
 import { StoreMirror } from '@waiter/store/port'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import type { Shares } from '../scaling/shares.ts'

@@ -2,7 +2,7 @@ import { STORE_PREFIXES } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { beginWithToken, TokenWorld } from '../support/token-world.ts'
 // The leader's own `import()` then needs no real time.
-import '@waiter/services/schedule'
+import '@waiter/applications/schedule'
 
 const SECOND = 1_000
 const MINUTE = 60_000

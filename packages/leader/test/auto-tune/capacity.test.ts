@@ -1,7 +1,7 @@
 import type { WorkRow } from '@waiter/protocol'
 import { ServiceCapacity } from '@waiter/scaling'
 import { type ServiceDescription, tokenEtag } from '@waiter/services'
-import { diagnose, type ServiceStatus } from '@waiter/services/status'
+import { diagnose, type ServiceStatus } from '@waiter/status'
 import t, { type Test } from 'tap'
 import { ServiceLoads } from '../../src/services/service-loads.ts'
 import { BottleneckWorld, Clients } from '../support/bottleneck-world.ts'

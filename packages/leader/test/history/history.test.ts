@@ -1,7 +1,7 @@
 import { sleep } from '@waiter/base'
 import type { ServiceLoadRow } from '@waiter/protocol'
 import { LATENCY_BUCKETS, latencyBucket } from '@waiter/services'
-import type { HistoryQuery } from '@waiter/services/status'
+import type { HistoryQuery } from '@waiter/status'
 import t, { type Test } from 'tap'
 import { HISTORY_QUESTIONS_MAX } from '../../src/history/question-queue.ts'
 import { service } from '../support/leader-world.ts'

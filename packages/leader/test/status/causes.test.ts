@@ -1,6 +1,6 @@
-import type { ServiceStatus } from '@waiter/services/status'
+import type { ServiceStatus } from '@waiter/status'
 import t, { type Test } from 'tap'
-import { troublesOf } from '../../../services/src/status/version-troubles.ts'
+import { troublesOf } from '../../../status/src/reports/version-troubles.ts'
 import { LeaderWorld, service } from '../support/leader-world.ts'
 import { app, begin } from '../support/scaling-world.ts'
 

@@ -1,5 +1,5 @@
 import { FAILURE_KINDS, LATENCY_BUCKETS, latencyBucket } from '@waiter/services'
-import type { StatusChanges, StatusCursor } from '@waiter/services/status'
+import type { StatusChanges, StatusCursor } from '@waiter/status'
 import t, { type Test } from 'tap'
 import { EVENTS_MAX } from '../../../protocol/src/journal/event-log.ts'
 import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../../src/status/status-feed.ts'

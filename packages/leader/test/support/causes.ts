@@ -1,5 +1,5 @@
 import type { ServiceId } from '@waiter/base'
-import { diagnose } from '@waiter/services/status'
+import { diagnose } from '@waiter/status'
 import type { LeaderWorld } from './leader-world.ts'
 
 /** Returns the cause that the status of a service names first. */

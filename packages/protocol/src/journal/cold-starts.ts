@@ -1,6 +1,6 @@
 import { type Clocks, type InstanceId, type Millis, wallTimeOf } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
-import type { ColdStartPhase, ServiceHistory } from '@waiter/services/status'
+import type { ColdStartPhase, ServiceHistory } from '@waiter/status'
 
 /** Beyond this number, the oldest cold start of a service is dropped. */
 export const COLD_STARTS_MAX = 10

@@ -1,5 +1,5 @@
 import type { InstanceId, Millis } from '@waiter/base'
-import type { EventKind } from '@waiter/services/status'
+import type { EventKind } from '@waiter/status'
 
 /** Beyond this number, the oldest event of a service is dropped. */
 export const EVENTS_MAX = 100

@@ -1,8 +1,9 @@
 import type { Clocks, InstanceId, Millis } from '@waiter/base'
 import { explainStart } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
-import type { ServiceDefinition, Supply } from '@waiter/services'
-import type { EventKind, ServiceHistory, StatusState } from '@waiter/services/status'
+import type { ServiceDefinition } from '@waiter/services'
+import type { EventKind, ServiceHistory, StatusState } from '@waiter/status'
+import type { Supply } from '@waiter/status/diagnosis'
 import { ColdStarts } from './cold-starts.ts'
 import { EventLog, type LoggedEvent } from './event-log.ts'
 

@@ -1,19 +1,18 @@
 import { excerptOutput, type InstanceId, type Millis } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
+import { envOwnersOf, type ServiceDefinition } from '@waiter/services'
+import type { ServiceDetails, ServiceStatus, StandbyStatus, StatusState } from '@waiter/status'
 import {
   describeCalm,
   doInstancesFail,
-  envOwnersOf,
   type Fault,
   findTroubles,
   QUOTED_SETTINGS,
   type RecentTraffic,
   recognizeFault,
-  type ServiceDefinition,
   type Settings,
   type TroubleFacts,
-} from '@waiter/services'
-import type { ServiceDetails, ServiceStatus, StandbyStatus, StatusState } from '@waiter/services/status'
+} from '@waiter/status/diagnosis'
 import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 import type { ServiceView } from './leader-api.ts'
 import type { ServiceProblem, ServiceSummary } from './leader-link.ts'

@@ -1,7 +1,7 @@
 import type { InstanceId, Millis, RouterId, ServiceId, Term } from '@waiter/base'
 import type { InstanceRecord, LogEntry, LogPiece, LogRange, OutputChunk, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition, TaskRequest } from '@waiter/services'
-import type { HistoryQuery, ServiceDetails, StatusChanges, StatusCursor, UsageHistory } from '@waiter/services/status'
+import type { HistoryQuery, ServiceDetails, StatusChanges, StatusCursor, UsageHistory } from '@waiter/status'
 import type { LeaderStream, ServiceSummary, SourceToken } from './leader-link.ts'
 
 /** The log output of several services, merged from all hosts and platforms. */

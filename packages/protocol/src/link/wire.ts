@@ -1,7 +1,7 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import { withEndCause } from '@waiter/services'
+import { withEndCause } from '@waiter/status/diagnosis'
 import type * as proto from '../generated/waiter/v1/coordinator.ts'
 import type { InstancesChange, ServiceView } from './leader-api.ts'
 import type {

@@ -15,7 +15,7 @@ import {
 import type { WaiterError } from '@waiter/base'
 import { BoundedMap, type Clocks, SetClock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import { recognizeSkewMs, saysWrongSecret } from '@waiter/services'
+import { recognizeSkewMs, saysWrongSecret } from '@waiter/status/diagnosis'
 import { CLOCK_SKEW_MS_MAX } from '../clocks/judge-clocks.ts'
 
 /** Metadata key of a call's proof that it comes from a node of this cluster. */

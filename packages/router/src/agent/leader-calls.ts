@@ -40,7 +40,7 @@ import type {
 } from '@waiter/protocol/messages'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition, TaskRequest } from '@waiter/services'
-import type { HistoryQuery, ServiceDetails, StatusChanges, StatusCursor, UsageHistory } from '@waiter/services/status'
+import type { HistoryQuery, ServiceDetails, StatusChanges, StatusCursor, UsageHistory } from '@waiter/status'
 import { joinInstances } from './join-pieces.ts'
 
 /** How long a call waits for a new leader. */

@@ -1,10 +1,9 @@
 import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
+import { type DataClaim, dataClaimOf } from '@waiter/applications'
 import {
   DATA_PROBLEMS,
-  type DataClaim,
   type DataProblem,
   type DataRecord,
-  dataClaimOf,
   type PrivateIdentity,
   type ServiceDefinition,
 } from '@waiter/services'

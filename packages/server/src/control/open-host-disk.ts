@@ -10,7 +10,8 @@ import {
   type ReleaseRunner,
   type StartStep,
 } from '@waiter/drivers/process'
-import { DATA_FOLDER, dataClaimOf, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
+import { dataClaimOf } from '@waiter/applications'
+import { DATA_FOLDER, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import type { FullDiskRecord, HostDiskCalls } from '@waiter/services/data'
 import type { KeyValueStore } from '@waiter/store'
 import type { ControlStart } from '../process/messages.ts'

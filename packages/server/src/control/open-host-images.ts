@@ -5,6 +5,7 @@ import {
   kindOf,
   mergeDefaults,
   type PreviousToken,
+  resolveVersion,
   type RolloutRecord,
   type SecretSealer,
   type ServicesConfig,
@@ -13,7 +14,6 @@ import {
   writesOf,
 } from '@waiter/services'
 import { type LoginsRecord, openLogin, type RegistryLogin } from '@waiter/services/images'
-import { resolveVersion } from '@waiter/services/status'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import type { ContainerSettings } from '../config/containers-schema.ts'
 import { toServicesConfig } from '../config/services-config.ts'

@@ -5,17 +5,17 @@ import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { Leader } from '@waiter/leader'
 import type { LeaderApi } from '@waiter/protocol'
 import { TokenReplica } from '@waiter/router/tokens'
-import { type ServicesConfig, STORE_PREFIXES, type SuspensionRecord, tokenVersion } from '@waiter/services'
-import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import {
-  computeStanding,
   editableOf,
   listVersions,
-  planSuccession,
   resolveVersion,
-  type StatusChanges,
-  type StatusCursor,
-} from '@waiter/services/status'
+  type ServicesConfig,
+  STORE_PREFIXES,
+  type SuspensionRecord,
+  tokenVersion,
+} from '@waiter/services'
+import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
+import { computeStanding, planSuccession, type StatusChanges, type StatusCursor } from '@waiter/status'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import { ManagedTokens } from './managed-tokens.ts'
 

@@ -57,7 +57,7 @@ export class SecretsReader {
   async #isVersion(token: string, serviceId: string): Promise<boolean> {
     const { store, config } = this.#options
     const [{ listVersions }, entry, stored] = await Promise.all([
-      import('@waiter/services/status'),
+      import('@waiter/services'),
       store.get(STORE_PREFIXES.tokens + token),
       store.get(STORE_PREFIXES.rollouts + token),
     ])

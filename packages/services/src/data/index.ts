@@ -1,5 +1,4 @@
 /** The paths that a token keeps, and the files that it would lose. */
-export { type Copy, chooseCopy } from './choose-copy.ts'
 export {
   beginsAsDirectory,
   CONTAINER_DATA_PATH,
@@ -16,21 +15,15 @@ export {
 export {
   addPlaces,
   describeTemporaryFiles,
+  NEWEST_COPY,
+  NO_COPY,
   recentPlacesOf,
+  temporaryFilesKeyOf,
   type TemporaryFilesNotice,
   type TemporaryFilesRecord,
   type Tenant,
-  temporaryFilesKeyOf,
   type WrittenPlace,
 } from './temporary-files.ts'
-export {
-  isCacheDirectory,
-  isGeneratedAsset,
-  isScratchFile,
-  listLastingVolumes,
-  placeBesideCode,
-  placeInImage,
-} from './written-files.ts'
 export {
   DISK_USER_KINDS,
   type DiskReport,

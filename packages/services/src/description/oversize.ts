@@ -1,4 +1,4 @@
-import { describeObstacle, type Obstacle } from '../diagnosis/causes.ts'
+import { describeObstacle, type Obstacle } from '../causes/causes.ts'
 import type { ServiceDescription } from './description.ts'
 
 /** A limit on CPUs and memory. `Infinity` means unlimited. */

@@ -1,15 +1,6 @@
 /** The decisions about tokens that Kubernetes objects manage. */
 export { findShortNameHolder } from '../tokens/host-ownership.ts'
-export { findObjectEvent, type ObjectEvent } from './object-event.ts'
 export type { NamespacesRecord } from './object-names.ts'
-export {
-  awaitsStart,
-  computeObjectStatus,
-  findStatusGapMs,
-  hasRecovered,
-  type ObjectStatus,
-  STATUS_GAP_MS,
-} from './object-status.ts'
 export {
   findOwnUid,
   OBJECT_ENTITLEMENTS,

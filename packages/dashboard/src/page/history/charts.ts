@@ -1,5 +1,5 @@
 // Turns a service's record into the lines of its plots. The file uses nothing of the browser.
-import type { HistoryColumn, UsageHistory } from '@waiter/services/status'
+import type { HistoryColumn, UsageHistory } from '@waiter/status'
 import type { Size } from '../../messages.ts'
 import { amount, count, duration, memory } from '../parts/format.ts'
 

@@ -1,4 +1,4 @@
-import type { UsageHistory } from '@waiter/services/status'
+import type { UsageHistory } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import { empty, type Tone } from '../parts/elements.ts'
 import { amount, clock, count, duration, span } from '../parts/format.ts'

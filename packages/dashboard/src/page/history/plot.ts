@@ -1,4 +1,4 @@
-import type { DeploymentMark, HistoryColumn } from '@waiter/services/status'
+import type { DeploymentMark, HistoryColumn } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'

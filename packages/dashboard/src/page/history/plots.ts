@@ -1,4 +1,4 @@
-import type { DeploymentMark, HistoryPeriod, UsageHistory } from '@waiter/services/status'
+import type { DeploymentMark, HistoryPeriod, UsageHistory } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { Size } from '../../messages.ts'

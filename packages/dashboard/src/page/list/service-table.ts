@@ -1,4 +1,4 @@
-import type { StatusRow } from '@waiter/services/status'
+import type { StatusRow } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import type { SortKey } from '../../messages.ts'
 import { type Column, clipped, stateBadge, type Tone, table, toneOf } from '../parts/elements.ts'

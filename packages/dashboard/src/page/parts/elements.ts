@@ -1,4 +1,4 @@
-import type { StatusRow, StatusState } from '@waiter/services/status'
+import type { StatusRow, StatusState } from '@waiter/status'
 import { type ComponentChild, type FunctionComponent, h } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { clock } from './format.ts'

@@ -1,4 +1,4 @@
-import type { ColdStartPhase, ExplainedColdStart } from '@waiter/services/status'
+import type { ColdStartPhase, ExplainedColdStart } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import { badge, empty, moment, scrolling, type Tone } from '../parts/elements.ts'
 import { duration } from '../parts/format.ts'

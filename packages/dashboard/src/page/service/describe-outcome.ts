@@ -1,4 +1,4 @@
-import type { Deployment } from '@waiter/services/status'
+import type { Deployment } from '@waiter/status'
 
 /** Words the state of a deployment. A version on probation is called serving, because nothing is wrong with it. */
 export function describeOutcome({ state, reason }: Pick<Deployment, 'state' | 'reason'>): {

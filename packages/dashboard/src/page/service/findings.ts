@@ -1,5 +1,5 @@
 import type { TemporaryFilesNotice } from '@waiter/services/data'
-import type { Finding, StatusRow, Suggestion } from '@waiter/services/status'
+import type { Finding, StatusRow, Suggestion } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import type { Parts } from '../../messages.ts'
 import { card, notice, toneOf } from '../parts/elements.ts'

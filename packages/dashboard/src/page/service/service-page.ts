@@ -1,4 +1,4 @@
-import type { ExplainedInstance, StatusRow } from '@waiter/services/status'
+import type { ExplainedInstance, StatusRow } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import type { Parts } from '../../messages.ts'
 import { instanceTime } from '../history/instance-time.ts'

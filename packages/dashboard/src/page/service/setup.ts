@@ -1,4 +1,4 @@
-import type { CertificateState, CertificateStatus } from '@waiter/services/status'
+import type { CertificateState, CertificateStatus } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import type { HostName, Setting, Setup } from '../../messages.ts'
 import { badge, type Tone, table } from '../parts/elements.ts'

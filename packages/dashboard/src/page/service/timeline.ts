@@ -1,4 +1,4 @@
-import type { EventKind, ExplainedDecision, ExplainedEvent, Explanation } from '@waiter/services/status'
+import type { EventKind, ExplainedDecision, ExplainedEvent, Explanation } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import { useState } from 'preact/hooks'
 import { card, clipped, empty, moment, scrolling, type Tone } from '../parts/elements.ts'

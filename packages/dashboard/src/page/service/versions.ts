@@ -1,4 +1,4 @@
-import type { Deployment, HistoryEntry } from '@waiter/services/status'
+import type { Deployment, HistoryEntry } from '@waiter/status'
 import { type ComponentChild, h } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Setup } from '../../messages.ts'

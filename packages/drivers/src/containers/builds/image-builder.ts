@@ -5,15 +5,12 @@ import { WaiterError } from '@waiter/base'
 import { BUILD_LIMITS, formatBytes, listContextPaths, type ReleaseId, writeBuildContext } from '@waiter/releases'
 import {
   type BaseImage,
-  type BuildResult,
-  type Dockerfile,
-  type DockerfileOrder,
   describeDockerfileProblem,
-  type EngineOrder,
-  type PullOrder,
+  type Dockerfile,
   readDockerfile,
   renderDockerfile,
-} from '@waiter/services'
+} from '@waiter/applications'
+import type { BuildResult, DockerfileOrder, EngineOrder, PullOrder } from '@waiter/services'
 import { buildFailed, describeTimeout } from '../../tasks/build-errors.ts'
 import { type Build, type EngineBuilder, readLazily } from '../../process/releases/builds.ts'
 import type { ReleaseHost } from '../../process/releases/release-host.ts'

@@ -7,7 +7,8 @@ import {
   objectTokenName,
   TOKEN_BODY_LIMITS,
 } from '@waiter/services'
-import type { ObjectEvent, ObjectStatus, TokenObject } from '@waiter/services/objects'
+import type { TokenObject } from '@waiter/services/objects'
+import type { ObjectEvent, ObjectStatus } from '@waiter/status/objects'
 import type { ApiClient } from '../api/api-client.ts'
 import { hasStatus } from '../api/api-error.ts'
 import type { KubeObject, ObjectList } from '../api/objects.ts'

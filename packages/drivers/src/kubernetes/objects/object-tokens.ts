@@ -1,5 +1,5 @@
 import type { JsonObject, MemberRelease, TokenRecord } from '@waiter/services'
-import type { TokenStanding } from '@waiter/services/status'
+import type { TokenStanding } from '@waiter/status'
 
 /**
  * Runs after a token has been read from the store, and before it is written. It throws to cancel the write. The write

@@ -1,5 +1,6 @@
 import { dataUnavailable, schedulerError } from '@waiter/schedulers'
-import { DATA_PROBLEMS, dataClaimOf, nameVolumeClaim, type ServiceDefinition } from '@waiter/services'
+import { dataClaimOf } from '@waiter/applications'
+import { DATA_PROBLEMS, nameVolumeClaim, type ServiceDefinition } from '@waiter/services'
 import { CONTAINER_DATA_PATH, expandDataVariable, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
 import { wrapForKeptPaths } from './kept-script.ts'
 import { RELEASE_DIRECTORY } from './release-fields.ts'

@@ -1,13 +1,11 @@
 import { BoundedMap, type Clock, type Logger, type Millis, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError, type VolumeRecords } from '@waiter/schedulers'
 import { KeyedLock } from '@waiter/schedulers/driver'
+import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
 import {
   DATA_PROBLEMS,
-  type DataClaim,
   type DataProblem,
   type DataRecord,
-  dataClaimOf,
-  findDataProblem,
   nameVolumeClaim,
   nameVolumePlace,
   readVolumePlace,

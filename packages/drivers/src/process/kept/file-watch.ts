@@ -1,14 +1,7 @@
 import type { InstanceId } from '@waiter/base'
+import { isGeneratedAsset, placeBesideCode } from '@waiter/applications'
 import type { ServiceDefinition } from '@waiter/services'
-import {
-  addPlaces,
-  describeTemporaryFiles,
-  isGeneratedAsset,
-  KEPT_HOME,
-  placeBesideCode,
-  type Tenant,
-  type WrittenPlace,
-} from '@waiter/services/data'
+import { addPlaces, describeTemporaryFiles, KEPT_HOME, type Tenant, type WrittenPlace } from '@waiter/services/data'
 import type { InstanceObserver, ObservedInstance } from '../instance-observer.ts'
 import { Lanes } from '../releases/lanes.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'

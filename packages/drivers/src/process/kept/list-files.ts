@@ -1,6 +1,6 @@
 import { constants } from 'node:fs'
 import { type FileHandle, lstat, open, opendir } from 'node:fs/promises'
-import { isCacheDirectory, isScratchFile } from '@waiter/services/data'
+import { isCacheDirectory, isScratchFile } from '@waiter/applications'
 
 /** The limits on one listing. Files beyond them are not noticed. */
 const ENTRIES_MAX = 20_000

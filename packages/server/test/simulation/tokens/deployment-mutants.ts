@@ -1,5 +1,5 @@
+import type { DeploymentQueue } from '@waiter/applications'
 import { STORE_PREFIXES } from '@waiter/services'
-import type { DeploymentQueue } from '@waiter/services/deployments'
 import type { KeyValueStore } from '@waiter/store'
 import type { TokenMutant } from './token-mutants.ts'
 

@@ -1,5 +1,5 @@
+import { RENEW_MS } from '@waiter/applications'
 import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
-import { RENEW_MS } from '@waiter/services/deployments'
 import type { TokenMix } from './mix.ts'
 import { drawStep } from './operator.ts'
 import { commandOf } from './programs.ts'

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { createPrng } from '@waiter/base'
 import { type Finding, Violation } from '@waiter/testkit/simulation'
 // The API and the leader load these modules on first use. Loading them now keeps file reads out of virtual time.
-import '@waiter/services/schedule'
+import '@waiter/applications/schedule'
 import '../../../../api/src/secrets/secrets-rollout.ts'
 import '../../../../api/src/secrets/token-secrets.ts'
 import '../../../../api/src/status/deployments.ts'

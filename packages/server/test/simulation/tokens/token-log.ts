@@ -1,13 +1,13 @@
 import {
+  editableOf,
   type RolloutRecord,
   type SecretsRecord,
   type SecretsRef,
-  STORE_PREFIXES,
   secretsRefOf,
+  STORE_PREFIXES,
   type TokenRecord,
   writesOf,
 } from '@waiter/services'
-import { editableOf } from '@waiter/services/status'
 import type { Program } from './programs.ts'
 import type { SimInstance } from './sim-instance.ts'
 import type { TokenWorld } from './token-world.ts'

@@ -1,0 +1,163 @@
+import { err, ok, type Result } from '@waiter/base'
+import {
+  authorizeTokenPost,
+  type BuildEvent,
+  type BuildOrder,
+  checkTokenName,
+  computeEffectiveDescription,
+  describeOversize,
+  type DockerfileOrder,
+  type Entitlements,
+  explainNoCommandBuild,
+  explainNoDockerfile,
+  findEnginePlatform,
+  findImagePlatform,
+  findPlatform,
+  HOW_TO_RUN_IMAGES,
+  type JsonObject,
+  kindOf,
+  mergeDefaults,
+  type PodBuildOrder,
+  type PullOrder,
+  refuseOtherWriter,
+  type ServiceDescription,
+  type ServicesConfig,
+  type TokenError,
+  tokenError,
+  type TokenRecord,
+  validateTokenBody,
+} from '@waiter/services'
+import { checkDockerfile, describeDockerfileProblem } from './dockerfile/render.ts'
+
+/** The keys of a token that affect its build. */
+const BUILD_KEYS = ['cpus', 'env', 'mem', 'owner', 'profile', 'run-as-user', 'scheduler']
+/** Those that also affect a build in a pod. */
+const POD_KEYS = ['cmd', 'image', 'namespace', 'node-selector', 'pod-template', 'service-account', 'tolerations']
+
+interface TokenRequest {
+  readonly token: string
+  /** The token as the client is about to write it. */
+  readonly description: JsonObject
+  /** Replaces the token's `mem` for the build. */
+  readonly mem?: number | undefined
+}
+
+export interface BuildRequest extends TokenRequest {
+  readonly source: string
+}
+
+export interface BuildContext {
+  /** The stored token, even if it is marked as deleted. */
+  readonly existing: TokenRecord | undefined
+  /** The requester's principal. */
+  readonly requester: string
+  readonly countLiveTokens: (owner: string) => number
+  readonly entitlements: Entitlements
+  readonly config: ServicesConfig
+}
+
+/** Decides as whom and within which limits a build's command runs. */
+export function planBuild(
+  request: BuildRequest & { readonly command: string },
+  context: BuildContext,
+): Result<BuildOrder | PodBuildOrder, TokenError> {
+  const { token, source, command } = request
+  const planned = planLimits(request, context)
+  if (!planned.ok) return planned
+  const { description, ...order } = planned.value
+  const { image } = request.description
+  const placed = { ...description, ...(typeof image === 'string' && { image }) }
+  const problem = explainNoCommandBuild(placed, context.config)
+  if (problem !== undefined) return refuse(token, problem)
+  const { name: platform, kind } = findPlatform(placed, context.config)
+  if (kind === 'process') return ok({ ...order, source, command })
+  const pod = validateTokenBody(selectKeys(request.description, [...BUILD_KEYS, ...POD_KEYS]), context.config)
+  if (!pod.ok) return pod
+  const core = { ...(pod.value as ServiceDescription), 'run-as-user': order.user }
+  const definition = { id: 'build', core, effective: computeEffectiveDescription(core, context.config) }
+  return ok({ ...order, source, command, platform, definition })
+}
+
+/** Decides with whose logins and within which limits a Dockerfile is built. */
+export function planDockerfileBuild(
+  request: BuildRequest & { readonly dockerfile: string },
+  context: BuildContext,
+): Result<DockerfileOrder, TokenError> {
+  const { token, source, dockerfile } = request
+  const planned = planLimits(request, context)
+  if (!planned.ok) return planned
+  const { description, ...order } = planned.value
+  const problem = explainNoDockerfile(description, context.config)
+  if (problem !== undefined) return refuse(token, problem)
+  const read = checkDockerfile(dockerfile, order.env)
+  if (!read.ok) return refuse(token, describeDockerfileProblem(read.error))
+  return ok({ ...order, source, dockerfile, env: read.value.args })
+}
+
+/** Decides with whose logins an image is pulled. Returns the only event if another platform will pull it. */
+export function planPull(
+  request: TokenRequest & { readonly image: string },
+  context: BuildContext,
+): Result<PullOrder | BuildEvent, TokenError> {
+  const { token, image } = request
+  const { config } = context
+  const allowed = authorize(request, context)
+  if (!allowed.ok) return allowed
+  const { description, owner, user } = allowed.value
+  const platform = findImagePlatform(description, config)
+  if (platform !== undefined && platform === findEnginePlatform(config)) return ok({ token, owner, user, image })
+  const kind = kindOf(platform, config)
+  if (kind !== 'process') return ok({ kind: 'unchecked', pods: kind === 'kubernetes' })
+  return refuse(token, `The token's platform runs no images. ${HOW_TO_RUN_IMAGES}`)
+}
+
+interface Allowed extends Pick<BuildOrder, 'owner' | 'user'> {
+  readonly description: ServiceDescription
+}
+
+function planLimits(
+  request: BuildRequest,
+  context: BuildContext,
+): Result<Allowed & Omit<BuildOrder, 'source' | 'command'>, TokenError> {
+  const { token } = request
+  const allowed = authorize(request, context)
+  if (!allowed.ok) return allowed
+  const { cpus = 0, mem, env = {} } = mergeDefaults(allowed.value.description, context.config)
+  if (mem === undefined) return refuse(token, 'A build needs a memory limit. Set mem.')
+  const oversize = describeOversize({ cpus, mem }, allowed.value.user, context.config.resourceLimits)
+  if (oversize !== undefined) return refuse(token, `The build is too large. ${oversize}`)
+  return ok({ token, ...allowed.value, env, memMb: mem })
+}
+
+/**
+ * An order is allowed only if the requester could write the same description into the token, and so could run any
+ * command or image in the same way.
+ */
+function authorize(request: TokenRequest, context: BuildContext): Result<Allowed, TokenError> {
+  const { existing, requester, entitlements, config } = context
+  const { token } = request
+  const name = checkTokenName(token, config)
+  if (!name.ok) return name
+  const otherWriter = refuseOtherWriter(token, existing)
+  if (otherWriter !== undefined) return err(otherWriter)
+  const given = { ...request.description, ...(request.mem !== undefined && { mem: request.mem }) }
+  const validated = validateTokenBody(selectKeys(given, BUILD_KEYS), config)
+  if (!validated.ok) return validated
+  const description = validated.value as ServiceDescription & { readonly owner?: string }
+  const live = existing?.deleted === true ? undefined : existing
+  const { owner = live?.owner ?? entitlements.nameOf(requester), 'run-as-user': runAsUser } = description
+  const edited = { ...live, owner, 'run-as-user': runAsUser } as JsonObject
+  const refusal = authorizeTokenPost({ ...context, token, live, edited, owner, isAdminMode: false })
+  if (refusal !== undefined) return err(refusal)
+  // Without a fixed user, each requester's service runs as that requester.
+  const user = runAsUser === undefined || runAsUser === '*' ? entitlements.nameOf(requester) : runAsUser
+  return ok({ description, owner: entitlements.nameOf(requester), user })
+}
+
+function selectKeys(description: JsonObject, keys: readonly string[]): JsonObject {
+  return Object.fromEntries(Object.entries(description).filter(([key]) => keys.includes(key)))
+}
+
+function refuse(token: string, message: string): Result<never, TokenError> {
+  return err(tokenError(400, message, { token }))
+}

@@ -1,0 +1,61 @@
+import { countOf, quoteWord } from '@waiter/base'
+import type { DataProblem } from '@waiter/services'
+import { NEWEST_COPY, NO_COPY } from '@waiter/services/data'
+
+const COPIES_SHOWN_MAX = 8
+
+/** The files that earlier instances have left under a path, in one home directory or one release. */
+export interface Copy {
+  readonly id: string
+  /** Unknown for the archive of a container. */
+  readonly files?: number
+  readonly bytes: number
+  /** The time of the latest change, in the form of ISO 8601. */
+  readonly changedAt: string
+  /** True while an instance that can write to the files may run. */
+  readonly isInUse: boolean
+}
+
+export interface CopyChoice<One extends Copy> {
+  readonly token: string
+  readonly path: string
+  readonly copies: readonly One[]
+  /** The other hosts that have noticed files under the path. */
+  readonly otherHosts: readonly string[]
+  /** The words with which the user has chosen. */
+  readonly chosen: readonly string[]
+}
+
+export type CopyDecision<One extends Copy> =
+  | { readonly kind: 'start'; readonly copy: One | undefined }
+  | { readonly kind: 'wait'; readonly problem: DataProblem }
+
+/** Decides with which files a kept path begins. Waiter never guesses among several copies. */
+export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecision<One> {
+  const { token, path, otherHosts, chosen } = input
+  const copies = input.copies.toSorted((a, b) => b.changedAt.localeCompare(a.changedAt))
+  const named = copies.find(({ id }) => chosen.includes(id))
+  if (named === undefined && chosen.includes(NO_COPY)) return { kind: 'start', copy: undefined }
+  const isClear = otherHosts.length === 0 && copies.length <= 1
+  const copy = named ?? (isClear || chosen.includes(NEWEST_COPY) ? copies[0] : undefined)
+  if (copy === undefined && !isClear) return { kind: 'wait', problem: askForChoice({ ...input, copies }) }
+  if (copy?.isInUse !== true) return { kind: 'start', copy }
+  const message = `Waiter copies ${path} of ${token} to the data directory only after the instance that writes there has stopped.`
+  const advice = `Let the old version stop first: waiter update ${quoteWord(token)} --single-instance true`
+  return { kind: 'wait', problem: { code: 'data-unavailable', message, advice } }
+}
+
+function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): DataProblem {
+  const describe = ({ id, files, bytes, changedAt }: Copy): string =>
+    `${id} (${files === undefined ? '' : `${countOf(files, 'file')}, `}${countOf(bytes, 'byte')}, ${changedAt})`
+  const listed = [
+    ...copies.slice(0, COPIES_SHOWN_MAX).map(describe),
+    ...otherHosts.map(host => `one on the host ${host}, which Waiter cannot fetch`),
+  ]
+  const words = copies.length === 0 ? NO_COPY : `COPY, where COPY is one of these names, ${NEWEST_COPY} or ${NO_COPY}`
+  return {
+    code: 'data-unavailable',
+    message: `No instance of ${token} starts until you choose the copy of ${path} to keep: ${listed.join(', ')}.`,
+    advice: `Run: waiter data keep ${quoteWord(token)} --from ${words}.`,
+  }
+}

@@ -1,0 +1,88 @@
+// Decides which of the files that an application has written are worth keeping, and which entry of `keep` keeps them.
+import type { Millis } from '@waiter/base'
+import { withoutSlash, type WrittenPlace } from '@waiter/services/data'
+
+/** Directories that tools and frameworks fill by themselves, and can fill again. */
+const CACHES: ReadonlySet<string> = new Set([
+  ...['.cache', 'cache', 'caches', '.tmp', 'tmp', 'temp', 'log', 'logs', '.git'],
+  ...['node_modules', '.npm', '.pnpm-store', 'pnpm', '.yarn', '.bun', '.node-gyp', 'configstore', 'nextjs-nodejs'],
+  ...['.next', '.nuxt', '.svelte-kit', '.astro', '.vite', '.turbo', '.parcel-cache'],
+  ...['__pycache__', '.venv', 'venv', 'site-packages', 'staticfiles', '.matplotlib', '.gunicorn', '.streamlit'],
+  ...['.cargo', '.rustup', '.gradle', '.m2', '.bundle', '.gem', '.dotnet', '.java', '.pki', 'telemetry'],
+])
+const SCRATCH_FILE =
+  /\.(?:log(?:\.\d+)?|pid|lock|sock|tmp|pyc|tsbuildinfo)$|-(?:shm|journal)$|^(?:core|nohup\.out|\.\w+_history)$/
+/** The directories of an image in which only the system and its packages write. */
+const SYSTEM = /^\/(?:dev|proc|sys|run|etc|usr|bin|sbin|lib|waiter|var\/(?:run|lock|spool|lib\/(?:nginx|apt|dpkg)))\//
+const RUNTIME = /^\/(?:var\/)?run(?:\/|$)/
+/** A directory with such a file cannot be kept, because no later release could change the file. */
+const CODE = /\.(?:[cm]?[jt]sx?|py|rb|php|go|rs|java|jar|sh|html?|css|vue|svelte|ejs|pug|hbs|erb|tmpl)$|^package\.json$/
+/** What a server bundles, compiles or lists from its code when it starts. */
+const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
+
+/** Returns true for a directory whose content is not looked at. Waiter's own begin with `.waiter`. */
+export function isCacheDirectory(name: string): boolean {
+  return CACHES.has(name.toLowerCase()) || name.startsWith('.waiter')
+}
+
+export function isScratchFile(name: string): boolean {
+  return SCRATCH_FILE.test(name) || name.startsWith('.waiter')
+}
+
+/**
+ * Returns true for a file that each start makes from the code. If it were kept, it could outlive its release. One that is
+ * written later may be a user's, such as a page of a wiki.
+ */
+export function isGeneratedAsset(path: string, changedAtMs: Millis, healthyAtMs: Millis): boolean {
+  return changedAtMs <= healthyAtMs && ASSET.test(path)
+}
+
+/** Returns those of an image's `VOLUME`s that are not for caches, logs or sockets. */
+export function listLastingVolumes(volumes: readonly string[]): readonly string[] {
+  const paths = [...new Set(volumes.map(withoutSlash))]
+  return paths.filter(path => !RUNTIME.test(path) && !isCacheDirectory(nameOf(path)))
+}
+
+/**
+ * Groups the files that an application has written beside its code. Each goes to its highest directory without code, or
+ * else stands for itself.
+ *
+ * @param others the files that the application has not changed
+ */
+export function placeBesideCode(written: readonly string[], others: readonly string[]): readonly WrittenPlace[] {
+  const withCode = new Set(others.filter(file => CODE.test(nameOf(file))).flatMap(listParents))
+  // SQLite keeps its write-ahead log beside the database, wherever that is.
+  return group(written, file => listParents(file).find(parent => !withCode.has(parent)) ?? file.replace(/-wal$/, ''))
+}
+
+/** A path that differs between a container and its image. */
+export interface ChangedPath {
+  readonly path: string
+  readonly isAdded: boolean
+}
+
+/** Groups the files that a container has added, each under its highest new directory or else under its own directory. */
+export function placeInImage(changes: readonly ChangedPath[], workingDirectory: string): readonly WrittenPlace[] {
+  const parents = new Set(changes.flatMap(({ path }) => listParents(path)))
+  const added = new Set(changes.filter(({ isAdded }) => isAdded).map(({ path }) => path))
+  const isData = (path: string): boolean =>
+    !parents.has(path) && !SYSTEM.test(`${path}/`) && !path.split('/').some(isCacheDirectory)
+  const files = changes.map(({ path }) => path).filter(path => isData(path) && !isScratchFile(nameOf(path)))
+  return group(files, file => {
+    const path = listParents(file).find(parent => added.has(parent)) ?? listParents(file).at(-1)
+    return path === undefined || `${workingDirectory}/`.startsWith(`${path}/`) ? null : path
+  })
+}
+
+function group(files: readonly string[], pathOf: (file: string) => string | null): readonly WrittenPlace[] {
+  return Array.from(Map.groupBy(files.toSorted(), pathOf), ([path, files]) => ({ path, files }))
+}
+
+/** @example listParents('a/b/c') // ['a', 'a/b'] */
+function listParents(path: string): readonly string[] {
+  return Array.from(path.matchAll(/(?<!^)\//g), ({ index }) => path.slice(0, index))
+}
+
+function nameOf(path: string): string {
+  return path.slice(path.lastIndexOf('/') + 1)
+}

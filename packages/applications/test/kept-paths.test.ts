@@ -1,0 +1,119 @@
+import { chooseCopy, isGeneratedAsset, placeBesideCode, placeInImage } from '@waiter/applications'
+import { createServicesConfig, findKey } from '@waiter/services'
+import { addPlaces, describeTemporaryFiles, expandDataVariable, recentPlacesOf } from '@waiter/services/data'
+import t from 'tap'
+import { findKeepProblems } from '../../services/src/data/kept-paths.ts'
+
+const DAY_MS = 86_400_000
+
+t.test('keep refuses paths that leave their place, belong to Waiter, or overlap', async t => {
+  const check = (...paths: string[]) => findKey('keep')?.check(paths, 'keep', createServicesConfig())
+  const wrong = [
+    '',
+    '/',
+    '.',
+    '../a',
+    'a/../..',
+    'a//b',
+    '~/a',
+    '$HOME',
+    'HOME/a',
+    'a%b',
+    'a\n',
+    '/proc',
+    '/a:b',
+    '/waiter/data',
+  ]
+  for (const path of [...wrong, '.waiter-kept/a', 'a'.repeat(100)]) t.match(check(path), /^keep cannot have/, path)
+  t.match(check('var/db', 'var/'), /keep has var\/, and a path that/)
+  t.equal(check('var', 'var2', '.data', 'my files', '/process'), undefined)
+})
+
+t.test('keep needs a data directory, and paths of the right kind', async t => {
+  const problems = (more: object) => findKeepProblems({ 'data-directory': true, ...more }).join()
+  t.match(findKeepProblems({ keep: ['a'] }), [/needs data-directory/])
+  t.match(problems({ keep: ['/a'] }), /a process can keep only/)
+  t.match(problems({ keep: ['HOME'], image: 'a' }), /an image needs/)
+  t.match(problems({ keep: ['HOME'], env: { HOME: '/a' } }), /env cannot set HOME/)
+  t.strictSame([findKeepProblems({ keep: [] }), problems({ keep: ['/a'], image: 'a' })], [[], ''])
+})
+
+t.test('only the whole name $WAITER_DATA is replaced', async t => {
+  const env = { A: 'file:$WAITER_DATA/a', B: `$\{WAITER_DATA}x:$WAITER_DATA`, C: '$WAITER_DATABASE', D: '$HOME' }
+  t.strictSame(expandDataVariable(env, '/$&'), { A: 'file:/$&/a', B: '/$&x:/$&' })
+})
+
+t.test('Waiter never guesses among several copies, and waits for the instance of one', async t => {
+  const copy = (id: string, year: number, isInUse = false) => ({
+    id,
+    files: 1,
+    bytes: 2,
+    changedAt: `200${year}`,
+    isInUse,
+  })
+  const two = [copy('old', 1), copy('new', 2)]
+  const decide = (copies: typeof two, chosen: string[] = [], otherHosts: string[] = []) => {
+    const decision = chooseCopy({ token: 'shop', path: 'HOME', copies, chosen, otherHosts })
+    return decision.kind === 'start' ? decision.copy?.id : decision.problem.message
+  }
+  t.strictSame([decide([]), decide([copy('only', 1)])], [undefined, 'only'])
+  t.strictSame([decide(two, ['old']), decide(two, ['newest']), decide(two, ['none'])], ['old', 'new', undefined])
+  for (const chosen of [[], ['mistyped']]) t.match(decide(two, chosen), /choose .* new \(1 file, 2 bytes, .*\), old \(/)
+  t.match(decide([], ['newest'], ['b']), /one on the host b/)
+  t.match(decide([copy('only', 1, true)]), /only after the instance .* has stopped/)
+})
+
+t.test('the suggested path has no code in it', async t => {
+  const written = ['var/db/a.db', 'app.db', 'app.db-wal', 'public/uploads/1/a.png', 'src/state.json']
+  const places = placeBesideCode(written, ['server.js', 'var/.gitkeep', 'public/index.html', 'src/lib/a.ts'])
+  t.strictSame(
+    places.map(({ path }) => path),
+    ['app.db', 'public/uploads', 'src/state.json', 'var'],
+  )
+  const added = ['/app/a.db', '/srv/notes', '/srv/notes/1/a', '/tmp/a', '/run/a', '/var/cache/a/b', '/var/lib/x/a']
+  t.strictSame(
+    placeInImage(
+      ['/app', '/srv', '/var/lib/x', ...added].map(path => ({ path, isAdded: added.includes(path) })),
+      '/app',
+    ).map(({ path }) => path),
+    [null, '/srv/notes', '/var/lib/x'],
+  )
+})
+
+t.test('assets that a start writes are no data, but other files and later ones are', async t => {
+  for (const path of ['static/app.min.js', 'public/asset-manifest.json', 'a.css'])
+    t.strictSame([isGeneratedAsset(path, 1, 2), isGeneratedAsset(path, 3, 2)], [true, false], path)
+  for (const path of ['db.json', 'secret.key', 'db.sqlite3']) t.notOk(isGeneratedAsset(path, 1, 2), path)
+})
+
+t.test('a notice names the files that are not kept, and the command that keeps them', async t => {
+  const places = [
+    { path: 'HOME', files: ['~/a\u001b[2J'] },
+    { path: 'my db', files: ['my db/a'] },
+  ]
+  t.match(describeTemporaryFiles('shop', places, undefined), {
+    message: /lost when the instance stops, such as ~\/a\?\[2J, my db\/a\./,
+    command: "waiter data keep shop HOME 'my db'",
+  })
+  t.match(describeTemporaryFiles('shop', places, ['HOME']), {
+    message: /with the next release/,
+    places: [{ path: 'my db' }],
+  })
+  for (const keep of [[], ['HOME', 'my db/']]) t.equal(describeTemporaryFiles('shop', places, keep), undefined)
+})
+
+t.test('a place is no longer shown after 30 days, although no host has written the record since', async t => {
+  const record = addPlaces({ token: 'shop', user: 'ann' }, [{ path: 'HOME', files: ['a'] }], { host: 'a', nowMs: 0 })
+  t.equal(recentPlacesOf(record, 30 * DAY_MS - 1).length, 1)
+  t.strictSame(recentPlacesOf(record, 30 * DAY_MS), [])
+})
+
+t.test('a record changes at most once a day for a place, and has a limit', async t => {
+  const seen = [{ path: 'HOME', files: ['a', 'b', 'c', 'd'] }]
+  const first = addPlaces({ token: 'shop', user: 'ann' }, seen, { host: 'a', nowMs: 0 })
+  t.strictSame(first.places?.[0]?.files, ['a', 'b', 'c'])
+  t.equal(addPlaces(first, seen, { host: 'a', nowMs: DAY_MS - 1 }), first)
+  t.equal(addPlaces(first, seen, { host: 'b', nowMs: 1 }).places?.length, 2)
+  const many = Array.from({ length: 99 }, (_, at) => ({ path: `p${at}`, files: [] }))
+  t.match(addPlaces(first, many, { host: 'a', nowMs: 31 * DAY_MS }).places, { length: 20, 0: { path: 'p0' } })
+})

@@ -1,0 +1,148 @@
+import { err, ok, quoteWord, type Result, type ServiceId } from '@waiter/base'
+import { mayReadVersion, type TokenViewer } from '../access/version-access.ts'
+import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
+import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
+import { descriptionKey, keyWithoutSecrets, type RolloutRecord } from '../rollout/rollout-record.ts'
+import type { PreviousToken, TokenError, TokenRecord } from '../tokens/token.ts'
+import { tokenEtag } from '../tokens/token-etag.ts'
+import { tokenError } from '../tokens/token-name.ts'
+import { pickEditable } from '../tokens/token-record.ts'
+import { canonicalJson, type JsonObject } from '../values/json.ts'
+import { writesOf } from './former-versions.ts'
+
+/** One write of a token. */
+export interface TokenVersion {
+  readonly record: PreviousToken
+  readonly etag: string
+  /** Absent if the version does not describe a valid service; `problem` then gives the reason. */
+  readonly serviceId?: ServiceId | undefined
+  readonly problem?: string
+}
+
+export type VersionContext = Pick<ResolveInput, 'config' | 'entitlements' | 'requester'> & { readonly token: string }
+
+/** The service that a request gets if it names only this token. */
+export function resolveVersion(
+  record: PreviousToken,
+  { token, ...context }: VersionContext,
+): Result<Descriptor, DescriptorError> {
+  const findToken = (): TokenRecord => record as TokenRecord
+  return resolveDescriptor({
+    ...context,
+    headers: new Map([['token', token]]),
+    host: undefined,
+    findToken,
+    isOneUser: false,
+  })
+}
+
+/** Lists the token's writes since it was last created, newest first, and its fallback even if that is older. */
+export function listVersions(
+  latest: TokenRecord,
+  rollout: RolloutRecord | undefined,
+  context: VersionContext,
+): readonly TokenVersion[] {
+  return withRecorded(writesOf(latest), [rollout?.fallback?.token]).map(record => {
+    const resolved = resolveVersion(record, context)
+    const meaning = resolved.ok ? { serviceId: resolved.value.serviceId } : { problem: resolved.error.message }
+    return { record, etag: tokenEtag(record), ...meaning }
+  })
+}
+
+/** Appends the recorded writes whose descriptions have dropped out of the history. */
+function withRecorded(
+  writes: readonly PreviousToken[],
+  recorded: readonly (PreviousToken | undefined)[],
+): readonly PreviousToken[] {
+  const all = [...writes]
+  for (const write of recorded)
+    if (write !== undefined && !all.some(known => descriptionKey(known) === descriptionKey(write))) all.push(write)
+  return all
+}
+
+/** Returns the part of a token that users may edit. */
+export function editableOf(record: PreviousToken): JsonObject {
+  return pickEditable(record as JsonObject)
+}
+
+/** The keys that this write changed. The commit is left out, because it is shown by itself. */
+export function changesOf(record: PreviousToken): readonly string[] {
+  const [, previous] = writesOf(record)
+  if (previous === undefined) return []
+  const [before, after] = [editableOf(previous), editableOf(record)]
+  const isChanged = (key: string): boolean => canonicalJson(before[key] ?? null) !== canonicalJson(after[key] ?? null)
+  const secrets = record['secrets-id'] === previous['secrets-id'] ? [] : ['(secrets)']
+  return [
+    ...Object.keys({ ...before, ...after })
+      .filter(key => key !== 'deploy-commit' && isChanged(key))
+      .sort(),
+    ...secrets,
+  ]
+}
+
+export interface RollbackInput {
+  readonly token: string
+  readonly latest: TokenRecord
+  readonly rollout: RolloutRecord | undefined
+  /** The rollback target: a `version` parameter or a prefix of an etag. */
+  readonly to: string | undefined
+  readonly viewer: TokenViewer
+}
+
+/**
+ * The token keys that keep their current values in a rollback, so that a rollback does not change who controls the
+ * token, under which names it is reached, or whether it is in maintenance.
+ */
+const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'hosts', 'maintenance'])
+
+/**
+ * Returns the token body to write for a rollback. The default target is the newest write that describes a different
+ * service, was not withdrawn as a bad version, and has not failed to start.
+ */
+export function planRollback({ token, latest, rollout, to, viewer }: RollbackInput): Result<JsonObject, TokenError> {
+  const writes = writesOf(latest)
+  const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn ?? []).map(({ write }) => write)]
+  // Do not roll back to a former owner's version, because its variables may be that user's secrets. A change of owner
+  // empties the rollout record, so the recorded writes are the current owner's.
+  const mayRestore = (record: PreviousToken): boolean =>
+    record.owner === latest.owner && mayReadVersion(latest, writes.includes(record) ? record : latest, viewer)
+  const earlier = withRecorded(writes, recorded).slice(1).filter(mayRestore)
+  const target = to === undefined ? findLastGood(latest, earlier, rollout) : findNamed(earlier, to)
+  if (target === undefined) {
+    const what = to === undefined ? 'to go back to' : JSON.stringify(to)
+    return err(
+      tokenError(409, `${token} has no earlier version ${what}. See: waiter history ${quoteWord(token)}`, { token }),
+    )
+  }
+  // Drop `traffic-split`, because it would send a share of the requests to the version that the user is rolling back.
+  const restored = Object.entries(editableOf(target)).filter(([key]) => !KEPT_KEYS.has(key) && key !== 'traffic-split')
+  const kept = Object.entries(editableOf(latest)).filter(([key]) => KEPT_KEYS.has(key))
+  return ok({ ...Object.fromEntries([...restored, ...kept]), ...keepInternal(latest) })
+}
+
+/** A rollback never makes a service public. */
+function keepInternal({ internal }: PreviousToken): { readonly internal?: true } {
+  return internal === true ? { internal } : {}
+}
+
+function findLastGood(
+  latest: TokenRecord,
+  earlier: readonly PreviousToken[],
+  rollout: RolloutRecord | undefined,
+): PreviousToken | undefined {
+  // A rollback keeps the secrets, so versions that differ only in having them count as the same.
+  const withdrawn = (rollout?.withdrawn ?? []).map(({ key, write }) => (write ? keyWithoutSecrets(write) : key))
+  const unwanted = new Set([keyWithoutSecrets(latest), ...withdrawn, ...(rollout?.failedStarts ?? [])])
+  // A token that has only held secrets until its first deployment was no version.
+  const versions = earlier.filter(record =>
+    Object.keys(editableOf(record)).some(key => key !== 'owner' && key !== 'run-as-user'),
+  )
+  const isUnwanted = (record: PreviousToken): boolean =>
+    unwanted.has(descriptionKey(record)) || unwanted.has(keyWithoutSecrets(record))
+  return versions.find(record => !isUnwanted(record) && !isUnwanted({ ...record, ...keepInternal(latest) }))
+}
+
+function findNamed(earlier: readonly PreviousToken[], name: string): PreviousToken | undefined {
+  const hasEtag = (record: PreviousToken): boolean => /^E-./.test(name) && tokenEtag(record).startsWith(name)
+  return earlier.find(({ version }) => version === name) ?? earlier.find(hasEtag)
+}

@@ -1,0 +1,83 @@
+// Says what more instances have been seen to do for a service.
+import { countOf } from '@waiter/base'
+import { type CapacityFinding, limitOfCapacity } from '@waiter/services'
+import type { ServiceCondition } from './facts.ts'
+import { adviseOnHold, holdOf, WAY_OUT } from './hold-troubles.ts'
+import { areNotable, changing, type Finding, logsCommand, type Patient, sentences } from './trouble.ts'
+
+/** Rates that differ by less than this share count as the same. */
+const SAME_SHARE = 0.05
+
+const TUNING = 'To let Waiter find how many requests to send at once, set auto-tune.'
+
+const REMEDIES = {
+  bottleneck:
+    'More instances or slots do not help. Make requests cheaper, or speed up what the instances share, such as a database or the cores of a machine.',
+  stalled: 'Find out in the logs what the application waits for.',
+} as const
+
+/** Names the limit of a service that more instances would not help. */
+export function explainCapacity(patient: Patient): Finding | undefined {
+  const { capacity = {} } = patient.facts
+  const cause = limitOfCapacity(capacity)
+  if (cause === undefined) return undefined
+  const { growth, ceiling } = capacity
+  const hold = holdOf(patient)
+  const failedGrowth = growth?.hasHelped === false && describeGrowth(growth)
+  // The sentence about a hold already has the limit and the stall.
+  if (hold !== undefined)
+    return cause === 'stalled'
+      ? { cause, reason: '', ...adviseOnHold(hold, patient) }
+      : { cause, reason: sentences(failedGrowth), remedy: sentences(REMEDIES[cause], WAY_OUT), command: null }
+  const reason =
+    cause === 'stalled'
+      ? 'Clients leave before the instances answer, so more instances would not help.'
+      : sentences(failedGrowth, ceiling && describeCeiling(ceiling))
+  return { cause, reason, remedy: REMEDIES[cause], command: logsCommand(patient) }
+}
+
+export function describeGrowth(growth: NonNullable<CapacityFinding['growth']>): string {
+  const lead = `Instances grew from ${growth.from} to ${growth.to}`
+  const [before, after] = [renderRate(growth.answersBefore), renderRate(growth.answersAfter)]
+  if (growth.hasHelped) return `${lead}, and answers rose from ${before} to ${after} a second.`
+  const change = growth.answersAfter - growth.answersBefore
+  if (before === after || Math.abs(change) < SAME_SHARE * growth.answersBefore)
+    return `${lead}, but answers stayed at ${after} a second.`
+  return `${lead}, but answers ${change < 0 ? 'fell' : 'rose only'} from ${before} to ${after} a second.`
+}
+
+function describeCeiling({ slots, slotsBefore, answers }: NonNullable<CapacityFinding['ceiling']>): string {
+  return `Where requests queue, Waiter sends at most ${countOf(slots, 'request')} at once, because ${slotsBefore} gave no more than ${renderRate(answers)} answers a second.`
+}
+
+function renderRate(perSecond: number): number {
+  return perSecond < 10 ? Number(perSecond.toPrecision(2)) : Math.round(perSecond)
+}
+
+/** Returns true if `auto-tune` is unset, and would choose the requests in flight. It does not with `affinity`. */
+export function mayBeTuned({ facts }: ServiceCondition): boolean {
+  return facts.autoTune === 'possible' && facts.hasAffinity !== true
+}
+
+/** Returns true if requests share instances, so that they may queue inside them. */
+export function areInstancesShared({ healthy, running, facts }: ServiceCondition): boolean {
+  // The running requests include those of instances that are stopping.
+  return facts.settings['concurrency-level'] > 1 && running > healthy
+}
+
+/** Adds `auto-tune` to the remedy for an overload. If clients give up in the queue, it becomes the command. */
+export function withAutoTune(patient: Patient, finding: Finding, isOverloaded: boolean): Finding {
+  const { autoTune, failures } = patient.facts
+  const { 'left-queue': left = 0, 'client-queue-timeout': hasty = 0 } = failures
+  if (autoTune === 'possible' && areNotable(left + hasty, (patient.recent?.requests ?? 0) + left)) {
+    const remedy = sentences(finding.remedy, 'To serve first the clients that are still there, set auto-tune.')
+    return { ...finding, ...changing(patient, 'auto-tune', 'true', remedy) }
+  }
+  return isOverloaded && mayBeTuned(patient) ? { ...finding, remedy: sentences(finding.remedy, TUNING) } : finding
+}
+
+/** Adds `auto-tune` to the remedy for time-outs of requests that may have queued inside instances. */
+export function withAutoTuneForCrowd(patient: Patient, finding: Finding): Finding {
+  if (!mayBeTuned(patient) || !areInstancesShared(patient)) return finding
+  return { ...finding, remedy: sentences(finding.remedy, 'Requests may also queue inside the application.', TUNING) }
+}

@@ -1,0 +1,186 @@
+import type { Millis } from '@waiter/base'
+import { canonicalJson, formatIsoTime } from '@waiter/services'
+import type { ObjectRefusal } from '@waiter/services/objects'
+import { deploymentOf } from '../reports/deployment.ts'
+import { diagnose } from '../reports/diagnose.ts'
+import type { TokenStanding } from '../reports/token-standing.ts'
+import { troublesOfVersion } from '../reports/version-troubles.ts'
+
+const MESSAGE_CHARS_MAX = 2_000
+/** The shortest time between two writes of one status, if the second changes `Ready` or the serving version. */
+const URGENT_GAP_MS = 1_000
+/** The same for all other changes, such as the number of instances. */
+export const STATUS_GAP_MS = 10_000
+
+export interface ObjectCondition {
+  readonly type: 'Ready' | 'Reconciling' | 'Stalled'
+  readonly status: 'True' | 'False'
+  readonly reason: string
+  readonly message: string
+  readonly observedGeneration: number
+  readonly lastTransitionTime: string
+}
+
+export interface ObjectStatus {
+  readonly observedGeneration?: number
+  readonly token?: string
+  readonly url?: string
+  readonly servingVersion?: string
+  readonly instances?: number
+  readonly conditions?: readonly ObjectCondition[]
+  /** The last output of ended pods, if the object asks for it. */
+  readonly output?: string
+}
+
+export interface ObjectStatusInput {
+  readonly generation: number
+  /** The status that the object has now. */
+  readonly present: ObjectStatus
+  readonly refusal: ObjectRefusal | undefined
+  /** Absent if the object has no token. Then there is a refusal. */
+  readonly served: { readonly standing: TokenStanding; readonly url: string } | undefined
+  /** Another owner's token that answers under the object's short name. */
+  readonly shortNameHolder?: string | undefined
+  readonly nowMs: Millis
+}
+
+/** `Reconciling` and `Stalled` are the conditions by which Flux and Helm tell "not yet" from "failed". */
+interface Verdict {
+  readonly type: ObjectCondition['type']
+  readonly reason: string
+  readonly message: string
+}
+
+/** Computes the status of an object. It has no times or counters that change while nothing happens. */
+export function computeObjectStatus(input: ObjectStatusInput): ObjectStatus {
+  const { generation, present, served, nowMs } = input
+  const { type, reason, message: verdict } = judge(input)
+  const message = withShortName(verdict, input)
+  const conditionOf = (name: ObjectCondition['type']): ObjectCondition => {
+    const status = name === type ? 'True' : 'False'
+    const before = present.conditions?.find(one => one.type === name && one.status === status)
+    return {
+      type: name,
+      status,
+      reason,
+      message: message
+        .replaceAll(/\s*\n\s*/g, ' ')
+        .slice(0, MESSAGE_CHARS_MAX)
+        .toWellFormed(),
+      observedGeneration: generation,
+      lastTransitionTime: before?.lastTransitionTime ?? formatIsoTime(nowMs).replace(/\.\d+Z$/, 'Z'),
+    }
+  }
+  const conditions = type === 'Ready' ? [conditionOf('Ready')] : [conditionOf('Ready'), conditionOf(type)]
+  if (served === undefined) return { observedGeneration: generation, conditions }
+  const { standing, url } = served
+  const servingVersion = servingVersionOf(standing)
+  return {
+    observedGeneration: generation,
+    token: standing.token,
+    url,
+    ...(servingVersion !== undefined && { servingVersion }),
+    instances: standing.chosen.service?.healthy ?? 0,
+    conditions,
+  }
+}
+
+/**
+ * Returns true if an earlier version runs, and nothing has started the latest one. Waiter then starts it without a
+ * request, so that `Ready` tells whether the update works.
+ */
+export function awaitsStart({ latest, versions, obstacle }: TokenStanding): boolean {
+  if (obstacle !== undefined || latest.withdrawal !== undefined || latest.isHealthy) return false
+  const isTried = latest.service?.sources.some(({ version }) => version === latest.etag) === true
+  return !isTried && versions.some(({ isHealthy }) => isHealthy)
+}
+
+/**
+ * Returns true if the latest version was withdrawn because it did not start, and its kept pod is healthy now. Waiter then
+ * retries it, as a Deployment finishes its rollout when the cause has gone.
+ */
+export function hasRecovered({ latest, isWithdrawnAtStart }: TokenStanding): boolean {
+  return isWithdrawnAtStart && latest.isHealthy
+}
+
+/** Returns how long after its last write a status may be replaced by the wanted one, or undefined if they are equal. */
+export function findStatusGapMs(present: ObjectStatus, wanted: ObjectStatus): number | undefined {
+  if (canonicalJson(present) === canonicalJson(wanted)) return undefined
+  if (present.observedGeneration !== wanted.observedGeneration) return 0
+  const outline = ({ servingVersion, conditions = [] }: ObjectStatus): string =>
+    canonicalJson([servingVersion ?? null, conditions.map(({ type, status }) => [type, status])])
+  return outline(present) === outline(wanted) ? STATUS_GAP_MS : URGENT_GAP_MS
+}
+
+function judge({ refusal, served, present, generation }: ObjectStatusInput): Verdict {
+  if (refusal === undefined && served !== undefined) {
+    const ready = present.conditions?.find(({ type }) => type === 'Ready')
+    return judgeStanding(served.standing, ready?.status === 'True' && ready.observedGeneration === generation)
+  }
+  const { reason = 'WriteFailed', message = 'The token has not been written yet.' } = refusal ?? {}
+  const isTemporary = reason === 'WaitingForUpgrade' || reason === 'WriteFailed'
+  return { type: isTemporary ? 'Reconciling' : 'Stalled', reason, message: withServing(message, served?.standing) }
+}
+
+function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
+  const { record, latest, chosen, obstacle } = standing
+  const [trouble] = troublesOfVersion(standing, latest)
+  const { service, withdrawal } = latest
+  const name = `Version ${record.version}`
+  const isReplaced = chosen.serviceId === latest.serviceId
+  const verdict = (type: Verdict['type'], reason: string, message: string): Verdict => ({
+    type,
+    reason,
+    message: isReplaced ? message : withServing(message, standing),
+  })
+  const withRemedy = (cause: string, remedy = trouble?.remedy): string =>
+    remedy ? `${asSentence(cause)} ${remedy}` : cause
+  // Maintenance is what the spec asks for.
+  if (obstacle !== undefined)
+    return record.maintenance
+      ? verdict('Ready', 'Maintenance', obstacle.reason)
+      : verdict('Stalled', 'Blocked', withRemedy(obstacle.reason, obstacle.remedy))
+  if (withdrawal !== undefined)
+    return verdict('Stalled', 'Withdrawn', `${name} was withdrawn. ${withRemedy(withdrawal)}`)
+  if (awaitsStart(standing)) return verdict('Reconciling', 'Progressing', `${name} is starting.`)
+  if (service?.state === 'failing' || (service?.state === 'idle' && service.needsAttention)) {
+    const mayRecover = deploymentOf(standing).state === 'starting'
+    return verdict(
+      mayRecover ? 'Reconciling' : 'Stalled',
+      'Failing',
+      `${name} fails. ${withRemedy(trouble?.reason ?? service.reason)}`,
+    )
+  }
+  if (latest.isHealthy && isReplaced) {
+    const { needsAttention, reason, findings } = diagnose(standing)
+    const warning = needsAttention ? ` ${withRemedy(reason, findings[0]?.remedy)}` : ''
+    return verdict('Ready', 'Serving', `${name} serves.${warning}`)
+  }
+  const isIdle = service === undefined || service.state === 'idle'
+  if (isIdle && record['always-on'] !== true) return verdict('Ready', 'Idle', 'The next request starts it.')
+  const warning = trouble?.isUrgent ? ` ${withRemedy(trouble.reason)}` : ''
+  // A cold start leaves `Ready` as it is, so that a service that scales to zero does not look unhealthy each time.
+  if (wasReady && isReplaced && record['always-on'] !== true)
+    return verdict('Ready', 'Starting', `${name} is starting.${warning}`)
+  return verdict('Reconciling', 'Progressing', `${name} is starting.${warning}`)
+}
+
+function withShortName(message: string, { served, shortNameHolder }: ObjectStatusInput): string {
+  if (served === undefined || shortNameHolder === undefined) return message
+  const { token } = served.standing
+  const shortUrl = `http://${token.split('.', 1)[0]}/`
+  return `${asSentence(message)} Call it as ${token}: ${shortUrl} leads to the token ${shortNameHolder} of another owner.`
+}
+
+function withServing(message: string, standing: TokenStanding | undefined): string {
+  const version = standing && servingVersionOf(standing)
+  return version === undefined ? message : `${asSentence(message)} Version ${version} still serves.`
+}
+
+function asSentence(text: string): string {
+  return text.replace(/\.?$/, '.')
+}
+
+function servingVersionOf({ chosen, obstacle }: TokenStanding): string | undefined {
+  return obstacle === undefined ? chosen.record.version : undefined
+}
