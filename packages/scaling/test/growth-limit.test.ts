@@ -1,7 +1,7 @@
 /** How many instances a service may have, and the trials that raise that number. */
 import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { Backoff } from '../src/capacity/backoff.ts'
+import { Pauses } from '../src/capacity/pauses.ts'
 import { limitByHosts, TunedGrowth } from '../src/capacity/growth-limit.ts'
 import { InstanceTrials } from '../src/capacity/instance-trials.ts'
 import { Level } from '../src/capacity/level.ts'
@@ -20,8 +20,8 @@ function verdictsOf(states: readonly State[]) {
 
 t.test('H9 a pause doubles up to its limit, and begins anew after a reset', async t => {
   for (const [backoff, expected] of [
-    [new Backoff(10), [10, 20, 40, 80, 160, 160]],
-    [new Backoff(1, 10), [1, 2, 4, 8, 10, 10]],
+    [new Pauses(10), [10, 20, 40, 80, 160, 160]],
+    [new Pauses(1, 10), [1, 2, 4, 8, 10, 10]],
   ] as const) {
     const pause = () => {
       backoff.postpone(1_000)

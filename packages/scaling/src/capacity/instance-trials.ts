@@ -1,7 +1,7 @@
 /** Decides when limited routes get more instances, and applies the verdicts of those trials (rules H9 and H10). */
 import type { CapacityFinding } from '@waiter/services'
 import { clamp } from '../policies/decision.ts'
-import { Backoff } from './backoff.ts'
+import { Pauses } from './pauses.ts'
 import type { Level } from './level.ts'
 import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
@@ -26,7 +26,7 @@ export class InstanceTrials {
   finding: CapacityFinding['growth']
   readonly #limiter: Limiter
   readonly #level: Level
-  readonly #pauses = new Backoff(MEMORY_SECONDS)
+  readonly #pauses = new Pauses(MEMORY_SECONDS)
   readonly #left = new Rate()
 
   constructor(limiter: Limiter, level: Level) {

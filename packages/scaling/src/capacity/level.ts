@@ -1,5 +1,5 @@
 /** Keeps the _level_, which is how many requests one instance works on at once, and tests it from time to time (rule H11). */
-import { Backoff } from './backoff.ts'
+import { Pauses } from './pauses.ts'
 import type { Observation } from './observation.ts'
 import { WAITED_SECONDS } from './probe.ts'
 import type { RouteHistory } from './route-history.ts'
@@ -36,7 +36,7 @@ export class Level {
   #passed: { readonly from: number; readonly at: number } | undefined
   #test: { readonly before: Sample; readonly troubled: readonly RouteHistory[] } | undefined
   #sample = new Sample()
-  #pauses = new Backoff(0)
+  #pauses = new Pauses(0)
   /** The answers since a test last failed. */
   #answers = 0
   #strayRefusals = 0
@@ -78,7 +78,7 @@ export class Level {
     this.#test = undefined
     this.#sample = new Sample()
     this.#usedAt = now
-    this.#pauses = new Backoff(MEMORY_SECONDS / 2)
+    this.#pauses = new Pauses(MEMORY_SECONDS / 2)
     if (!isUnsure) this.#pauses.postpone(now)
   }
 

@@ -1,6 +1,6 @@
 /** Tells the refusals of a full instance from those of a rate limit, which come at any number in flight (rule H12). */
 import { clamp } from '../policies/decision.ts'
-import { Backoff } from './backoff.ts'
+import { Pauses } from './pauses.ts'
 import type { Observation, RouteWork } from './observation.ts'
 import { sumOf } from './sums.ts'
 import { FEW, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, SILENCE_SECONDS } from './tuning.ts'
@@ -41,7 +41,7 @@ export class Refusals {
   #acceptedCrowd = 0
   /** Instances may work for clients who have left until shortly after their next answer. */
   #abandonedUntil = 0
-  readonly #pauses = new Backoff(MEMORY_SECONDS / 2, 2 * MEMORY_SECONDS)
+  readonly #pauses = new Pauses(MEMORY_SECONDS / 2, 2 * MEMORY_SECONDS)
 
   /**
    * Returns the requests that one instance accepts, once fewer slots have ended its refusals.

@@ -1,5 +1,5 @@
 /** Keeps a limit just above the knee of a queue, and gives the limit up if it does not earn its place (rules H5 and H6). */
-import { Backoff } from './backoff.ts'
+import { Pauses } from './pauses.ts'
 import { Experiment } from './experiment.ts'
 import { Knee } from './knee.ts'
 import type { RouteHistory } from './route-history.ts'
@@ -74,7 +74,7 @@ export class Steering {
   /** The figures of the cause as they seemed at first. */
   readonly #first: Pick<Sample, 'slowdown' | 'error'>
   #last: Sample | undefined
-  readonly #surges = new Backoff(1, MEMORY_SECONDS)
+  readonly #surges = new Pauses(1, MEMORY_SECONDS)
 
   constructor({ cause, floor, isOverload, isBaseKnown }: Beginning) {
     const { inFlight, crowding, error, seconds, isLasting, isScattered } = cause

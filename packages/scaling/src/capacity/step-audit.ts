@@ -2,7 +2,7 @@
  * Lets the instances grow by one step at a time while requests wait, and only as long as the answers grow with them.
  * So neither a wrong level nor a dependency that has stopped can start instances without end (rule H10).
  */
-import { Backoff } from './backoff.ts'
+import { Pauses } from './pauses.ts'
 import { STEP_FACTORS } from './instance-trials.ts'
 import type { Observation } from './observation.ts'
 import { Rate } from './rate.ts'
@@ -15,7 +15,7 @@ export class StepAudit {
   #now = 0
   #calmSeconds = 0
   readonly #answers = new Rate()
-  readonly #pauses = new Backoff(SLOW * MEMORY_SECONDS)
+  readonly #pauses = new Pauses(SLOW * MEMORY_SECONDS)
 
   /** Returns the most instances. */
   observe({ routes, seconds, healthy, waiting }: Observation): number {

@@ -2,7 +2,7 @@
 const PAUSE_SECONDS_MAX = 160
 
 /** The pause before an experiment is repeated. It doubles each time that the experiment finds nothing. */
-export class Backoff {
+export class Pauses {
   dueAt = 0
   readonly #firstSeconds: number
   readonly #mostSeconds: number
