@@ -47,7 +47,7 @@ const FLOORS = {
   acme: ['leader|router', 'dns', 'client', 'decide'],
   protocol: ['link', 'journal|rpc', 'clocks'],
   cluster: ['group|leading|host|data|history', 'releases', 'decide|remote'],
-  drivers: ['marathon|containers', 'process|kubernetes|mesos', 'release-download|images|tasks'],
+  drivers: ['applications', 'marathon|containers', 'process|kubernetes|mesos', 'release-download|images|tasks'],
   router: [
     'stop-serving',
     'pipeline',

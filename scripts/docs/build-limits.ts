@@ -1,6 +1,6 @@
 import { BUILD_COMMAND_CHARS_MAX } from '../../packages/api/src/releases/build-routes.ts'
 import { DOWNLOADS_MAX } from '../../packages/api/src/releases/platform-release-routes.ts'
-import { BUILD_CACHE_KEPT_MS } from '../../packages/drivers/src/containers/builds/open-image-builds.ts'
+import { BUILD_CACHE_KEPT_MS } from '../../packages/drivers/src/applications/containers/builds/open-image-builds.ts'
 import {
   DOWNLOAD_ATTEMPTS_MAX,
   DOWNLOAD_SILENCE_SECS,
@@ -10,15 +10,15 @@ import {
   BUILD_CACHES_BYTES_MAX,
   BUILD_CACHES_MAX,
   UNUSED_CACHE_KEPT_MS,
-} from '../../packages/drivers/src/process/releases/build-cache-rules.ts'
-import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/process/releases/build-progress.ts'
+} from '../../packages/drivers/src/applications/host/releases/build-cache-rules.ts'
+import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/applications/host/releases/build-progress.ts'
 import {
   BUILDS_MAX,
   BUILDS_PER_OWNER_MAX,
   BUILDS_RUNNING_MAX,
-} from '../../packages/drivers/src/process/releases/builds.ts'
-import { FETCH_MS_MAX } from '../../packages/drivers/src/process/releases/fetch-attempts.ts'
-import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/process/releases/release-directories.ts'
+} from '../../packages/drivers/src/applications/host/releases/builds.ts'
+import { FETCH_MS_MAX } from '../../packages/drivers/src/applications/host/releases/fetch-attempts.ts'
+import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/applications/host/releases/release-directories.ts'
 import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/tasks/build-errors.ts'
 import {
   BASE_IMAGES_MAX,

@@ -2,7 +2,7 @@ import { TASK_COMMAND_CHARS_MAX, TASK_SECS_DEFAULT } from '../../packages/api/sr
 import { POD_START_MS_MAX } from '../../packages/drivers/src/kubernetes/tasks/judge-task-pod.ts'
 import { POD_OUTCOMES_MAX } from '../../packages/drivers/src/kubernetes/tasks/task-follower.ts'
 import { POD_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/kubernetes/tasks/task-records.ts'
-import { TASKS_RUNNING_MAX } from '../../packages/drivers/src/process/tasks/host-task-runner.ts'
+import { TASKS_RUNNING_MAX } from '../../packages/drivers/src/applications/host/tasks/host-task-runner.ts'
 import { TASK_CLIENT_SILENT_MS_MAX } from '../../packages/drivers/src/tasks/keeper.ts'
 import { TASK_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/tasks/task-log.ts'
 import { TASKS_MAX, TASKS_PER_USER_MAX } from '../../packages/leader/src/tasks/leader-tasks.ts'

@@ -3,7 +3,7 @@ import {
   BUILD_CACHES_BYTES_MAX,
   BUILD_CACHES_MAX,
   selectKeptCaches,
-} from '../src/process/releases/build-cache-rules.ts'
+} from '../src/applications/host/releases/build-cache-rules.ts'
 import { OutputMask } from '../src/tasks/output-mask.ts'
 
 t.test('secrets are masked wherever the output is cut', async t => {

@@ -5,8 +5,8 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import { eventually } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
-import { chooseRemoved } from '../src/process/disk/ended-file-rules.ts'
-import { EndedFiles, type EndedInstance } from '../src/process/disk/ended-files.ts'
+import { chooseRemoved } from '../src/process/ended/ended-file-rules.ts'
+import { EndedFiles, type EndedInstance } from '../src/process/ended/ended-files.ts'
 import { removeUsersDirectory } from '../src/process/remove-tree.ts'
 
 const MIB = 2 ** 20

@@ -2,8 +2,8 @@ import fs, { mkdirSync, readdirSync, readFileSync, readlinkSync, renameSync, sym
 import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
-import { carryOut, isFilled, isLinked, type KeepOrder, locateKept } from '../src/process/kept/kept-files.ts'
-import { listFiles } from '../src/process/kept/list-files.ts'
+import { carryOut, isFilled, isLinked, type KeepOrder, locateKept } from '../src/applications/host/kept/kept-files.ts'
+import { listFiles } from '../src/process/ended/list-files.ts'
 
 /** The calls by which the orders change the disk. */
 const CHANGES = ['copyFileSync', 'mkdirSync', 'renameSync', 'rmSync', 'symlinkSync', 'writeFileSync'] as const

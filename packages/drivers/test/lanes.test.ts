@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { Lanes } from '../src/process/releases/lanes.ts'
+import { Lanes } from '../src/process/lanes.ts'
 
 /** The first letter of a task's name is its owner. */
 function open(count: number, names: string) {

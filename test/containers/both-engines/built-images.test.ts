@@ -4,7 +4,7 @@ import t from 'tap'
 import {
   BUILD_CACHE_KEPT_MS,
   openImageBuilds,
-} from '../../../packages/drivers/src/containers/builds/open-image-builds.ts'
+} from '../../../packages/drivers/src/applications/containers/builds/open-image-builds.ts'
 import { openHostEngine } from '../../../packages/drivers/src/containers/host-engine.ts'
 import {
   defineService,

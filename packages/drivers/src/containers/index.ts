@@ -1,12 +1,8 @@
 /** Runs services with an `image` on a host's Docker or Podman. `api/` calls the engine, and `run/` has the instances. */
 
-export { openImageBuilds } from './builds/open-image-builds.ts'
 export { type HostEngine, openHostEngine } from './host-engine.ts'
 export { HostImages } from './images/host-images.ts'
 export { pullFailed } from './images/pull-errors.ts'
 export { imageUseOf } from './images/service-images.ts'
 export type { TokenImages } from './images/token-images.ts'
 export { prepareContainers } from './run/container-host.ts'
-export { ContainerTasks } from './tasks/container-tasks.ts'
-export { ContainerFiles } from './kept/container-files.ts'
-export { KeptMountsStep } from './kept/kept-mounts-step.ts'

@@ -9,7 +9,10 @@ import type { BuildEvent, BuildOrder } from '@waiter/services'
 import { WarpClock } from '@waiter/testkit/clock'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import type { UserIdentity } from '../../src/process/accounts.ts'
-import { openReleaseRunner, type ReleaseRunnerOptions } from '../../src/process/releases/open-release-runner.ts'
+import {
+  openReleaseRunner,
+  type ReleaseRunnerOptions,
+} from '../../src/applications/host/releases/open-release-runner.ts'
 
 interface Teardown {
   teardown(run: () => unknown): void

@@ -4,8 +4,11 @@ import { silentLogger } from '@waiter/base'
 import { embedReleaseLine } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
-import { ReleaseDirectories, UNUSED_DIRECTORY_KEPT_MS } from '../../src/process/releases/release-directories.ts'
-import { offerNode } from '../../src/process/releases/release-environment.ts'
+import {
+  ReleaseDirectories,
+  UNUSED_DIRECTORY_KEPT_MS,
+} from '../../src/applications/host/releases/release-directories.ts'
+import { offerNode } from '../../src/applications/host/releases/release-environment.ts'
 import { FENCE, openScheduler } from '../support/open.ts'
 import { defineService, FakeReleases, makeDirectory, openHost } from '../support/release-host.ts'
 

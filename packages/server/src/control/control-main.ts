@@ -18,7 +18,8 @@ import {
   TemporaryFileRecords,
   watchRecordFormat,
 } from '@waiter/cluster'
-import { FileWatch, KeepStep, readMachineSize } from '@waiter/drivers/process'
+import { FileWatch, KeepStep } from '@waiter/drivers/host-applications'
+import { readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import {
   type ClusterCalls,

@@ -1,21 +1,7 @@
-import {
-  ContainerFiles,
-  ContainerTasks,
-  type HostEngine,
-  type HostImages,
-  KeptMountsStep,
-  openHostEngine,
-  openImageBuilds,
-  prepareContainers,
-} from '@waiter/drivers/containers'
-import type {
-  BuildOffer,
-  FileNotes,
-  OpenContainers,
-  ReleaseRunner,
-  StartStep,
-  TaskDriver,
-} from '@waiter/drivers/process'
+import { ContainerFiles, ContainerTasks, KeptMountsStep, openImageBuilds } from '@waiter/drivers/container-applications'
+import { type HostEngine, type HostImages, openHostEngine, prepareContainers } from '@waiter/drivers/containers'
+import type { BuildOffer, FileNotes, ReleaseRunner, TaskDriver } from '@waiter/drivers/host-applications'
+import type { OpenContainers, StartStep } from '@waiter/drivers/process'
 import type { ContainerSettings } from '../config/containers-schema.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { type ImageParts, openHostImages } from './open-host-images.ts'

@@ -2,14 +2,8 @@ import { dirname, join } from 'node:path'
 import type { Logger } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import type { DataRecords, Releases } from '@waiter/cluster'
-import {
-  DataLimit,
-  type FileNotes,
-  HostDisk,
-  type ProcessScheduler,
-  type ReleaseRunner,
-  type StartStep,
-} from '@waiter/drivers/process'
+import { DataLimit, type FileNotes, HostDisk, type ReleaseRunner } from '@waiter/drivers/host-applications'
+import type { ProcessScheduler, StartStep } from '@waiter/drivers/process'
 import { dataClaimOf } from '@waiter/applications'
 import { DATA_FOLDER, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import type { FullDiskRecord, HostDiskCalls } from '@waiter/services/data'

@@ -1,5 +1,5 @@
 import type { Logger } from '@waiter/base'
-import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/process'
+import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/host-applications'
 import type { HostReleases, ReleaseRecord } from '@waiter/releases'
 import { schedulerError } from '@waiter/schedulers'
 import {

@@ -1,4 +1,4 @@
-import { HostTaskRunner, ProcessTasks, type ReleaseRunner, StepFiles } from '@waiter/drivers/process'
+import { HostTaskRunner, ProcessTasks, type ReleaseRunner, StepFiles } from '@waiter/drivers/host-applications'
 import { computeInstanceEnvironment, containerPortsOf } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'

@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises'
 import { findDiskShortage, type MeasureDisk } from '@waiter/releases'
-import { DiskGuard } from '../../process/releases/disk-guard.ts'
+import { DiskGuard } from '../../process/disk-guard.ts'
 
 /** The engine does not report containerd's directory. This is its default. */
 const CONTAINERD_ROOT = '/var/lib/containerd'

@@ -1,5 +1,5 @@
 import { type BackoffLimits, type Clock, computeRetryMs, type Logger, sleep } from '@waiter/base'
-import { Lanes } from '../../process/releases/lanes.ts'
+import { Lanes } from '../../process/lanes.ts'
 import { PULLS_MAX } from './image-puller.ts'
 import type { ImageUse } from './service-images.ts'
 

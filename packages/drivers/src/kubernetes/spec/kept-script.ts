@@ -9,7 +9,7 @@ export interface KeptPlaces {
 }
 
 /**
- * The steps of `process/kept/kept-files.ts`, with the same layout, for an image that has only a shell. `link` and `save`
+ * The steps of `kept-files.ts`, with the same layout, for an image that has only a shell. `link` and `save`
  * take a path and its stored name. Each step can be repeated after a crash at any line: a complete copy waits in
  * `.kept.next` until `finish` has moved it. What a link had before it was replaced goes to `.kept.previous`, once.
  */

@@ -1,0 +1,12 @@
+/** What a host does for applications, beside the process driver: builds, releases, tasks, kept files and disks. */
+export { DataLimit } from './disk/data-limit.ts'
+export { HostDisk } from './disk/host-disk.ts'
+export type { FileNotes } from './kept/file-notes.ts'
+export { FileWatch } from './kept/file-watch.ts'
+export { KeepStep } from './kept/keep-step.ts'
+export type { BuildOffer } from './releases/builds.ts'
+export { openReleaseRunner, type ReleaseRunner } from './releases/open-release-runner.ts'
+export { StepFiles } from './releases/step-files.ts'
+export { HostTaskRunner } from './tasks/host-task-runner.ts'
+export { ProcessTasks } from './tasks/process-tasks.ts'
+export type { TaskDriver } from './tasks/task-driver.ts'

@@ -1,0 +1,134 @@
+import type { InstanceId } from '@waiter/base'
+import { isGeneratedAsset, placeBesideCode } from '@waiter/applications'
+import type { ServiceDefinition } from '@waiter/services'
+import { addPlaces, describeTemporaryFiles, KEPT_HOME, type Tenant, type WrittenPlace } from '@waiter/services/data'
+import type { InstanceObserver, ObservedInstance } from '../../../process/instance-observer.ts'
+import { Lanes } from '../../../process/lanes.ts'
+import type { ReleaseHost } from '../releases/release-host.ts'
+import { nameTenant } from '../releases/release-place.ts'
+import type { FileNotes } from './file-notes.ts'
+import { listHome } from './find-copies.ts'
+import { listFiles } from '../../../process/ended/list-files.ts'
+
+/** The limit on the instances whose files are listed at once. */
+const LISTINGS_MAX = 2
+
+export interface FileWatchParts {
+  readonly host: ReleaseHost
+  readonly notes: FileNotes
+  /** Saves the files that a stopped process has put in place of the links to its kept paths. */
+  rescue(definition: ServiceDefinition): Promise<void>
+}
+
+/** Notices the files that instances write to temporary places: when one has stopped, and when a deployment asks. */
+export class FileWatch implements InstanceObserver {
+  readonly #parts: FileWatchParts
+  readonly #running = new Map<InstanceId, ObservedInstance>()
+  readonly #lanes = new Lanes(LISTINGS_MAX)
+
+  constructor(parts: FileWatchParts) {
+    this.#parts = parts
+    parts.notes.onLook((tenant, id) => void this.#answer(tenant, id).catch(error => this.#warn(error, tenant)))
+  }
+
+  follow(instance: ObservedInstance): void {
+    this.#running.set(instance.record.instanceId, instance)
+  }
+
+  forget({ record }: ObservedInstance): void {
+    this.#running.delete(record.instanceId)
+  }
+
+  async finish(instance: ObservedInstance): Promise<string | undefined> {
+    const { notes, rescue } = this.#parts
+    const { definition } = instance.setup
+    this.forget(instance)
+    const tenant = this.#tenantOf(instance)
+    if (tenant === undefined) return undefined
+    try {
+      await rescue(definition)
+      // The instances of a service share their release, so the last one stands for all.
+      const isLast = ![...this.#running.values()].some(({ record }) => record.serviceId === definition.id)
+      const places = await this.#list(instance, tenant, isLast)
+      if (places.length === 0) return undefined
+      void this.#store(tenant, places).catch(error => this.#warn(error, tenant))
+      const keep = await notes.readKeep(tenant.token).catch(() => definition.effective.keep)
+      const notice = describeTemporaryFiles(tenant.token, places, keep)
+      return notice && (notice.command === null ? notice.message : `${notice.message} Run: ${notice.command}`)
+    } catch (error) {
+      this.#warn(error, tenant)
+      return undefined
+    }
+  }
+
+  wantsFiles(definition: ServiceDefinition): boolean {
+    const { notes } = this.#parts
+    const token = notes.tokenOf(definition)
+    return token !== undefined && notes.peekKeep(token)?.length !== 0
+  }
+
+  /** Looks at the oldest instance of each service, and tells the router that has asked. */
+  async #answer(tenant: Tenant, id: string): Promise<void> {
+    const { host, notes } = this.#parts
+    const own = [...this.#running.values()].filter(instance => {
+      const other = this.#tenantOf(instance)
+      return other?.token === tenant.token && other.user === tenant.user
+    })
+    if (own.length === 0) return
+    const places: WrittenPlace[] = []
+    for (const [oldest] of Map.groupBy(own, ({ record }) => record.serviceId).values())
+      places.push(...(await this.#list(oldest!, tenant, true)))
+    await notes.update(tenant, record => ({
+      ...addPlaces(record, places, { host: host.hostId, nowMs: host.clock.wallMs() }),
+      ...(record.look?.id === id && {
+        look: { id, instances: { ...record.look.instances, [host.hostId]: own.length } },
+      }),
+    }))
+  }
+
+  async #store(tenant: Tenant, places: readonly WrittenPlace[]): Promise<void> {
+    const { host, notes } = this.#parts
+    const here = { host: host.hostId, nowMs: host.clock.wallMs() }
+    const cached = notes.find(tenant)
+    if (cached !== undefined && addPlaces(cached, places, here) === cached) return
+    await notes.update(tenant, record => addPlaces(record, places, here))
+  }
+
+  #list(instance: ObservedInstance, tenant: Tenant, withRelease: boolean): Promise<readonly WrittenPlace[]> {
+    const { setup, workload } = instance
+    return this.#lanes.run(tenant.user, this.#parts.host.signal, async () => {
+      if (workload.listWritten !== undefined) return await workload.listWritten()
+      const inHome = (await listHome(setup.sandbox)).map(({ path }) => `~/${path}`).sort()
+      const home = inHome.length === 0 ? [] : [{ path: KEPT_HOME, files: inHome }]
+      return withRelease ? [...home, ...(await this.#listBesideCode(instance, tenant))] : home
+    })
+  }
+
+  /** Files that a build or a release step has written are older than the instance, so they do not count. */
+  async #listBesideCode({ setup, record }: ObservedInstance, tenant: Tenant): Promise<readonly WrittenPlace[]> {
+    const { directories } = this.#parts.host
+    const { id, effective } = setup.definition
+    if (effective.release === undefined) return []
+    const name = directories.findUsedBy(nameTenant(tenant.token, tenant.user), id)
+    if (name === undefined) return []
+    const files = await listFiles(directories.pathOf(name))
+    const sinceMs = Math.max(record.startedAtMs + 1, directories.findCompletionMs(name) ?? 0)
+    const { written = [], others = [] } = Object.groupBy(files, ({ path, changedAtMs }) => {
+      if (changedAtMs <= sinceMs) return 'others'
+      return isGeneratedAsset(path, changedAtMs, record.healthyAtMs ?? 0) ? 'generated' : 'written'
+    })
+    const pathsOf = (some: typeof files): readonly string[] => some.map(({ path }) => path)
+    return placeBesideCode(pathsOf(written), pathsOf(others))
+  }
+
+  /** Returns undefined for an instance that has never served, and for a service that no single token names. */
+  #tenantOf({ setup: { definition }, record }: ObservedInstance): Tenant | undefined {
+    const token = record.healthyAtMs === null ? undefined : this.#parts.notes.tokenOf(definition)
+    return token === undefined ? undefined : { token, user: definition.effective['run-as-user'] }
+  }
+
+  #warn(error: unknown, { token }: Tenant): void {
+    const { log, signal } = this.#parts.host
+    if (!signal.aborted) log.warn({ err: error, token }, 'cannot take note of the files that an instance has written')
+  }
+}

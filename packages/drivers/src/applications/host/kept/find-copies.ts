@@ -1,0 +1,87 @@
+import { readdir, readFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import type { Copy } from '@waiter/applications'
+import type { ServiceDefinition } from '@waiter/services'
+import { KEPT_HOME, type Tenant, withoutSlash } from '@waiter/services/data'
+import { isAlive, readBootId } from '../../../process/process-table.ts'
+import type { ReleaseDirectories } from '../releases/release-directories.ts'
+import { nameTenant } from '../releases/release-place.ts'
+import { parseJson, type StoredInstance } from '../../../process/state-files.ts'
+import { isOwnFile, type ListedFile, listFiles } from '../../../process/ended/list-files.ts'
+
+const ID_CHARS = 6
+
+export interface FoundCopy extends Copy {
+  /** The home directory or the release that has the files. */
+  readonly directory: string
+}
+
+export interface CopySources {
+  /** The directory of the host's scheduler. */
+  readonly dataDir: string
+  readonly directories: ReleaseDirectories
+  tokenOf(definition: ServiceDefinition): string | undefined
+}
+
+/** Lists the files in an instance's own directory, without its output. */
+export async function listHome(sandbox: string): Promise<readonly ListedFile[]> {
+  return (await listFiles(sandbox)).filter(isOwnFile)
+}
+
+/**
+ * Finds the files that a tenant's instances have written under a path on this host. It reads only the disk, so it also
+ * finds what nobody has noticed, as after a crash or under an earlier release.
+ */
+export async function findCopies(sources: CopySources, tenant: Tenant, path: string): Promise<readonly FoundCopy[]> {
+  const instances = (await readInstances(sources, tenant)).filter(({ container }) => container === undefined)
+  const copies: FoundCopy[] = []
+  const add = (directory: string, files: readonly ListedFile[], users: readonly StoredInstance[]): void => {
+    const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
+    const changedAt = new Date(files.reduce((latest, file) => Math.max(latest, file.changedAtMs), 0)).toISOString()
+    const id = basename(directory).slice(-ID_CHARS)
+    copies.push({ id, directory, files: files.length, bytes, changedAt, isInUse: users.some(isRunning) })
+  }
+  if (path === KEPT_HOME)
+    for (const instance of instances) {
+      const { healthyAtMs, logDirectory } = instance.record
+      if (healthyAtMs === null || !logDirectory || instance.definition.effective.keep?.includes(path)) continue
+      const files = await listHome(logDirectory)
+      if (files.length > 0) add(logDirectory, files, [instance])
+    }
+  else
+    for (const name of sources.directories.listOf(nameTenant(tenant.token, tenant.user))) {
+      const directory = sources.directories.pathOf(name)
+      const sinceMs = sources.directories.findCompletionMs(name) ?? 0
+      const files = await listFiles(directory, withoutSlash(path))
+      if (files.some(file => file.changedAtMs > sinceMs)) add(directory, files, instances)
+    }
+  return copies
+}
+
+function isRunning({ pid, startTicks, bootId }: StoredInstance): boolean {
+  return pid !== null && startTicks !== null && bootId === readBootId() && isAlive(pid, startTicks)
+}
+
+/** Reads the state files of a tenant's instances. The scheduler may belong to another control process. */
+export async function readInstances(
+  { dataDir, tokenOf }: Omit<CopySources, 'directories'>,
+  tenant: Tenant,
+): Promise<readonly StoredInstance[]> {
+  const found: StoredInstance[] = []
+  const folder = join(dataDir, 'instances')
+  for (const service of await unlessGone(readdir(folder), []))
+    for (const name of await unlessGone(readdir(join(folder, service)), [])) {
+      if (!name.endsWith('.json') || name === 'service.json') continue
+      const text = await unlessGone(readFile(join(folder, service, name), 'utf8'), '')
+      const stored = parseJson(text) as StoredInstance | undefined
+      if (stored === undefined) continue
+      const { definition } = stored
+      if (definition.effective['run-as-user'] !== tenant.user || tokenOf(definition) !== tenant.token) break
+      found.push(stored)
+    }
+  return found
+}
+
+function unlessGone<T>(read: Promise<T>, otherwise: T): Promise<T> {
+  return read.catch(error => (['ENOENT', 'ENOTDIR'].includes(error.code) ? otherwise : Promise.reject(error)))
+}

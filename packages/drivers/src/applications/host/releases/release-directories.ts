@@ -1,0 +1,197 @@
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Logger, ServiceId } from '@waiter/base'
+import { replaceFile, withReserve } from '@waiter/base/node'
+import { type LocalRelease, limitsOf, type MeasureDisk, type ReleaseId } from '@waiter/releases'
+import type { UserIdentity } from '../../../process/accounts.ts'
+import { readBootId } from '../../../process/process-table.ts'
+import { makePassable, parseJson, START_FILE } from '../../../process/state-files.ts'
+import { runArchiveJob } from './archive-worker.ts'
+import { type Claim, Claims } from './claims.ts'
+import { DiskGuard } from '../../../process/disk-guard.ts'
+import { Lanes } from '../../../process/lanes.ts'
+
+/** How long a directory is kept after its last start, if no service of this host uses it. It can be unpacked again. */
+export const UNUSED_DIRECTORY_KEPT_MS: number = 24 * 3_600_000
+/** The limit on archives that one control process unpacks at once. */
+const UNPACKS_MAX = 4
+const DIRECTORY_NAME = /^[0-9a-f]+-[0-9a-f]+$/
+
+/** The file that marks a directory as complete. */
+interface Marker {
+  readonly release: ReleaseId
+  /** Unpacked files are not fsynced, so they are trusted only until the machine restarts. */
+  readonly bootId: string
+  /** The owner of the files. Null for Waiter's own user. */
+  readonly uid: number | null
+  readonly usedAtMs: number
+  /** When the directory became complete, by the clock that dates its files. Releases before 0.4.0 omit it. */
+  readonly completedAtMs?: number
+  readonly services: readonly ServiceId[]
+}
+
+/** A release directory, and the claim under which it may be changed. */
+export interface HeldDirectory {
+  readonly name: string
+  readonly identity: UserIdentity | null
+  readonly claim: Claim
+}
+
+/**
+ * The directories in which releases run on this host. All its control processes share them.
+ *
+ * ```
+ * <dataDir>/releases/NAME/          the files; only the service's user can enter it
+ * <dataDir>/releases/ready/NAME     marks that directory as complete
+ * <dataDir>/releases/claims/…/      locks and temporary files (`Claims`)
+ * ```
+ */
+export class ReleaseDirectories {
+  readonly root: string
+  readonly claims: Claims
+  readonly disk: DiskGuard
+  readonly #instancesDir: string
+  readonly #markersDir: string
+  readonly #bootId = readBootId()
+  readonly #unpacks = new Lanes(UNPACKS_MAX)
+  readonly #wallMs: () => number
+
+  /** @param dataDir the directory of the host's scheduler */
+  constructor(dataDir: string, log: Logger, wallMs: () => number, measureDisk?: MeasureDisk) {
+    makePassable(join(dataDir, 'releases'))
+    this.root = realpathSync(join(dataDir, 'releases'))
+    this.claims = new Claims(this.root, log)
+    this.disk = new DiskGuard(this.root, measureDisk)
+    this.#instancesDir = join(dataDir, 'instances')
+    this.#markersDir = join(this.root, 'ready')
+    this.#wallMs = wallMs
+    mkdirSync(this.#markersDir, { recursive: true, mode: 0o700 })
+  }
+
+  pathOf(name: string): string {
+    return join(this.root, name)
+  }
+
+  /** Lists the names of a tenant's complete directories. */
+  listOf(tenant: string): readonly string[] {
+    return readdirSync(this.#markersDir).filter(name => name.startsWith(`${tenant}-`) && this.#readMarker(name))
+  }
+
+  /** Lists all complete directories, the one used last first. */
+  listByUse(): readonly (Marker & { readonly name: string })[] {
+    const all = readdirSync(this.#markersDir).flatMap(name => {
+      const marker = DIRECTORY_NAME.test(name) ? this.#readMarker(name) : undefined
+      return marker === undefined ? [] : [{ ...marker, name }]
+    })
+    return all.sort((a, b) => b.usedAtMs - a.usedAtMs)
+  }
+
+  /** Returns undefined if the directory is not complete. */
+  findMarker(name: string): Marker | undefined {
+    return this.#readMarker(name)
+  }
+
+  /** Finds the directory in which a service has started. */
+  findUsedBy(tenant: string, service: ServiceId): string | undefined {
+    return this.listOf(tenant).find(name => this.#readMarker(name)?.services.includes(service))
+  }
+
+  /** Finds a tenant's directory of a release without the store, so that instances can restart without a quorum. */
+  find(tenant: string, release: ReleaseId): string | undefined {
+    return readdirSync(this.#markersDir).find(
+      name => name.startsWith(`${tenant}-`) && this.#readMarker(name)?.release === release,
+    )
+  }
+
+  /**
+   * Whether the directory is complete and fits this release. Two hosts may have built the same inputs, and both results
+   * then have this directory's name. The other result is replaced, unless a service still uses it.
+   *
+   * @param ignored a service whose use does not count, because it needs exactly this release
+   */
+  isReady({ name, identity }: HeldDirectory, release: ReleaseId, ignored?: ServiceId): boolean {
+    const marker = this.#readMarker(name)
+    if (marker === undefined || marker.uid !== (identity?.uid ?? null) || !existsSync(this.pathOf(name))) return false
+    return marker.release === release || marker.services.some(id => id !== ignored && this.#hasService(id))
+  }
+
+  /** Returns a time after which only the directory's users have changed it. Undefined if it is not complete. */
+  findCompletionMs(name: string): number | undefined {
+    const marker = this.#readMarker(name)
+    return marker && (marker.completedAtMs ?? 0)
+  }
+
+  /** Marks a directory as complete, and records its use. */
+  markReady({ name, identity }: HeldDirectory, release: ReleaseId, service?: ServiceId): void {
+    const others = this.#readMarker(name)?.services.filter(id => id !== service && this.#hasService(id)) ?? []
+    const marker: Marker = {
+      release,
+      bootId: this.#bootId,
+      uid: identity?.uid ?? null,
+      usedAtMs: this.#wallMs(),
+      completedAtMs: this.findCompletionMs(name) ?? Date.now() + 1,
+      services: service === undefined ? others : [...others, service],
+    }
+    replaceFile(join(this.#markersDir, name), JSON.stringify(marker), START_FILE)
+  }
+
+  /** Replaces the directory with the content of an archive. It is not marked as complete. */
+  async unpack(held: HeldDirectory, release: LocalRelease, user: string, signal: AbortSignal): Promise<void> {
+    const { name, identity, claim } = held
+    const directory = claim.makeDirectory('files', identity)
+    const task = { kind: 'unpack', identity, limits: limitsOf(release.record) } as const
+    await this.#unpacks.run(user, signal, async () => {
+      await this.disk.requireRoom(release.record)
+      await this.disk.watch(signal, signal => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
+    })
+    this.discard(name, claim)
+    renameSync(directory, this.pathOf(name))
+  }
+
+  /** Moves a directory among the claim's temporary files, which are removed when the claim ends. */
+  discard(name: string, claim: Claim): void {
+    rmSync(join(this.#markersDir, name), { force: true })
+    const path = this.pathOf(name)
+    if (!existsSync(path)) return
+    chmodSync(path, 0o700) // Moving a directory needs the right to write to it.
+    const holder = join(claim.path, 'discarded')
+    withReserve('all', () => mkdirSync(holder, { recursive: true, mode: 0o700 }))
+    renameSync(path, join(holder, String(readdirSync(holder).length)))
+  }
+
+  /** Removes the directories that are incomplete or unused, and those of deleted releases. */
+  async sweep(isDeleted: (release: ReleaseId) => Promise<boolean>): Promise<void> {
+    await this.claims.clearAbandoned()
+    const isGarbage = async (name: string): Promise<boolean> => {
+      const marker = this.#readMarker(name)
+      return marker === undefined || this.#isUnused(marker) || (await isDeleted(marker.release))
+    }
+    for (const name of new Set([...readdirSync(this.root), ...readdirSync(this.#markersDir)])) {
+      await nextTurn()
+      if (!DIRECTORY_NAME.test(name) || !(await isGarbage(name))) continue
+      // Check again under the claim, because another process may have completed or used the directory meanwhile.
+      await this.claims.holdIfFree(name, async claim => (await isGarbage(name)) && this.discard(name, claim))
+    }
+  }
+
+  #isUnused({ usedAtMs, services }: Marker): boolean {
+    return this.#wallMs() - usedAtMs > UNUSED_DIRECTORY_KEPT_MS && !services.some(id => this.#hasService(id))
+  }
+
+  /** The scheduler keeps a service's folder until well after its last instance has ended. */
+  #hasService(id: ServiceId): boolean {
+    return existsSync(join(this.#instancesDir, id))
+  }
+
+  #readMarker(name: string): Marker | undefined {
+    try {
+      const marker = parseJson(readFileSync(join(this.#markersDir, name), 'utf8')) as Marker | undefined
+      return marker?.bootId === this.#bootId ? marker : undefined
+    } catch (cause) {
+      // Any other error, such as too many open files, must not make a directory in use look incomplete.
+      if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+      throw cause
+    }
+  }
+}

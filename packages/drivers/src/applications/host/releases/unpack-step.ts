@@ -1,0 +1,111 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { WaiterError } from '@waiter/base'
+import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
+import { waitAtMost } from '@waiter/schedulers/driver'
+import { BUILT_IMAGE, RELEASE_LINE_MARK, releaseStepOf, type ServiceDefinition } from '@waiter/services'
+import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
+import { FetchAttempts } from './fetch-attempts.ts'
+import { offerNode } from './release-environment.ts'
+import type { ReleaseHost } from './release-host.ts'
+import { explainMisfit, nameReleaseDirectory, tenantOf } from './release-place.ts'
+
+/** How long a host looks for a release's record before it accepts a service. The leader waits five seconds. */
+const CHECK_MS_MAX = 2_000
+
+/** Makes the instances of a service with a `release` start in its directory. The first start unpacks it. */
+export class UnpackStep implements StartStep {
+  readonly #host: ReleaseHost
+  readonly #attempts: FetchAttempts
+
+  constructor(host: ReleaseHost) {
+    this.#host = host
+    this.#attempts = new FetchAttempts(host)
+  }
+
+  appliesTo({ effective }: ServiceDefinition): boolean {
+    return effective.release !== undefined && effective.image !== BUILT_IMAGE
+  }
+
+  /** Refuses a release that was built for another architecture or path. If the store is silent, `prepare` does that. */
+  async checkHost(definition: ServiceDefinition): Promise<void> {
+    const id = (await this.#host.findStepFiles?.(definition).catch(() => undefined)) ?? definition.effective.release!
+    const tenant = tenantOf(definition)
+    if (this.#host.directories.find(tenant, id) !== undefined) return
+    const record = await peekRecord(this.#host, id)
+    if (record !== undefined) this.#place(tenant, id, record)
+  }
+
+  async prepare(start: PendingStart): Promise<StartAdditions> {
+    const { id: serviceId, effective } = start.definition
+    const id = effective.release!
+    const action = `unpack the release ${shortReleaseId(id)}`
+    const additions = await this.#attempts.run(serviceId, action, signal => this.#provide(start, signal))
+    if (start.isInstance) await this.#requireTurn(start.definition, additions.workingDirectory!)
+    return additions
+  }
+
+  /** Keeps an instance from running its `release` line beside a step. Only the host knows whether it would run it. */
+  async #requireTurn(definition: ServiceDefinition, directory: string): Promise<void> {
+    const runsLine = releaseStepOf(definition.core)?.isOnEachHost && !existsSync(join(directory, RELEASE_LINE_MARK))
+    if (!runsLine || !(await this.#host.isStepRunning?.(definition))) return
+    const message = `Its release line must run on the host ${this.#host.hostId}, and waits for the token's release step.`
+    throw new WaiterError(message, { code: 'WTR_START_FAILED', status: 503, retryable: true })
+  }
+
+  async #provide({ definition, identity, isReleaseStep }: PendingStart, signal: AbortSignal): Promise<StartAdditions> {
+    const { directories, releases, starterEnvironment, log } = this.#host
+    const tenant = tenantOf(definition)
+    const files = isReleaseStep ? undefined : await this.#findFiles(definition)
+    const own = definition.effective.release!
+    const id = files ?? own
+    const name = directories.find(tenant, id) ?? this.#place(tenant, id, await this.#host.findRecord(id))
+    await directories.claims.hold(name, signal, async claim => {
+      const held = { name, identity, claim }
+      const wasReady = directories.isReady(held, id, files && definition.id)
+      const user = definition.effective['run-as-user']
+      if (!wasReady) await directories.unpack(held, await releases.get(id, signal), user, signal)
+      try {
+        directories.markReady(held, id, definition.id)
+      } catch (cause) {
+        if (!wasReady) throw cause // A complete directory is usable even if the disk is full.
+      }
+      if (wasReady) return
+      log.info({ release: id, serviceId: definition.id, path: directories.pathOf(name) }, 'unpacked a release')
+      this.#host.sweep()
+    })
+    const path = definition.effective.env['PATH'] ?? starterEnvironment['PATH']
+    // A container has the programs of its image.
+    const node =
+      definition.effective.image === undefined ? await offerNode(directories, { identity, path, signal }) : {}
+    return { workingDirectory: directories.pathOf(name), environment: { ...node, WAITER_RELEASE: own } }
+  }
+
+  /** A leader of 0.3.0 collects the files of steps. A line in `cmd` makes them again, so it can do without them. */
+  async #findFiles(definition: ServiceDefinition): Promise<ReleaseId | undefined> {
+    const files = await this.#host.findStepFiles?.(definition)
+    if (files === undefined || !releaseStepOf(definition.core)?.isOnEachHost) return files
+    const found = this.#host.directories.find(tenantOf(definition), files) ?? (await this.#host.findRecord(files))
+    return found === undefined ? undefined : files
+  }
+
+  /** Returns the name of the release's directory. @throws WaiterError if the release cannot run there */
+  #place(tenant: string, id: ReleaseId, record: ReleaseRecord | undefined): string {
+    if (record === undefined) throw releaseNotFound(id)
+    const { architecture, directories } = this.#host
+    const name = nameReleaseDirectory(tenant, id, record.build)
+    const misfit = explainMisfit(id, record.build, { architecture, path: directories.pathOf(name) })
+    if (misfit !== undefined) throw new WaiterError(misfit, { code: 'WTR_UNFIT_HOST', status: 503 })
+    return name
+  }
+}
+
+/** Reads a release's record before a host accepts a service. Returns undefined also if the store is slow or fails. */
+export async function peekRecord(host: ReleaseHost, id: ReleaseId): Promise<ReleaseRecord | undefined> {
+  let record: ReleaseRecord | undefined
+  const lookUp = async (): Promise<void> => {
+    record = await host.findRecord(id).catch(() => undefined)
+  }
+  await waitAtMost(host.clock, CHECK_MS_MAX, lookUp())
+  return record
+}
