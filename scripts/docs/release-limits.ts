@@ -1,4 +1,5 @@
-import { BUILD_LIMITS, DISK_RESERVE_BYTES, UPLOAD_LIMITS } from '@waiter/releases'
+import { DISK_RESERVE_BYTES } from '@waiter/base'
+import { BUILD_LIMITS, UPLOAD_LIMITS } from '@waiter/releases'
 import { OPEN_DEPLOYMENTS_MAX } from '@waiter/applications'
 import { QUEUES_PER_USER_MAX } from '../../packages/api/src/deployments/stored-queue.ts'
 import { RELEASES_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-records.ts'

@@ -13,10 +13,19 @@ export { type CookieTest, createCookieTest } from './cookie-test.ts'
 export { countOf } from './count-of.ts'
 export { crc32c } from './crc32c.ts'
 export { decodeLoosely, decodePem, decodeText } from './decode-text.ts'
+export {
+  computeSpareBytes,
+  findLack,
+  DISK_RESERVE_BYTES,
+  type DiskSize,
+  findDiskShortage,
+  type MeasureDisk,
+} from './disk-room.ts'
 export { createDurations, type Durations, recordDuration } from './durations.ts'
 export { escapeHtml } from './escape-html.ts'
 export { EventQueue } from './event-queue.ts'
 export { isEventStream } from './event-stream.ts'
+export { formatBytes } from './format-bytes.ts'
 export { Heap } from './heap.ts'
 export type { Brand, InstanceId, Millis, RouterId, ServiceId, Term } from './ids.ts'
 export type { LeaderStore, StoreEntry } from './leader-store.ts'

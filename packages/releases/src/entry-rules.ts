@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
-import type { WaiterError } from '@waiter/base'
+import { formatBytes, type WaiterError } from '@waiter/base'
 import { archiveTooLarge, invalidArchive } from './errors.ts'
-import { type ArchiveLimits, formatBytes, NAME_BYTES_MAX, PATH_BYTES_MAX } from './limits.ts'
+import { type ArchiveLimits, NAME_BYTES_MAX, PATH_BYTES_MAX } from './limits.ts'
 
 export type EntryKind = 'file' | 'directory' | 'symlink' | 'hardlink'
 

@@ -33,9 +33,3 @@ export const BUILD_LIMITS: ArchiveLimits = {
 export const PATH_BYTES_MAX = 2048
 /** The length of one file name, as on Linux. */
 export const NAME_BYTES_MAX = 255
-
-/** Formats a size for a message, such as `512 MiB` or `1.5 GiB`. */
-export function formatBytes(bytes: number): string {
-  const [unit, size] = bytes >= GIB ? ['GiB', GIB] : bytes >= MIB ? ['MiB', MIB] : ['KiB', 1024]
-  return bytes < 1024 ? `${bytes} bytes` : `${Number((bytes / size).toFixed(1))} ${unit}`
-}

@@ -1,7 +1,8 @@
 import { PassThrough } from 'node:stream'
 import type { ClusterReleases } from '@waiter/protocol'
 import type { Exchange } from '@waiter/proxy'
-import { archiveTooLarge, formatBytes, limitsOf, type NewRelease, type ReleaseRecord } from '@waiter/releases'
+import { formatBytes } from '@waiter/base'
+import { archiveTooLarge, limitsOf, type NewRelease, type ReleaseRecord } from '@waiter/releases'
 import { freeingPieces } from './free-pieces.ts'
 
 /**

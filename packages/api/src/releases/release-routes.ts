@@ -1,10 +1,10 @@
+import { formatBytes } from '@waiter/base'
 import {
   type BuildFacts,
-  formatBytes,
   isReleaseId,
   type ReleaseId,
-  type ReleaseRecord,
   releaseNotFound,
+  type ReleaseRecord,
   UPLOAD_LIMITS,
 } from '@waiter/releases'
 import { chooseTokenNameForPost } from '@waiter/services'

@@ -1,4 +1,4 @@
-import { formatBytes } from '@waiter/releases'
+import { formatBytes } from '@waiter/base'
 import { type DiskReport, nameDiskUser, sumDiskUsers } from '@waiter/services/data'
 import type { ApiParts } from '../api-context.ts'
 

@@ -1,4 +1,4 @@
-import { formatBytes } from '@waiter/releases'
+import { formatBytes } from '@waiter/base'
 import { type DiskReport, type DiskUser, nameDiskUser } from '@waiter/services/data'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'

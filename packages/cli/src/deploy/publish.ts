@@ -1,5 +1,5 @@
-import { countOf, type WaiterError } from '@waiter/base'
-import { formatBytes, type ReleaseId } from '@waiter/releases'
+import { countOf, formatBytes, type WaiterError } from '@waiter/base'
+import type { ReleaseId } from '@waiter/releases'
 import type { JsonObject } from '../documents/json-document.ts'
 import { refusal } from '../http/problems.ts'
 import { packArchive, uploadArchive } from './archive.ts'

@@ -1,8 +1,7 @@
 import { mkdir, open, readdir, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { WaiterError } from '@waiter/base'
+import { findDiskShortage, type MeasureDisk, WaiterError } from '@waiter/base'
 import type { HistoryFolder } from '@waiter/protocol'
-import { findDiskShortage, type MeasureDisk } from '@waiter/releases'
 
 const NAME = /^[\w-]{1,100}\.v\d+$/
 

@@ -1,11 +1,10 @@
-import { type Clocks, WaiterError } from '@waiter/base'
+import { type Clocks, formatBytes, WaiterError } from '@waiter/base'
 import {
   type ArchiveFacts,
-  formatBytes,
   type NewRelease,
   type ReleaseId,
-  type ReleaseRecord,
   releaseNotFound,
+  type ReleaseRecord,
 } from '@waiter/releases'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version } from '@waiter/store/port'

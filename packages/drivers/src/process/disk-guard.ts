@@ -1,5 +1,5 @@
 import { statfs } from 'node:fs/promises'
-import { type ArchiveContent, findDiskShortage, type MeasureDisk } from '@waiter/releases'
+import { findDiskShortage, type MeasureDisk } from '@waiter/base'
 
 /** A fast disk takes about a quarter of a second to fill the reserve. */
 const CHECK_EVERY_MS = 100
@@ -18,7 +18,7 @@ export class DiskGuard {
   }
 
   /** @throws DiskShortage if these files do not fit. Each is assumed to waste half a block. */
-  async requireRoom({ unpackedBytes, entries }: ArchiveContent): Promise<void> {
+  async requireRoom({ unpackedBytes, entries }: Record<'unpackedBytes' | 'entries', number>): Promise<void> {
     const disk = await this.#measure(this.#path)
     const shortage = findDiskShortage(disk, unpackedBytes + Math.ceil((entries * disk.bsize) / 2))
     if (shortage !== undefined) throw new DiskShortage(shortage)

@@ -1,7 +1,6 @@
 import type { StatsFs } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@waiter/base'
-import { findLack } from '@waiter/releases'
+import { findLack, type Logger } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { DiskReport, FullDiskRecord } from '@waiter/services/data'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'

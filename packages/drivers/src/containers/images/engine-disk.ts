@@ -1,5 +1,5 @@
 import { statfs } from 'node:fs/promises'
-import { findDiskShortage, type MeasureDisk } from '@waiter/releases'
+import { findDiskShortage, type MeasureDisk } from '@waiter/base'
 import { DiskGuard } from '../../process/disk-guard.ts'
 
 /** The engine does not report containerd's directory. This is its default. */

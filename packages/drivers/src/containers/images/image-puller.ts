@@ -1,5 +1,4 @@
-import { BoundedMap, type Clock, type Logger } from '@waiter/base'
-import { formatBytes, type MeasureDisk } from '@waiter/releases'
+import { BoundedMap, type Clock, formatBytes, type Logger, type MeasureDisk } from '@waiter/base'
 import { KeyedLock } from '@waiter/schedulers/driver'
 import { type ImageReference, parseImageReference, type RegistryLogin } from '@waiter/services/images'
 import { type DiskGuard, DiskShortage } from '../../process/disk-guard.ts'

@@ -1,4 +1,4 @@
-import { formatBytes } from '@waiter/releases'
+import { formatBytes } from '@waiter/base'
 
 /** Engines refuse images with more than about 125 layers. */
 const LAYERS_MAX = 1_000

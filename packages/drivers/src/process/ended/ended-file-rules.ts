@@ -1,5 +1,4 @@
-import type { Millis, ServiceId } from '@waiter/base'
-import { type DiskSize, findDiskShortage } from '@waiter/releases'
+import { type DiskSize, findDiskShortage, type Millis, type ServiceId } from '@waiter/base'
 
 /** How many ended instances of a service keep their files. */
 const INSTANCES_MAX = 2

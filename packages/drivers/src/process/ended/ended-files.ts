@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
-import type { Logger } from '@waiter/base'
-import type { MeasureDisk } from '@waiter/releases'
+import type { Logger, MeasureDisk } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { InstanceObserver } from '../instance-observer.ts'

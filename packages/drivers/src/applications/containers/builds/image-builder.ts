@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto'
 import { pipeline } from 'node:stream'
 import { createGzip } from 'node:zlib'
-import { WaiterError } from '@waiter/base'
-import { BUILD_LIMITS, formatBytes, listContextPaths, type ReleaseId, writeBuildContext } from '@waiter/releases'
+import { formatBytes, WaiterError } from '@waiter/base'
+import { BUILD_LIMITS, listContextPaths, type ReleaseId, writeBuildContext } from '@waiter/releases'
 import {
   type BaseImage,
   describeDockerfileProblem,

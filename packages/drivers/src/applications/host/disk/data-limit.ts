@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs'
-import { alignPause, type Clock, type Logger, sleep } from '@waiter/base'
-import { formatBytes } from '@waiter/releases'
+import { alignPause, type Clock, formatBytes, type Logger, sleep } from '@waiter/base'
 import { dataUnavailable } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'

@@ -1,7 +1,6 @@
 import { statfs } from 'node:fs/promises'
-import { alignPause, type Clock, type Logger, sleep } from '@waiter/base'
+import { alignPause, type Clock, computeSpareBytes, findLack, type Logger, sleep } from '@waiter/base'
 import { fillReserve } from '@waiter/base/node'
-import { computeSpareBytes, findLack } from '@waiter/releases'
 import type { ServiceDefinition } from '@waiter/services'
 import type { DiskReport, FullDiskRecord, HostDiskCalls } from '@waiter/services/data'
 import type { ProcessScheduler } from '../../../process/process-scheduler.ts'

@@ -1,5 +1,5 @@
-import { silentLogger } from '@waiter/base'
-import type { MeasureDisk, ReleaseId } from '@waiter/releases'
+import { type MeasureDisk, silentLogger } from '@waiter/base'
+import type { ReleaseId } from '@waiter/releases'
 import { schedulerClock } from '@waiter/schedulers'
 import { findCgroupPlace, readCgroupFacts } from '../../../process/cgroup-place.ts'
 import { freeReleases, type IsInUse, waitForTrash } from '../disk/free-releases.ts'

@@ -1,4 +1,4 @@
-import { formatBytes } from './limits.ts'
+import { formatBytes } from './format-bytes.ts'
 
 /**
  * Archives, unpacked releases and builds leave this much of the disk free, or a twentieth of a small disk. The Raft log
