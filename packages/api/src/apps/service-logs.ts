@@ -1,7 +1,7 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { MergedOutput } from '@waiter/protocol'
 import type { OutputQuery } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import { resolveVersion, type ServiceDefinition, writesOf } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiParts, leaderOf, notManager, viewerOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -115,7 +115,6 @@ async function findVersions(parts: ApiParts, viewer: string, token: string): Pro
   const record = parts.tokens.find(token)?.record ?? (await parts.tokenService.read(token)).record
   if (record === undefined || record.deleted)
     throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
-  const { resolveVersion, writesOf } = await import('@waiter/services')
   const { services: config, entitlements } = parts.options
   // A token without `run-as-user` has one service per user. So look up the owner's service as well as the viewer's,
   // because administrators want to see the owner's logs.

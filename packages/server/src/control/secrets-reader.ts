@@ -2,6 +2,7 @@ import type { StartStep } from '@waiter/drivers/process'
 import { schedulerError } from '@waiter/schedulers'
 import {
   describeUnreadable,
+  listVersions,
   type OpenSecrets,
   openSecrets,
   type RolloutRecord,
@@ -9,10 +10,10 @@ import {
   type SecretSealer,
   type SecretsRecord,
   type SecretsRef,
+  secretsRefOf,
   type ServiceDefinition,
   type ServicesConfig,
   STORE_PREFIXES,
-  secretsRefOf,
   type TokenRecord,
 } from '@waiter/services'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'
@@ -56,8 +57,7 @@ export class SecretsReader {
 
   async #isVersion(token: string, serviceId: string): Promise<boolean> {
     const { store, config } = this.#options
-    const [{ listVersions }, entry, stored] = await Promise.all([
-      import('@waiter/services'),
+    const [entry, stored] = await Promise.all([
       store.get(STORE_PREFIXES.tokens + token),
       store.get(STORE_PREFIXES.rollouts + token),
     ])
