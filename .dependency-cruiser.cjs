@@ -1,4 +1,7 @@
 // The layer table of docs/internals/architecture.md, as rules. `npm run layers` also fails when nothing was cruised.
+const { ABOVE_BOTH, APPLICATION_PARTS, CROSSINGS } = require('./scripts/lib/halves.cjs')
+
+const below = paths => `^packages/(${paths.join('|')})`
 const PURE = 'base|services|status|applications|slots|scaling|raft-ts|gossip'
 const src = names => `^packages/(${names})/src`
 
@@ -44,6 +47,8 @@ const FLOORS = {
     'history',
     'services',
   ],
+  status: ['advice|objects', 'reports', 'diagnosis'],
+  applications: ['builds|data|deployments|release-step|schedule|secrets|tasks'],
   acme: ['leader|router', 'dns', 'client', 'decide'],
   protocol: ['link', 'journal|rpc', 'clocks'],
   cluster: ['group|leading|host|data|history', 'releases', 'decide|remote'],
@@ -98,6 +103,12 @@ module.exports = {
       severity: 'error',
       from: {},
       to: { path: `^packages/(?!(${ROWS.join('|')}|testkit)/)` },
+    },
+    {
+      name: 'the-core-imports-no-application-part',
+      severity: 'error',
+      from: { path: '^packages/[^/]+/src/', pathNot: below([...APPLICATION_PARTS, ...ABOVE_BOTH, ...CROSSINGS]) },
+      to: { path: below(APPLICATION_PARTS) },
     },
     ...noFolderImportsUpwards,
     ...everyFolderHasAFloor,

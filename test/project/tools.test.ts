@@ -33,3 +33,19 @@ t.test('the check of numbered rules refuses two rules with one id', async t => {
   const result = spawnSync(process.execPath, [resolve('scripts/check-spec-coverage.ts')], options)
   t.match(result, { status: 1, stderr: /A1 is the id of more than one rule/ })
 })
+
+t.test('the layer check refuses an import from the core into the application half, but not the reverse', async t => {
+  const importing = (path: string) => `import '${path}'\n`
+  const src = {
+    scaling: { 'core.ts': importing('../steps/part.ts') },
+    steps: { 'part.ts': importing('../state/state.ts') },
+    state: { 'state.ts': '' },
+  }
+  const cwd = t.testdir({ 'tsconfig.base.json': '{}', packages: { leader: { src } } })
+  const args = ['--config', resolve('.dependency-cruiser.cjs'), 'packages']
+  // The exit code is the number of violations.
+  t.match(spawnSync(resolve('node_modules/.bin/depcruise'), args, { cwd, encoding: 'utf8' }), {
+    status: 1,
+    stdout: /the-core-imports-no-application-part.*core\.ts/,
+  })
+})

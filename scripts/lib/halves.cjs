@@ -1,0 +1,43 @@
+// The two halves of docs/internals/architecture.md. Paths are below packages/. `npm run layers` checks them.
+
+/** What `waiter deploy` adds to the autoscaler. */
+const APPLICATION_PARTS = [
+  'applications/',
+  'releases/',
+  'cluster/src/data/',
+  'cluster/src/releases/',
+  'drivers/src/applications/',
+  'drivers/src/kubernetes/tasks/',
+  'drivers/src/tasks/',
+  'leader/src/schedules/',
+  'leader/src/secrets/',
+  'leader/src/steps/',
+  'leader/src/tasks/',
+  'protocol/src/rpc/release-',
+  'router/src/schedules/',
+]
+
+/** These packages put the halves together, or offer both to users. All other source files are the core. */
+const ABOVE_BOTH = ['api/', 'cli/', 'server/', 'testkit/']
+
+/** These files of the core still import an application part. Give such a file a port, and add none. */
+const CROSSINGS = [
+  'cluster/src/group/release-member.ts',
+  'cluster/src/index.ts',
+  'drivers/src/kubernetes/open-kubernetes.ts',
+  'drivers/src/kubernetes/spec/data-fields.ts',
+  'drivers/src/kubernetes/state/single-wait.ts',
+  'drivers/src/kubernetes/write/data-claims.ts',
+  'drivers/src/mesos/tasks/fetch-release.ts',
+  'drivers/src/process/ended/list-files.ts',
+  'drivers/src/release-download.ts',
+  'leader/src/leader/service-lifecycle.ts',
+  'leader/src/scaling/autoscaler.ts',
+  'leader/src/services/service-obstacles.ts',
+  'leader/src/versions/service-versions.ts',
+  'protocol/src/index.ts',
+  'router/src/index.ts',
+  'schedulers/src/fleet/data-placement.ts',
+]
+
+module.exports = { ABOVE_BOTH, APPLICATION_PARTS, CROSSINGS }
