@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { createSimpleEntitlements } from '@waiter/services'
 import type { TestResponse } from '@waiter/testkit'
 import t from 'tap'
-import type { AuthenticatorSpec } from '../../auth/src/create-authentication.ts'
+import type { AuthenticatorSpec } from '../../auth/src/authenticator-spec.ts'
 import { exampleView, type StartedRouter, startTestRouter } from '../../router/test/support/started-router.ts'
 
 type Fields = Readonly<Record<string, string>>

@@ -2,7 +2,7 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import { BoundedMap } from '@waiter/base'
 import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
 import type { IdentityFactory } from './client/identity.ts'
-import { keyProof } from './login-test.ts'
+import { keyProof } from './login-proof.ts'
 
 /** A random key that one user holds; only its digest is configured. */
 export interface ApiKey {

@@ -2,7 +2,7 @@ import { BoundedMap } from '@waiter/base'
 import { findCookies, readAuthCookie, writeAuthCookie } from '@waiter/services'
 import type { Authentication } from './authenticator.ts'
 import type { Identity, IdentityFactory } from './client/identity.ts'
-import { type Login, PROOF } from './login-test.ts'
+import { type Login, PROOF } from './login-proof.ts'
 import type { SealedBox } from './sealed-box.ts'
 
 export const AUTH_COOKIE = 'x-waiter-auth'

@@ -1,26 +1,20 @@
 import type { Logger } from '@waiter/base'
 import type { Entitlements } from '@waiter/services'
-import { type ApiKey, createApiKeys, type KeySource } from './api-keys.ts'
+import { createApiKeys, type KeySource } from './api-keys.ts'
 import { AuthCookies, COOKIE_CHARS_MAX, type SameSite } from './auth-cookies.ts'
 import type { Authenticator } from './authenticator.ts'
+import type { AuthenticatorSpec } from './authenticator-spec.ts'
 import { createAddressTest } from './client/address-list.ts'
 import type { ClientFacts } from './client/client-facts.ts'
 import { createIdentityFactory, type IdentityFactory } from './client/identity.ts'
 import { IdentityProvider, type IdentityProviderSettings } from './identity-provider.ts'
-import { createLoginTest, type Login } from './login-test.ts'
+import type { Login } from './login-proof.ts'
+import { createLoginTest } from './login-test.ts'
 import { NOBODY } from './nobody.ts'
 import { createOneUser } from './one-user.ts'
 import { RequestAuthentication } from './request-authentication.ts'
 import { createSealedBox } from './sealed-box.ts'
 import { createTrustedHeader } from './trusted-header.ts'
-
-/** How users are authenticated, as configured. */
-export type AuthenticatorSpec =
-  | { readonly kind: 'one-user'; readonly principal: string }
-  | { readonly kind: 'api-keys'; readonly keys: readonly ApiKey[] }
-  | { readonly kind: 'trusted-header'; readonly header: string; readonly addresses: readonly string[] }
-  /** Only the identity provider authenticates users. */
-  | { readonly kind: 'jwt' }
 
 export interface AuthenticationSettings {
   readonly authenticator: AuthenticatorSpec

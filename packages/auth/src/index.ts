@@ -6,10 +6,11 @@
  */
 export type { ApiKey, KeySource } from './api-keys.ts'
 export type { Authentication } from './authenticator.ts'
+export type { AuthenticatorSpec } from './authenticator-spec.ts'
 export { createAddressTest, findAddressProblem } from './client/address-list.ts'
 export { type ClientFacts, createClientFacts } from './client/client-facts.ts'
 export type { Identity } from './client/identity.ts'
-export { type AuthenticationSettings, type AuthenticatorSpec, createAuthentication } from './create-authentication.ts'
+export { type AuthenticationSettings, createAuthentication } from './create-authentication.ts'
 export { type HeaderPair, toHeaderValue } from './http/header-value.ts'
 export { OWN_COOKIES, withoutOwnCookies } from './http/own-cookies.ts'
 export { encodeTarget, localPath, targetOf } from './http/own-targets.ts'

@@ -1,6 +1,6 @@
 import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
 import type { IdentityFactory } from './client/identity.ts'
-import { PROOF } from './login-test.ts'
+import { PROOF } from './login-proof.ts'
 
 const SCHEME = 'SingleUser '
 

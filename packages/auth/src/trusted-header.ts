@@ -1,7 +1,7 @@
 import { BoundedMap } from '@waiter/base'
 import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
 import type { IdentityFactory } from './client/identity.ts'
-import { PROOF } from './login-test.ts'
+import { PROOF } from './login-proof.ts'
 
 const REMEMBERED_MAX = 10_000
 /** User names are restricted because they appear in headers and logs. */

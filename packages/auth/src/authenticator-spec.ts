@@ -1,0 +1,9 @@
+import type { ApiKey } from './api-keys.ts'
+
+/** How users are authenticated, as configured. */
+export type AuthenticatorSpec =
+  | { readonly kind: 'one-user'; readonly principal: string }
+  | { readonly kind: 'api-keys'; readonly keys: readonly ApiKey[] }
+  | { readonly kind: 'trusted-header'; readonly header: string; readonly addresses: readonly string[] }
+  /** Only the identity provider authenticates users. */
+  | { readonly kind: 'jwt' }
