@@ -21,7 +21,6 @@
  */
 
 export {
-  type BorrowedInstance,
   type BorrowedUse,
   type FindService,
   KEEPS_MAX,
@@ -62,6 +61,7 @@ export {
   type LocationKind,
   type StatusCheck,
 } from './reservation/async-monitor.ts'
+export type { BorrowedInstance } from './reservation/borrowed-instance.ts'
 export type { EjectionKind } from './reservation/instance-entry.ts'
 export {
   type InstanceSlotState,

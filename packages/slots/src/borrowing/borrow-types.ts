@@ -1,18 +1,8 @@
-import type { InstanceId, Millis, RouterId, ServiceId } from '@waiter/base'
+import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
 import type { Standing } from '../queue/standing.ts'
+import type { BorrowedInstance } from '../reservation/borrowed-instance.ts'
 import type { ReservationMachine } from '../reservation/reservation-machine.ts'
 import type { ReleaseStatus, Slot } from '../slot.ts'
-
-/** The description of an instance that a lender sends to a borrower. */
-export interface BorrowedInstance {
-  readonly instanceId: InstanceId
-  readonly host: string
-  readonly port: number
-  readonly startedAtMs: Millis
-  readonly expired?: boolean
-  readonly extraPorts: readonly number[]
-  readonly logDirectory: string | null
-}
 
 /** Lists a borrower's requests that wait for a slot of one service. It replaces the previous list for that service. */
 export interface SlotNeed {

@@ -1,6 +1,7 @@
 import type { InstanceId, Millis, RouterId, ServiceId } from '@waiter/base'
+import type { BorrowedInstance } from '../reservation/borrowed-instance.ts'
 import type { Slot } from '../slot.ts'
-import type { BorrowedInstance, SlotGrant } from './borrow-types.ts'
+import type { SlotGrant } from './borrow-types.ts'
 
 /** A slot that is borrowed from another router, for one request at a time. */
 export class BorrowedSlot implements Slot {

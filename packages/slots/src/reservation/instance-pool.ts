@@ -9,10 +9,11 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { slotsForNewSessions } from '@waiter/services'
-import { type Balancing, compareByPreference, createPicker, type Picker } from '../balancing/picker.ts'
-import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
+import type { Picker } from '../balancing/picker.ts'
+import { type Balancing, compareByPreference, createPicker } from '../balancing/policies.ts'
 import type { AssignedInstance, EjectionConfig } from '../slot.ts'
 import { Advice, type EjectionReport } from './advice.ts'
+import type { BorrowedInstance } from './borrowed-instance.ts'
 import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
 
 /** The ejection time of a suspected instance doubles at most this many times. */
