@@ -18,7 +18,6 @@ import {
   type RequestContext,
   type RouterGossip,
   type RouterMetrics,
-  type RouterOptions,
   type ServiceFinder,
   type ServiceTable,
   type TokenReplica,
@@ -33,50 +32,11 @@ import {
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { Context } from 'hono'
+import type { ApiOptions } from './api-options.ts'
 import type { Overview } from './status/overview.ts'
 import type { OverrideService } from './writers/override-service.ts'
 import type { SuspensionService } from './writers/suspension-service.ts'
 import type { TokenService } from './writers/token-service.ts'
-
-/** The options of the router that API handlers read. Secrets are not among them. */
-type ApiOptions = Pick<
-  RouterOptions,
-  | 'routerId'
-  | 'nodeId'
-  | 'worker'
-  | 'version'
-  | 'settings'
-  | 'services'
-  | 'entitlements'
-  | 'store'
-  | 'secretSealer'
-  | 'spoolDirectory'
-  | 'cluster'
-  | 'releases'
-  | 'log'
-  | 'messages'
-  | 'supportInfo'
-  | 'renderHeader'
-  | 'connectTimeoutMs'
-  | 'ejection'
-  | 'accessLog'
-  | 'tracer'
-  | 'hasPrivateMetrics'
-  | 'insidePort'
-  | 'measureControl'
-  | 'measureSiblings'
-  | 'readEventLoopDelay'
-  | 'readDisks'
-  | 'listFullDisks'
-  | 'listCertificateFiles'
-  | 'findClockProblem'
-  | 'findContactProblem'
-  | 'isAnotherReady'
-  | 'findRefusal'
-  | 'tlsState'
-  | 'acme'
-  | 'warnings'
->
 
 /** The parts of the router that API handlers use. */
 export interface ApiParts {

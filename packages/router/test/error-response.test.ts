@@ -1,5 +1,6 @@
 import t from 'tap'
-import { chooseFormat, type ErrorContext, renderRequestError } from '../src/errors/error-response.ts'
+import type { ErrorContext } from '../src/errors/error-context.ts'
+import { chooseFormat, renderRequestError } from '../src/errors/error-response.ts'
 import { visibleDetails } from '../src/errors/visible-details.ts'
 
 const context: ErrorContext = {

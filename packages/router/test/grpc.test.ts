@@ -1,5 +1,6 @@
 import t from 'tap'
-import { type ErrorContext, renderRequestError } from '../src/errors/error-response.ts'
+import type { ErrorContext } from '../src/errors/error-context.ts'
+import { renderRequestError } from '../src/errors/error-response.ts'
 import { isBusyStatus, isGrpcRequest } from '../src/errors/grpc.ts'
 
 const context: ErrorContext = {

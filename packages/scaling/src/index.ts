@@ -124,8 +124,8 @@ export {
   shareCapacity,
   subtractClaims,
 } from './share-capacity.ts'
+export type { Hang } from './sick/fault-series.ts'
 export { MemoryReplacements } from './sick/memory-replacements.ts'
-export type { Hang } from './sick/results.ts'
 export { type SickInstance, SickInstances } from './sick/sick-instances.ts'
 export {
   chooseStandbyStops,

@@ -1,6 +1,13 @@
 import { type Term, WaiterError, type WaiterErrorOptions } from '@waiter/base'
 import { type DataProblem, describeObstacle, type Obstacle } from '@waiter/services'
-import type { StartError } from './scheduler.ts'
+
+/** Why a platform cannot start a service, for example because its image cannot be pulled. */
+export interface StartError {
+  readonly code: string
+  /** The message from the platform. */
+  readonly message: string
+  readonly advice: string
+}
 
 /** The errors that a scheduler reports, each with its HTTP status and whether a retry may help. */
 const ERRORS = {

@@ -15,6 +15,7 @@ export {
   obstacleOf,
   obstacleOfProblem,
   refusedStart,
+  type StartError,
   schedulerError,
 } from './errors.ts'
 export { EventHub } from './event-hub.ts'
@@ -47,7 +48,6 @@ export type {
   SchedulerEvent,
   ServiceRecord,
   SilentHost,
-  StartError,
 } from './scheduler.ts'
 export type { StandbyNote, StandbyRecord } from './standby.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'

@@ -1,5 +1,6 @@
 import type { InstanceId, Millis, ServiceId, Term } from '@waiter/base'
 import type { EndCause, Obstacle, ServiceDefinition, StartFindings } from '@waiter/services'
+import type { StartError } from './errors.ts'
 import type { OutputAnswer, OutputQuery } from './output/output.ts'
 import type { StandbyNote, StandbyRecord } from './standby.ts'
 import type { PlatformBuilds, TaskRunner } from './tasks.ts'
@@ -240,14 +241,6 @@ export type SchedulerEvent =
   | { readonly kind: 'service-removed'; readonly serviceId: ServiceId }
   /** An instance was added or changed. An instance that ends (`failed`, `killed`) is reported once with this event. */
   | { readonly kind: 'instance'; readonly instance: InstanceRecord }
-
-/** Why a platform cannot start a service, for example because its image cannot be pulled. */
-export interface StartError {
-  readonly code: string
-  /** The message from the platform. */
-  readonly message: string
-  readonly advice: string
-}
 
 /** A resource that a platform can run out of. `instances` stands for a limit on the number of instances. */
 export type PlatformResource = 'cpus' | 'mem' | 'gpus' | 'ports' | 'instances'

@@ -1,6 +1,7 @@
 import { createTestLogger, freePort, request } from '@waiter/testkit'
 import t from 'tap'
-import { type ControlHttpParts, serveHttp } from '../src/control/serve-http.ts'
+import type { ControlHttpParts } from '../src/control/http-parts.ts'
+import { serveHttp } from '../src/control/serve-http.ts'
 
 t.test('a node without routers passes its probe once it has met a leader, and also in later elections', async t => {
   let leaderId = ''

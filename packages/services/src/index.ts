@@ -51,8 +51,8 @@ export {
   preflightHeaders,
   ruleFor,
 } from './access/cors.ts'
-export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
 export { mayOperate } from './access/editor-access.ts'
+export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
 export { ENV_OWNER_VARIABLE, envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
 export {
   type Credential,
@@ -63,6 +63,7 @@ export {
   type Naming,
   type Sender,
 } from './access/host-access.ts'
+export { isInternalName, mayPingInternal, namesInternalService, wouldPublish } from './access/internal-service.ts'
 export { decideKeepAlive, type KeepAliveDecision } from './access/keep-alive.ts'
 export {
   isPermitted,
@@ -74,7 +75,6 @@ export {
   roleTowards,
   roleTowardsToken,
 } from './access/permissions.ts'
-export { isInternalName, mayPingInternal, namesInternalService, wouldPublish } from './access/internal-service.ts'
 export { isOfFormerOwner, mayReadVersion, mayServeInPlaceOf, type TokenViewer } from './access/version-access.ts'
 export { HIDDEN, hideEnv } from './access/visible-env.ts'
 export type {
@@ -84,10 +84,9 @@ export type {
   DockerfileOrder,
   EngineOrder,
   HostOrder,
-  PullOrder,
   PodBuildOrder,
+  PullOrder,
 } from './builds/build-order.ts'
-export { findLanguage, LANGUAGES, type Language } from './builds/language.ts'
 export { BUILT_IMAGE, explainNoDockerfile, findEnginePlatform, findImagePlatform } from './builds/built-image.ts'
 export {
   explainForeignBuild,
@@ -95,6 +94,9 @@ export {
   findBuiltProblem,
   findDeployProblem,
 } from './builds/deploy-problem.ts'
+export { findLanguage, LANGUAGES, type Language } from './builds/language.ts'
+export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './causes/capacity-finding.ts'
+export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './causes/causes.ts'
 export {
   createServicesConfig,
   type MetricGroupMapping,
@@ -113,15 +115,15 @@ export {
   DATA_FOLDER,
   type DataRecord,
   dataKeyOf,
+  dataPathOf,
   isVolumeClaimName,
+  nameDataDirectory,
   nameVolumeClaim,
   nameVolumePlace,
-  readVolumePlace,
-  dataPathOf,
-  nameDataDirectory,
   parseDataRecord,
+  readVolumePlace,
 } from './data/data-record.ts'
-export { COMMIT_ID, commitOf, type GitCommit, shortCommitId, SUBJECT_CHARS_MAX } from './deployments/deploy-commit.ts'
+export { COMMIT_ID, commitOf, type GitCommit, SUBJECT_CHARS_MAX, shortCommitId } from './deployments/deploy-commit.ts'
 export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './description/affinity.ts'
 export { containerPortsOf } from './description/container-ports.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
@@ -183,27 +185,14 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
-export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './causes/capacity-finding.ts'
-export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './causes/causes.ts'
 export { plainAbout, schemaOfKeys } from './keys/key-schema.ts'
 export { findKey, PARAMETERS, type ParameterName, SYSTEM_KEYS, TOKEN_KEYS, type TokenKey } from './keys/key-table.ts'
 export { STREAM_CLOSE_SECS } from './keys/metadata-entries.ts'
 export { LOAD_BALANCING } from './keys/parameter-entries.ts'
 export {
-  CAPABILITIES,
-  listUnsupported,
-  PLATFORM_COMMANDS,
-  PLATFORM_KEYS,
-  PLATFORM_KINDS,
-  type PlatformKind,
-  worksOn,
-} from './platforms/capabilities.ts'
-export { explainNoBuild, explainNoDownload, explainRefusedKey, HOW_TO_RUN_IMAGES } from './platforms/check-platform.ts'
-export { findPlatform, findRemotePlace, kindOf } from './platforms/find-platform.ts'
-export {
-  findMemberLacking,
   FEATURES_SINCE,
   type Feature,
+  findMemberLacking,
   lacks,
   type MemberRelease,
   WAITER_RELEASES,
@@ -225,22 +214,49 @@ export {
 } from './objects/object-names.ts'
 export { objectOfToken, referToObject, refuseOtherWriter } from './objects/object-token.ts'
 export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
+export {
+  CAPABILITIES,
+  listUnsupported,
+  PLATFORM_COMMANDS,
+  PLATFORM_KEYS,
+  PLATFORM_KINDS,
+  type PlatformKind,
+  worksOn,
+} from './platforms/capabilities.ts'
+export { explainNoBuild, explainNoDownload, explainRefusedKey, HOW_TO_RUN_IMAGES } from './platforms/check-platform.ts'
+export { findPlatform, findRemotePlace, kindOf } from './platforms/find-platform.ts'
 export { findExtraFieldProblem } from './pods/extra-fields.ts'
 export type { DataSource, PodFieldsConfig } from './pods/pod-checks.ts'
 export { inspectPodParameters } from './pods/pod-parameters.ts'
 export { APP_CONTAINER, cpuLimitOf, type PodTemplate, type TemplateContainer } from './pods/pod-template.ts'
 export { parseQuantity } from './pods/quantity.ts'
 export type { GrantKind } from './pods/shapes.ts'
+export {
+  embedReleaseLine,
+  extendFallback,
+  listStepKeys,
+  mayHaveRunUnrecorded,
+  RELEASE_LINE_MARK,
+  RELEASE_STEP_SECS_MAX,
+  type ReleaseStep,
+  releaseStepOf,
+} from './release-step/release-step.ts'
+export {
+  addStepRun,
+  changeStepRun,
+  findStepFiles,
+  findStepRun,
+  findStepSuccess,
+  findUnfinishedRun,
+  retryStep,
+  STEP_STATES,
+  type StepRecord,
+  type StepRun,
+} from './release-step/step-record.ts'
 export { isBypassService } from './request/bypass.ts'
-export type {
-  Descriptor,
-  DescriptorError,
-  DiscoveredToken,
-  Discovery,
-  Maintenance,
-  TokenTimeouts,
-} from './request/descriptor.ts'
+export type { Descriptor, DescriptorError, TokenTimeouts } from './request/descriptor.ts'
 export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
+export type { DiscoveredToken, Discovery, Maintenance } from './request/discovery.ts'
 export { redirectToHttps } from './request/https-redirect.ts'
 export {
   type InterstitialQuery,
@@ -289,30 +305,6 @@ export {
   planKeptService,
   type WantedService,
 } from './rollout/always-on.ts'
-export { warnOfWakes } from './rollout/wake-warnings.ts'
-export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
-export {
-  embedReleaseLine,
-  extendFallback,
-  listStepKeys,
-  mayHaveRunUnrecorded,
-  RELEASE_LINE_MARK,
-  RELEASE_STEP_SECS_MAX,
-  type ReleaseStep,
-  releaseStepOf,
-} from './release-step/release-step.ts'
-export {
-  addStepRun,
-  changeStepRun,
-  findStepFiles,
-  findStepRun,
-  findStepSuccess,
-  findUnfinishedRun,
-  retryStep,
-  STEP_STATES,
-  type StepRecord,
-  type StepRun,
-} from './release-step/step-record.ts'
 export { mayGoBack } from './rollout/going-back.ts'
 export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
 export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
@@ -327,6 +319,8 @@ export {
   PROBATION_MS,
   type RolloutRecord,
 } from './rollout/rollout-record.ts'
+export { warnOfWakes } from './rollout/wake-warnings.ts'
+export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
 export {
   type CallEntry,
   checkSchedule,
@@ -346,13 +340,39 @@ export {
   renewSecrets,
   SECRETS_REVISION_FIELD,
   type SecretSealer,
-  secretsIdOf,
   type SecretsRecord,
   type SecretsRef,
+  secretsIdOf,
   secretsRefOf,
 } from './secrets/secrets-record.ts'
 export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
 export { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES, STORED_KINDS, type StoredKind } from './store-keys.ts'
+export {
+  isTaskOver,
+  type KeptFiles,
+  placeOnPlatform,
+  platformOfPlace,
+  type RunningTask,
+  reportTaskState,
+  type StoredTask,
+  TASK_ENDS,
+  TASK_ID,
+  TASK_MS_MAX,
+  TASK_SIGNALS,
+  TASK_WAIT_MS_MAX,
+  type TaskCode,
+  type TaskEnd,
+  type TaskInput,
+  type TaskOrder,
+  type TaskOutput,
+  type TaskQuery,
+  type TaskReceipt,
+  type TaskRef,
+  type TaskReport,
+  type TaskRequest,
+  type TaskState,
+  type TerminalSize,
+} from './tasks/task.ts'
 export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
 export {
   domainKey,
@@ -376,11 +396,10 @@ export {
 export { type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
-export { authorizeTokenPost } from './tokens/token-authorization.ts'
 export {
   type CorsRule,
-  previousOf,
   type PreviousToken,
+  previousOf,
   type ServiceMapping,
   type SourceToken,
   type TokenError,
@@ -388,6 +407,7 @@ export {
   type TokenSystemMetadata,
   type TokenUserMetadata,
 } from './tokens/token.ts'
+export { authorizeTokenPost } from './tokens/token-authorization.ts'
 export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './tokens/token-body.ts'
 export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './tokens/token-delete.ts'
 export { tokenEtag, tokenVersion } from './tokens/token-etag.ts'
@@ -407,8 +427,8 @@ export {
   chooseTokenName,
   chooseTokenNameForPost,
   chooseTokenNameForRead,
-  tokenError,
   type TokenNameSources,
+  tokenError,
 } from './tokens/token-name.ts'
 export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './tokens/token-post.ts'
 export { truncateHistory } from './tokens/token-record.ts'
@@ -448,16 +468,6 @@ export {
 } from './versions/latency-histogram.ts'
 export { Probation, type TrafficLook, type VersionTraffic, type VersionVerdict } from './versions/probation.ts'
 export {
-  changesOf,
-  editableOf,
-  listVersions,
-  planRollback,
-  resolveVersion,
-  type TokenVersion,
-  type VersionContext,
-} from './versions/token-versions.ts'
-export type { TrafficFigures } from './versions/traffic-log.ts'
-export {
   joinTokenSets,
   ReferenceHistory,
   TOKEN_SETS_PER_SERVICE_MAX,
@@ -471,6 +481,16 @@ export {
   type StalenessInput,
 } from './versions/references.ts'
 export {
+  changesOf,
+  editableOf,
+  listVersions,
+  planRollback,
+  resolveVersion,
+  type TokenVersion,
+  type VersionContext,
+} from './versions/token-versions.ts'
+export type { TrafficFigures } from './versions/traffic-log.ts'
+export {
   bucketOf,
   bucketOfCount,
   isForNewest,
@@ -480,35 +500,5 @@ export {
   splitCookieName,
   type TrafficSplit,
 } from './versions/traffic-split.ts'
-export {
-  findWithdrawal,
-  type Withdrawal,
-  type WithdrawalCode,
-  type WithdrawalRecord,
-} from './versions/withdrawal.ts'
-export {
-  isTaskOver,
-  type KeptFiles,
-  placeOnPlatform,
-  platformOfPlace,
-  reportTaskState,
-  TASK_ENDS,
-  TASK_ID,
-  TASK_MS_MAX,
-  TASK_SIGNALS,
-  TASK_WAIT_MS_MAX,
-  type RunningTask,
-  type StoredTask,
-  type TaskEnd,
-  type TaskInput,
-  type TaskOrder,
-  type TaskOutput,
-  type TaskQuery,
-  type TaskReceipt,
-  type TaskRef,
-  type TaskReport,
-  type TaskCode,
-  type TaskRequest,
-  type TaskState,
-  type TerminalSize,
-} from './tasks/task.ts'
+export { findWithdrawal, type WithdrawalRecord } from './versions/withdrawal.ts'
+export type { Withdrawal, WithdrawalCode } from './versions/withdrawal-record.ts'

@@ -1,6 +1,6 @@
 import { formatBytes } from '@waiter/base'
 import { type DiskReport, nameDiskUser, sumDiskUsers } from '@waiter/services/data'
-import type { ApiParts } from '../api-context.ts'
+import type { ApiOptions } from '../api-options.ts'
 
 const USERS_NAMED_MAX = 3
 
@@ -10,7 +10,7 @@ const USERS_NAMED_MAX = 3
  * @param maySeeNames says whether the caller may see tokens and paths. It is asked only if a disk is full.
  */
 export async function warnOfDisks(
-  { options }: { readonly options: Pick<ApiParts['options'], 'listFullDisks'> },
+  { options }: { readonly options: Pick<ApiOptions, 'listFullDisks'> },
   maySeeNames: () => Promise<boolean> = async () => true,
 ): Promise<readonly string[]> {
   const disks = (await options.listFullDisks?.()) ?? []

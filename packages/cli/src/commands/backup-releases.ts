@@ -5,7 +5,7 @@ import { FileReplacement } from '@waiter/base/node'
 import { hashOf, type ReleaseId, type ReleaseRecord, toReleaseId } from '@waiter/releases'
 import { type Backup, type FilePart, hashPart, readPart, renderArchiveLine } from '../documents/backup-file.ts'
 import { cliError } from '../errors.ts'
-import type { ApiRequest } from '../http/client.ts'
+import type { ApiRequest } from '../http/messages.ts'
 import { refusal } from '../http/problems.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 

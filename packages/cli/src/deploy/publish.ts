@@ -7,8 +7,8 @@ import { runBuild } from './build.ts'
 import type { Plan } from './plan.ts'
 import type { ReadProject } from './read-project.ts'
 import { withRetries } from './retry.ts'
+import type { Target } from './target.ts'
 import { composeBody, STATIC_SERVER } from './token-body.ts'
-import type { Target } from './write-version.ts'
 
 /** A folder, and the token and cluster to which it is deployed. */
 export interface FolderTarget extends Target {

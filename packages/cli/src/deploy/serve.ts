@@ -14,10 +14,11 @@ import { HealthPathFinder } from './health-path.ts'
 import { describePrivacy } from './privacy.ts'
 import { withRetries } from './retry.ts'
 import { type Rollout, rollOut } from './roll-out.ts'
+import type { Target } from './target.ts'
 import { nameTemporaryFiles } from './temporary-files.ts'
 import { listUrls } from './token-body.ts'
 import { beginTurn, OVERTAKEN, type Turn } from './turn.ts'
-import { type Compose, type Target, type WrittenVersion, writeVersion } from './write-version.ts'
+import { type Compose, type WrittenVersion, writeVersion } from './write-version.ts'
 
 export interface DeployOptions extends FormatOptions, KeyFlags {
   readonly name?: string

@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import { describeTemporaryFiles, type TemporaryFilesNotice } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
 import { ask } from '../status/status-api.ts'
-import type { Target } from './write-version.ts'
+import type { Target } from './target.ts'
 
 /**
  * Names the files that a new version would leave behind. A cluster that cannot tell does not hold the deployment up.

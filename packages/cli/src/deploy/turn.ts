@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as wait } from 'node:timers/promises'
-import { WaiterError } from '@waiter/base'
 import { codeOf, explainOvertaken, findForeignWrite, RENEW_MS } from '@waiter/applications'
+import { WaiterError } from '@waiter/base'
 import { FEATURES_SINCE, lacks, type PreviousToken, shortCommitId } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
-import type { ApiRequest } from '../http/client.ts'
+import type { ApiRequest } from '../http/messages.ts'
 import { renderTime } from '../status/text.ts'
 import { poll } from '../status/wait.ts'
 import { withRetries } from './retry.ts'
-import type { Target } from './write-version.ts'
+import type { Target } from './target.ts'
 
 /** The place of a deployment among those of its token. */
 export interface Turn {

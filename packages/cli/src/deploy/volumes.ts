@@ -1,9 +1,10 @@
-import { quoteWord } from '@waiter/base'
 import { listLastingVolumes } from '@waiter/applications'
+import { quoteWord } from '@waiter/base'
 import { findMemberLacking } from '@waiter/services'
 import { isKeepable, KEPT_PATHS_MAX, liesIn } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
-import type { Compose, Target } from './write-version.ts'
+import type { Target } from './target.ts'
+import type { Compose } from './write-version.ts'
 
 const FROZEN = 'Later images cannot change the files there. If they are code, set keep: [].'
 

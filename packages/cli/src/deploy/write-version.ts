@@ -1,11 +1,10 @@
 import { WaiterError } from '@waiter/base'
-import type { GitCommit, MemberRelease } from '@waiter/services'
+import type { GitCommit } from '@waiter/services'
 import { chooseTarget } from '../commands/find.ts'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import type { StoredToken, WaiterApi } from '../http/waiter-api.ts'
-import type { Io } from '../io.ts'
+import type { StoredToken } from '../http/waiter-api.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { isPlaceholder } from '../secrets/placeholder.ts'
 import { mayPass } from '../status/status-api.ts'
@@ -13,29 +12,8 @@ import { progressOf } from '../status/wait.ts'
 import { readClusterSettings, withAutoTune, withTunedLevel } from './auto-tune.ts'
 import { keepKnownDefaults, readMemberReleases } from './known-defaults.ts'
 import { withRetries } from './retry.ts'
+import type { Target } from './target.ts'
 import type { Turn } from './turn.ts'
-
-/** The token and the cluster of a deployment. */
-export interface Target {
-  readonly io: Io
-  readonly api: WaiterApi
-  readonly token: string
-  readonly user: string
-  readonly members: readonly MemberRelease[]
-  /** Prints one line of progress. */
-  tell(text: string): void
-  /** Settles the defaults that depend on the cluster, and tells the user once about each that it leaves out. */
-  fitToCluster(body: JsonObject, origin: BodyOrigin): JsonObject
-}
-
-/** The sources from which a token's body was composed. */
-export interface BodyOrigin {
-  /** The token as it is stored. Empty for a new token. */
-  readonly stored: JsonObject
-  /** The keys of the file and of the flags. */
-  readonly given: readonly JsonObject[]
-  readonly isStatic?: boolean
-}
 
 /** Computes the token to write from the stored one, which is empty for a new token. */
 export type Compose = (stored: JsonObject) => JsonObject

@@ -1,39 +1,16 @@
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
-import type { Readable } from 'node:stream'
 import { setTimeout as wait } from 'node:timers/promises'
 import { type BackoffLimits, computeRetryMs, WaiterError } from '@waiter/base'
 import { readBody } from '@waiter/base/http'
 import type { Cluster, HttpSettings } from '../config/cluster.ts'
 import { VERSION } from '../version.ts'
+import type { ApiAnswer, ApiRequest } from './messages.ts'
 import { connectionProblem } from './problems.ts'
 
 // Avoid `import`, because importing `node:http` also loads Node's WebSocket client, which takes 80 ms.
 const { Agent: HttpAgent, request: requestHttp } = process.getBuiltinModule('node:http')
-
-/** One request to Waiter's API. */
-export interface ApiRequest {
-  readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'
-  /** The path and query, relative to the cluster's URL. */
-  readonly path: string
-  readonly headers?: Readonly<Record<string, string>>
-  readonly body?: string
-  /** A body too large to be held in memory. */
-  readonly upload?: { readonly bytes: number; open(): Readable }
-  /** Streams the body of a 200 response of any size. The returned response then has an empty body. */
-  readonly download?: (piece: Buffer) => Promise<void>
-  /** Overrides the configured read timeout. */
-  readonly readTimeoutMs?: number
-}
-
-/** A fully read response. */
-export interface ApiAnswer {
-  readonly status: number
-  /** Returns a header's value by its lower-case name. */
-  header(name: string): string | undefined
-  readonly body: Buffer
-}
 
 /** Sends requests to one cluster. */
 export interface WaiterClient {

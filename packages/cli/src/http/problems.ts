@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import type { Cluster } from '../config/cluster.ts'
 import { cliError, ERRORS } from '../errors.ts'
 import { printable } from '../output/printable.ts'
-import type { ApiAnswer, ApiRequest } from './client.ts'
+import type { ApiAnswer, ApiRequest } from './messages.ts'
 
 /** Limits how much of a non-Waiter response body is shown. */
 const BODY_CHARS_SHOWN = 300

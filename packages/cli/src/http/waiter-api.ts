@@ -1,6 +1,7 @@
 import type { Cluster } from '../config/cluster.ts'
 import { cliError } from '../errors.ts'
-import type { ApiAnswer, ApiRequest, WaiterClient } from './client.ts'
+import type { WaiterClient } from './client.ts'
+import type { ApiAnswer, ApiRequest } from './messages.ts'
 import { labelOf, readWaiterError, refusal } from './problems.ts'
 
 /** A JSON object from a response, with keys as on the wire. */

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { WaiterError } from '@waiter/base'
 import type { TaskEnd, TaskInput, TaskOutput, TaskState, TerminalSize } from '@waiter/services'
 import { cliError, ERRORS } from '../errors.ts'
-import type { ApiRequest } from '../http/client.ts'
+import type { ApiRequest } from '../http/messages.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 
 const WAIT_MS = 15_000

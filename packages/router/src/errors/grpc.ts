@@ -1,6 +1,6 @@
 import type { RequestError } from '@waiter/auth'
 import type { OwnResponse, RequestHead } from '@waiter/proxy'
-import type { ErrorContext } from './error-response.ts'
+import type { ErrorContext } from './error-context.ts'
 
 /** Maps the HTTP statuses of Waiter's errors to gRPC status codes. Other statuses become 2 (UNKNOWN). */
 const CODES: Readonly<Record<number, number>> = {

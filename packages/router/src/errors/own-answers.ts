@@ -1,13 +1,14 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
-import { isGrpcRequest } from './grpc.ts'
+import { arrivalHeaders } from '../client/debug-headers.ts'
 import { debugHeadersOf, nextRequestId, type RequestContext } from '../client/request-context.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
-import { codeOf, type ErrorContext, renderRequestError } from './error-response.ts'
+import type { ErrorContext } from './error-context.ts'
+import { codeOf, renderRequestError } from './error-response.ts'
+import { isGrpcRequest } from './grpc.ts'
 import { type Messages, withMessages } from './messages.ts'
 import type { SupportInfo } from './support-info.ts'
-import { arrivalHeaders } from '../client/debug-headers.ts'
 
 /** Tells caches that the response depends on the request's `origin`. */
 export const VARY: HeaderPair = ['vary', 'origin']

@@ -14,7 +14,8 @@ import type { InternalGate } from '../gates/internal-gate.ts'
 import type { KnownDescriptions } from '../services/known-descriptions.ts'
 import { maintenanceError } from '../services/request-errors.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
-import { type DescriptorCache, type Requester, type Resolution, Selection } from '../versions/descriptor-cache.ts'
+import { type DescriptorCache, type Requester, Selection } from '../versions/descriptor-cache.ts'
+import type { Resolution } from '../versions/resolution.ts'
 
 /** The limit on token names that are looked up in the store for one request. */
 const TOKENS_MAX = 16

@@ -19,7 +19,8 @@ import { nextRequestId } from '../client/request-context.ts'
 import type { BackendFields } from '../request/backend-fields.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
-import type { DescriptorCache, Resolution } from '../versions/descriptor-cache.ts'
+import type { DescriptorCache } from '../versions/descriptor-cache.ts'
+import type { Resolution } from '../versions/resolution.ts'
 import { type CallResult, failed, sendCall, TOKEN_CHANGED } from './send-call.ts'
 
 /** Limits the calls that one router makes at a time, with a share for each owner. The leader offers further ones again later. */

@@ -1,9 +1,8 @@
-import { BoundedMap, type Result, type ServiceId } from '@waiter/base'
+import { BoundedMap, type Result } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type { RequestHead } from '@waiter/proxy'
 import {
   compileNoWake,
-  type Descriptor,
   type DescriptorError,
   type Discovery,
   discoverService,
@@ -26,6 +25,7 @@ import type { KnownToken } from '../tokens/known-token.ts'
 import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import { CachedSelections, type CacheEntry } from './cached-selections.ts'
+import type { Resolution } from './resolution.ts'
 import { NO_HEAD } from './traffic-splitter.ts'
 import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
 
@@ -45,19 +45,6 @@ export interface DescriptorCacheOptions {
   readonly versions: Pick<VersionChooser, 'choose' | 'observe' | 'forget'>
   readonly nowMs?: () => number
 }
-
-/** The service that was selected to serve a request. */
-export interface Selected {
-  readonly ok: true
-  readonly value: Descriptor
-  /** The tokens' current service, if an older version serves in its place. */
-  readonly fallbackFrom: ServiceId | undefined
-  /** Response headers that pin the client's next request to the same version. */
-  readonly answerHeaders: readonly (readonly [name: string, value: string])[]
-}
-
-/** The result of resolving a request to a service. */
-export type Resolution = Selected | { readonly ok: false; readonly error: DescriptorError }
 
 /** The requester, and whether they agreed that a service without a user runs as them. */
 export interface Requester {

@@ -6,7 +6,7 @@ import {
   splitCookieName,
   type TrafficSplit,
 } from '@waiter/services'
-import type { Selected } from './descriptor-cache.ts'
+import type { Selected } from './resolution.ts'
 
 /** The lifetime of the sticky cookie, which keeps a user on the same version for a month. */
 const COOKIE_SECS = 30 * 86_400

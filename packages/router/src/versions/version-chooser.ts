@@ -19,7 +19,7 @@ import {
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
-import type { Resolution, Selected } from './descriptor-cache.ts'
+import type { Resolution, Selected } from './resolution.ts'
 import { listServingVersions, Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { RolloutRequests } from './rollout-requests.ts'
 import { type HeaderReader, NO_HEAD, TrafficSplitter } from './traffic-splitter.ts'

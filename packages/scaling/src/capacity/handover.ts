@@ -2,8 +2,17 @@
  * What a learner hands over to that of a new version or a new leader (rule H3). One that began in the middle of an overload
  * would take the queue for the usual latency. A handover holds no names of routes, so a leader may store it.
  */
-import type { LearnedLevel } from './level.ts'
 import { FEW, IMPATIENT_SECONDS, SLOW } from './tuning.ts'
+
+/** What one instance of a service has been seen to take. It holds nothing about users, so a leader may store it. */
+export interface LearnedLevel {
+  /** The requests that one instance works on at once. */
+  readonly level: number
+  /** An instance fails any requests beyond these. */
+  readonly accepted?: number | undefined
+  /** True until a test has shown that the service needs this level. */
+  readonly isUnsure?: boolean | undefined
+}
 
 /** Keys have so few bits that they say next to nothing about a name. */
 const KEYS = 65_521

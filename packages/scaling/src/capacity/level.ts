@@ -1,5 +1,6 @@
 /** Keeps the _level_, which is how many requests one instance works on at once, and tests it from time to time (rule H11). */
 import { Pauses } from './pauses.ts'
+import type { LearnedLevel } from './handover.ts'
 import type { Observation } from './observation.ts'
 import { WAITED_SECONDS } from './probe.ts'
 import type { RouteHistory } from './route-history.ts'
@@ -15,16 +16,6 @@ const DOUBT_SECONDS = 30
 const CEILING_ANSWERS = 10_000
 /** A test fails if requests take longer by this factor. With a larger one, the level of `workers` would creep up. */
 const SLOWER = 1.19
-
-/** What one instance of a service has been seen to take. It holds nothing about users, so a leader may store it. */
-export interface LearnedLevel {
-  /** The requests that one instance works on at once. */
-  readonly level: number
-  /** An instance fails any requests beyond these. */
-  readonly accepted?: number | undefined
-  /** True until a test has shown that the service needs this level. */
-  readonly isUnsure?: boolean | undefined
-}
 
 export class Level {
   /** It is infinite if instances have shown no limit. */

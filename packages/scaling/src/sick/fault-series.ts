@@ -1,6 +1,13 @@
 import { countOf, type Millis } from '@waiter/base'
 import { decideBusy } from '../decide-busy.ts'
-import type { Hang } from './results.ts'
+
+/** The requests that have waited unusually long at an instance, while it has answered no other. */
+export interface Hang {
+  readonly requests: number
+  readonly sinceMs: Millis
+  /** True if another instance has since answered a request for the same URL. */
+  readonly isOvertaken: boolean
+}
 
 /** Other routes and other routers get this long to show that the instance works. */
 const SERIES_MS_MIN = 10_000

@@ -20,14 +20,6 @@ export interface Outcomes {
   readonly faults?: number | undefined
 }
 
-/** The requests that have waited unusually long at an instance, while it has answered no other. */
-export interface Hang {
-  readonly requests: number
-  readonly sinceMs: Millis
-  /** True if another instance has since answered a request for the same URL. */
-  readonly isOvertaken: boolean
-}
-
 /** The latest results of one instance. */
 export class Results {
   /** The present series of requests, in which nearly all have failed. */

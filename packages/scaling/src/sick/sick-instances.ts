@@ -1,6 +1,7 @@
 import { type InstanceId, type Millis, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
 import { decideBusy } from '../decide-busy.ts'
-import { type Hang, type Outcomes, Results } from './results.ts'
+import type { Hang } from './fault-series.ts'
+import { type Outcomes, Results } from './results.ts'
 import { Trial } from './trial.ts'
 
 const NEVER = Number.POSITIVE_INFINITY

@@ -1,5 +1,6 @@
 import { countOf, type InstanceId, type Millis } from '@waiter/base'
-import type { Hang, Outcomes } from './results.ts'
+import type { Hang } from './fault-series.ts'
+import type { Outcomes } from './results.ts'
 
 /** A rest lasts at least this long, so that the suspect's running requests can still speak for it. */
 const REST_MS_MIN = 1_000

@@ -1,7 +1,8 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { Obstacle, ServiceDefinition } from '@waiter/services'
+import type { StartError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
-import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord, StartError } from '../scheduler.ts'
+import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
 import { type DataPlacement, hasData } from './data-placement.ts'
 import type { HostFollower } from './host-follower.ts'
 

@@ -7,7 +7,7 @@ import { toEntitlements } from '../config/administrators.ts'
 import { openKeyFiles } from '../config/key-files.ts'
 import { toAuthentication } from '../config/services-config.ts'
 import { createDiskProbe } from '../telemetry/disk-probe.ts'
-import type { ControlHttpParts } from './serve-http.ts'
+import type { ControlHttpParts } from './http-parts.ts'
 
 const UNAUTHORIZED = { status: 401, headers: [['www-authenticate', 'Bearer realm="waiter"']] } as const
 

@@ -1,18 +1,7 @@
-import type { Logger } from '@waiter/base'
-import type { RaftMember } from '@waiter/cluster'
-import type { ControlReport } from '@waiter/protocol'
 import { createProxyServer, type Exchange } from '@waiter/proxy'
 import { listenOrExplain } from '../listening.ts'
-import type { Bind, ControlStart } from '../process/messages.ts'
-
-export interface ControlHttpParts {
-  readonly message: ControlStart
-  readonly member: Pick<RaftMember, 'leaderNews' | 'onLeaderNews'>
-  measure(): Promise<ControlReport>
-  /** Reads this node's copy of the store. */
-  peek(key: string): string | undefined
-  readonly log: Logger
-}
+import type { Bind } from '../process/messages.ts'
+import type { ControlHttpParts } from './http-parts.ts'
 
 const JSON_TYPE = [['content-type', 'application/json']] as const
 const NO_LEADER = 'This node has not met a leader since its start.'

@@ -1,23 +1,18 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Logger } from '@waiter/base'
 import { leaveGroup } from '@waiter/cluster/host'
 import { readMachineSize } from '@waiter/drivers/machine'
-import type { Settings } from '../config/schema.ts'
 import { countWorkers } from '../count-workers.ts'
 import { planNodePorts } from '../host.ts'
 import { requireDistinctPorts } from '../listening.ts'
-import type { LogTarget } from '../logging.ts'
 import type { Bind, ChildContext, ClusterSecrets, HostContext } from '../process/messages.ts'
-import type { Predecessor } from '../reload/protocol.ts'
 import type { Handover } from '../reload/supervisor-link.ts'
 import { accessOf } from './access-cluster.ts'
+import type { ClusterSpec } from './cluster-spec.ts'
 import { ControlGroup } from './control-group.ts'
-import type { DataDirectory } from './data-directory.ts'
 import { depart, moveMsOf } from './departure.ts'
 import { createHandover, workerOffsetAfter } from './handover.ts'
 import { type OpenedHost, openHostOf, takeIn } from './open-host.ts'
-import type { StartOptions } from './options.ts'
 import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
 
 /** The grace period for the requests of a node that leaves the cluster. */
@@ -54,20 +49,6 @@ export interface RunningCluster {
   /** True if the only router or control process runs in this process. */
   readonly isOneProcess: boolean
   stop(graceMs: number): Promise<void>
-}
-
-export interface ClusterSpec {
-  readonly options: StartOptions
-  readonly settings: Settings
-  /** The content of `/settings`. */
-  readonly shownSettings: Readonly<Record<string, unknown>>
-  readonly data: DataDirectory
-  readonly logTarget: LogTarget
-  /** Called, possibly during startup, if the cluster's record format is too new for this release. */
-  readonly onOutdated: (why: string) => void
-  readonly log: Logger
-  /** During a reload, the previous launcher, whose routers are still serving. */
-  readonly predecessor?: Predecessor | undefined
 }
 
 interface HostSpec extends ClusterSpec {

@@ -14,7 +14,7 @@ import {
 import { createHostContext } from '../host.ts'
 import type { ChildContext, HostContext } from '../process/messages.ts'
 import { accessOf } from './access-cluster.ts'
-import type { ClusterSpec } from './cluster.ts'
+import type { ClusterSpec } from './cluster-spec.ts'
 import { NODES_DEFAULT } from './options.ts'
 
 /**

@@ -1,5 +1,5 @@
 import type { EffectiveDescription } from '../description/description.ts'
-import type { Discovery } from '../request/descriptor.ts'
+import type { Discovery } from '../request/discovery.ts'
 import { datesFromFirstRelease, isOfFirstRelease } from '../tokens/token.ts'
 
 /**

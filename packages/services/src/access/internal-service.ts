@@ -2,7 +2,7 @@
 // (`private-service.ts`), so no other token and no description in headers leads to its instances.
 import type { ServicesConfig } from '../config.ts'
 import { CONFIG_TOKEN_VARIABLE } from '../description/private-service.ts'
-import type { Discovery } from '../request/descriptor.ts'
+import type { Discovery } from '../request/discovery.ts'
 import { clusterHostsOf } from '../tokens/cluster-names.ts'
 import { formatHostEntry, hostEntriesOf } from '../tokens/host-entry.ts'
 import { foldHost } from '../tokens/host-token.ts'

@@ -1,4 +1,4 @@
-import type { Discovery } from '../request/descriptor.ts'
+import type { Discovery } from '../request/discovery.ts'
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import type { Entitlements } from './entitlements.ts'
 import { mayReadTokenEnv } from './env-access.ts'

@@ -41,7 +41,7 @@ import { HEALTH_CHECK_ENTRIES, LIVENESS_CHECK_ENTRIES } from './health-entries.t
 import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, TEXT } from './key-entry.ts'
 import { KPA_ENTRIES } from './kpa-entries.ts'
 
-/** Ways to choose the instance that gets a request. Each has its picker in `packages/slots/src/balancing/picker.ts`. */
+/** Ways to choose the instance that gets a request. Each has its picker in `packages/slots/src/balancing/policies.ts`. */
 export const LOAD_BALANCING = ['oldest', 'youngest', 'random', 'least-loaded', 'round-robin'] as const
 const SCALING_POLICIES = ['adaptive', 'kpa', 'waiter'] as const
 

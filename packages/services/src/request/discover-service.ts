@@ -6,7 +6,8 @@ import { findHostToken, hostToken, withoutPort } from '../tokens/host-token.ts'
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
-import type { DescriptorError, DiscoveredToken, Discovery } from './descriptor.ts'
+import type { DescriptorError } from './descriptor.ts'
+import type { DiscoveredToken, Discovery } from './discovery.ts'
 import type { WaiterHeaders } from './waiter-headers.ts'
 
 /** The prefix of a raw service id that is used as a token: `^SERVICE-ID#<service-id>`. */

@@ -1,9 +1,9 @@
-import { md5, type Millis, type ServiceId } from '@waiter/base'
+import { type Millis, md5, type ServiceId } from '@waiter/base'
 import { pickParameters } from '../request/discover-service.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 import { canonicalJson } from '../values/json.ts'
 import { oncePerObject } from '../values/once-per-object.ts'
-import type { Withdrawal } from '../versions/withdrawal.ts'
+import type { Withdrawal } from '../versions/withdrawal-record.ts'
 
 /**
  * One service description of a token. Writes that change only metadata, such as `maintenance` or `traffic-split`, belong

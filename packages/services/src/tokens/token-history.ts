@@ -6,7 +6,8 @@ import type { FindRollout } from '../rollout/rollout-record.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { JsonObject } from '../values/json.ts'
 import { formerVersions, latestUpdateMs } from '../versions/former-versions.ts'
-import { findWithdrawal, type WithdrawalCode } from '../versions/withdrawal.ts'
+import { findWithdrawal } from '../versions/withdrawal.ts'
+import type { WithdrawalCode } from '../versions/withdrawal-record.ts'
 import type { PreviousToken } from './token.ts'
 
 /** One element of the response of `GET /token-history`. */

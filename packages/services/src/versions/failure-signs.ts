@@ -1,7 +1,7 @@
 import { bucketBounds, medianBucket } from './latency-histogram.ts'
 import { NO_SHARE, percentOf, type Share } from './shares.ts'
 import { countSlower, type Sample, type TrafficFigures, type TrafficLog } from './traffic-log.ts'
-import type { WithdrawalCode } from './withdrawal.ts'
+import type { WithdrawalCode } from './withdrawal-record.ts'
 
 /** The error rate must exceed the predecessor's by both this margin and this factor. */
 const ERRORS = { margin: 0.1, factor: 3 }

@@ -2,7 +2,7 @@ import type { Millis } from '@waiter/base'
 import { type Circumstances, Doubt } from './doubt.ts'
 import { listSigns, slowAboveMs } from './failure-signs.ts'
 import { type Counts, countSlower, type Sample, type TrafficFigures, TrafficLog } from './traffic-log.ts'
-import type { WithdrawalCode } from './withdrawal.ts'
+import type { WithdrawalCode } from './withdrawal-record.ts'
 
 /** The running totals of a version's requests. */
 export type VersionTraffic = TrafficFigures & Pick<Counts, 'begun' | 'ended'>

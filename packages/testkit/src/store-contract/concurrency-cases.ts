@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { KeyValueStore, Version } from '@waiter/store'
+import type { CaseBody } from './contract-case.ts'
 import { listAll, put, written } from './helpers.ts'
-import type { CaseBody } from './key-value-store-contract.ts'
 
 const WRITERS = 8
 const INCREMENTS = 10

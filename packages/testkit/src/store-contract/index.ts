@@ -3,4 +3,6 @@
  *
  * @example for (const { name, run } of keyValueStoreContract({ create })) t.test(name, t => t.resolves(run()))
  */
-export { type ContractCase, type ContractSubject, keyValueStoreContract } from './key-value-store-contract.ts'
+
+export type { ContractSubject } from './contract-case.ts'
+export { type ContractCase, keyValueStoreContract } from './key-value-store-contract.ts'

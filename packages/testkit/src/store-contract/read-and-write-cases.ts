@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { KeyValueStore } from '@waiter/store'
+import type { CaseBody, ContractSubject } from './contract-case.ts'
 import { failsWith, listAll, put } from './helpers.ts'
-import type { CaseBody, ContractSubject } from './key-value-store-contract.ts'
 
 const ODD_KEYS = [
   '__proto__',

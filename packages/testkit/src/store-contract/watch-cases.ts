@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Change, KeyValueStore, Version } from '@waiter/store'
+import type { CaseBody, ContractSubject } from './contract-case.ts'
 import { failsWith, listAll, put, readWatch } from './helpers.ts'
-import type { CaseBody, ContractSubject } from './key-value-store-contract.ts'
 
 const WRITES = 50
 

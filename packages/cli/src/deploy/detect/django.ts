@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import { quoteWord } from '@waiter/base'
 import { RELEASE_CMD } from '../plan.ts'
 import { HOST, type Source } from './provider.ts'
-import type { PythonApp } from './python-frameworks.ts'
+import type { PythonApp } from './python-app.ts'
 
 const WRAPPER = 'waiter_django'
 

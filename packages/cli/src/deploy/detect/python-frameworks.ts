@@ -1,17 +1,7 @@
 import { quoteWord } from '@waiter/base'
-import type { Start } from '../plan.ts'
 import { findDjango } from './django.ts'
 import { HOST, type Source } from './provider.ts'
-
-/** How an application of one framework runs. */
-export interface PythonApp {
-  readonly start?: Start
-  /** The package whose program `start` calls. It is installed also if the project does not list it. */
-  readonly server?: string
-  /** A further step of the build. */
-  readonly afterInstall?: string | undefined
-  readonly files?: Readonly<Record<string, string>>
-}
+import type { PythonApp } from './python-app.ts'
 
 interface Framework {
   readonly name: string

@@ -1,5 +1,6 @@
 import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
-import { PYTHON_FRAMEWORKS, type PythonApp } from './python-frameworks.ts'
+import type { PythonApp } from './python-app.ts'
+import { PYTHON_FRAMEWORKS } from './python-frameworks.ts'
 import { guessImportedPackages } from './python-imports.ts'
 import { type PythonPackages, readPythonPackages } from './python-packages.ts'
 
