@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import { type PreviousToken, type SourceToken, tokenEtag, type TokenRecord, writesOf } from '@waiter/services'
+import { type PreviousToken, type SourceToken, type TokenRecord, tokenEtag, writesOf } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Label } from './series.ts'
 

@@ -1,5 +1,5 @@
-import { type Millis, type RecordWriter, SetClock, type WorkQueue } from '@waiter/base'
 import type { SchedulePlan } from '@waiter/applications/schedule'
+import { type Millis, type RecordWriter, SetClock, type WorkQueue } from '@waiter/base'
 import { type CallOrder, type ScheduleRecord, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { LeaderState } from '../state/leader-state.ts'
 

@@ -1,7 +1,7 @@
+import type { StepObstacle } from '@waiter/applications'
 import type { Millis, WaiterError } from '@waiter/base'
 import { asSentence, faultOfProblem, type ServiceProblem } from '@waiter/protocol'
 import { type NoRoom, obstacleOf, type ServiceRecord, type StartError } from '@waiter/schedulers'
-import type { StepObstacle } from '@waiter/applications'
 import { describeObstacle, type Obstacle } from '@waiter/services'
 import { type Fault, faultOfObstacle } from '@waiter/status/diagnosis'
 import type { StartReview } from './examine-starts.ts'

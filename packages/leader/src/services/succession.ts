@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { SuccessionRequest, SuccessionState } from '@waiter/protocol'
-import { type Handover, computeSuccessorSize, decideTakeover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
+import { computeSuccessorSize, decideTakeover, type Handover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
 import {
   findCrashLoop,
   isSingleInstance,

@@ -1,7 +1,7 @@
+import { refuseRun } from '@waiter/applications'
 import { type Millis, OwnerShares, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
 import type { Resources } from '@waiter/scaling'
 import { noTasks, type TaskRunner } from '@waiter/schedulers'
-import { refuseRun } from '@waiter/applications'
 import {
   createSimpleEntitlements,
   isTaskOver,
