@@ -82,7 +82,7 @@ export class ServiceLifecycle implements ServiceCommands {
     }
     this.#versions.onAbsent = (serviceId, tokens) => this.#locks.noteAbsent(serviceId, tokens)
     const stays = new StayKeeper(state)
-    this.autoscaler = new Autoscaler(state, this.#locks, this.#steps, stays)
+    this.autoscaler = new Autoscaler(state, [this.#locks, this.#steps], stays)
     this.tasks = new LeaderTasks(state, this.#locks, this.autoscaler.shares, this.#versions)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,

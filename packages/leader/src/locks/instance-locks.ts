@@ -16,6 +16,7 @@ import type { ManagedService } from '../services/managed-service.ts'
 import { mayRunUnseen } from '../services/may-run-unseen.ts'
 import type { StartWait } from '../services/service-obstacles.ts'
 import { ServicesByToken } from '../services/services-by-token.ts'
+import type { StartGate, StartLimit } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { JobWaits } from './job-waits.ts'
 import { drainLimitsOf, limitDrains, stopSurplus, stopVersion } from './lock-drain.ts'
@@ -47,7 +48,8 @@ interface TaskHold {
  * Keeps the versions of a token from running at the same time, if the token asks for that. `decideLock` decides; this
  * class gathers the facts, stores the holder, and stops old versions. The autoscaler asks it before every start.
  */
-export class InstanceLocks {
+export class InstanceLocks implements StartGate {
+  readonly rule = 'lock'
   readonly #state: LeaderState
   readonly #tokens: LockTokens
   readonly #store: LockStore
@@ -56,13 +58,15 @@ export class InstanceLocks {
   readonly #names = new WeakMap<ManagedService, readonly string[]>()
   /** The services whose last scaling decision asked for more instances, with the count that they had then. */
   readonly #wanting = new WeakMap<ManagedService, number>()
+  /** The services whose last scaling decision asked for more instances, and got all its locks. */
+  readonly #granted = new WeakSet<ManagedService>()
   /** The services that have had an instance, or were allowed one. */
   readonly #admitted = new WeakSet<ManagedService>()
   /** The token whose lock has set a service's `lockWait`. */
   readonly #waitsFor = new WeakMap<ManagedService, string>()
   /** The locks for which this leader knows that no instance runs on a host that it has never reached. */
   readonly #located = new Set<string>()
-  /** The locks that wait for a host or a job. All other reconciliation is synchronous, because `admit` needs its result. */
+  /** The locks that wait for a host or a job. All other reconciliation is synchronous, because `prepare` needs it. */
   readonly #waiting: WorkQueue
   /** The tokens of each service that the scheduler does not list, but that an unreachable host may still run. */
   readonly #absent = new BoundedMap<ServiceId, readonly string[]>(ABSENT_MAX)
@@ -114,15 +118,14 @@ export class InstanceLocks {
   }
 
   /**
-   * Limits a change of a service's instance count to what the locks of its tokens allow. The caller must set
-   * `isScaling` in the same turn of the event loop if the result is an increase.
-   *
-   * @returns the allowed count
+   * Takes the locks of a service that wants more instances, if they are free. The caller must set `isScaling` in the
+   * same turn of the event loop if it then raises the count.
    */
-  admit(service: ManagedService, from: number, to: number): number {
+  prepare(service: ManagedService, from: number, to: number): void {
     const names = this.#names.get(service) ?? []
     const wasWanting = this.#wanting.has(service)
-    if (to <= from && !wasWanting) return to
+    if (to <= from && !wasWanting) return
+    this.#granted.delete(service)
     if (to > from) this.#wanting.set(service, from)
     else this.#wanting.delete(service)
     const locks = names.filter(token => this.#isInUse(token))
@@ -130,11 +133,19 @@ export class InstanceLocks {
     const isUnknown = !this.#isReady && (locks.length > 0 || service.definition.effective['max-instances'] === 1)
     if (isUnknown) this.#setWait(service, '', to > from ? NOT_LOADED : undefined)
     for (const token of locks) this.#reconcile(token)
-    if (to <= from) return to
+    if (to <= from) return
     // A service that is being deleted gets no `lockWait`, so it is refused here.
-    if (service.obstacles.lockWait !== null || (locks.length > 0 && !this.#wantsInstance(service))) return from
+    if (service.obstacles.lockWait !== null || (locks.length > 0 && !this.#wantsInstance(service))) return
     this.#admitted.add(service)
-    return this.allowsOne(service) ? Math.max(from, 1) : to
+    this.#granted.add(service)
+  }
+
+  findLimit(service: ManagedService, from: number, to: number): StartLimit | undefined {
+    const isGranted = this.#granted.has(service)
+    const atMost = isGranted ? Math.max(from, 1) : from
+    if (to <= atMost || (isGranted && !this.allowsOne(service))) return undefined
+    const { lockWait } = service.obstacles
+    return { atMost, reason: lockWait === null ? 'The token allows a single instance.' : describeObstacle(lockWait) }
   }
 
   /** Returns true if a token limits the service to one instance. That includes versions from before `single-instance`. */

@@ -9,14 +9,13 @@ import {
   type ScaleDecision,
 } from '@waiter/scaling'
 import { describeObstacle } from '@waiter/services'
-import type { InstanceLocks } from '../locks/instance-locks.ts'
 import { LoggedDecision } from '../services/decision-log.ts'
 import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
+import type { StartGate } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
-import type { ReleaseSteps } from '../steps/release-steps.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { observeCapacity } from './observe-capacity.ts'
@@ -49,17 +48,16 @@ export class Autoscaler {
   readonly standby: StandbyKeeper
   readonly levels: StoredLevels
   readonly #state: LeaderState
-  readonly #locks: InstanceLocks
-  readonly #steps: ReleaseSteps
+  /** Weakest rule first, so that no gate prepares a start which a weaker one holds back. */
+  readonly #gates: readonly StartGate[]
   readonly #stays: StayKeeper
   readonly #policies: PolicyRunner
   readonly shares: Shares
   readonly #limit: InstanceLimit
 
-  constructor(state: LeaderState, locks: InstanceLocks, steps: ReleaseSteps, stays: StayKeeper) {
+  constructor(state: LeaderState, gates: readonly StartGate[], stays: StayKeeper) {
     this.#state = state
-    this.#locks = locks
-    this.#steps = steps
+    this.#gates = gates.toSorted((a, b) => rankOf(b) - rankOf(a))
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
     this.standby = new StandbyKeeper(state)
@@ -77,7 +75,7 @@ export class Autoscaler {
     const { startCause = NO_INSTANCE } = service.scaler
     const why = countMin > 0 ? 'This version is to take over from another one' : startCause
     const draft = { wish: decisionOf(0, wanted, `${why}: start ${wanted}.`), wishUntilMs: NEVER, bounds: [], from: 0 }
-    this.#askForRoom(service, draft, false)
+    this.#claimRoom(service, draft, false)
     const { decision } = resolveBounds(draft)
     service.requested = decision.scaleTo
     this.#begin(service, decision)
@@ -144,7 +142,7 @@ export class Autoscaler {
       return nowMs + decisionFloorMs
     }
 
-    // The remaining rules act when they are asked. Each is asked about the number that the weaker rules give.
+    // The remaining parts must act before their bounds are known. Each acts on the number that the weaker rules give.
     const draft = { wish, wishUntilMs, bounds, from: facts.requested }
     const isUnwanted = countBelow('wakes', draft) === 0
     // An instance that only a hold keeps is not about to stop, so it is not asked again whether it is busy.
@@ -153,16 +151,17 @@ export class Autoscaler {
     const staysByItself = losesLast ? countBelow('wakes', draft) > 0 : !isUnwanted
     service.isInUse = staysByItself && hasOwnCause(service, last.atMs, nowMs)
     scaler.instanceLimit = this.#limit.limitOf(service)
-    this.#askForRoom(service, draft, expired.size > 0)
-    const standby = this.standby.offer(service, draft.from, countBelow('standby', draft), wish, nowMs)
+    this.#claimRoom(service, draft, expired.size > 0)
+    this.standby.offer(service, draft.from, countBelow('standby', draft), wish, nowMs)
+    const standby = this.standby.findBound(service, draft.from)
     if (standby !== undefined) bounds.push(standby)
 
     const { decision, winner, hold, nextMs } = resolveBounds(draft)
     scaler.isAtReserve = winner?.rule === 'reserve'
     if (decision.scaleTo !== service.lastDecision?.to) service.obstacles.noteWantedChange()
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs, hold))
-    // A lock leaves no room for a replacement either.
-    const limit = expired.size > 0 && this.#locks.allowsOne(service) ? 1 : scaler.instanceLimit
+    // A gate that allows one instance leaves no room for a replacement either.
+    const limit = expired.size > 0 && this.#gates.some(gate => gate.allowsOne?.(service)) ? 1 : scaler.instanceLimit
     const lacking = countBelow('instance-limit', draft) - limit
     const isReplacingAtLimit = expired.size > 0 && lacking > 0 && decision.scaleTo === limit
     if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired, limit })
@@ -183,23 +182,19 @@ export class Autoscaler {
     decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
   }
 
-  /** Adds the bounds of the instance limit, the locks, the release step and the share, if they lower the number. */
-  #askForRoom(service: ManagedService, draft: Draft, isReplacing: boolean): void {
+  /** Prepares the gates and claims the share. Adds their bounds and the instance limit, if they lower the number. */
+  #claimRoom(service: ManagedService, draft: Draft, isReplacing: boolean): void {
     const { wish, bounds, from } = draft
     const atMost = service.scaler.instanceLimit
     const limit = countBelow('instance-limit', draft) > atMost ? describeLimit(service, wish, atMost) : undefined
     if (limit !== undefined) bounds.push(boundOf('instance-limit', { atMost, reason: limit.reason }))
 
-    const wanted = countBelow('lock', draft)
-    const admitted = this.#locks.admit(service, from, wanted)
-    if (admitted < wanted) {
-      const { lockWait } = service.obstacles
-      const reason = lockWait === null ? 'The token allows a single instance.' : describeObstacle(lockWait)
-      bounds.push(boundOf('lock', { atMost: admitted, reason }))
+    for (const gate of this.#gates) {
+      const to = countBelow(gate.rule, draft)
+      gate.prepare(service, from, to)
+      const held = gate.findLimit(service, from, to)
+      if (held !== undefined) bounds.push(boundOf(gate.rule, held))
     }
-
-    const hold = this.#steps.hold(service, admitted > from)
-    if (hold !== undefined) bounds.push(boundOf('release-step', { atMost: from, reason: hold }))
 
     const cut = this.shares.claim(service, from, countBelow('share', draft), isReplacing)
     if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))
@@ -218,6 +213,10 @@ export class Autoscaler {
       )
     this.#state.touch(service)
   }
+}
+
+function rankOf({ rule }: StartGate): number {
+  return boundOf(rule, { reason: '' }).rank
 }
 
 /**

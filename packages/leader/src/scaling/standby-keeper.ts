@@ -73,19 +73,23 @@ export class StandbyKeeper {
     service.standby = { instanceId: record.instanceId, sinceMs, note }
   }
 
+  /** Returns the bound that keeps an instance on standby. */
+  findBound(service: ManagedService, from: number): Bound | undefined {
+    // A platform may lower its count before it reports that the instance has ended. Nothing replaces that instance.
+    return service.standby !== undefined && from > 0 ? STAYS : undefined
+  }
+
   /**
-   * Returns the bound of an instance on standby. A last instance that would stop goes on standby if it may.
+   * Puts a last instance that would stop on standby, if it may stay.
    *
    * @param to the number of instances that all other rules give
    */
-  offer(service: ManagedService, from: number, to: number, wish: ScaleDecision, nowMs: Millis): Bound | undefined {
+  offer(service: ManagedService, from: number, to: number, wish: ScaleDecision, nowMs: Millis): void {
     const { settings, scheduler, clock } = this.#state
-    // A platform may lower its count before it reports that the instance has ended. Nothing replaces that instance.
-    if (service.standby !== undefined) return from > 0 ? STAYS : undefined
-    if (!settings.standbyMemMb || scheduler.setStandby === undefined) return undefined
+    if (service.standby !== undefined || !settings.standbyMemMb || scheduler.setStandby === undefined) return
     if (to > 0) this.sleeps.wake(service.id, nowMs)
     const record = from === 1 && to === 0 ? this.#findLast(service, nowMs) : undefined
-    if (record === undefined) return undefined
+    if (record === undefined) return
     const history = this.sleeps.fallAsleep(service.id, nowMs)
     const note = { ...history, sinceMs: clock.wallMs(), lastRequestMs: service.loads.lastRequestMs }
     const standby = { instanceId: record.instanceId, sinceMs: nowMs, note }
@@ -95,7 +99,6 @@ export class StandbyKeeper {
     void this.#tell(service, record.instanceId, note).then(isAccepted => {
       if (!isAccepted && service.standby === standby) this.#remove(service, reason, false)
     })
-    return STAYS
   }
 
   /** Returns the service's only instance if it may go on standby. */

@@ -1,5 +1,5 @@
-import { type Millis, WaiterError, type WorkQueue } from '@waiter/base'
 import { decideStep, explainStep, type StepDecision, type StepObstacle } from '@waiter/applications'
+import { type Millis, WaiterError, type WorkQueue } from '@waiter/base'
 import {
   addStepRun,
   type Descriptor,
@@ -10,16 +10,17 @@ import {
   mayHaveRunUnrecorded,
   platformOfPlace,
   type ReleaseStep,
-  releaseStepOf,
   type RolloutRecord,
+  releaseStepOf,
   type ServiceDefinition,
   type StepRecord,
   type StepRun,
-  tokenEtag,
   type TokenRecord,
+  tokenEtag,
 } from '@waiter/services'
 import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { StartGate, StartLimit } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { StepRuns, type StepRunsOptions } from './step-runs.ts'
 import { StepStore } from './step-store.ts'
@@ -48,7 +49,8 @@ export interface StepSecrets {
  * Keeps a version from starting instances before its release step has succeeded. `decideStep` decides. This class gathers
  * the facts and stores a run before its task starts; `StepRuns` does the rest. The autoscaler asks it before every start.
  */
-export class ReleaseSteps {
+export class ReleaseSteps implements StartGate {
+  readonly rule = 'release-step'
   readonly #state: LeaderState
   readonly #tokens: StepTokens
   readonly #secrets: StepSecrets
@@ -57,6 +59,8 @@ export class ReleaseSteps {
   readonly #steps = new WeakMap<ManagedService, ReleaseStep | undefined>()
   /** The services whose last scaling decision asked for an instance that their locks allow. */
   readonly #wanting = new WeakSet<ManagedService>()
+  /** What kept each service from starting an instance at its last review. */
+  readonly #obstacles = new WeakMap<ManagedService, StepObstacle>()
   /** For each token, the service whose run is being placed and stored. */
   readonly #beginning = new Map<string, ManagedService>()
   readonly #due: WorkQueue<ManagedService>
@@ -109,24 +113,25 @@ export class ReleaseSteps {
     })
   }
 
-  /**
-   * Begins the step of a service that wants an instance, if it is due.
-   *
-   * @returns the reason why the service may not get that instance now
-   */
-  hold(service: ManagedService, wantsInstance: boolean): string | undefined {
-    if (wantsInstance) this.#wanting.add(service)
+  /** Begins the step of a service that wants an instance, if it is due. */
+  prepare(service: ManagedService, from: number, to: number): void {
+    if (to > from) this.#wanting.add(service)
     else this.#wanting.delete(service)
-    const obstacle = this.review(service)
-    return wantsInstance ? obstacle?.message : undefined
+    this.review(service)
   }
 
-  /** Updates what the service shows of release steps. @returns what keeps it from starting an instance */
-  review(service: ManagedService): StepObstacle | undefined {
+  findLimit(service: ManagedService, from: number, to: number): StartLimit | undefined {
+    const obstacle = to > from ? this.#obstacles.get(service) : undefined
+    return obstacle && { atMost: from, reason: obstacle.message }
+  }
+
+  /** Queues the service's step if it is wanted and due, and updates what the service shows of release steps. */
+  review(service: ManagedService): void {
     const own = this.#stepOf(service) && ownTokenOf(service.definition)
     let obstacle: StepObstacle | undefined
-    for (const token of own === undefined ? lockNamesOf(service) : [own])
-      obstacle ??= this.#findObstacle(service, token)
+    for (const token of own === undefined ? lockNamesOf(service) : [own]) obstacle ??= this.#advance(service, token)
+    if (obstacle === undefined) this.#obstacles.delete(service)
+    else this.#obstacles.set(service, obstacle)
     const newest = own === undefined ? undefined : this.#store.find(own)?.runs[0]
     const isOwn = newest?.serviceId === service.id
     service.hasMigrated = isOwn ? newest.state === 'succeeded' : this.#isAheadOfFallback(service, own)
@@ -135,7 +140,6 @@ export class ReleaseSteps {
     const isWaiting = isOwn || (this.#wanting.has(service) && service.requested === 0)
     const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
     if (service.obstacles.setStep(shown ?? null, this.#state.clock.nowMs())) this.#state.touch(service)
-    return obstacle
   }
 
   #mayRunLine(service: ManagedService, token: string | undefined): boolean {
@@ -160,7 +164,8 @@ export class ReleaseSteps {
     return runs?.find(run => run.state === 'succeeded' && (run.key === key || run.key === former))?.key === key
   }
 
-  #findObstacle(service: ManagedService, token: string): StepObstacle | undefined {
+  /** Queues the step if it is wanted and due. @returns what keeps the service from starting an instance */
+  #advance(service: ManagedService, token: string): StepObstacle | undefined {
     const step = this.#stepOf(service)
     if (!this.#isReady) return step && NOT_LOADED
     const [record, beginning] = [this.#store.find(token), this.#beginning.get(token)]
