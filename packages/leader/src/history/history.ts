@@ -10,10 +10,10 @@ import { HistoryStore } from './history-store.ts'
 import type { Interval } from './interval.ts'
 import { QuestionQueue } from './question-queue.ts'
 import { coarsen, INTERVAL_MS, type Row } from './row.ts'
+import { SerialQueue } from './serial-queue.ts'
 import { ALL_SERVICES, type Series, serviceKey, tokenKey } from './series.ts'
 import { type FindToken, ServiceLabels } from './service-labels.ts'
 import { Summary, selectOwn } from './summarize.ts'
-import { WorkQueue } from './work-queue.ts'
 
 /** A new leader compares its files with those of the other hosts after this time, so that its first decisions go first. */
 const FIRST_EXCHANGE_MS = 1_000
@@ -45,7 +45,7 @@ export class History {
   readonly #startedAtMs: Millis
   readonly #unsaved = new Set<Interval>()
   readonly #stopped = new AbortController()
-  readonly #fileWork = new WorkQueue()
+  readonly #fileWork = new SerialQueue()
   readonly #questions: QuestionQueue
   #isUnwritable = false
   #stopping: Promise<void> | undefined

@@ -1,5 +1,5 @@
 /** Runs pieces of work one after the other. */
-export class WorkQueue {
+export class SerialQueue {
   #end: Promise<void> = Promise.resolve()
 
   add<Result>(work: () => Promise<Result>): Promise<Result> {
