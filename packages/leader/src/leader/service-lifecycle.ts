@@ -18,6 +18,7 @@ import { BusyInstances } from '../scheduler/busy-instances.ts'
 import { SecretsKeeper } from '../secrets/secrets-keeper.ts'
 import { isDormant } from '../services/is-dormant.ts'
 import { ManagedService } from '../services/managed-service.ts'
+import type { Migrations } from '../services/migrations.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
 import { StatusReporter } from '../status/status-reporter.ts'
@@ -71,7 +72,12 @@ export class ServiceLifecycle implements ServiceCommands {
       onChange: serviceId => this.redefine(serviceId),
       log: state.log,
     })
-    this.#versions = new ServiceVersions(state, this, this.#overrides)
+    // Versions and release steps need each other, so the steps are looked up at each call.
+    const migrations: Migrations = {
+      hasMigrated: service => this.#steps.hasMigrated(service),
+      mayRunReleaseLine: service => this.#steps.mayRunReleaseLine(service),
+    }
+    this.#versions = new ServiceVersions(state, this, this.#overrides, migrations)
     this.#locks = new InstanceLocks(state, this.#versions)
     this.status = new StatusReporter(state, this.#versions)
     this.#secrets = new SecretsKeeper(state)
@@ -82,7 +88,7 @@ export class ServiceLifecycle implements ServiceCommands {
     }
     this.#versions.onAbsent = (serviceId, tokens) => this.#locks.noteAbsent(serviceId, tokens)
     const stays = new StayKeeper(state)
-    this.autoscaler = new Autoscaler(state, [this.#locks, this.#steps], stays)
+    this.autoscaler = new Autoscaler(state, [this.#locks, this.#steps], stays, migrations)
     this.tasks = new LeaderTasks(state, this.#locks, this.autoscaler.shares, this.#versions)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,

@@ -12,6 +12,7 @@ import { describeObstacle } from '@waiter/services'
 import { LoggedDecision } from '../services/decision-log.ts'
 import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Migrations } from '../services/migrations.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
 import type { StartGate } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -48,6 +49,7 @@ export class Autoscaler {
   readonly standby: StandbyKeeper
   readonly levels: StoredLevels
   readonly #state: LeaderState
+  readonly #migrations: Migrations
   /** Weakest rule first, so that no gate prepares a start which a weaker one holds back. */
   readonly #gates: readonly StartGate[]
   readonly #stays: StayKeeper
@@ -55,8 +57,9 @@ export class Autoscaler {
   readonly shares: Shares
   readonly #limit: InstanceLimit
 
-  constructor(state: LeaderState, gates: readonly StartGate[], stays: StayKeeper) {
+  constructor(state: LeaderState, gates: readonly StartGate[], stays: StayKeeper, migrations: Migrations) {
     this.#state = state
+    this.#migrations = migrations
     this.#gates = gates.toSorted((a, b) => rankOf(b) - rankOf(a))
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
@@ -132,7 +135,7 @@ export class Autoscaler {
     observeCapacity(service, snapshot, traffic, nowMs, this.#state.clock)
     sendProbe(this.#state, service)
     this.levels.follow(service)
-    const facts = new RuleFacts(this.#state, service, nowMs)
+    const facts = new RuleFacts(this.#state, this.#migrations, service, nowMs)
     const bounds = findBounds(facts)
     const { wish, wishUntilMs } = this.#policies.run(service, facts, bounds, snapshot, traffic)
     if (facts.isOnStandby && (wish.scaleTo > 0 || facts.heldBy !== undefined)) {
@@ -173,7 +176,7 @@ export class Autoscaler {
 
   /** Returns true if a service that is unused or superseded may not be deleted yet. It may send busy checks. */
   postponesDeletion(service: ManagedService, nowMs: Millis): boolean {
-    return this.#stays.postponesDeletion(service, new RuleFacts(this.#state, service, nowMs))
+    return this.#stays.postponesDeletion(service, new RuleFacts(this.#state, this.#migrations, service, nowMs))
   }
 
   #begin({ scaler, decisions }: ManagedService, decision: ScaleDecision): void {

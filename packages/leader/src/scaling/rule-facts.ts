@@ -2,6 +2,7 @@ import type { Millis } from '@waiter/base'
 import { type BoundFacts, type ScaleSpec, type Superseded, scaleSpecOf } from '@waiter/scaling'
 import type { EffectiveDescription } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Migrations } from '../services/migrations.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
 /** Shows one service to the rules for the number of instances. A fact that takes a loop is computed only if it is read. */
@@ -30,11 +31,13 @@ export class RuleFacts implements BoundFacts {
   readonly isWithdrawn: boolean
   readonly hasOnlyDeletedTokens: boolean
   readonly #state: LeaderState
+  readonly #migrations: Migrations
   readonly #service: ManagedService
 
-  constructor(state: LeaderState, service: ManagedService, nowMs: Millis) {
+  constructor(state: LeaderState, migrations: Migrations, service: ManagedService, nowMs: Millis) {
     const { scaler, needs, definition } = service
     this.#state = state
+    this.#migrations = migrations
     this.#service = service
     this.nowMs = nowMs
     this.settledAtMs = state.settledAtMs
@@ -63,7 +66,7 @@ export class RuleFacts implements BoundFacts {
   }
 
   get mayRunReleaseLine(): boolean {
-    return this.#service.mayRunReleaseLine
+    return this.#migrations.mayRunReleaseLine(this.#service)
   }
 
   get hasServed(): boolean {

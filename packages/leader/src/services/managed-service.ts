@@ -95,10 +95,6 @@ export class ManagedService {
   /** Set by the leader when no token refers to the service any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
-  /** True if the last release step of the token was that of this service, and has succeeded. */
-  hasMigrated = false
-  /** True if `cmd` has a `release` line that no step has completed, so that a starting instance may run it. */
-  mayRunReleaseLine = false
   /** True if all tokens of the service are deleted. It then gets no further instance. */
   hasOnlyDeletedTokens = false
   /** True from a request, or a start by its own policy or keys, until nothing but a hold or standby would keep it. */

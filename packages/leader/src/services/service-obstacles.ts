@@ -1,4 +1,3 @@
-import type { StepObstacle } from '@waiter/applications'
 import type { Millis, WaiterError } from '@waiter/base'
 import { asSentence, faultOfProblem, type ServiceProblem } from '@waiter/protocol'
 import { type NoRoom, obstacleOf, type ServiceRecord, type StartError } from '@waiter/schedulers'
@@ -28,6 +27,9 @@ export type StartWait = Obstacle<'single-instance' | 'single-instance-lock'> & {
   readonly awaitsTask?: true
 }
 
+/** The causes that a release step may report. Each is shown differently: as a wait, as trouble, or as a refusal. */
+type StepReport = Obstacle<'release-step' | 'release-step-unreachable' | 'release-step-failed'>
+
 /** Says who makes room for a service on a full platform: instances on standby, services that run, or nobody. */
 export type RoomGiver = 'standby' | 'services' | null
 
@@ -51,7 +53,7 @@ export class ServiceObstacles {
   #revision = 0
   #shortage: Shortage | null = null
   #lockWait: StartWait | null = null
-  #stepWait: StepObstacle | null = null
+  #stepWait: StepReport | null = null
   #stepRefusal: Refusal | null = null
   #roomGiver: RoomGiver = null
   #refusal: Refusal | null = null
@@ -104,7 +106,7 @@ export class ServiceObstacles {
   }
 
   /** A step that has failed counts as a refusal. @returns false if the obstacle is unchanged */
-  setStep(obstacle: StepObstacle | null, nowMs: Millis): boolean {
+  setStep(obstacle: StepReport | null, nowMs: Millis): boolean {
     if (isSameObstacle(obstacle, this.step)) return false
     const hasFailed = obstacle?.cause === 'release-step-failed'
     this.#stepWait = hasFailed ? null : obstacle

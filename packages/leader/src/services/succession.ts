@@ -12,6 +12,7 @@ import {
   type VersionVerdict,
 } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
+import type { Migrations } from './migrations.ts'
 
 /** The cluster's settings for rollouts of new versions (docs/reference/versions.md). */
 export interface SuccessionSettings {
@@ -44,6 +45,7 @@ export class Succession {
   isWithdrawable = false
   /** When the leader saw a write that has ended the chance of a withdrawal, while requests waited for it. */
   outdatedAtMs: Millis | undefined
+  readonly #migrations: Migrations
   /** Since when no instance of the successor can start, or null. */
   #problemSinceMs: Millis | null = null
   #kind: SuccessionState['kind'] = 'pending'
@@ -65,11 +67,13 @@ export class Succession {
     request: SuccessionRequest,
     successor: ManagedService,
     predecessor: ManagedService | undefined,
+    migrations: Migrations,
     nowMs: Millis,
   ) {
     this.request = request
     this.successor = successor
     this.predecessor = predecessor
+    this.#migrations = migrations
     this.#startedAtMs = nowMs
     this.#baseline = predecessor?.traffic.copy() ?? NO_TRAFFIC
   }
@@ -187,7 +191,7 @@ export class Succession {
     const [before, doubt] = [this.#doubt, verdict.kind === 'doubt' ? verdict : undefined]
     this.#doubt = doubt
     const isNews = before?.isCompared !== doubt?.isCompared || before?.isLive !== doubt?.isLive
-    if (verdict.kind !== 'withdraw' || !this.successor.hasMigrated) return { verdict, isNews }
+    if (verdict.kind !== 'withdraw' || !this.#migrations.hasMigrated(this.successor)) return { verdict, isNews }
     return { verdict: { ...verdict, reason: `${verdict.reason.replace(/\.?$/, '.')} ${MIGRATED}` }, isNews }
   }
 
@@ -204,7 +208,7 @@ export class Succession {
       (successor.obstacles.refusal !== null || nowMs >= this.#problemSinceMs + PROBLEM_MS_MAX)
     )
       return { kind: 'withdraw', code: 'crash-loop', reason: `No instance can start: ${successor.startWatch.failure}` }
-    const { hasMigrated } = successor
+    const hasMigrated = this.#migrations.hasMigrated(successor)
     const reason = findCrashLoop({
       healthy: successor.healthyCount,
       failed: successor.startWatch.failedSince(this.#startedAtMs).length,
@@ -222,7 +226,7 @@ export class Succession {
     if (predecessor === undefined || predecessor.healthyCount === 0 || this.#hasSessions) return false
     // An instance that has run its `release` line may have migrated the data, although no step says so.
     const isOtherCode = successor.definition.effective.release !== predecessor.definition.effective.release
-    if (successor.mayRunReleaseLine && isOtherCode) return false
+    if (this.#migrations.mayRunReleaseLine(successor) && isOtherCode) return false
     const { superseded } = predecessor.needs
     if (superseded !== undefined && (superseded.isRolledBack || nowMs >= superseded.fallbackEndsAtMs)) return false
     return ![successor, predecessor].some(({ definition }) => isSingleInstance(definition.effective))

@@ -20,6 +20,7 @@ import {
 } from '@waiter/services'
 import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Migrations } from '../services/migrations.ts'
 import type { StartGate, StartLimit } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { StepRuns, type StepRunsOptions } from './step-runs.ts'
@@ -49,7 +50,7 @@ export interface StepSecrets {
  * Keeps a version from starting instances before its release step has succeeded. `decideStep` decides. This class gathers
  * the facts and stores a run before its task starts; `StepRuns` does the rest. The autoscaler asks it before every start.
  */
-export class ReleaseSteps implements StartGate {
+export class ReleaseSteps implements StartGate, Migrations {
   readonly rule = 'release-step'
   readonly #state: LeaderState
   readonly #tokens: StepTokens
@@ -59,6 +60,8 @@ export class ReleaseSteps implements StartGate {
   readonly #steps = new WeakMap<ManagedService, ReleaseStep | undefined>()
   /** The services whose last scaling decision asked for an instance that their locks allow. */
   readonly #wanting = new WeakSet<ManagedService>()
+  readonly #migrated = new WeakSet<ManagedService>()
+  readonly #withPendingLine = new WeakSet<ManagedService>()
   /** What kept each service from starting an instance at its last review. */
   readonly #obstacles = new WeakMap<ManagedService, StepObstacle>()
   /** For each token, the service whose run is being placed and stored. */
@@ -115,14 +118,21 @@ export class ReleaseSteps implements StartGate {
 
   /** Begins the step of a service that wants an instance, if it is due. */
   prepare(service: ManagedService, from: number, to: number): void {
-    if (to > from) this.#wanting.add(service)
-    else this.#wanting.delete(service)
+    setMember(this.#wanting, service, to > from)
     this.review(service)
   }
 
   findLimit(service: ManagedService, from: number, to: number): StartLimit | undefined {
     const obstacle = to > from ? this.#obstacles.get(service) : undefined
     return obstacle && { atMost: from, reason: obstacle.message }
+  }
+
+  hasMigrated(service: ManagedService): boolean {
+    return this.#migrated.has(service)
+  }
+
+  mayRunReleaseLine(service: ManagedService): boolean {
+    return this.#withPendingLine.has(service)
   }
 
   /** Queues the service's step if it is wanted and due, and updates what the service shows of release steps. */
@@ -134,8 +144,9 @@ export class ReleaseSteps implements StartGate {
     else this.#obstacles.set(service, obstacle)
     const newest = own === undefined ? undefined : this.#store.find(own)?.runs[0]
     const isOwn = newest?.serviceId === service.id
-    service.hasMigrated = isOwn ? newest.state === 'succeeded' : this.#isAheadOfFallback(service, own)
-    service.mayRunReleaseLine = this.#mayRunLine(service, own)
+    const hasMigrated = isOwn ? newest.state === 'succeeded' : this.#isAheadOfFallback(service, own)
+    setMember(this.#migrated, service, hasMigrated)
+    setMember(this.#withPendingLine, service, this.#mayRunLine(service, own))
     // An ordinary wait matters only to the version of the step, and to a service that lacks its first instance.
     const isWaiting = isOwn || (this.#wanting.has(service) && service.requested === 0)
     const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
@@ -151,7 +162,7 @@ export class ReleaseSteps implements StartGate {
   /** Returns true if an instance of the token may be running its line by itself. Its grace period limits that. */
   #isLineRunning(token: string): boolean {
     return [...this.#tokens.servicesOf(token)].some(
-      service => service.mayRunReleaseLine && service.staying().some(({ state }) => state === 'starting'),
+      service => this.mayRunReleaseLine(service) && service.staying().some(({ state }) => state === 'starting'),
     )
   }
 
@@ -314,4 +325,9 @@ export class ReleaseSteps implements StartGate {
     if (!this.#steps.has(service)) this.#steps.set(service, releaseStepOf(service.definition.core))
     return this.#steps.get(service)
   }
+}
+
+function setMember(set: WeakSet<ManagedService>, service: ManagedService, isMember: boolean): void {
+  if (isMember) set.add(service)
+  else set.delete(service)
 }

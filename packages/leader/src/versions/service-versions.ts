@@ -15,6 +15,7 @@ import {
 import type { StoreMirror } from '@waiter/store/port'
 import { TokenSchedules } from '../schedules/token-schedules.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Migrations } from '../services/migrations.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { AlwaysOnServices } from './always-on-services.ts'
 import { DeletedServices } from './deleted-services.ts'
@@ -64,7 +65,12 @@ export class ServiceVersions {
   readonly #lastWrites = new WeakMap<ManagedService, Promise<void>>()
   readonly #tracker = new StalenessTracker()
 
-  constructor(state: LeaderState, commands: ServiceCommands, overrides: StoreMirror<OverridesRecord>) {
+  constructor(
+    state: LeaderState,
+    commands: ServiceCommands,
+    overrides: StoreMirror<OverridesRecord>,
+    migrations: Migrations,
+  ) {
     this.#state = state
     this.#commands = commands
     this.#archive = new ServiceArchive(state)
@@ -103,7 +109,7 @@ export class ServiceVersions {
       awaitsCall: name => [...this.#tracker.servicesOf(name)].some(({ needs }) => needs.jobWait?.kind === 'call'),
     })
     void this.#knowledge.ready.then(() => this.#schedules.start(this.#knowledge.findMentioning('schedule')))
-    this.successions = new SuccessionController(state, this.#knowledge)
+    this.successions = new SuccessionController(state, this.#knowledge, migrations)
     this.rollouts = new RolloutReconciler(state, {
       knowledge: this.#knowledge,
       successions: this.successions,

@@ -2,6 +2,7 @@ import { type Millis, momentOf, withEntry, withoutEntry } from '@waiter/base'
 import type { SuccessionRequest } from '@waiter/protocol'
 import { mayGoBack } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Migrations } from '../services/migrations.ts'
 import { Succession } from '../services/succession.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
@@ -17,10 +18,12 @@ const WRITE_DELAY_MS = 1_000
 /** Scales the services of new versions up, judges them, and reports the results to the rollout records. */
 export class SuccessionController {
   readonly #state: LeaderState
+  readonly #migrations: Migrations
   readonly #knowledge: TokenKnowledge
 
-  constructor(state: LeaderState, knowledge: TokenKnowledge) {
+  constructor(state: LeaderState, knowledge: TokenKnowledge, migrations: Migrations) {
     this.#state = state
+    this.#migrations = migrations
     this.#knowledge = knowledge
   }
 
@@ -127,7 +130,8 @@ export class SuccessionController {
 
   #create(request: SuccessionRequest, successor: ManagedService): Succession {
     const { services, clock } = this.#state
-    const succession = new Succession(request, successor, services.get(request.predecessorId), clock.nowMs())
+    const predecessor = services.get(request.predecessorId)
+    const succession = new Succession(request, successor, predecessor, this.#migrations, clock.nowMs())
     succession.isWithdrawable = this.#mayWithdraw(succession)
     return succession
   }
