@@ -222,6 +222,23 @@ module.exports = {
       from: {},
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
     },
+    {
+      name: 'no-cycles-of-types',
+      comment: 'Give a shared type a file of its own. The places that are left out still have such cycles.',
+      severity: 'error',
+      from: {
+        path: '^packages/[^/]+/src/',
+        pathNot: below([
+          'proxy/',
+          'raft-ts/',
+          'services/',
+          'leader/src/services/',
+          'router/src/request/',
+          'slots/src/queue/',
+        ]),
+      },
+      to: { circular: true },
+    },
     { name: 'everything-resolves', severity: 'error', from: {}, to: { couldNotResolve: true } },
   ],
   options: {

@@ -32,8 +32,6 @@ const CROSSINGS = [
   'drivers/src/process/ended/list-files.ts',
   'drivers/src/release-download.ts',
   'leader/src/leader/service-lifecycle.ts',
-  'leader/src/scaling/autoscaler.ts',
-  'leader/src/services/service-obstacles.ts',
   'leader/src/versions/service-versions.ts',
   'protocol/src/index.ts',
   'router/src/index.ts',
