@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { findDiskShortage, type MeasureDisk, WaiterError } from '@waiter/base'
+import { signArchive } from './download.ts'
 import { releaseUnavailable } from './errors.ts'
 import type { Bytes } from './read-archive.ts'
-import { signArchive } from './download.ts'
 import { hashOf, type ReleaseId, toReleaseId } from './release-id.ts'
 
 const MIB = 1024 * 1024

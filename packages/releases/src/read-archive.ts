@@ -1,10 +1,10 @@
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
+import { formatBytes } from '@waiter/base'
 import { Parser } from 'tar/parse'
 import type { ReadEntry } from 'tar/read-entry'
 import { type ArchiveContent, type Entry, type EntryKind, EntryRules, refuseEntry } from './entry-rules.ts'
 import { archiveTooLarge, invalidArchive } from './errors.ts'
-import { formatBytes } from '@waiter/base'
 import type { ArchiveLimits } from './limits.ts'
 
 /** Bytes that arrive in pieces, such as a file stream or the body of a request. */

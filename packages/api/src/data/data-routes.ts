@@ -1,10 +1,10 @@
+import { usesDataOf } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { MembersView } from '@waiter/protocol'
-import { usesDataOf } from '@waiter/applications'
 import {
+  type DataRecord,
   dataKeyOf,
   dataPathOf,
-  type DataRecord,
   findParameter,
   kindOf,
   listed,

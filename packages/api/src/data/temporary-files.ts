@@ -6,10 +6,10 @@ import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } 
 import {
   describeTemporaryFiles,
   recentPlacesOf,
-  temporaryFilesKeyOf,
   type TemporaryFilesNotice,
   type TemporaryFilesRecord,
   type Tenant,
+  temporaryFilesKeyOf,
 } from '@waiter/services/data'
 import type { StatusRow } from '@waiter/status'
 import { updateRecord } from '@waiter/store/port'

@@ -1,5 +1,5 @@
 import type { DeploymentQueue } from '@waiter/applications'
-import { checkTokenName, COMMIT_ID, type JsonObject, refuseOtherWriter } from '@waiter/services'
+import { COMMIT_ID, checkTokenName, type JsonObject, refuseOtherWriter } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'

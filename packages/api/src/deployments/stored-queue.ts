@@ -1,4 +1,3 @@
-import { ok, type Result, WaiterError } from '@waiter/base'
 import {
   beginDeployment,
   type DeploymentCall,
@@ -11,6 +10,7 @@ import {
   writeDeployment,
   writeRollback,
 } from '@waiter/applications'
+import { ok, type Result, WaiterError } from '@waiter/base'
 import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 import { type Companion, isAtomicWithTokens, type TokenService, tokenBusy } from '../writers/token-service.ts'

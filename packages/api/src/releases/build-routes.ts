@@ -1,5 +1,3 @@
-import { WaiterError } from '@waiter/base'
-import { isReleaseId } from '@waiter/releases'
 import {
   type BuildContext,
   DOCKERFILE_CHARS_MAX,
@@ -8,6 +6,8 @@ import {
   planPull,
   SECRETS_PER_TOKEN_MAX,
 } from '@waiter/applications'
+import { WaiterError } from '@waiter/base'
+import { isReleaseId } from '@waiter/releases'
 import {
   type BuildEvent,
   dataKeyOf,
@@ -21,9 +21,9 @@ import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest } from '../contract/query.ts'
 import { sendPieces } from '../send-pieces.ts'
+import { requireFeature } from '../tokens/version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { requireOwnRelease, requireReleases } from './release-access.ts'
-import { requireFeature } from '../tokens/version-gate.ts'
 
 export const BUILD_COMMAND_CHARS_MAX = 8192
 const IMAGE_CHARS_MAX = 1024

@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream'
+import { formatBytes } from '@waiter/base'
 import type { ClusterReleases } from '@waiter/protocol'
 import type { Exchange } from '@waiter/proxy'
-import { formatBytes } from '@waiter/base'
 import { archiveTooLarge, limitsOf, type NewRelease, type ReleaseRecord } from '@waiter/releases'
 import { freeingPieces } from './free-pieces.ts'
 

@@ -3,8 +3,8 @@ import {
   type BuildFacts,
   isReleaseId,
   type ReleaseId,
-  releaseNotFound,
   type ReleaseRecord,
+  releaseNotFound,
   UPLOAD_LIMITS,
 } from '@waiter/releases'
 import { chooseTokenNameForPost } from '@waiter/services'

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { quoteWord, WaiterError } from '@waiter/base'
 import { changeSecrets, type SecretsChange, type SecretsChanged } from '@waiter/applications'
+import { quoteWord, WaiterError } from '@waiter/base'
 import {
   addSecretsId,
   findSecretsProblems,

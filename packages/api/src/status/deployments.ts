@@ -13,13 +13,13 @@ import {
   resolveVersion,
   roleTowards,
   roleTowardsToken,
-  tokenEtag,
   type TokenPostDecision,
   type TokenRecord,
+  tokenEtag,
 } from '@waiter/services'
 import {
-  deploymentOf,
   type DeploymentReport,
+  deploymentOf,
   describeTrafficElsewhere,
   type HistoryEntry,
   historyOf,

@@ -4,9 +4,9 @@ import {
   findUnfinishedRun,
   releaseStepOf,
   retryStep,
+  STORE_PREFIXES,
   type StepRecord,
   type StepRun,
-  STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
 import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/status'

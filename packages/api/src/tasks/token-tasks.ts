@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { planRun, refuseRun, type RunPlan } from '@waiter/applications'
+import { planRun, type RunPlan, refuseRun } from '@waiter/applications'
 import type { TaskInput, TaskOrder, TaskReceipt, TaskRef } from '@waiter/services'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'

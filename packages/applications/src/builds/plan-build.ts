@@ -5,8 +5,8 @@ import {
   type BuildOrder,
   checkTokenName,
   computeEffectiveDescription,
-  describeOversize,
   type DockerfileOrder,
+  describeOversize,
   type Entitlements,
   explainNoCommandBuild,
   explainNoDockerfile,
@@ -23,8 +23,8 @@ import {
   type ServiceDescription,
   type ServicesConfig,
   type TokenError,
-  tokenError,
   type TokenRecord,
+  tokenError,
   validateTokenBody,
 } from '@waiter/services'
 import { checkDockerfile, describeDockerfileProblem } from './dockerfile/render.ts'

@@ -1,6 +1,6 @@
 // Decides which of the files that an application has written are worth keeping, and which entry of `keep` keeps them.
 import type { Millis } from '@waiter/base'
-import { withoutSlash, type WrittenPlace } from '@waiter/services/data'
+import { type WrittenPlace, withoutSlash } from '@waiter/services/data'
 
 /** Directories that tools and frameworks fill by themselves, and can fill again. */
 const CACHES: ReadonlySet<string> = new Set([

@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
-import { Cron } from 'croner'
 import { formatIsoTime, type ScheduleEntry, zoneOf } from '@waiter/services'
+import { Cron } from 'croner'
 
 /** The last minute, hour, day of month, month and day of week. */
 const LAST_VALUES = [59, 23, 31, 12, 6]

@@ -1,4 +1,4 @@
-import { err, type Millis, ok, type Result } from '@waiter/base'
+import { err, type Millis, ok, type Result, utf8Length } from '@waiter/base'
 import {
   contextOf,
   ENV_VALUE_BYTES_MAX,
@@ -11,7 +11,6 @@ import {
   type TokenError,
   tokenError,
 } from '@waiter/services'
-import { utf8Length } from '@waiter/base'
 
 export const SECRETS_PER_TOKEN_MAX = 200
 /** The limit on the stored, encrypted form of a token's secrets. It is about a third larger than the values. */

@@ -9,8 +9,8 @@ import {
   resolveVersion,
   type ServiceDefinition,
   type TokenError,
-  tokenError,
   type TokenRecord,
+  tokenError,
   type VersionContext,
 } from '@waiter/services'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
+import { checkDockerfile, describeDockerfileProblem } from '@waiter/applications'
 import { quoteWord } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
-import { checkDockerfile, describeDockerfileProblem } from '@waiter/applications'
 import type { Symptom } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { isMap, type JsonObject } from '../documents/json-document.ts'

@@ -1,18 +1,18 @@
 import { randomBytes } from 'node:crypto'
+import { type DataClaim, decideDataClaim } from '@waiter/applications'
 import type { Logger, Term } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
-import { type DataClaim, decideDataClaim } from '@waiter/applications'
 import {
-  dataKeyOf,
   type DataProblem,
   type DataRecord,
+  dataKeyOf,
   nameDataDirectory,
-  parseDataRecord,
   type PrivateIdentity,
+  parseDataRecord,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import { temporaryFilesKeyOf, type TemporaryFilesRecord } from '@waiter/services/data'
+import { type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/services/data'
 import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
 
 const PREFIX = STORE_PREFIXES.dataDirectories

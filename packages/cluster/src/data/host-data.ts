@@ -1,7 +1,7 @@
 import { join } from 'node:path'
+import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
 import { type CancelTimer, type Clock, type Logger, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError } from '@waiter/schedulers'
-import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
 import { DATA_PROBLEMS, type DataRecord, type ServiceDefinition } from '@waiter/services'
 import { CONTAINER_DATA_PATH, expandDataVariable } from '@waiter/services/data'
 import { type Account, createDirectory, deleteDirectory, findDirectoryOwner, openFolder } from './data-folder.ts'

@@ -1,6 +1,6 @@
+import type { DeploymentQueue } from '@waiter/applications'
 import type { Clocks, Logger } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
-import type { DeploymentQueue } from '@waiter/applications'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version } from '@waiter/store/port'
 import { listNamedReleases, NAMING_PREFIXES } from './named-releases.ts'

@@ -3,8 +3,8 @@ import {
   type ArchiveFacts,
   type NewRelease,
   type ReleaseId,
-  releaseNotFound,
   type ReleaseRecord,
+  releaseNotFound,
 } from '@waiter/releases'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version } from '@waiter/store/port'

@@ -30,12 +30,12 @@ import type {
   ListLogsResponse,
   ListServicesResponse,
   PlaceTaskResponse,
-  StartTaskResponse,
   ReadDemandResponse,
   ReadLogResponse,
   ReadOutputResponse,
   ReportExternalMetricsResponse,
   SignalInstanceResponse,
+  StartTaskResponse,
   WatchInstancesResponse,
 } from '@waiter/protocol/messages'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'

@@ -1,10 +1,10 @@
 /** Decides when limited routes get more instances, and applies the verdicts of those trials (rules H9 and H10). */
 import type { CapacityFinding } from '@waiter/services'
 import { clamp } from '../policies/decision.ts'
-import { Pauses } from './pauses.ts'
 import type { Level } from './level.ts'
 import type { Limiter } from './limiter.ts'
 import type { Observation } from './observation.ts'
+import { Pauses } from './pauses.ts'
 import { Rate } from './rate.ts'
 import type { Sample } from './sample.ts'
 import type { Steering } from './steering.ts'

@@ -1,7 +1,8 @@
 /** Keeps the _level_, which is how many requests one instance works on at once, and tests it from time to time (rule H11). */
-import { Pauses } from './pauses.ts'
+
 import type { LearnedLevel } from './handover.ts'
 import type { Observation } from './observation.ts'
+import { Pauses } from './pauses.ts'
 import { WAITED_SECONDS } from './probe.ts'
 import type { RouteHistory } from './route-history.ts'
 import { Sample } from './sample.ts'

@@ -1,7 +1,7 @@
 /** Tells the refusals of a full instance from those of a rate limit, which come at any number in flight (rule H12). */
 import { clamp } from '../policies/decision.ts'
-import { Pauses } from './pauses.ts'
 import type { Observation, RouteWork } from './observation.ts'
+import { Pauses } from './pauses.ts'
 import { sumOf } from './sums.ts'
 import { FEW, MANY, MEMORY_SECONDS, MOMENT_SECONDS, NONE, SILENCE_SECONDS } from './tuning.ts'
 

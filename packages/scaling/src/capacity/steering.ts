@@ -1,7 +1,8 @@
 /** Keeps a limit just above the knee of a queue, and gives the limit up if it does not earn its place (rules H5 and H6). */
-import { Pauses } from './pauses.ts'
+
 import { Experiment } from './experiment.ts'
 import { Knee } from './knee.ts'
+import { Pauses } from './pauses.ts'
 import type { RouteHistory } from './route-history.ts'
 import type { Sample } from './sample.ts'
 import { totalOf } from './sums.ts'

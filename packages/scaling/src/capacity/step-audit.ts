@@ -2,9 +2,10 @@
  * Lets the instances grow by one step at a time while requests wait, and only as long as the answers grow with them.
  * So neither a wrong level nor a dependency that has stopped can start instances without end (rule H10).
  */
-import { Pauses } from './pauses.ts'
+
 import { STEP_FACTORS } from './instance-trials.ts'
 import type { Observation } from './observation.ts'
+import { Pauses } from './pauses.ts'
 import { Rate } from './rate.ts'
 import { sumOf } from './sums.ts'
 import { MEMORY_SECONDS, MOMENT_SECONDS, PACE, SLOW } from './tuning.ts'

@@ -1,5 +1,5 @@
-import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
 import { type DataClaim, dataClaimOf } from '@waiter/applications'
+import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
 import {
   DATA_PROBLEMS,
   type DataProblem,

@@ -9,8 +9,8 @@ import {
   findUnfinishedRun,
   releaseStepOf,
   type ServiceDefinition,
-  type StepRecord,
   STORE_PREFIXES,
+  type StepRecord,
 } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import { openSecretSealer } from '../secret-sealer.ts'

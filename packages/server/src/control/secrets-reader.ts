@@ -10,10 +10,10 @@ import {
   type SecretSealer,
   type SecretsRecord,
   type SecretsRef,
-  secretsRefOf,
   type ServiceDefinition,
   type ServicesConfig,
   STORE_PREFIXES,
+  secretsRefOf,
   type TokenRecord,
 } from '@waiter/services'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'

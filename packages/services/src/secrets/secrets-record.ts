@@ -3,9 +3,9 @@
 // every start gets the current ones.
 
 import { type Millis, quoteWord } from '@waiter/base'
+import type { Obstacle } from '../causes/causes.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { privateIdentityOf, SECRETS_ID_VARIABLE } from '../description/private-service.ts'
-import type { Obstacle } from '../causes/causes.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 
 /** The field of an instance's `extra` that holds the revision of the secrets with which it started. */

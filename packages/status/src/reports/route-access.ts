@@ -1,5 +1,5 @@
 // The names of routes are users' data. Only those who may read a service's logs see them.
-import { type Entitlements, ENV_OWNER_VARIABLE, mayInspect } from '@waiter/services'
+import { ENV_OWNER_VARIABLE, type Entitlements, mayInspect } from '@waiter/services'
 import type { ServiceStatus } from './service-status.ts'
 
 export function hasRouteNames({ facts }: ServiceStatus): boolean {

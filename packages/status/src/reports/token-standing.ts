@@ -8,8 +8,8 @@ import {
   previousOf,
   type RolloutRecord,
   type ServicesConfig,
-  stopsBeforeStart,
   type SuspensionRecord,
+  stopsBeforeStart,
   type TokenRecord,
   type TokenVersion,
 } from '@waiter/services'

@@ -9,6 +9,7 @@ import {
   WorkQueue,
 } from '@waiter/base'
 import { type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
+import { clusterUrlOf } from '@waiter/services/cluster-names'
 import { findOwnUid, type ObjectRefusal, planObject } from '@waiter/services/objects'
 import type { TokenStanding } from '@waiter/status'
 import {
@@ -20,7 +21,6 @@ import {
   type ObjectStatus,
   STATUS_GAP_MS,
 } from '@waiter/status/objects'
-import { clusterUrlOf } from '@waiter/services/cluster-names'
 import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasStatus } from '../api/api-error.ts'
 import { findDenial } from '../spec/access.ts'

@@ -1,5 +1,5 @@
-import type { StartError } from '@waiter/schedulers'
 import { dataClaimOf } from '@waiter/applications'
+import type { StartError } from '@waiter/schedulers'
 import { isSingleInstance, nameVolumeClaim, type Obstacle, type ServiceDefinition } from '@waiter/services'
 import type { Trouble } from './trouble.ts'
 

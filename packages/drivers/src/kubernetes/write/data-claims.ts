@@ -1,7 +1,7 @@
+import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
 import { BoundedMap, type Clock, type Logger, type Millis, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError, type VolumeRecords } from '@waiter/schedulers'
 import { KeyedLock } from '@waiter/schedulers/driver'
-import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
 import {
   DATA_PROBLEMS,
   type DataProblem,

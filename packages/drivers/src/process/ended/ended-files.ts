@@ -4,8 +4,8 @@ import type { Logger, MeasureDisk } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { InstanceObserver } from '../instance-observer.ts'
-import { isOwnFile, mayHaveFile } from './list-files.ts'
 import { chooseRemoved, type Leftover } from './ended-file-rules.ts'
+import { isOwnFile, mayHaveFile } from './list-files.ts'
 import { hasOtherFiles, measureOtherFiles, removeOtherFiles } from './sandbox-content.ts'
 
 /** An instance of which no process is left. */

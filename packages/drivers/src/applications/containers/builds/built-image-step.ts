@@ -1,11 +1,11 @@
 import { WaiterError } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
 import { BUILT_IMAGE, type ServiceDefinition } from '@waiter/services'
+import { EngineError } from '../../../containers/api/engine-error.ts'
+import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import { FetchAttempts } from '../../host/releases/fetch-attempts.ts'
 import type { ReleaseHost } from '../../host/releases/release-host.ts'
 import { peekRecord } from '../../host/releases/unpack-step.ts'
-import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
-import { EngineError } from '../../../containers/api/engine-error.ts'
 import type { BuiltImages } from './built-images.ts'
 
 /** Provides the image of a service that was built from a Dockerfile. The first start on a host loads it. */

@@ -12,12 +12,12 @@ import {
   releaseNotFound,
   shortReleaseId,
 } from '@waiter/releases'
-import { FETCH_MS_MAX } from '../../host/releases/fetch-attempts.ts'
-import { Lanes } from '../../../process/lanes.ts'
-import type { ReleaseHost } from '../../host/releases/release-host.ts'
-import { STATE_FILE } from '../../../process/state-files.ts'
 import { hasStatus, unlessGone } from '../../../containers/api/engine-error.ts'
 import type { HostEngine } from '../../../containers/host-engine.ts'
+import { Lanes } from '../../../process/lanes.ts'
+import { STATE_FILE } from '../../../process/state-files.ts'
+import { FETCH_MS_MAX } from '../../host/releases/fetch-attempts.ts'
+import type { ReleaseHost } from '../../host/releases/release-host.ts'
 import { inspectImage } from './image-facts.ts'
 
 /** The limit on images that one control process loads at once. */

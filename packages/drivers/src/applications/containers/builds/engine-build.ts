@@ -1,9 +1,9 @@
 import { Readable } from 'node:stream'
 import { type Bytes, CONTEXT_DOCKERFILE } from '@waiter/releases'
-import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood } from '../../../tasks/build-errors.ts'
 import type { EngineCall, EngineClient } from '../../../containers/api/engine-client.ts'
 import { EngineError, hasStatus } from '../../../containers/api/engine-error.ts'
 import type { HostEngine } from '../../../containers/host-engine.ts'
+import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood } from '../../../tasks/build-errors.ts'
 import { withStepGuard } from './step-guard.ts'
 
 const BYTES_PER_MIB = 1024 * 1024

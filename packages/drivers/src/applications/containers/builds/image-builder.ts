@@ -1,23 +1,23 @@
 import { hash } from 'node:crypto'
 import { pipeline } from 'node:stream'
 import { createGzip } from 'node:zlib'
-import { formatBytes, WaiterError } from '@waiter/base'
-import { BUILD_LIMITS, listContextPaths, type ReleaseId, writeBuildContext } from '@waiter/releases'
 import {
   type BaseImage,
-  describeDockerfileProblem,
   type Dockerfile,
+  describeDockerfileProblem,
   readDockerfile,
   renderDockerfile,
 } from '@waiter/applications'
+import { formatBytes, WaiterError } from '@waiter/base'
+import { BUILD_LIMITS, listContextPaths, type ReleaseId, writeBuildContext } from '@waiter/releases'
 import type { BuildResult, DockerfileOrder, EngineOrder, PullOrder } from '@waiter/services'
-import { buildFailed, describeTimeout } from '../../../tasks/build-errors.ts'
-import { type Build, type EngineBuilder, readLazily } from '../../host/releases/builds.ts'
-import type { ReleaseHost } from '../../host/releases/release-host.ts'
 import type { EngineClient } from '../../../containers/api/engine-client.ts'
 import type { HostEngine } from '../../../containers/host-engine.ts'
 import { guardEngineDisk, type StorageInfo } from '../../../containers/images/engine-disk.ts'
 import type { HostImages } from '../../../containers/images/host-images.ts'
+import { buildFailed, describeTimeout } from '../../../tasks/build-errors.ts'
+import { type Build, type EngineBuilder, readLazily } from '../../host/releases/builds.ts'
+import type { ReleaseHost } from '../../host/releases/release-host.ts'
 import type { BuildLabels } from './build-labels.ts'
 import type { BuiltImages } from './built-images.ts'
 import { runEngineBuild } from './engine-build.ts'

@@ -1,12 +1,12 @@
 import { fileURLToPath } from 'node:url'
 import type { TerminalSize } from '@waiter/services'
-import type { TaskDriver, TaskStart } from '../../host/tasks/task-driver.ts'
 import { unlessGone } from '../../../containers/api/engine-error.ts'
 import type { HostEngine } from '../../../containers/host-engine.ts'
 import { findDirectories } from '../../../containers/run/container-host.ts'
 import { createTaskSpec } from '../../../containers/run/container-spec.ts'
 import { removeContainer } from '../../../containers/run/container-workload.ts'
 import { type EngineFacts, readEngineFacts } from '../../../containers/run/engine-facts.ts'
+import type { TaskDriver, TaskStart } from '../../host/tasks/task-driver.ts'
 
 const CALL_MS_MAX = 5_000
 

@@ -3,9 +3,9 @@ import { alignPause, type Clock, formatBytes, type Logger, sleep } from '@waiter
 import { dataUnavailable } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
+import { measureTrees } from '../../../process/ended/measure-trees.ts'
 import type { ProcessScheduler } from '../../../process/process-scheduler.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
-import { measureTrees } from '../../../process/ended/measure-trees.ts'
 
 /** The directories are measured again after this time, or after so many times as long as the last measurement took. */
 const CHECK_EVERY_MS = 2_000

@@ -1,14 +1,14 @@
-import type { InstanceId } from '@waiter/base'
 import { isGeneratedAsset, placeBesideCode } from '@waiter/applications'
+import type { InstanceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { addPlaces, describeTemporaryFiles, KEPT_HOME, type Tenant, type WrittenPlace } from '@waiter/services/data'
+import { listFiles } from '../../../process/ended/list-files.ts'
 import type { InstanceObserver, ObservedInstance } from '../../../process/instance-observer.ts'
 import { Lanes } from '../../../process/lanes.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { listHome } from './find-copies.ts'
-import { listFiles } from '../../../process/ended/list-files.ts'
 
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2

@@ -3,11 +3,11 @@ import { basename, join } from 'node:path'
 import type { Copy } from '@waiter/applications'
 import type { ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, type Tenant, withoutSlash } from '@waiter/services/data'
+import { isOwnFile, type ListedFile, listFiles } from '../../../process/ended/list-files.ts'
 import { isAlive, readBootId } from '../../../process/process-table.ts'
+import { parseJson, type StoredInstance } from '../../../process/state-files.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { nameTenant } from '../releases/release-place.ts'
-import { parseJson, type StoredInstance } from '../../../process/state-files.ts'
-import { isOwnFile, type ListedFile, listFiles } from '../../../process/ended/list-files.ts'
 
 const ID_CHARS = 6
 

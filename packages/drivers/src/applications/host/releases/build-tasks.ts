@@ -3,18 +3,18 @@ import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { type BuildOrder, isTaskOver, TASK_WAIT_MS_MAX, type TaskState } from '@waiter/services'
 import { findBarrier } from '../../../process/sandboxes.ts'
-import { type ProcessCommand, ProcessTasks } from '../tasks/process-tasks.ts'
-import { TaskKeepers } from '../tasks/task-keepers.ts'
 import {
   BUILD_OUTPUT_BYTES_MAX,
   buildInterrupted,
-  describeFlood,
   describeBuildEnd,
+  describeFlood,
 } from '../../../tasks/build-errors.ts'
+import { listBuildVariables, openBuildSecrets } from '../../../tasks/build-inputs.ts'
+import { type ProcessCommand, ProcessTasks } from '../tasks/process-tasks.ts'
+import { TaskKeepers } from '../tasks/task-keepers.ts'
 import type { HeldDirectory } from './release-directories.ts'
 import { offerNode } from './release-environment.ts'
 import type { ReleaseHost } from './release-host.ts'
-import { listBuildVariables, openBuildSecrets } from '../../../tasks/build-inputs.ts'
 
 /** Builds overload their hosts, and nobody else can ask again, so a slow keeper gets much time. */
 const KEEPER_PATIENCE_MS = 60_000

@@ -5,9 +5,9 @@ import type { Logger } from '@waiter/base'
 import { type ReserveShare, withReserve } from '@waiter/base/node'
 import type { UserIdentity } from '../../../process/accounts.ts'
 import { endTree } from '../../../process/clean-up.ts'
-import { removeTree } from '../../../process/remove-tree.ts'
 import { Members } from '../../../process/members.ts'
 import { isAlive, readBootId, readStat } from '../../../process/process-table.ts'
+import { removeTree } from '../../../process/remove-tree.ts'
 import { makePassable } from '../../../process/state-files.ts'
 
 const POLL_MS = 100

@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger, MeasureDisk, ServiceId } from '@waiter/base'
 import { replaceFile, withReserve } from '@waiter/base/node'
-import { limitsOf, type LocalRelease, type ReleaseId } from '@waiter/releases'
+import { type LocalRelease, limitsOf, type ReleaseId } from '@waiter/releases'
 import type { UserIdentity } from '../../../process/accounts.ts'
+import { DiskGuard } from '../../../process/disk-guard.ts'
+import { Lanes } from '../../../process/lanes.ts'
 import { readBootId } from '../../../process/process-table.ts'
 import { makePassable, parseJson, START_FILE } from '../../../process/state-files.ts'
 import { runArchiveJob } from './archive-worker.ts'
 import { type Claim, Claims } from './claims.ts'
-import { DiskGuard } from '../../../process/disk-guard.ts'
-import { Lanes } from '../../../process/lanes.ts'
 
 /** How long a directory is kept after its last start, if no service of this host uses it. It can be unpacked again. */
 export const UNUSED_DIRECTORY_KEPT_MS: number = 24 * 3_600_000

@@ -2,8 +2,8 @@ import { type Clock, type Logger, WaiterError } from '@waiter/base'
 import type { HostReleases, ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { SecretSealer, ServiceDefinition } from '@waiter/services'
 import type { CgroupPlace } from '../../../process/cgroup-place.ts'
-import type { FindIdentity } from '../../../process/run-as-user.ts'
 import { DiskShortage } from '../../../process/disk-guard.ts'
+import type { FindIdentity } from '../../../process/run-as-user.ts'
 import type { ReleaseDirectories } from './release-directories.ts'
 
 /** The parts of a host that its starts and builds share. */

@@ -18,9 +18,9 @@ import {
   type TaskReport,
 } from '@waiter/services'
 import { assertRunnable } from '../../../process/assert-runnable.ts'
+import { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from '../../../process/start-steps.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import type { StepFiles } from '../releases/step-files.ts'
-import { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from '../../../process/start-steps.ts'
 import type { TaskStart } from './task-driver.ts'
 import { type KeeperOptions, TaskKeepers } from './task-keepers.ts'
 import type { TaskClaim, TaskRecords } from './task-records.ts'

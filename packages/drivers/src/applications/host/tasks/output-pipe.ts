@@ -7,9 +7,9 @@ import { systemClock } from '@waiter/base/node'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import type { TaskOutput } from '@waiter/services'
 import type { UserIdentity } from '../../../process/accounts.ts'
+import type { TaskKeeping } from '../../../tasks/keeper.ts'
 import { OutputMask } from '../../../tasks/output-mask.ts'
 import type { ProcessLaunch } from './process-tasks.ts'
-import type { TaskKeeping } from '../../../tasks/keeper.ts'
 
 /** How long the last output may take to arrive. The pipe stays open only if a process has escaped. */
 const LAST_OUTPUT_MS_MAX = 1_000

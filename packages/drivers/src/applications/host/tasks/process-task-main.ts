@@ -8,10 +8,10 @@ import type { UserIdentity } from '../../../process/accounts.ts'
 import { Cgroup } from '../../../process/cgroup.ts'
 import { removeProvided } from '../../../process/cpu/service-cgroups.ts'
 import { removeTree } from '../../../process/remove-tree.ts'
+import type { TaskKeeping } from '../../../tasks/keeper.ts'
 import { OutputPipe } from './output-pipe.ts'
 import type { ProcessLaunch } from './process-tasks.ts'
 import { runToEnd } from './run-to-end.ts'
-import type { TaskKeeping } from '../../../tasks/keeper.ts'
 import { keepTask } from './task-keeper.ts'
 
 const SIGNAL_EXIT_BASE = 128

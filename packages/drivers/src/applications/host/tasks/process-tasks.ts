@@ -7,9 +7,9 @@ import { Cgroup } from '../../../process/cgroup.ts'
 import { type Cgroups, openSharedCgroups } from '../../../process/cgroups.ts'
 import { endTree } from '../../../process/clean-up.ts'
 import { Members } from '../../../process/members.ts'
-import type { ReleaseHost } from '../releases/release-host.ts'
 import { removeTree } from '../../../process/remove-tree.ts'
 import { makePassable } from '../../../process/state-files.ts'
+import type { ReleaseHost } from '../releases/release-host.ts'
 import type { TaskDriver, TaskStart } from './task-driver.ts'
 
 /** The command of a task that runs as a process. */

@@ -6,11 +6,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { schedulerError } from '@waiter/schedulers'
 import { TASK_ENDS, type TaskQuery, type TaskReport } from '@waiter/services'
 import { isAlive, readBootId, readStat } from '../../../process/process-table.ts'
-import type { ReleaseHost } from '../releases/release-host.ts'
 import type { KeeperCall, KeeperPlan } from '../../../tasks/keeper.ts'
+import { TaskLog } from '../../../tasks/task-log.ts'
+import type { ReleaseHost } from '../releases/release-host.ts'
 import { callKeeper, LIFELINE_FD, Lifeline } from './keeper-link.ts'
 import type { TaskDriver } from './task-driver.ts'
-import { TaskLog } from '../../../tasks/task-log.ts'
 import { type TaskClaim, TaskRecords } from './task-records.ts'
 
 const CALL_EVERY_MS = 20
