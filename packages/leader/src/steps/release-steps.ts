@@ -62,7 +62,7 @@ export class ReleaseSteps implements StartGate, Migrations {
   readonly #wanting = new WeakSet<ManagedService>()
   readonly #migrated = new WeakSet<ManagedService>()
   readonly #withPendingLine = new WeakSet<ManagedService>()
-  /** What kept each service from starting an instance at its last review. */
+  /** The obstacle that kept each service from starting an instance at its last review. */
   readonly #obstacles = new WeakMap<ManagedService, StepObstacle>()
   /** For each token, the service whose run is being placed and stored. */
   readonly #beginning = new Map<string, ManagedService>()

@@ -4,7 +4,7 @@
  */
 import { FEW, IMPATIENT_SECONDS, SLOW } from './tuning.ts'
 
-/** What one instance of a service has been seen to take. It holds nothing about users, so a leader may store it. */
+/** The measured capacity of one instance of a service. This record holds nothing about users, so a leader may store it. */
 export interface LearnedLevel {
   /** The requests that one instance works on at once. */
   readonly level: number

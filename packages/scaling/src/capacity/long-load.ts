@@ -9,7 +9,7 @@ import { HEADROOM, IMPATIENT_SECONDS, LONG_SECONDS, MEMORY_SECONDS, NONE, PACE, 
 
 /** Requests are long if they take this time on average. The shorter ones of `faults` open a limit soon enough. */
 const LONG_MEAN_SECONDS = 1
-/** The instances may no longer bear a load that they have not kept up with for this long. Two pauses of `long-requests` are shorter. */
+/** A load expires after this time, because capacity can shrink. The time covers two pauses of `long-requests`. */
 const KEPT_SECONDS = 90
 
 interface RouteState {
@@ -20,7 +20,7 @@ interface RouteState {
 }
 
 export class LongLoad {
-  /** It is 0 if the route's requests are not long. Streams do not count. */
+  /** The remembered load is 0 if the route's requests are not long. Streams do not count. */
   inFlight = 0
   /** True if far quicker answers came among very long ones, as with pages among `polls`. A queue would delay them too. */
   isMixed = false

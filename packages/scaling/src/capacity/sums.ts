@@ -39,7 +39,7 @@ export function isOverrun(routes: Routes): boolean {
   return offered > least && routes.some(route => route.hasFirmBase)
 }
 
-/** Returns the long requests that these routes have borne. They may be a steady queue, so they count only in two cases. */
+/** Returns the routes' long load. It may be a steady queue, so it counts only after a stall, or among quick answers. */
 export function longLoadOf(routes: Routes): number {
   return sumOf(routes, ({ losses, longLoad }) =>
     losses.lostInStallSeconds > 0 || longLoad.isMixed ? longLoad.inFlight : 0,

@@ -1,4 +1,4 @@
-/** What a host does for applications, beside the process driver: builds, releases, tasks, kept files and disks. */
+/** These parts build and unpack releases, run tasks, keep files and watch the disk of a host. */
 export { DataLimit } from './disk/data-limit.ts'
 export { HostDisk } from './disk/host-disk.ts'
 export type { FileNotes } from './kept/file-notes.ts'

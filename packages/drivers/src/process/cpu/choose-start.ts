@@ -35,7 +35,8 @@ export interface StartChoice<Service> {
  *
  * A first instance has requests that nobody else can answer, so it waits only while other first instances take all
  * cores and its owner has a share of them. A further instance waits for a core that is free. If other work fills the
- * cores, each service still gets one start at a time, as long as there are fewer starts than cores.
+ * cores, each service still gets one start at a time, as long as there are fewer starts than cores. The overdue
+ * starts of other services do not count.
  */
 export function chooseStart<Service>(choice: StartChoice<Service>): Service | undefined {
   const { cores, freeCores, starts, waiting, hasInstance, ownerOf } = choice
