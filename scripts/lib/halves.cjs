@@ -25,9 +25,6 @@ const CROSSINGS = [
   'cluster/src/group/release-member.ts',
   'cluster/src/index.ts',
   'drivers/src/kubernetes/open-kubernetes.ts',
-  'drivers/src/kubernetes/spec/data-fields.ts',
-  'drivers/src/kubernetes/state/single-wait.ts',
-  'drivers/src/kubernetes/write/data-claims.ts',
   'drivers/src/mesos/tasks/fetch-release.ts',
   'drivers/src/process/ended/list-files.ts',
   'drivers/src/release-download.ts',
@@ -35,7 +32,6 @@ const CROSSINGS = [
   'leader/src/versions/service-versions.ts',
   'protocol/src/index.ts',
   'router/src/index.ts',
-  'schedulers/src/fleet/data-placement.ts',
 ]
 
 module.exports = { ABOVE_BOTH, APPLICATION_PARTS, CROSSINGS }

@@ -4,7 +4,7 @@ export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './
 export type { BaseImage } from './builds/dockerfile/scope.ts'
 export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
 export { chooseCopy, type Copy } from './data/choose-copy.ts'
-export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
+export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export {
   isCacheDirectory,
   isGeneratedAsset,

@@ -105,6 +105,7 @@ export {
   type TokenConfig,
   type TokenDefaults,
 } from './config.ts'
+export { type DataClaim, dataClaimOf, findDataProblem } from './data/data-claim.ts'
 export {
   DATA_DIRECTORIES_PER_OWNER_MAX,
   DATA_PROBLEMS,

@@ -1,8 +1,7 @@
 // The checks and notices that other endpoints need because of data directories.
 
-import { findDataProblem } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
-import { describeKeptData, type JsonObject, listed, type TokenRecord } from '@waiter/services'
+import { describeKeptData, findDataProblem, type JsonObject, listed, type TokenRecord } from '@waiter/services'
 import { type ApiCall, type ApiParts, mayManage, userOf } from '../api-context.ts'
 import { listDataRecords, readCreatedData } from './read-data-records.ts'
 

@@ -1,25 +1,12 @@
 import {
   DATA_DIRECTORIES_PER_OWNER_MAX,
   DATA_PROBLEMS,
+  type DataClaim,
   type DataProblem,
   type DataRecord,
-  type PrivateIdentity,
-  privateIdentityOf,
-  type ServiceDefinition,
+  findDataProblem,
   type TokenRecord,
 } from '@waiter/services'
-
-/** A service's request for the directory of its token. */
-export interface DataClaim extends PrivateIdentity {
-  /** The service's `run-as-user`. */
-  readonly user: string
-}
-
-/** Returns undefined if the service has no data directory. */
-export function dataClaimOf({ core, effective }: ServiceDefinition): DataClaim | undefined {
-  const identity = core['data-directory'] === true ? privateIdentityOf(core) : undefined
-  return identity && { ...identity, user: effective['run-as-user'] }
-}
 
 /** Returns true if this version of a token uses the data directory of that owner. */
 export function usesDataOf(token: TokenRecord | undefined, owner: string): boolean {
@@ -62,15 +49,6 @@ export function decideDataClaim(input: DataClaimInput): DataClaimDecision {
     return refused(DATA_PROBLEMS.tooMany(claim))
   const host = input.chooseHost(record?.host)
   return host === record?.host && claim.user === record.user ? { kind: 'granted' } : { kind: 'plan', host }
-}
-
-/**
- * Returns the reason why a service may not use the recorded directory, if there is one. The user must match as well as
- * the owner, because an owner can hand a token with any command to somebody else.
- */
-export function findDataProblem(record: DataRecord, { user }: Pick<DataClaim, 'user'>): DataProblem | undefined {
-  if (record.state === 'removing') return DATA_PROBLEMS.removing(record)
-  return record.user === user ? undefined : DATA_PROBLEMS.otherUser(record, user)
 }
 
 function refused(problem: DataProblem): DataClaimDecision {

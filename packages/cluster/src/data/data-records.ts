@@ -1,14 +1,15 @@
 import { randomBytes } from 'node:crypto'
-import { type DataClaim, decideDataClaim } from '@waiter/applications'
+import { decideDataClaim } from '@waiter/applications'
 import type { Logger, Term } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
+  type DataClaim,
+  dataKeyOf,
   type DataProblem,
   type DataRecord,
-  dataKeyOf,
   nameDataDirectory,
-  type PrivateIdentity,
   parseDataRecord,
+  type PrivateIdentity,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'

@@ -1,8 +1,14 @@
 import { join } from 'node:path'
-import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
 import { type CancelTimer, type Clock, type Logger, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError } from '@waiter/schedulers'
-import { DATA_PROBLEMS, type DataRecord, type ServiceDefinition } from '@waiter/services'
+import {
+  DATA_PROBLEMS,
+  type DataClaim,
+  dataClaimOf,
+  type DataRecord,
+  findDataProblem,
+  type ServiceDefinition,
+} from '@waiter/services'
 import { CONTAINER_DATA_PATH, expandDataVariable } from '@waiter/services/data'
 import { type Account, createDirectory, deleteDirectory, findDirectoryOwner, openFolder } from './data-folder.ts'
 import type { DataRecords } from './data-records.ts'

@@ -1,7 +1,8 @@
-import { type DataClaim, dataClaimOf } from '@waiter/applications'
 import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
 import {
   DATA_PROBLEMS,
+  type DataClaim,
+  dataClaimOf,
   type DataProblem,
   type DataRecord,
   type PrivateIdentity,

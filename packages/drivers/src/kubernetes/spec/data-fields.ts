@@ -1,6 +1,5 @@
-import { dataClaimOf } from '@waiter/applications'
 import { dataUnavailable, schedulerError } from '@waiter/schedulers'
-import { DATA_PROBLEMS, nameVolumeClaim, type ServiceDefinition } from '@waiter/services'
+import { DATA_PROBLEMS, dataClaimOf, nameVolumeClaim, type ServiceDefinition } from '@waiter/services'
 import { CONTAINER_DATA_PATH, expandDataVariable, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
 import { wrapForKeptPaths } from './kept-script.ts'
 import { RELEASE_DIRECTORY } from './release-fields.ts'

@@ -1,6 +1,5 @@
-import { dataClaimOf } from '@waiter/applications'
 import type { StartError } from '@waiter/schedulers'
-import { isSingleInstance, nameVolumeClaim, type Obstacle, type ServiceDefinition } from '@waiter/services'
+import { dataClaimOf, isSingleInstance, nameVolumeClaim, type Obstacle, type ServiceDefinition } from '@waiter/services'
 import type { Trouble } from './trouble.ts'
 
 /** How long requests wait for a claim to get its volume. Provisioners usually need a few seconds. */

@@ -1,11 +1,13 @@
-import { type DataClaim, dataClaimOf, findDataProblem } from '@waiter/applications'
 import { BoundedMap, type Clock, type Logger, type Millis, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError, type VolumeRecords } from '@waiter/schedulers'
 import { KeyedLock } from '@waiter/schedulers/driver'
 import {
   DATA_PROBLEMS,
+  type DataClaim,
+  dataClaimOf,
   type DataProblem,
   type DataRecord,
+  findDataProblem,
   nameVolumeClaim,
   nameVolumePlace,
   readVolumePlace,
