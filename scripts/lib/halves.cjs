@@ -26,7 +26,6 @@ const CROSSINGS = [
   'cluster/src/index.ts',
   'drivers/src/kubernetes/open-kubernetes.ts',
   'drivers/src/mesos/tasks/fetch-release.ts',
-  'drivers/src/process/ended/list-files.ts',
   'drivers/src/release-download.ts',
   'leader/src/leader/service-lifecycle.ts',
   'leader/src/versions/service-versions.ts',

@@ -6,9 +6,7 @@ export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './b
 export { chooseCopy, type Copy } from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export {
-  isCacheDirectory,
   isGeneratedAsset,
-  isScratchFile,
   listLastingVolumes,
   placeBesideCode,
   placeInImage,

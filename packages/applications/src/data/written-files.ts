@@ -1,17 +1,7 @@
 // Decides which of the files that an application has written are worth keeping, and which entry of `keep` keeps them.
 import type { Millis } from '@waiter/base'
-import { type WrittenPlace, withoutSlash } from '@waiter/services/data'
+import { isCacheDirectory, isScratchFile, withoutSlash, type WrittenPlace } from '@waiter/services/data'
 
-/** Directories that tools and frameworks fill by themselves, and can fill again. */
-const CACHES: ReadonlySet<string> = new Set([
-  ...['.cache', 'cache', 'caches', '.tmp', 'tmp', 'temp', 'log', 'logs', '.git'],
-  ...['node_modules', '.npm', '.pnpm-store', 'pnpm', '.yarn', '.bun', '.node-gyp', 'configstore', 'nextjs-nodejs'],
-  ...['.next', '.nuxt', '.svelte-kit', '.astro', '.vite', '.turbo', '.parcel-cache'],
-  ...['__pycache__', '.venv', 'venv', 'site-packages', 'staticfiles', '.matplotlib', '.gunicorn', '.streamlit'],
-  ...['.cargo', '.rustup', '.gradle', '.m2', '.bundle', '.gem', '.dotnet', '.java', '.pki', 'telemetry'],
-])
-const SCRATCH_FILE =
-  /\.(?:log(?:\.\d+)?|pid|lock|sock|tmp|pyc|tsbuildinfo)$|-(?:shm|journal)$|^(?:core|nohup\.out|\.\w+_history)$/
 /** The directories of an image in which only the system and its packages write. */
 const SYSTEM = /^\/(?:dev|proc|sys|run|etc|usr|bin|sbin|lib|waiter|var\/(?:run|lock|spool|lib\/(?:nginx|apt|dpkg)))\//
 const RUNTIME = /^\/(?:var\/)?run(?:\/|$)/
@@ -19,15 +9,6 @@ const RUNTIME = /^\/(?:var\/)?run(?:\/|$)/
 const CODE = /\.(?:[cm]?[jt]sx?|py|rb|php|go|rs|java|jar|sh|html?|css|vue|svelte|ejs|pug|hbs|erb|tmpl)$|^package\.json$/
 /** What a server bundles, compiles or lists from its code when it starts. */
 const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
-
-/** Returns true for a directory whose content is not looked at. Waiter's own begin with `.waiter`. */
-export function isCacheDirectory(name: string): boolean {
-  return CACHES.has(name.toLowerCase()) || name.startsWith('.waiter')
-}
-
-export function isScratchFile(name: string): boolean {
-  return SCRATCH_FILE.test(name) || name.startsWith('.waiter')
-}
 
 /**
  * Returns true for a file that each start makes from the code. If it were kept, it could outlive its release. One that is

@@ -12,6 +12,7 @@ export {
   overlaps,
   withoutSlash,
 } from './kept-paths.ts'
+export { isCacheDirectory, isScratchFile } from './scratch-files.ts'
 export {
   addPlaces,
   describeTemporaryFiles,

@@ -1,6 +1,6 @@
 import { constants } from 'node:fs'
 import { type FileHandle, lstat, open, opendir } from 'node:fs/promises'
-import { isCacheDirectory, isScratchFile } from '@waiter/applications'
+import { isCacheDirectory, isScratchFile } from '@waiter/services/data'
 import { OUTPUT_NAMES } from '../spawn/spawn-shell.ts'
 
 /** The limits on one listing. Files beyond them are not noticed. */
