@@ -25,8 +25,6 @@ const CROSSINGS = [
   'cluster/src/group/release-member.ts',
   'cluster/src/index.ts',
   'drivers/src/kubernetes/open-kubernetes.ts',
-  'drivers/src/mesos/tasks/fetch-release.ts',
-  'drivers/src/release-download.ts',
   'leader/src/leader/service-lifecycle.ts',
   'leader/src/versions/service-versions.ts',
   'protocol/src/index.ts',

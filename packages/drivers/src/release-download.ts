@@ -1,3 +1,5 @@
+import { schedulerError } from '@waiter/schedulers'
+import { type EffectiveDescription, explainForeignBuild, explainNoBuild, explainNoDownload } from '@waiter/services'
 import {
   DOWNLOAD_PATH,
   DOWNLOAD_USER,
@@ -5,9 +7,7 @@ import {
   type ReleaseId,
   type ReleaseRecord,
   shortReleaseId,
-} from '@waiter/releases'
-import { schedulerError } from '@waiter/schedulers'
-import { type EffectiveDescription, explainForeignBuild, explainNoBuild, explainNoDownload } from '@waiter/services'
+} from '@waiter/services/release-record'
 
 /** The place from which the pods or tasks of one platform get releases. */
 export interface ReleaseSource {

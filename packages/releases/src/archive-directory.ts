@@ -5,10 +5,11 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { findDiskShortage, type MeasureDisk, WaiterError } from '@waiter/base'
+import { hashOf, type ReleaseId } from '@waiter/services/release-record'
 import { signArchive } from './download.ts'
 import { releaseUnavailable } from './errors.ts'
 import type { Bytes } from './read-archive.ts'
-import { hashOf, type ReleaseId, toReleaseId } from './release-id.ts'
+import { toReleaseId } from './release-id.ts'
 
 const MIB = 1024 * 1024
 /** The free space is checked again after this many bytes, because others write to the disk too. */

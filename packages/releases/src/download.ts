@@ -1,10 +1,5 @@
 import { type Hash, timingSafeEqual } from 'node:crypto'
-import type { ReleaseRecord } from './release-record.ts'
-
-/** The API path below which pods and tasks download archives. The release's id follows it. */
-export const DOWNLOAD_PATH = '/release-archives/'
-/** The user name of a download. The signature is its password, because access logs record paths and queries. */
-export const DOWNLOAD_USER = 'release'
+import { DOWNLOAD_USER, type ReleaseRecord } from '@waiter/services/release-record'
 
 const SIGNED_SUFFIX = 'waiter release download v1'
 const SIGNATURE = /^[0-9a-f]{64}$/

@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { ReleaseId } from './release-id.ts'
+import type { ReleaseId } from '@waiter/services/release-record'
 
 export function invalidArchive(message: string, cause?: unknown): WaiterError {
   return new WaiterError(message, { code: 'WTR_RELEASE_INVALID', status: 400, cause })

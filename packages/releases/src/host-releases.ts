@@ -1,7 +1,6 @@
+import type { BuildFacts, ReleaseId, ReleaseRecord } from '@waiter/services/release-record'
 import type { ArchiveContent } from './entry-rules.ts'
 import type { Bytes } from './read-archive.ts'
-import type { ReleaseId } from './release-id.ts'
-import type { BuildFacts, ReleaseRecord } from './release-record.ts'
 
 /** A release whose archive is on this host. */
 export interface LocalRelease {

@@ -1,7 +1,18 @@
 /** Releases: the archives that hold the code of services, their records, and their files on a host. */
+export {
+  type BuildFacts,
+  DOWNLOAD_PATH,
+  DOWNLOAD_USER,
+  hashOf,
+  isReleaseId,
+  POD_ARCHITECTURE,
+  type ReleaseId,
+  type ReleaseRecord,
+  shortReleaseId,
+} from '@waiter/services/release-record'
 export { ArchiveDirectory, type StagedArchive } from './archive-directory.ts'
 export { CONTEXT_DOCKERFILE, listContextPaths, writeBuildContext } from './build-context.ts'
-export { DOWNLOAD_PATH, DOWNLOAD_USER, isSignatureOf, readSignature } from './download.ts'
+export { isSignatureOf, readSignature } from './download.ts'
 export type { ArchiveContent } from './entry-rules.ts'
 export { archiveTooLarge, invalidArchive, releaseNotFound, releaseUnavailable } from './errors.ts'
 export type { HostReleases, LocalRelease } from './host-releases.ts'
@@ -10,6 +21,6 @@ export { type ArchiveFacts, listFiles, type PackOptions, packFiles, repackFiles 
 export { type Bytes, checkArchive, limitBytes } from './read-archive.ts'
 export { readImageConfig } from './read-image-config.ts'
 export { readFirstName, renderDirectoryEntry } from './plain-tar.ts'
-export { hashOf, isReleaseId, type ReleaseId, shortReleaseId, toReleaseId } from './release-id.ts'
-export { type BuildFacts, limitsOf, type NewRelease, POD_ARCHITECTURE, type ReleaseRecord } from './release-record.ts'
+export { toReleaseId } from './release-id.ts'
+export { limitsOf, type NewRelease } from './release-record.ts'
 export { unpackArchive } from './unpack-archive.ts'

@@ -4,13 +4,14 @@ import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { crc32, createGzip } from 'node:zlib'
+import type { ReleaseId } from '@waiter/services/release-record'
 import { Header } from 'tar/header'
 import { Pax } from 'tar/pax'
 import { type ArchiveContent, type Entry, EntryRules, refuseEntry } from './entry-rules.ts'
 import { CUT, GZIP_LEVEL, gzipMembers, MEMBER_BYTES } from './gzip-members.ts'
 import type { ArchiveLimits } from './limits.ts'
 import { type Bytes, limitBytes } from './read-archive.ts'
-import { type ReleaseId, toReleaseId } from './release-id.ts'
+import { toReleaseId } from './release-id.ts'
 
 export interface PackOptions {
   readonly directory: string

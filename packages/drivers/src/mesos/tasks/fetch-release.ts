@@ -1,5 +1,5 @@
-import { DOWNLOAD_USER, hashOf, type ReleaseId } from '@waiter/releases'
 import type { StartError } from '@waiter/schedulers'
+import { DOWNLOAD_USER, hashOf, type ReleaseId } from '@waiter/services/release-record'
 import { downloadUrlOf, type ReleaseSource } from '../../release-download.ts'
 
 /** The name of the archive in the sandbox. */
