@@ -22,8 +22,6 @@ const ABOVE_BOTH = ['api/', 'cli/', 'server/', 'testkit/']
 
 /** These files of the core still import an application part. Give such a file a port, and add none. */
 const CROSSINGS = [
-  'cluster/src/group/holding-member.ts',
-  'cluster/src/index.ts',
   'drivers/src/kubernetes/open-kubernetes.ts',
   'leader/src/leader/service-lifecycle.ts',
   'leader/src/versions/service-versions.ts',

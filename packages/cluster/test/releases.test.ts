@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
-import { openReleases, type Releases } from '@waiter/cluster'
+import { openReleases, type Releases } from '@waiter/cluster/releases'
 import type { HeldReleases } from '@waiter/protocol'
 import { ArchiveDirectory, releaseUnavailable } from '@waiter/releases'
 import { createMemoryStore } from '@waiter/store'

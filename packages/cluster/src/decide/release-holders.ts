@@ -1,3 +1,5 @@
+import type { KeyValueStore } from '@waiter/store/port'
+
 /** A control process, as a holder of archives. The processes of one host share their archives. */
 export interface Holder {
   readonly id: number
@@ -12,6 +14,18 @@ export interface Holders {
   readonly voterSets: readonly (readonly number[])[]
   /** The hosts whose control processes are all leaving the cluster. */
   readonly leavingHosts: readonly string[]
+}
+
+/** This control process as one of the holders. */
+export interface HoldingMember {
+  readonly id: number
+  readonly hostId: string
+  readonly store: KeyValueStore
+  holders(): Holders
+  /** Calls the listener when members, their addresses or their votes change. Returns a function that ends this. */
+  onHoldersChange(listener: () => void): () => void
+  /** Returns a number that changes with every write to the store. */
+  revision(): number
 }
 
 /** A cluster keeps this many copies of each archive if it has that many hosts, even if fewer of them vote. */

@@ -1,8 +1,8 @@
-import type { ReleaseMember } from '../releases/open-releases.ts'
+import type { HoldingMember } from '../decide/release-holders.ts'
 import type { RaftMember } from './raft-member.ts'
 
-/** Shows a member of the Raft group to the code that stores releases. */
-export function asReleaseMember(member: RaftMember, hostId: string): ReleaseMember {
+/** Shows a member of the Raft group to the code that keeps copies of releases and of the history. */
+export function asHoldingMember(member: RaftMember, hostId: string): HoldingMember {
   const { store, book } = member
   const { node } = store
   return {

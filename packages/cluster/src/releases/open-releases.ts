@@ -2,8 +2,8 @@ import type { Clock, Logger } from '@waiter/base'
 import type { HeldReleases } from '@waiter/protocol'
 import type { ArchiveDirectory } from '@waiter/releases'
 import { STORE_PREFIXES } from '@waiter/services'
-import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
-import type { Holders } from '../decide/release-holders.ts'
+import { StoreMirror } from '@waiter/store/port'
+import type { HoldingMember } from '../decide/release-holders.ts'
 import { BackgroundJob } from './background-job.ts'
 import { HostArchives } from './host-archives.ts'
 import { JUST_RENEWED_MS, ReleaseCollector } from './release-collector.ts'
@@ -13,20 +13,8 @@ import { ReleaseRecords, type ReleaseSettings } from './release-records.ts'
 import { ReleaseStore } from './release-store.ts'
 import { ReleaseUpkeep } from './release-upkeep.ts'
 
-/** This control process as a member of the cluster. */
-export interface ReleaseMember {
-  readonly id: number
-  readonly hostId: string
-  readonly store: KeyValueStore
-  holders(): Holders
-  /** Calls the listener when members, their addresses or their votes change. Returns a function that ends this. */
-  onHoldersChange(listener: () => void): () => void
-  /** Returns a number that changes with every write to the store. */
-  revision(): number
-}
-
 export interface ReleasesOptions {
-  readonly member: ReleaseMember
+  readonly member: HoldingMember
   readonly directory: ArchiveDirectory
   readonly connect: (address: string) => HeldReleases
   readonly settings: ReleaseSettings

@@ -5,19 +5,17 @@ import { epochClock, openReserve } from '@waiter/base/node'
 import {
   ClusterFleet,
   createHostSchedulerHandlers,
-  DataRecords,
-  HostData,
   HostDeparture,
   HostKeeper,
   keepMembers,
   type LeaderSession,
   Leadership,
   RaftMember,
-  type Releases,
   stepAsideIfRefused,
-  TemporaryFileRecords,
   watchRecordFormat,
 } from '@waiter/cluster'
+import { DataRecords, HostData, TemporaryFileRecords } from '@waiter/cluster/data'
+import type { Releases } from '@waiter/cluster/releases'
 import { FileWatch, KeepStep } from '@waiter/drivers/host-applications'
 import { readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'

@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import { asReleaseMember, findHistoryHosts, HistoryDirectory, type RaftMember } from '@waiter/cluster'
+import { asHoldingMember, findHistoryHosts, HistoryDirectory, type RaftMember } from '@waiter/cluster'
 import { HistoryClients, type HistoryHosts, type NodeAuth } from '@waiter/protocol'
 import type { ControlStart } from '../process/messages.ts'
 
@@ -11,6 +11,6 @@ export function openHistory(
 ): HistoryHosts & { close(): void } {
   const local = new HistoryDirectory({ path: join(dirname(schedulerDirectory), 'history'), writer: nodeId })
   const clients = new HistoryClients(auth)
-  const hosts = findHistoryHosts(asReleaseMember(member, host.hostId), local, address => clients.folderAt(address))
+  const hosts = findHistoryHosts(asHoldingMember(member, host.hostId), local, address => clients.folderAt(address))
   return { ...hosts, close: () => clients.close() }
 }

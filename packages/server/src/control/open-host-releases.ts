@@ -1,6 +1,7 @@
 import type { Logger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import { asReleaseMember, openReleases, type RaftMember, type Releases } from '@waiter/cluster'
+import { asHoldingMember, type RaftMember } from '@waiter/cluster'
+import { openReleases, type Releases } from '@waiter/cluster/releases'
 import { type NodeAuth, ReleaseClients } from '@waiter/protocol'
 import { ArchiveDirectory } from '@waiter/releases'
 import type { ControlStart } from '../process/messages.ts'
@@ -15,7 +16,7 @@ export async function openHostReleases(
   const config = message.settings['release-config']
   const clients = new ReleaseClients(auth)
   const releases = openReleases({
-    member: asReleaseMember(member, message.host.hostId),
+    member: asHoldingMember(member, message.host.hostId),
     directory: await ArchiveDirectory.open({ path: message.archiveDirectory, writer: message.nodeId }),
     connect: address => clients.host(address),
     settings: { ownerBytesMax: config['limit-bytes-per-owner'], keepUnusedMs: config['keep-unused-secs'] * 1000 },
