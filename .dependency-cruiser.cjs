@@ -50,7 +50,7 @@ const FLOORS = {
   status: ['advice|objects', 'reports', 'diagnosis'],
   applications: ['builds|data|deployments|release-step|schedule|secrets|tasks'],
   acme: ['leader|router', 'dns', 'client', 'decide'],
-  protocol: ['link', 'journal|rpc', 'clocks'],
+  protocol: ['link|releases', 'journal|rpc', 'clocks'],
   cluster: ['group|leading|host|data|history', 'releases', 'decide|remote'],
   drivers: ['applications', 'marathon|containers', 'process|kubernetes|mesos', 'release-download|images|tasks'],
   router: [

@@ -4,7 +4,7 @@ import { OPEN_DEPLOYMENTS_MAX } from '@waiter/applications'
 import { QUEUES_PER_USER_MAX } from '../../packages/api/src/deployments/stored-queue.ts'
 import { RELEASES_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-records.ts'
 import { UPLOADS_MAX, UPLOADS_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-store.ts'
-import { TRANSFER_MS_MAX } from '../../packages/protocol/src/rpc/release-client.ts'
+import { TRANSFER_MS_MAX } from '../../packages/protocol/src/releases/release-client.ts'
 import { NAME_BYTES_MAX, PATH_BYTES_MAX } from '../../packages/releases/src/limits.ts'
 import { bytes, count, defaultOf, duration, FIXED, type LimitSection, linkTo } from './limit-cells.ts'
 

@@ -13,7 +13,7 @@ const APPLICATION_PARTS = [
   'leader/src/secrets/',
   'leader/src/steps/',
   'leader/src/tasks/',
-  'protocol/src/rpc/release-',
+  'protocol/src/releases/',
   'router/src/schedules/',
 ]
 

@@ -9,10 +9,10 @@ import {
   type RenewReleaseResponse,
   ReleaseServiceClient,
 } from '../generated/waiter/v1/releases.ts'
-import { callUnary, fromServiceError } from './call-unary.ts'
-import { channelOptions } from './channel-options.ts'
-import { ClientPool } from './client-pool.ts'
-import type { NodeAuth } from './node-auth.ts'
+import { callUnary, fromServiceError } from '../rpc/call-unary.ts'
+import { channelOptions } from '../rpc/channel-options.ts'
+import { ClientPool } from '../rpc/client-pool.ts'
+import type { NodeAuth } from '../rpc/node-auth.ts'
 import type { ClusterReleases, HeldReleases } from './release-service.ts'
 
 /** The time limit of one upload, download or copy. */

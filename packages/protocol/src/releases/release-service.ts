@@ -2,8 +2,8 @@ import type { ServerReadableStream, sendUnaryData } from '@grpc/grpc-js'
 import { type Logger, WaiterError } from '@waiter/base'
 import type { Bytes, NewRelease, ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { AddReleaseRequest, CopyReleaseRequest, ReleaseServiceServer } from '../generated/waiter/v1/releases.ts'
-import { toServiceError } from './call-unary.ts'
-import { serveStream } from './serve-stream.ts'
+import { toServiceError } from '../rpc/call-unary.ts'
+import { serveStream } from '../rpc/serve-stream.ts'
 
 /** The cluster's releases, as any control process offers them to routers. `proto/` explains each call. */
 export interface ClusterReleases {
