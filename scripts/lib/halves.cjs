@@ -25,8 +25,6 @@ const CROSSINGS = [
   'drivers/src/kubernetes/open-kubernetes.ts',
   'leader/src/leader/service-lifecycle.ts',
   'leader/src/versions/service-versions.ts',
-  'protocol/src/index.ts',
-  'router/src/index.ts',
 ]
 
 module.exports = { ABOVE_BOTH, APPLICATION_PARTS, CROSSINGS }

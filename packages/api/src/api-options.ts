@@ -1,3 +1,4 @@
+import type { ClusterReleases } from '@waiter/protocol/releases'
 import type { RouterOptions } from '@waiter/router'
 
 /** The options of the router that API handlers read. Secrets are not among them. */
@@ -14,7 +15,6 @@ export type ApiOptions = Pick<
   | 'secretSealer'
   | 'spoolDirectory'
   | 'cluster'
-  | 'releases'
   | 'log'
   | 'messages'
   | 'supportInfo'
@@ -38,4 +38,7 @@ export type ApiOptions = Pick<
   | 'tlsState'
   | 'acme'
   | 'warnings'
->
+> & {
+  /** The archives of deployed code. Absent if the tokens are in Redis. */
+  readonly releases?: ClusterReleases | undefined
+}

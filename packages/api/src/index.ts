@@ -9,6 +9,7 @@
  * - `writers/`: writes tokens, overrides and suspensions to the store.
  */
 export type { ApiParts } from './api-context.ts'
+export type { ApiOptions } from './api-options.ts'
 export { createApi } from './create-api.ts'
 export { createAnswers } from './operations/answers.ts'
 export { measureForPrometheus } from './reports/render-prometheus.ts'

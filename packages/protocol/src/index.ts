@@ -5,6 +5,7 @@
  * - `link/`: the messages between a router and the leader, and their wire format. Start with `leader-link.ts`.
  * - `journal/`: the events and cold starts of one service.
  * - `rpc/`: authenticated gRPC, and the store as a remote service.
+ * - `releases/`: the calls that carry archives (`@waiter/protocol/releases`).
  * - `generated/`: the messages of `proto/`.
  */
 
@@ -25,7 +26,6 @@ export {
   RouterState,
 } from './generated/waiter/v1/cluster.ts'
 export { HostSchedulerServiceService } from './generated/waiter/v1/host_scheduler.ts'
-export { ReleaseServiceService } from './generated/waiter/v1/releases.ts'
 export { MetricFamily, RouterServiceService } from './generated/waiter/v1/router.ts'
 export { COLD_STARTS_MAX } from './journal/cold-starts.ts'
 export { EVENTS_MAX } from './journal/event-log.ts'
@@ -139,8 +139,6 @@ export { KeyValueServiceService } from './rpc/key-value-definition.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
 export { createNodeAuth, isWrongSecret, type NodeAuth, type NodeTls } from './rpc/node-auth.ts'
 export { fillPiece, PIECE_SIZE, WHOLE_SIZE } from './rpc/pieces.ts'
-export { ReleaseClients, TRANSFER_MS_MAX } from './releases/release-client.ts'
-export { type ClusterReleases, createReleaseHandlers, type HeldReleases } from './releases/release-service.ts'
 export { createRemoteStore } from './rpc/remote-store.ts'
 export { type RpcServer, type RpcService, startRpcServer } from './rpc/rpc-server.ts'
 export { serveStream } from './rpc/serve-stream.ts'

@@ -3,7 +3,7 @@
  *
  * - `pipeline/`: dispatches each request to the API or to a service. Start reading here.
  * - `cluster/`: draining, and the interface to the control nodes. `callers/`: which service has sent a queued request.
- *   `schedules/`: makes scheduled calls.
+ *   `schedules/`: makes scheduled calls (`@waiter/router/schedules`).
  * - `gates/`: the admission checks. `request/`: forwards a request on a slot.
  * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: reports of other routers.
  * - `services/`: the state of each service. `routes/`: sorts its requests by route and client, and measures the routes.
@@ -63,7 +63,6 @@ export { createPeerTest, FORWARDED_FIELDS, ForwardedFields } from './request/for
 export { SESSION_COOKIE_CHARS_MAX, SessionCookies } from './request/session-cookies.ts'
 export type { SpanEnd, Tracer } from './request/tracer.ts'
 export type { RouterOptions } from './router-options.ts'
-export { ScheduledCalls } from './schedules/scheduled-calls.ts'
 export { KnownDescriptions } from './services/known-descriptions.ts'
 export { ReferenceRecorder } from './services/reference-recorder.ts'
 export {

@@ -1,7 +1,7 @@
 import type { StatsFs } from 'node:fs'
 import type { AuthenticationSettings } from '@waiter/auth'
 import type { Durations, Logger } from '@waiter/base'
-import type { ClusterReleases, ControlReport } from '@waiter/protocol'
+import type { ControlReport } from '@waiter/protocol'
 import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
 import type { EffectiveDescription, Entitlements, SecretSealer, ServicesConfig, TokenRecord } from '@waiter/services'
 import type { DiskReport } from '@waiter/services/data'
@@ -64,8 +64,6 @@ export interface RouterOptions {
   readonly spoolDirectory?: string
   /** The control nodes, for `/cluster/members`. */
   readonly cluster?: ClusterLink
-  /** The archives of deployed code. Absent if the tokens are in Redis. */
-  readonly releases?: ClusterReleases | undefined
   /** Creates the slot exchange. If it is absent, the router neither lends nor borrows slots. */
   readonly createSlotExchange?: (find: FindService) => SlotExchange
   /** Fetches the metrics of this node's control process. Returns undefined if the node has none. */

@@ -7,10 +7,10 @@ import {
   type Questions,
   type RouterGossip,
   type RouterOptions,
-  type ScheduledCalls,
   type ServiceTable,
   type UsageRow,
 } from '@waiter/router'
+import type { ScheduledCalls } from '@waiter/router/schedules'
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 

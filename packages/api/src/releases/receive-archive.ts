@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream'
 import { formatBytes } from '@waiter/base'
-import type { ClusterReleases } from '@waiter/protocol'
+import type { ClusterReleases } from '@waiter/protocol/releases'
 import type { Exchange } from '@waiter/proxy'
 import { archiveTooLarge, limitsOf, type NewRelease, type ReleaseRecord } from '@waiter/releases'
 import { freeingPieces } from './free-pieces.ts'

@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { ClusterReleases } from '@waiter/protocol'
+import type { ClusterReleases } from '@waiter/protocol/releases'
 import { isReleaseId, POD_ARCHITECTURE, type ReleaseId, type ReleaseRecord, releaseNotFound } from '@waiter/releases'
 import {
   BUILT_IMAGE,

@@ -1,6 +1,6 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
-import type { RouterOptions, TokenReplica } from '@waiter/router'
+import type { TokenReplica } from '@waiter/router'
 import {
   listVersions,
   mayInspect,
@@ -25,6 +25,7 @@ import {
   type ServiceStatus,
   type TokenStanding,
 } from '@waiter/status'
+import type { ApiOptions } from '../api-options.ts'
 import type { TokenService } from '../writers/token-service.ts'
 
 export const OLD_LEADER =
@@ -34,7 +35,7 @@ const ENTRIES_MAX = 100
 
 export interface StatusParts {
   readonly options: Pick<
-    RouterOptions,
+    ApiOptions,
     'services' | 'entitlements' | 'store' | 'log' | 'releases' | 'cluster' | 'listFullDisks' | 'findClockProblem'
   >
   readonly tokens: TokenReplica

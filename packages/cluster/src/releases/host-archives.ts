@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { HeldReleases } from '@waiter/protocol'
+import type { HeldReleases } from '@waiter/protocol/releases'
 import {
   type ArchiveDirectory,
   type Bytes,

@@ -1,5 +1,5 @@
 import type { Clock, Logger } from '@waiter/base'
-import type { HeldReleases } from '@waiter/protocol'
+import type { HeldReleases } from '@waiter/protocol/releases'
 import type { ArchiveDirectory } from '@waiter/releases'
 import { STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'

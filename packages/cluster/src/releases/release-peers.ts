@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { HeldReleases } from '@waiter/protocol'
+import type { HeldReleases } from '@waiter/protocol/releases'
 import { type ReleaseId, releaseUnavailable } from '@waiter/releases'
 import { type Holder, type Holders, isMajority, listVoterHosts } from '../decide/release-holders.ts'
 

@@ -1,5 +1,5 @@
 import { OwnerShares, WaiterError } from '@waiter/base'
-import type { ClusterReleases } from '@waiter/protocol'
+import type { ClusterReleases } from '@waiter/protocol/releases'
 import {
   type ArchiveContent,
   type ArchiveDirectory,

@@ -1,5 +1,5 @@
 import type { Clock, Logger } from '@waiter/base'
-import { TRANSFER_MS_MAX } from '@waiter/protocol'
+import { TRANSFER_MS_MAX } from '@waiter/protocol/releases'
 import type { ArchiveDirectory, HostReleases, ReleaseId, ReleaseRecord } from '@waiter/releases'
 import { type Holders, listKeepingHosts } from '../decide/release-holders.ts'
 import { BackgroundJob } from './background-job.ts'

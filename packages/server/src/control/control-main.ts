@@ -27,7 +27,6 @@ import {
   createClusterCalls,
   createClusterHandlers,
   createKeyValueHandlers,
-  createReleaseHandlers,
   type HistoryHosts,
   HostSchedulerServiceService,
   type HostState,
@@ -35,7 +34,6 @@ import {
   type NodeAuth,
   notLeader,
   onlyControl,
-  ReleaseServiceService,
   type RpcServer,
   type RpcService,
   serveBuilds,
@@ -45,6 +43,7 @@ import {
   startRpcServer,
   TaskClients,
 } from '@waiter/protocol'
+import { createReleaseHandlers, ReleaseServiceService } from '@waiter/protocol/releases'
 import {
   callInstance,
   type HostCapacity,

@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
 import {
   type BuildCall,
-  ControlDirectory,
   callBuild,
   confirmTerm,
+  ControlDirectory,
   createClusterCalls,
   createRemoteStore,
   createRpcClients,
@@ -13,12 +13,12 @@ import {
   formatAddress,
   type NodeAuth,
   openRunningBuilds,
-  ReleaseClients,
   RouterServiceService,
   type RpcServer,
   startRpcServer,
   TaskClients,
 } from '@waiter/protocol'
+import { ReleaseClients } from '@waiter/protocol/releases'
 import { type Certificates, createProxyServer, renderHeader, type TlsTerms } from '@waiter/proxy'
 import {
   AccessLog,

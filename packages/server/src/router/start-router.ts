@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto'
 import {
+  type ApiOptions,
   type ApiParts,
   createAnswers,
   createApi,
@@ -23,13 +24,13 @@ import {
   RouterGossip,
   RouterMetrics,
   type RouterOptions,
-  ScheduledCalls,
   ServiceTable,
   type SlotExchange,
   stopServing,
   TokenReplica,
   VersionChooser,
 } from '@waiter/router'
+import { ScheduledCalls } from '@waiter/router/schedules'
 import {
   type OverridesRecord,
   RolloutReader,
@@ -71,7 +72,7 @@ const { nowMs } = systemClock
 const PARSED_ROLLOUT_CHARS_MAX = 1_000_000
 
 /** Builds a router and connects its parts. It takes requests after `listen`. */
-export async function startRouter(options: RouterOptions): Promise<Router> {
+export async function startRouter(options: RouterOptions & ApiOptions): Promise<Router> {
   const { routerId, store, services, entitlements, endProcess, onDrain, acme, log } = options
   const tokens = createTokenReplica(options)
   const mirror = <Stored>(name: keyof typeof STORE_PREFIXES, onChange: (id: string) => void): StoreMirror<Stored> =>

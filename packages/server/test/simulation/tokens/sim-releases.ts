@@ -1,7 +1,7 @@
 /** The records of releases and their collector, without archives. */
 import { createHash } from 'node:crypto'
 import type { Clock, Clocks, Logger } from '@waiter/base'
-import type { ClusterReleases } from '@waiter/protocol'
+import type { ClusterReleases } from '@waiter/protocol/releases'
 import type { ReleaseId } from '@waiter/releases'
 import type { KeyValueStore } from '@waiter/store'
 import { BackgroundJob } from '../../../../cluster/src/releases/background-job.ts'
