@@ -21,10 +21,6 @@ const APPLICATION_PARTS = [
 const ABOVE_BOTH = ['api/', 'cli/', 'server/', 'testkit/']
 
 /** These files of the core still import an application part. Give such a file a port, and add none. */
-const CROSSINGS = [
-  'drivers/src/kubernetes/open-kubernetes.ts',
-  'leader/src/leader/service-lifecycle.ts',
-  'leader/src/versions/service-versions.ts',
-]
+const CROSSINGS = ['leader/src/leader/service-lifecycle.ts', 'leader/src/versions/service-versions.ts']
 
 module.exports = { ABOVE_BOTH, APPLICATION_PARTS, CROSSINGS }

@@ -19,6 +19,7 @@ import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
 import { ClusterCache } from './state/cluster-cache.ts'
 import { ClusterWatch } from './state/cluster-watch.ts'
 import { PodUsage } from './state/pod-usage.ts'
+import type { LoadTasks } from './task-port.ts'
 import { TIMES, type Times } from './times.ts'
 import { type ClaimSettings, DataClaims } from './write/data-claims.ts'
 import { PinRecords } from './write/pin-records.ts'
@@ -28,7 +29,6 @@ import { type FindStepFiles, type ReadSecrets, ReplicaSets } from './write/repli
 import { PodStandby } from './write/standby.ts'
 import { TermFence } from './write/term-fence.ts'
 import { Upkeep } from './write/upkeep.ts'
-import { loadPodTasks, type PodTaskSettings } from './tasks/open-pod-tasks.ts'
 
 export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSpecOptions, keyof AccessPolicy> {
   /** The default namespace. If undefined, the kubeconfig's namespace is used. */
@@ -68,7 +68,7 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   /** If absent, pods get no secrets. */
   readonly readSecrets?: ReadSecrets
   /** If absent, the platform has no tasks and no builds. */
-  readonly tasks?: PodTaskSettings | undefined
+  readonly loadTasks?: LoadTasks | undefined
   readonly findStepFiles?: FindStepFiles | undefined
   /** If absent, tokens get no DNS names in this cluster. */
   readonly watchTokenOwners?: WatchTokenOwners | undefined
@@ -95,7 +95,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const pins = options.pinStore && new PinRecords({ store: options.pinStore, platform, clock, signal, log })
   await pins?.load()
   const selected = await readSelectedNamespaces({ ...options, platform })
-  const openTasks = options.tasks && (await loadPodTasks({ ...options.tasks, platform, clock, signal, log }))
+  const openTasks = await options.loadTasks?.({ platform, clock, signal, log })
   const namespace = options.namespace ?? connection.namespace
   // Every watch and every call in progress listens to the signal.
   setMaxListeners(0, signal)

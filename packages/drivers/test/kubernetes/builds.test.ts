@@ -16,8 +16,8 @@ const ORDER = {
 const RECORD = { bytes: 1, entries: 1, unpackedBytes: 1, owners: ['ann'], renewedMs: 0, signature: 'a' }
 
 function createOptions() {
-  const { tasks, releases } = createTaskOptions('web')
-  return { tasks, releases: { ...releases!, url: 'http://waiter.invalid', findRecord: () => RECORD } }
+  const { loadTasks, releases } = createTaskOptions('web')
+  return { loadTasks, releases: { ...releases!, url: 'http://waiter.invalid', findRecord: () => RECORD } }
 }
 
 t.test("the pod of a build is confined like the service's, and gets none of its data", async t => {

@@ -5,6 +5,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { WaiterError } from '@waiter/base'
 import t, { type Test } from 'tap'
+import { createMemoryStore } from '../../../store/src/memory-store.ts'
 import { CREDENTIAL_HEADER, KEEPER_PORT } from '../../src/kubernetes/tasks/in-pod/protocol.ts'
 import { createWorld, PODS, web } from '../kubernetes/world.ts'
 import { createTaskOptions } from '../support/pod-tasks.ts'
@@ -20,11 +21,12 @@ async function interruptUpload(t: Test) {
   t.teardown(() => void downloads.close())
   await once(downloads, 'listening')
   const url = `http://127.0.0.1:${(downloads.address() as AddressInfo).port}`
+  const store = createMemoryStore()
   const base = createTaskOptions('node')
   const releases = { ...base.releases!, url, findRecord: () => ({ ...record, signature: 'a' }) }
   const lead = (addBuilt: FakeReleases['addBuilt']) => {
     const archives = { addBuilt, findBuilt: (name: string) => stored.findBuilt(name) }
-    return world.lead({ releases, tasks: { ...base.tasks!, archives } })
+    return world.lead({ ...createTaskOptions('node', { store, archives }), releases })
   }
   const order = { token: 'shop', owner: 'ann', user: 'ann', source, command: 'echo made > result', env: {}, memMb: 128 }
   const build = ({ scheduler }: Awaited<ReturnType<typeof lead>>) =>
@@ -42,7 +44,7 @@ async function interruptUpload(t: Test) {
     counts.uploads += 1
     return stored.addBuilt(...args)
   })
-  return { ...world, pod: world.cluster.pods()[0]!, counts, store: base.tasks!.store, build: () => build(next) }
+  return { ...world, pod: world.cluster.pods()[0]!, counts, store, build: () => build(next) }
 }
 
 t.test('a pod delivers one result, also to a new leader, and then its credential is gone', async t => {

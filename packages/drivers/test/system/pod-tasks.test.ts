@@ -6,6 +6,7 @@ import type { ServiceDescription, TaskRef } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import { followTask, taskContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { createMemoryStore } from '../../../store/src/memory-store.ts'
 import { CREDENTIAL_HEADER } from '../../src/kubernetes/tasks/in-pod/protocol.ts'
 import { createWorld, PODS, web } from '../kubernetes/world.ts'
 import { createTaskOptions } from '../support/pod-tasks.ts'
@@ -13,7 +14,8 @@ import { makeDirectory } from '../support/release-host.ts'
 
 const place = 'platform:kubernetes'
 const { cluster, admin, lead } = await createWorld(t, { images: { node: { command: ['node'] } } })
-const options = { ...createTaskOptions('node'), times: { taskErrorMs: 0 } }
+const store = createMemoryStore()
+const options = { ...createTaskOptions('node', { store }), times: { taskErrorMs: 0 } }
 const define = (changes: ServiceDescription = {}) =>
   web('s-shop', { image: 'node', env: { GREETING: 'hello' }, ...changes })
 let leader = await lead(options)
@@ -101,7 +103,7 @@ t.test("a keeper answers no call without its key, which the pod's spec lacks", a
   const body = JSON.stringify({ kind: 'stop', why: 'a test asks' })
   const refusal = await fetch(`http://${status.podIP}:19091/`, { method: 'POST', body })
   t.strictSame([refusal.status, refusal.headers.get(CREDENTIAL_HEADER)], [401, null])
-  const stored = await options.tasks!.store.get(`pod-tasks/kubernetes/${task.id}`)
+  const stored = await store.get(`pod-tasks/kubernetes/${task.id}`)
   t.notMatch(JSON.stringify(spec), JSON.parse(stored!.value).pod.key)
   open()
   t.match(await followTask(tasks(), task), { state: { exitCode: 0 } })

@@ -73,7 +73,10 @@ interface Driver {
 const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
   process: { open: ({ hosts }) => hosts },
   kubernetes: {
-    check: async ({ kubernetes }) => (await import('@waiter/drivers/kubernetes')).openKubernetesConnection(kubernetes),
+    check: async ({ kubernetes }) => {
+      await import('@waiter/drivers/kubernetes-tasks')
+      return (await import('@waiter/drivers/kubernetes')).openKubernetesConnection(kubernetes)
+    },
     open: openKubernetes,
   },
   mesos: {
@@ -142,6 +145,9 @@ function runsOnlyProcesses(settings: Settings): boolean {
 
 async function openKubernetes({ settings, clusterSecret, ...options }: DriverOptions): Promise<Scheduler> {
   const { openKubernetesScheduler } = await import('@waiter/drivers/kubernetes')
+  const { loadPodTasks } = await import('@waiter/drivers/kubernetes-tasks')
+  const { pods, store, findRelease } = options
+  const buildMsMax = settings['scheduler-config'].process['build-timeout-secs'] * 1000
   const { kubernetes } = settings['scheduler-config']
   const { name: clusterName, 'service-prefix': servicePrefix } = settings['cluster-config']
   const passwordFor = createPasswordFor(clusterSecret)
@@ -159,13 +165,8 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
       image: kubernetes['release-image'],
       languageImages: listLanguageImages(kubernetes),
     },
-    findStepFiles: options.pods?.findStepFiles,
-    tasks: options.pods && {
-      ...options.pods,
-      store: options.store,
-      findRelease: options.findRelease,
-      buildMsMax: settings['scheduler-config'].process['build-timeout-secs'] * 1000,
-    },
+    findStepFiles: pods?.findStepFiles,
+    loadTasks: pods && (context => loadPodTasks({ ...pods, store, findRelease, buildMsMax, ...context })),
     requiresNonRoot: kubernetes['require-non-root'],
     extraPodFields: kubernetes['extra-pod-fields'],
     servicesConfig: toServicesConfig(settings),

@@ -1,22 +1,17 @@
-import type { PlatformBuilds, TaskRunner } from '@waiter/schedulers'
+import type { OpenTasks, TaskContext } from '../task-port.ts'
 import { PodBuilds, type PodBuildsOptions } from './pod-builds.ts'
-import { PodTasks, type PodTasksOptions } from './pod-tasks.ts'
+import { PodTasks } from './pod-tasks.ts'
 import { TaskFiles, type TaskFilesOptions } from './task-files.ts'
-import { TaskFollower, type TaskFollowerOptions } from './task-follower.ts'
+import { TaskFollower } from './task-follower.ts'
 import { PodTaskRecords, type PodTaskRecordsOptions } from './task-records.ts'
 
-type AllOptions = PodTaskRecordsOptions & TaskFollowerOptions & TaskFilesOptions & PodTasksOptions & PodBuildsOptions
-
-type RecordsOptions = PodTaskRecordsOptions & PodTaskSettings
-type DriverParts = Omit<AllOptions, keyof RecordsOptions | 'records' | 'follower' | 'files' | 'tasks'>
+type AllOptions = PodTaskRecordsOptions & TaskFilesOptions & PodBuildsOptions
 
 /** The parts of Waiter that tasks and builds need. */
 export type PodTaskSettings = Pick<AllOptions, 'store' | 'sealer' | 'archives' | 'findRelease' | 'buildMsMax'>
 
 /** Reads the records of a platform's tasks. Returns the function that opens the tasks and builds, and follows the stored ones. */
-export async function loadPodTasks(
-  settings: RecordsOptions,
-): Promise<(parts: DriverParts) => { readonly tasks: TaskRunner; readonly builds: PlatformBuilds }> {
+export async function loadPodTasks(settings: PodTaskSettings & TaskContext): Promise<OpenTasks> {
   const records = new PodTaskRecords(settings)
   await records.load()
   return parts => {

@@ -1,0 +1,24 @@
+import type { Clock, Logger } from '@waiter/base'
+import type { PlatformBuilds, TaskRunner } from '@waiter/schedulers'
+import type { ApiClient } from './api/api-client.ts'
+import type { Times } from './times.ts'
+import type { ReplicaSetsOptions } from './write/replica-sets.ts'
+
+/** Reads the stored tasks, before the driver starts anything. The server fills this port with `loadPodTasks`. */
+export type LoadTasks = (context: TaskContext) => Promise<OpenTasks>
+
+export type OpenTasks = (parts: PodParts) => { readonly tasks: TaskRunner; readonly builds: PlatformBuilds }
+
+export interface TaskContext {
+  readonly platform: string
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  readonly log: Logger
+}
+
+/** The parts of the driver with which a task gets a pod like those of its service. */
+export interface PodParts
+  extends Pick<ReplicaSetsOptions, 'specOptions' | 'readSecrets' | 'findStepFiles' | 'pins' | 'claims'> {
+  readonly api: ApiClient
+  readonly times: Times
+}
