@@ -228,14 +228,7 @@ module.exports = {
       severity: 'error',
       from: {
         path: '^packages/[^/]+/src/',
-        pathNot: below([
-          'proxy/',
-          'raft-ts/',
-          'services/',
-          'leader/src/services/',
-          'router/src/request/',
-          'slots/src/queue/',
-        ]),
+        pathNot: below(['proxy/', 'raft-ts/', 'services/', 'leader/src/services/', 'slots/src/queue/']),
       },
       to: { circular: true },
     },

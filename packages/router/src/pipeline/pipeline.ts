@@ -27,7 +27,7 @@ import { joinLines, viaOf } from '../http/headers.ts'
 import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
 import type { ClientAddresses } from '../request/client-address.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
-import type { ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
+import type { FailedRequest, ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
 import type { RequestSession } from '../request/request-session.ts'
 import type { SessionCookies } from '../request/session-cookies.ts'
 import { TracedRequest } from '../request/traced-request.ts'
@@ -440,7 +440,7 @@ export class Pipeline {
     return principal !== null && mayInspect(principal, description, this.#options.entitlements)
   }
 
-  #answerProxied(request: Parameters<RequestEnvironment['answerError']>[0], error: RequestError): void {
+  #answerProxied(request: FailedRequest, error: RequestError): void {
     const { exchange, runtime, descriptor, identity } = request.parts
     const isInsider = this.#mayLookInside(identity, runtime.definition.effective)
     const shown = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }

@@ -1,7 +1,7 @@
 import type { ServiceId } from '@waiter/base'
 import type { Descriptor } from '@waiter/services'
 import { ProxiedRequest } from '../request/proxied-request.ts'
-import type { ProxiedRequestParts } from '../request/request-environment.ts'
+import type { ProxiedRequestParts, WaitingRequest } from '../request/request-environment.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
@@ -46,7 +46,7 @@ export class WaitingRequests {
   }
 
   /** Handles a request that is queued again after a failed attempt. Its token may have changed in the meantime. */
-  requeued(request: ProxiedRequest): void {
+  requeued(request: WaitingRequest): void {
     const { descriptor, runtime, session } = request.parts
     if (request.pinnedTo === undefined) this.#apply(request, this.#options.versions.findReplacement(descriptor))
     else if (!runtime.sessions?.keeps(request.pinnedTo)) session?.restart(request)
@@ -94,7 +94,7 @@ export class WaitingRequests {
     }
   }
 
-  #apply(request: ProxiedRequest, to: ReturnType<VersionChooser['findReplacement']>): void {
+  #apply(request: WaitingRequest, to: ReturnType<VersionChooser['findReplacement']>): void {
     const { runtime } = request.parts
     if (typeof to === 'string') {
       if (runtime.machine.cancel(request)) request.failed({ kind: 'service-failure', failure: FAILURES[to] })

@@ -4,8 +4,8 @@ import type { Slot } from '@waiter/slots'
 import { fieldsOfLines } from '../async/ask-status.ts'
 import type { AnsweredRequest } from '../async/async-requests.ts'
 import { WITHOUT_CLIENT } from './backend-fields.ts'
-import type { ProxiedRequest } from './proxied-request.ts'
 import type { RequestEnvironment } from './request-environment.ts'
+import type { TargetedRequest } from './targeted-request.ts'
 
 /**
  * A longer `authorization` header is not kept in memory during asynchronous work, because thousands of such requests
@@ -15,7 +15,7 @@ const AUTHORIZATION_CHARS_MAX = 8_192
 
 /** Collects the data that `AsyncRequests` needs to hold the slot of a request that got a 202. */
 export function answeredRequest(
-  { parts, protocol, requestTarget }: ProxiedRequest,
+  { parts, protocol, requestTarget }: TargetedRequest,
   slot: Slot,
   environment: Pick<RequestEnvironment, 'requestLinesOf'>,
 ): AnsweredRequest {

@@ -2,13 +2,13 @@ import type { HeaderPair, Identity, RequestError } from '@waiter/auth'
 import type { Clock } from '@waiter/base'
 import type { BackendProtocol, Exchange } from '@waiter/proxy'
 import type { Descriptor, RequestTimeouts } from '@waiter/services'
+import type { QueuedRequest } from '@waiter/slots'
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { ServiceLogPart } from '../access-log/entries.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { RequestLoad } from '../services/unreported-requests.ts'
 import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
-import type { ProxiedRequest } from './proxied-request.ts'
 import type { RequestSession } from './request-session.ts'
 
 /** The dependencies that all requests of this router share. */
@@ -32,8 +32,22 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
   needService(runtime: ServiceRuntime, descriptor: Descriptor): void
   /** Called when a request waits for an instance again after a failed attempt. */
-  onRequeued(request: ProxiedRequest): void
-  answerError(request: Pick<ProxiedRequest, 'parts' | 'context' | 'instanceId'>, error: RequestError): void
+  onRequeued(request: WaitingRequest): void
+  answerError(request: FailedRequest, error: RequestError): void
+}
+
+/** A request in the queue of its service, which may be moved to another version. */
+export interface WaitingRequest extends QueuedRequest {
+  readonly parts: ProxiedRequestParts
+  /** Returns the inputs with which to send the request again, or undefined if it no longer waits. */
+  leaveQueue(): ProxiedRequestParts | undefined
+}
+
+/** A request that Waiter answers with an error of its own. */
+export interface FailedRequest {
+  readonly parts: ProxiedRequestParts
+  readonly context: ProxiedRequestParts
+  readonly instanceId: string | null
 }
 
 /** The inputs of one proxied request. */
