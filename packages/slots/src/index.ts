@@ -62,7 +62,7 @@ export {
   type StatusCheck,
 } from './reservation/async-monitor.ts'
 export type { BorrowedInstance } from './reservation/borrowed-instance.ts'
-export type { EjectionKind } from './reservation/instance-entry.ts'
+export type { EjectionKind } from './balancing/instance-entry.ts'
 export {
   type InstanceSlotState,
   type ReservationCounts,

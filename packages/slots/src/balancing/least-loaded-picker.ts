@@ -1,5 +1,5 @@
 import type { Prng } from '@waiter/base'
-import type { InstanceEntry } from '../reservation/instance-entry.ts'
+import type { InstanceEntry } from './instance-entry.ts'
 import { LoadBuckets } from './load-buckets.ts'
 import type { Picker } from './picker.ts'
 

@@ -1,5 +1,5 @@
 import type { Prng } from '@waiter/base'
-import type { InstanceEntry } from '../reservation/instance-entry.ts'
+import type { InstanceEntry } from './instance-entry.ts'
 
 /** The load of an instance is measured in this many steps. */
 const BUCKETS = 16

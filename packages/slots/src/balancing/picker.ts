@@ -1,4 +1,4 @@
-import type { InstanceEntry } from '../reservation/instance-entry.ts'
+import type { InstanceEntry } from './instance-entry.ts'
 
 /**
  * Chooses the instance for a request among those that have a free slot. The router's `ReservationMachine` reports which

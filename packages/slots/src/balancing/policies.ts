@@ -1,6 +1,6 @@
 import type { Prng } from '@waiter/base'
 import type { LoadBalancing } from '@waiter/services'
-import type { InstanceEntry } from '../reservation/instance-entry.ts'
+import type { InstanceEntry } from './instance-entry.ts'
 import { LeastLoadedPicker } from './least-loaded-picker.ts'
 import type { Picker } from './picker.ts'
 import { RandomPicker } from './random-picker.ts'

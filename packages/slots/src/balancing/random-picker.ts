@@ -1,5 +1,5 @@
 import type { Prng } from '@waiter/base'
-import type { InstanceEntry } from '../reservation/instance-entry.ts'
+import type { InstanceEntry } from './instance-entry.ts'
 import type { Picker } from './picker.ts'
 
 /** Picks uniformly among instances with a free slot, preferring unexpired ones. Each group is a dense array. */

@@ -1,4 +1,4 @@
-import type { InstanceEntry } from '../reservation/instance-entry.ts'
+import type { InstanceEntry } from './instance-entry.ts'
 import type { Picker } from './picker.ts'
 
 const BITS_PER_WORD = 32

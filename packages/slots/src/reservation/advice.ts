@@ -1,5 +1,5 @@
 import { type InstanceId, type Millis, NO_ENTRIES, NO_MEMBERS, withMember, withoutMember } from '@waiter/base'
-import type { InstanceEntry } from './instance-entry.ts'
+import type { InstanceEntry } from '../balancing/instance-entry.ts'
 
 /** Another router's report that it has ejected an instance. */
 export interface EjectionReport {

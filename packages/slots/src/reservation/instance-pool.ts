@@ -14,7 +14,7 @@ import { type Balancing, compareByPreference, createPicker } from '../balancing/
 import type { AssignedInstance, EjectionConfig } from '../slot.ts'
 import { Advice, type EjectionReport } from './advice.ts'
 import type { BorrowedInstance } from './borrowed-instance.ts'
-import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
+import { type EjectionKind, InstanceEntry } from '../balancing/instance-entry.ts'
 
 /** The ejection time of a suspected instance doubles at most this many times. */
 const SUSPICION_DOUBLINGS_MAX = 4

@@ -7,7 +7,7 @@ import { mayBeHeld, RouteGate, type RouteLimit } from '../queue/route-gate.ts'
 import type { AssignedInstance, EjectionConfig, ReleaseStatus, Slot } from '../slot.ts'
 import type { EjectionReport } from './advice.ts'
 import type { BorrowedInstance } from './borrowed-instance.ts'
-import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
+import { type EjectionKind, InstanceEntry } from '../balancing/instance-entry.ts'
 import { InstancePool } from './instance-pool.ts'
 
 /** The settings of a service's reservation machine. */
