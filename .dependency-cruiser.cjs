@@ -36,6 +36,7 @@ const FLOORS = {
     'config|logging',
     'background-writer|count-workers|own-user|secret-sealer|service-password|version',
   ],
+  slots: ['borrowing|ledger|sessions', 'reservation', 'balancing|queue', 'rendezvous|slot'],
   schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
   leader: [
     'leader',
