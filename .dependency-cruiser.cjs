@@ -229,7 +229,7 @@ module.exports = {
       severity: 'error',
       from: {
         path: '^packages/[^/]+/src/',
-        pathNot: below(['proxy/', 'raft-ts/', 'services/', 'leader/src/services/', 'slots/src/queue/']),
+        pathNot: below(['proxy/', 'raft-ts/', 'leader/src/services/', 'slots/src/queue/']),
       },
       to: { circular: true },
     },

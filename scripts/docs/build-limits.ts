@@ -25,7 +25,7 @@ import {
   DOCKERFILE_CHARS_MAX,
   STAGES_MAX,
 } from '../../packages/applications/src/builds/dockerfile/read.ts'
-import { RELEASE_STEP_SECS_MAX } from '../../packages/services/src/release-step/release-step.ts'
+import { RELEASE_STEP_SECS_MAX } from '../../packages/services/src/versions/extend-fallback.ts'
 import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf } from './limit-cells.ts'
 
 const TIMEOUT = 'scheduler-config.process.build-timeout-secs'

@@ -64,15 +64,15 @@ import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/disc
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
 import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/request/no-wake.ts'
 import { QUIET_LIMITS } from '../../packages/services/src/request/quiet-senders.ts'
-import { HELD_TOKENS_MAX, WAKES_MAX } from '../../packages/services/src/rollout/wakes.ts'
+import { HELD_TOKENS_MAX } from '../../packages/services/src/rollout/wakes.ts'
 import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/schedule/schedule-entry.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/applications/src/secrets/change-secrets.ts'
+import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/values/token-names.ts'
 import { HISTORY_TOKENS_MAX } from '../../packages/status/src/reports/history-axis.ts'
 import { REASON_CHARS_MAX } from '../../packages/status/src/reports/rows.ts'
 import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/tokens/host-entry.ts'
-import { CORS_RULES_MAX } from '../../packages/services/src/tokens/metadata-checks.ts'
+import { CORS_RULES_MAX, WAKES_MAX } from '../../packages/services/src/tokens/metadata-checks.ts'
 import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
-import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
 import {
   ENTRIES_MAX,
   ENV_VALUE_BYTES_MAX,

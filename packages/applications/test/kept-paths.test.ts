@@ -2,7 +2,7 @@ import { chooseCopy, isGeneratedAsset, placeBesideCode, placeInImage } from '@wa
 import { createServicesConfig, findKey } from '@waiter/services'
 import { addPlaces, describeTemporaryFiles, expandDataVariable, recentPlacesOf } from '@waiter/services/data'
 import t from 'tap'
-import { findKeepProblems } from '../../services/src/data/kept-paths.ts'
+import { findKeepProblems } from '../../services/src/platforms/keep-problems.ts'
 
 const DAY_MS = 86_400_000
 

@@ -1,9 +1,8 @@
-import type { ResourceLimits } from './description/oversize.ts'
 import { type DefaultedParameters, PARAMETER_DEFAULTS } from './description/parameters.ts'
 import type { NamesWith, ValuesOf } from './keys/key-entry.ts'
 import { defaultsOf, type ParameterName, USER_METADATA } from './keys/key-table.ts'
 import type { METADATA_ENTRIES } from './keys/metadata-entries.ts'
-import type { PlatformKind } from './platforms/capabilities.ts'
+import type { PlatformKind } from './model/platform-kinds.ts'
 import type { PodFieldsConfig } from './pods/pod-checks.ts'
 
 /**
@@ -71,6 +70,18 @@ export interface RouterService {
   readonly tokenNamespace?: string | undefined
   /** The Service beside this one to which the DNS names lead, if this one leads to the public port. */
   readonly insideName?: string
+}
+
+/** A limit on CPUs and memory. `Infinity` means unlimited. */
+interface ResourceLimit {
+  readonly cpus: number
+  readonly memMb: number
+}
+
+/** The settings `scaling.capacity` and `scaling.quotas`. The quota `*` applies to each user without their own. */
+export interface ResourceLimits {
+  readonly capacity: ResourceLimit
+  readonly quotas: ReadonlyMap<string, ResourceLimit>
 }
 
 export interface Profile {

@@ -53,7 +53,7 @@ export {
 } from './access/cors.ts'
 export { mayOperate } from './access/editor-access.ts'
 export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
-export { ENV_OWNER_VARIABLE, envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
+export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
 export {
   type Credential,
   type HostKind,
@@ -88,12 +88,7 @@ export type {
   PullOrder,
 } from './builds/build-order.ts'
 export { BUILT_IMAGE, explainNoDockerfile, findEnginePlatform, findImagePlatform } from './builds/built-image.ts'
-export {
-  explainForeignBuild,
-  explainNoCommandBuild,
-  findBuiltProblem,
-  findDeployProblem,
-} from './builds/deploy-problem.ts'
+export { explainNoCommandBuild, findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
 export { findLanguage, LANGUAGES, type Language } from './builds/language.ts'
 export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './causes/capacity-finding.ts'
 export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './causes/causes.ts'
@@ -124,11 +119,16 @@ export {
   parseDataRecord,
   readVolumePlace,
 } from './data/data-record.ts'
-export { COMMIT_ID, commitOf, type GitCommit, SUBJECT_CHARS_MAX, shortCommitId } from './deployments/deploy-commit.ts'
+export { COMMIT_ID, SUBJECT_CHARS_MAX } from './deployments/deploy-commit.ts'
 export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './description/affinity.ts'
 export { containerPortsOf } from './description/container-ports.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
-export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description/description.ts'
+export type {
+  EffectiveDescription,
+  ServiceDefinition,
+  ServiceDescription,
+  StatusPage,
+} from './description/description.ts'
 export {
   computeEffectiveDescription,
   inferMetricGroup,
@@ -150,6 +150,7 @@ export {
 } from './description/parameters.ts'
 export {
   CONFIG_TOKEN_VARIABLE,
+  ENV_OWNER_VARIABLE,
   findPrivateProblems,
   type PrivateIdentity,
   privateIdentityOf,
@@ -173,7 +174,6 @@ export {
   isHealthCheckUrlChosen,
   judgeHealthStatus,
   noteStatusPage,
-  type StatusPage,
   type StatusPageInput,
   type StatusPageRecord,
 } from './description/status-page.ts'
@@ -198,7 +198,9 @@ export {
   type MemberRelease,
   WAITER_RELEASES,
 } from './keys/releases.ts'
+export type { TokenSystemMetadata } from './keys/system-entries.ts'
 export { explainUnknown, findUnknown, listLaterKeys, listNovelties, type Novelty } from './keys/version-gate.ts'
+export { PLATFORM_KINDS, type PlatformKind } from './model/platform-kinds.ts'
 export {
   describeObject,
   namespaceOfUser,
@@ -215,17 +217,16 @@ export {
 } from './objects/object-names.ts'
 export { objectOfToken, referToObject, refuseOtherWriter } from './objects/object-token.ts'
 export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
+export { CAPABILITIES, listUnsupported, PLATFORM_COMMANDS, PLATFORM_KEYS, worksOn } from './platforms/capabilities.ts'
 export {
-  CAPABILITIES,
-  listUnsupported,
-  PLATFORM_COMMANDS,
-  PLATFORM_KEYS,
-  PLATFORM_KINDS,
-  type PlatformKind,
-  worksOn,
-} from './platforms/capabilities.ts'
-export { explainNoBuild, explainNoDownload, explainRefusedKey, HOW_TO_RUN_IMAGES } from './platforms/check-platform.ts'
+  explainForeignBuild,
+  explainNoBuild,
+  explainNoDownload,
+  explainRefusedKey,
+  HOW_TO_RUN_IMAGES,
+} from './platforms/check-platform.ts'
 export { findPlatform, findRemotePlace, kindOf } from './platforms/find-platform.ts'
+export { explainNoSecrets, findSecretsProblems } from './platforms/secrets-problems.ts'
 export { findExtraFieldProblem } from './pods/extra-fields.ts'
 export type { DataSource, PodFieldsConfig } from './pods/pod-checks.ts'
 export { inspectPodParameters } from './pods/pod-parameters.ts'
@@ -234,11 +235,9 @@ export { parseQuantity } from './pods/quantity.ts'
 export type { GrantKind } from './pods/shapes.ts'
 export {
   embedReleaseLine,
-  extendFallback,
   listStepKeys,
   mayHaveRunUnrecorded,
   RELEASE_LINE_MARK,
-  RELEASE_STEP_SECS_MAX,
   type ReleaseStep,
   releaseStepOf,
 } from './release-step/release-step.ts'
@@ -346,7 +345,7 @@ export {
   secretsIdOf,
   secretsRefOf,
 } from './secrets/secrets-record.ts'
-export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
+export { addSecretsId } from './secrets/token-with-secrets.ts'
 export { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES, STORED_KINDS, type StoredKind } from './store-keys.ts'
 export {
   isTaskOver,
@@ -384,32 +383,24 @@ export {
   wildcardOf,
 } from './tokens/host-entry.ts'
 export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
-export {
-  findHostToken,
-  foldHost,
-  hostKey,
-  hostReadings,
-  hostToken,
-  isOwnHostName,
-  localAddress,
-  withoutPort,
-} from './tokens/host-token.ts'
+export { findHostToken, hostToken, isOwnHostName, localAddress } from './tokens/host-token.ts'
 export { type LockRecord, releaseLock } from './tokens/lock-record.ts'
+export type { CorsRule } from './tokens/metadata-checks.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export {
-  type CorsRule,
-  type PreviousToken,
   previousOf,
+  type PreviousToken,
   type ServiceMapping,
   type SourceToken,
   type TokenError,
   type TokenRecord,
-  type TokenSystemMetadata,
   type TokenUserMetadata,
+  writesOf,
 } from './tokens/token.ts'
 export { authorizeTokenPost } from './tokens/token-authorization.ts'
 export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './tokens/token-body.ts'
+export { commitOf, type GitCommit, shortCommitId } from './tokens/token-commit.ts'
 export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './tokens/token-delete.ts'
 export { tokenEtag, tokenVersion } from './tokens/token-etag.ts'
 export { renderTokenHistory, TOKEN_HISTORY_LENGTH_DEFAULT, type TokenHistoryEntry } from './tokens/token-history.ts'
@@ -437,6 +428,7 @@ export { readToken, renderToken, type TokenInclude } from './tokens/token-render
 export { tokenUrls } from './tokens/token-urls.ts'
 export { validateTokenBody } from './tokens/validate-token-body.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
+export { foldHost, hostKey, hostReadings, withoutPort } from './values/host-names.ts'
 export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
 export {
   canonicalJson,
@@ -457,8 +449,9 @@ export {
   type VersionState,
 } from './versions/choose-version.ts'
 export { decideLock, type LockInput, type LockMember, type LockWait } from './versions/decide-lock.ts'
+export { extendFallback, RELEASE_STEP_SECS_MAX } from './versions/extend-fallback.ts'
 export { FAILURE_KINDS, type FailureCounts, type FailureKind } from './versions/failure-kinds.ts'
-export { type FormerVersion, formerVersions, latestUpdateMs, writesOf } from './versions/former-versions.ts'
+export { type FormerVersion, formerVersions, latestUpdateMs } from './versions/former-versions.ts'
 export { findCrashLoop } from './versions/judge-starts.ts'
 export {
   bucketBounds,

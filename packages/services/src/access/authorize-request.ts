@@ -1,7 +1,8 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
+import type { DescriptionSource } from '../request/discovery.ts'
 import type { Entitlements } from './entitlements.ts'
-import { actsAsOwner, type DescriptionSource } from './env-access.ts'
+import { actsAsOwner } from './env-access.ts'
 
 const ADMINISTRATOR_ADVICE =
   'To name another user in x-waiter-run-as-user, set entitlement-config.simple.administrators-act-for-others.'

@@ -1,7 +1,6 @@
 import type { ServicesConfig } from '../config.ts'
-import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
+import { type PreviousToken, type TokenRecord, writesOf } from '../tokens/token.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
-import { writesOf } from '../versions/former-versions.ts'
 import type { Entitlements } from './entitlements.ts'
 import { WHAT_PODS_RUN, WHAT_RUNS } from './env-access.ts'
 

@@ -1,5 +1,5 @@
+import type { CorsRule } from '../tokens/metadata-checks.ts'
 import { compilePattern } from '../values/pattern.ts'
-import type { CorsRule } from '../tokens/token.ts'
 
 /** The policy for which pages of other origins may call services. */
 export type CorsPolicy =

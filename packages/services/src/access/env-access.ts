@@ -1,14 +1,9 @@
+import { ENV_OWNER_VARIABLE } from '../description/private-service.ts'
+import type { DescriptionSource } from '../request/discovery.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import type { Entitlements } from './entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
-
-/**
- * The environment variable that names the owner of a service's `env` values if the service runs as another user, who
- * may not read them. It occurs only in services that release 0.2.0 defined. The name is reserved, so users cannot set
- * it, and it is not passed to instances.
- */
-export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
 /** The parameters that determine which program runs, and in which environment. */
 export const WHAT_RUNS: readonly string[] = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'release', 'scheduler']
@@ -22,14 +17,6 @@ const POD_CREDENTIALS = ['config-maps', 'pod-template', 'secrets', 'service-acco
  * a change, because that replaces the token's value.
  */
 export const WHAT_PODS_RUN: readonly string[] = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
-
-/** A token or service that contributes to a request's description. */
-export interface DescriptionSource {
-  /** A token as it is stored, or the core description of a service that is named by its id. */
-  readonly description: PreviousToken
-  /** The token's owner. Absent if the source is a service. */
-  readonly owner?: string | undefined
-}
 
 /** The parameters that a request sets in its own headers. */
 export interface SourceHeaders {

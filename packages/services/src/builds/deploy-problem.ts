@@ -2,7 +2,7 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { worksOn } from '../platforms/capabilities.ts'
-import { explainNoBuild, explainRefusedKey } from '../platforms/check-platform.ts'
+import { explainForeignBuild, explainNoBuild, explainRefusedKey } from '../platforms/check-platform.ts'
 import { findPlatform } from '../platforms/find-platform.ts'
 import type { TokenError } from '../tokens/token.ts'
 import { tokenError } from '../tokens/token-name.ts'
@@ -38,10 +38,6 @@ export function findBuiltProblem(
   if (problem !== undefined) return problem
   const { name, kind } = findPlatform(token as ServiceDescription, config)
   return isFromPod === (kind !== 'process') ? undefined : tokenError(400, explainForeignBuild(name), {})
-}
-
-export function explainForeignBuild(platform: string): string {
-  return `The release was built on another kind of platform, and may not work on ${platform}. Run waiter deploy again.`
 }
 
 /** Explains why no command may build a token's release. Returns undefined if one may. */

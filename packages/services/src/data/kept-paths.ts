@@ -1,7 +1,5 @@
 // The key `keep` names the paths whose files live in the data directory.
 import { utf8Length } from '@waiter/base'
-import type { ServiceDescription } from '../description/description.ts'
-import type { PlatformKind } from '../platforms/capabilities.ts'
 import { TEXT_LIST_SCHEMA, type TypedCheck, withSchema } from '../values/value-checks.ts'
 
 /** The entry of `keep` that stands for the home directory of a process. */
@@ -62,26 +60,6 @@ export function beginsAsDirectory(path: string): boolean {
 /** Returns the name under which a path is stored. No path has a `%` of its own, so the name can be read back. */
 export function nameKept(path: string): string {
   return withoutSlash(path).replaceAll('/', '%')
-}
-
-/** Returns a sentence for each reason why the token's `keep` cannot work. */
-export function findKeepProblems(
-  { keep = [], image, env, ...others }: ServiceDescription,
-  kind: PlatformKind = 'process',
-): readonly string[] {
-  if (keep.length === 0) return []
-  // A pod has its release beside the files of its image.
-  const mayBeRelative = image === undefined || (kind === 'kubernetes' && others.release !== undefined)
-  const misfit = keep.find(path => (path.startsWith('/') ? image === undefined : !mayBeRelative))
-  const why =
-    image === undefined
-      ? 'a process can keep only HOME and paths beside its code'
-      : 'an image needs the whole path of a directory, such as /data'
-  return [
-    ...(others['data-directory'] === true ? [] : ['keep needs data-directory: true, because the files live there.']),
-    ...(misfit === undefined ? [] : [`keep cannot have ${misfit}, because ${why}.`]),
-    ...(keep.includes(KEPT_HOME) && env?.['HOME'] !== undefined ? ['keep has HOME, so env cannot set HOME.'] : []),
-  ]
 }
 
 /** Returns those of the variables that name `$WAITER_DATA`, with the path in its place. */

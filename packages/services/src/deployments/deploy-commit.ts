@@ -1,15 +1,5 @@
-import type { PreviousToken } from '../tokens/token.ts'
 import { isJsonObject } from '../values/json.ts'
 import { nameText, TEXT_SCHEMA, withSchema } from '../values/value-checks.ts'
-
-/** The Git commit of a deployed folder. */
-export interface GitCommit {
-  readonly id: string
-  /** Empty if the commit has no message. */
-  readonly subject: string
-  /** True if the folder had changes that were not committed. */
-  readonly modified: boolean
-}
 
 /** Matches the ids of repositories with SHA-1 and with SHA-256. */
 export const COMMIT_ID: RegExp = /^(?:[0-9a-f]{40}|[0-9a-f]{64})$/
@@ -34,13 +24,3 @@ export const checkDeployCommit = withSchema<
     ? undefined
     : `${name} must be a map of id, modified, release and a subject of at most ${SUBJECT_CHARS_MAX} characters.`
 })
-
-/** Returns the commit of a write. A client that changes the code may keep the key, which then describes other code. */
-export function commitOf({ 'deploy-commit': commit, release }: PreviousToken): GitCommit | undefined {
-  if (commit === undefined || commit.release !== release) return undefined
-  return { id: commit.id, subject: commit.subject, modified: commit.modified }
-}
-
-export function shortCommitId(id: string): string {
-  return id.slice(0, 7)
-}

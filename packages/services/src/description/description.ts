@@ -1,6 +1,5 @@
 import type { ServiceId } from '@waiter/base'
 import type { DefaultedParameters, OptionalParameters, Parameters, RequiredParameters } from './parameters.ts'
-import type { StatusPage } from './status-page.ts'
 
 /**
  * A user's description of a service: any subset of the parameters, under their wire names, so that JSON passes through
@@ -27,3 +26,10 @@ export interface ServiceDefinition {
    */
   readonly statusPage?: StatusPage
 }
+
+/**
+ * The state of the status page of a service that uses the default `health-check-url`. `untried`: no version of its
+ * token has responded to a health check yet, or the service has a release and has not passed one itself. `missing`: the
+ * application has no such page, but serves requests anyway.
+ */
+export type StatusPage = 'untried' | 'missing'

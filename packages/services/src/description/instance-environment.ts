@@ -1,7 +1,11 @@
 import { assert } from '@waiter/base'
 import type { ServiceDefinition } from './description.ts'
-import { ENV_OWNER_VARIABLE } from '../access/env-access.ts'
-import { CONFIG_TOKEN_VARIABLE, PRIVATE_OWNER_VARIABLE, SECRETS_ID_VARIABLE } from './private-service.ts'
+import {
+  CONFIG_TOKEN_VARIABLE,
+  ENV_OWNER_VARIABLE,
+  PRIVATE_OWNER_VARIABLE,
+  SECRETS_ID_VARIABLE,
+} from './private-service.ts'
 
 export interface InstanceEnvironmentInput {
   readonly definition: ServiceDefinition

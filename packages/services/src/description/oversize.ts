@@ -1,17 +1,6 @@
 import { describeObstacle, type Obstacle } from '../causes/causes.ts'
+import type { ResourceLimits } from '../config.ts'
 import type { ServiceDescription } from './description.ts'
-
-/** A limit on CPUs and memory. `Infinity` means unlimited. */
-interface ResourceLimit {
-  readonly cpus: number
-  readonly memMb: number
-}
-
-/** The settings `scaling.capacity` and `scaling.quotas`. The quota `*` applies to each user without their own. */
-export interface ResourceLimits {
-  readonly capacity: ResourceLimit
-  readonly quotas: ReadonlyMap<string, ResourceLimit>
-}
 
 /** Explains why not even one instance fits into the empty cluster or the user's whole quota. Undefined if one fits. */
 export function findOversize(

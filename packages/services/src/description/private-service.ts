@@ -21,6 +21,13 @@ export const PRIVATE_OWNER_VARIABLE = 'WAITER_PRIVATE_OWNER'
 export const SECRETS_ID_VARIABLE = 'WAITER_SECRETS_ID'
 
 /**
+ * The environment variable that names the owner of a service's `env` values if the service runs as another user, who
+ * may not read them. It occurs only in services that release 0.2.0 defined. The name is reserved, so users cannot set
+ * it, and it is not passed to instances.
+ */
+export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
+
+/**
  * The parameters that make a token private unless they are false. Headers, profiles and defaults cannot set them. Messages
  * name the first that a token has, which is `single-instance` rather than `data-directory`.
  */

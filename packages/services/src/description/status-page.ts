@@ -1,14 +1,7 @@
 import type { ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDefinition, ServiceDescription } from './description.ts'
+import type { ServiceDefinition, ServiceDescription, StatusPage } from './description.ts'
 import { computeHealthCheckTarget } from './health-check-target.ts'
-
-/**
- * The state of the status page of a service that uses the default `health-check-url`. `untried`: no version of its
- * token has responded to a health check yet, or the service has a release and has not passed one itself. `missing`: the
- * application has no such page, but serves requests anyway.
- */
-export type StatusPage = 'untried' | 'missing'
 
 /** The stored health check findings for a token that uses the default `health-check-url`. */
 export interface StatusPageRecord {

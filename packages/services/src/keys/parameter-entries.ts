@@ -11,12 +11,6 @@ import {
   checkRelease,
 } from '../description/parameter-checks.ts'
 import {
-  BUSY_SECS_DEFAULT,
-  checkBusyCheck,
-  checkStaySecs,
-  SESSION_IDLE_SECS_DEFAULT,
-} from '../description/stay-parameters.ts'
-import {
   checkConfigMaps,
   checkGpus,
   checkNodeSelector,
@@ -37,6 +31,7 @@ import {
   numberWhere,
   oneOf,
 } from '../values/value-checks.ts'
+import { BUSY_SECS_DEFAULT, checkBusyCheck, checkStaySecs, SESSION_IDLE_SECS_DEFAULT } from './checks/stay-checks.ts'
 import { HEALTH_CHECK_ENTRIES, LIVENESS_CHECK_ENTRIES } from './health-entries.ts'
 import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, TEXT } from './key-entry.ts'
 import { KPA_ENTRIES } from './kpa-entries.ts'

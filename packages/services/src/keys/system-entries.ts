@@ -1,6 +1,28 @@
-import type { TokenSystemMetadata } from '../tokens/token.ts'
+import type { Millis } from '@waiter/base'
 import type { BaseEntry } from './key-entry.ts'
 import { FEATURES_SINCE } from './releases.ts'
+
+/** The token metadata that Waiter itself sets. */
+export interface TokenSystemMetadata {
+  readonly cluster: string
+  /**
+   * True if the token is deleted. Release 0.1.0 omits the field otherwise, so its absence identifies that release (see
+   * `isOfFirstRelease`). Unlike a new marker field, it is accepted by all releases, is carried by backups and the token
+   * syncer, and gives the same etag everywhere.
+   */
+  readonly deleted?: boolean
+  /** The uid of the Kubernetes object that manages the token. The API neither shows nor accepts it. */
+  readonly 'kubernetes-object'?: string
+  readonly 'last-update-time': Millis
+  readonly 'last-update-user': string
+  /** The name of the cluster that created the token; never changes. */
+  readonly root: string
+  /**
+   * The id of the token's secrets, from its first secret on. Every write keeps it until the token is deleted or changes
+   * its owner. The API neither shows nor accepts it.
+   */
+  readonly 'secrets-id'?: string
+}
 
 export interface SystemEntry extends BaseEntry {
   /** The API neither shows nor accepts the key. */

@@ -3,9 +3,7 @@
 import type { ServiceDescription } from '../description/description.ts'
 import type { ParameterName } from '../keys/key-table.ts'
 import type { WaiterRelease } from '../keys/releases.ts'
-
-export const PLATFORM_KINDS = ['process', 'kubernetes', 'mesos', 'marathon'] as const
-export type PlatformKind = (typeof PLATFORM_KINDS)[number]
+import type { PlatformKind } from '../model/platform-kinds.ts'
 
 /** The parameters that some drivers lack. All others work everywhere. */
 export const PLATFORM_KEYS = [

@@ -3,8 +3,9 @@ import { BUILT_IMAGE, explainNoDockerfile } from '../builds/built-image.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import type { PlatformKind } from '../model/platform-kinds.ts'
 import { listed } from '../values/map-checks.ts'
-import { listUsedKeys, type PlatformKind, type Support, worksOn } from './capabilities.ts'
+import { listUsedKeys, type Support, worksOn } from './capabilities.ts'
 import { findOwnHosts, findPlatform, type NamedPlatform } from './find-platform.ts'
 
 export const HOW_TO_RUN_IMAGES: string =
@@ -95,4 +96,8 @@ function findProgramWarning(token: ServiceDescription, kind: PlatformKind, confi
     return `This token cannot run, because it has cmd-type ${cmdType} and no image. Set image, or remove cmd-type.`
   if (kind !== 'process' || cmd === undefined || containers?.allowsCommands !== false) return undefined
   return 'This token needs an image, because scheduler-config.containers.allow-commands is false.'
+}
+
+export function explainForeignBuild(platform: string): string {
+  return `The release was built on another kind of platform, and may not work on ${platform}. Run waiter deploy again.`
 }

@@ -1,7 +1,7 @@
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
-import type { PlatformKind } from './capabilities.ts'
+import type { PlatformKind } from '../model/platform-kinds.ts'
 
 export interface NamedPlatform {
   readonly name: string

@@ -2,11 +2,7 @@
 import { md5, quoteWord } from '@waiter/base'
 import type { ServiceDescription } from '../description/description.ts'
 import type { RolloutRecord } from '../rollout/rollout-record.ts'
-import type { PreviousToken } from '../tokens/token.ts'
-import { writesOf } from '../versions/former-versions.ts'
-
-/** A step is stopped after this time. */
-export const RELEASE_STEP_SECS_MAX = 3_600
+import { type PreviousToken, writesOf } from '../tokens/token.ts'
 
 export interface ReleaseStep {
   /** Identifies the code and the command. Versions that differ only in other parameters share a step. */
@@ -62,10 +58,4 @@ export function mayHaveRunUnrecorded(
   const hasStep = (write: PreviousToken | undefined): boolean => (write && releaseStepOf(write)?.key) === key
   if ([rollout?.latest, rollout?.fallback].some(version => version?.isGood && hasStep(version.token))) return true
   return hasStep(token) && writesOf(token).slice(1).some(hasStep)
-}
-
-/** Returns a fallback period that leaves time for the step of a version that has not taken over yet. */
-export function extendFallback(periodSecs: number, latest: PreviousToken, rollout: RolloutRecord | undefined): number {
-  const mayRun = latest['release-cmd'] !== undefined && rollout?.takeover === undefined
-  return periodSecs > 0 && mayRun ? periodSecs + RELEASE_STEP_SECS_MAX : periodSecs
 }

@@ -1,6 +1,5 @@
-import type { DescriptionSource } from '../access/env-access.ts'
 import type { ServiceDescription } from '../description/description.ts'
-import type { SourceToken, TokenRecord } from '../tokens/token.ts'
+import type { PreviousToken, SourceToken, TokenRecord } from '../tokens/token.ts'
 import type { EffectiveTokenMetadata } from '../tokens/token-metadata.ts'
 
 /**
@@ -36,4 +35,12 @@ export interface Maintenance {
   readonly token: string
   readonly owner: string
   readonly message: string
+}
+
+/** A token or service that contributes to a request's description. */
+export interface DescriptionSource {
+  /** A token as it is stored, or the core description of a service that is named by its id. */
+  readonly description: PreviousToken
+  /** The token's owner. Absent if the source is a service. */
+  readonly owner?: string | undefined
 }

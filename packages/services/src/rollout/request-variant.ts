@@ -4,9 +4,8 @@ import type { ServiceDefinition } from '../description/description.ts'
 import type { ServiceOverrides } from '../description/effective-description.ts'
 import type { Descriptor } from '../request/descriptor.ts'
 import { resolveDescriptor } from '../request/resolve-descriptor.ts'
-import type { PreviousToken, SourceToken, TokenRecord } from '../tokens/token.ts'
+import { type PreviousToken, type SourceToken, type TokenRecord, writesOf } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
-import { writesOf } from '../versions/former-versions.ts'
 import type { FindRollout } from './rollout-record.ts'
 
 export interface VersionLookup {

@@ -1,6 +1,5 @@
-import type { PreviousToken, SourceToken } from '../tokens/token.ts'
+import { type PreviousToken, type SourceToken, writesOf } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
-import { writesOf } from '../versions/former-versions.ts'
 import { type FindRollout, keyWithoutSecrets, type RolloutRecord, usesFallback } from './rollout-record.ts'
 
 /**

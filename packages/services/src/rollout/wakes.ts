@@ -1,18 +1,8 @@
 // A token holds the tokens in its `wakes` while it is in use (rules Z9 to Z11).
 
 import type { TokenRecord } from '../tokens/token.ts'
-import { isTokenName } from '../tokens/token-name.ts'
-import { TEXT_LIST_SCHEMA, withSchema } from '../values/value-checks.ts'
 
-export const WAKES_MAX = 16
 export const HELD_TOKENS_MAX = 64
-
-export const checkWakes = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (value, name) => {
-  if (!Array.isArray(value) || value.length > WAKES_MAX)
-    return `${name} must be a list of at most ${WAKES_MAX} names of tokens, such as ["shop-api"].`
-  const index = value.findIndex(one => typeof one !== 'string' || !isTokenName(one))
-  return index < 0 ? undefined : `${name}[${index}] must be the name of one token, such as "shop-api".`
-})
 
 export type SkipReason = 'missing' | 'maintenance' | 'other-owner' | 'too-many'
 

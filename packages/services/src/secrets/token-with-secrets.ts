@@ -1,23 +1,9 @@
 import type { Millis } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import { findPrivateProblems } from '../description/private-service.ts'
-import { worksOn } from '../platforms/capabilities.ts'
-import { findPlatform } from '../platforms/find-platform.ts'
+import { findSecretsProblems } from '../platforms/secrets-problems.ts'
 import { type RolloutRecord, usesFallback } from '../rollout/rollout-record.ts'
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { truncateHistory } from '../tokens/token-record.ts'
-
-/** Explains why a platform of the kind Mesos or Marathon gets no secrets. */
-export function explainNoSecrets(platform: string): string {
-  return `Secrets are not available on the platform ${platform}, because Mesos and Marathon show the variables of tasks in their APIs.`
-}
-
-/** Returns a sentence for each reason why a token cannot have secrets. */
-export function findSecretsProblems(token: PreviousToken, config: ServicesConfig): readonly string[] {
-  const { name, kind } = findPlatform(token, config)
-  const refusals = worksOn('token-secrets', kind) ? [] : [explainNoSecrets(name)]
-  return [...findPrivateProblems('secrets', token, config), ...refusals]
-}
 
 export interface FirstSecretInput {
   readonly live: TokenRecord

@@ -1,6 +1,6 @@
 import type { RouterService, ServicesConfig } from '../config.ts'
 import { OBJECT_NAME, type ObjectName, objectNameOf } from '../objects/object-names.ts'
-import { foldHost, hostKey } from './host-token.ts'
+import { foldHost, hostKey } from '../values/host-names.ts'
 
 const HTTP_PORT = 80
 const DOMAIN_DEFAULT = 'cluster.local'

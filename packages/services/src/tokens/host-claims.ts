@@ -1,5 +1,5 @@
+import { foldHost, hostKey, hostReadings } from '../values/host-names.ts'
 import { domainKey, type HostEntry, hostEntriesOf, isWildcard, wildcardOf } from './host-entry.ts'
-import { foldHost, hostKey, hostReadings } from './host-token.ts'
 import type { OwnedName } from './name-conflict.ts'
 import type { HostRoute } from './host-routes.ts'
 import type { TokenRecord } from './token.ts'

@@ -1,6 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
+import { foldHost, hostKey } from '../values/host-names.ts'
 import { TEXT_LIST_SCHEMA, withSchema } from '../values/value-checks.ts'
-import { foldHost, hostKey } from './host-token.ts'
 
 /** The most entries in a token's `hosts`. */
 export const HOSTS_MAX = 32

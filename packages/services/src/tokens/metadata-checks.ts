@@ -1,7 +1,7 @@
 import { isJsonObject, ownValue } from '../values/json.ts'
 import { compilePattern } from '../values/pattern.ts'
+import { isTokenName } from '../values/token-names.ts'
 import { TEXT_LIST_SCHEMA, TEXT_SCHEMA, type ValueSchema, withSchema } from '../values/value-checks.ts'
-import type { CorsRule } from './token.ts'
 
 const MAINTENANCE_CHARS_MAX = 512
 export const CORS_RULES_MAX = 32
@@ -30,6 +30,13 @@ export const checkDeployKeys = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (
     ? undefined
     : `${name} must be a list of at most ${DEPLOY_KEYS_MAX} strings, each of at most ${DEPLOY_KEY_CHARS_MAX} characters.`
 })
+
+/** One rule of `cors-rules`: which origins may call which paths with which methods. Patterns match the whole text. */
+export interface CorsRule {
+  readonly 'origin-regex': string
+  readonly 'target-path-regex'?: string
+  readonly methods?: readonly string[]
+}
 
 const CORS_RULE_KEYS = ['methods', 'origin-regex', 'target-path-regex']
 const CORS_RULE_SCHEMA: ValueSchema = {
@@ -74,3 +81,12 @@ function findRegexProblem(value: unknown, where: string): string | undefined {
   const pattern = compilePattern(value)
   return pattern.ok ? undefined : `${where} is not a supported regular expression: it ${pattern.error}`
 }
+
+export const WAKES_MAX = 16
+
+export const checkWakes = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (value, name) => {
+  if (!Array.isArray(value) || value.length > WAKES_MAX)
+    return `${name} must be a list of at most ${WAKES_MAX} names of tokens, such as ["shop-api"].`
+  const index = value.findIndex(one => typeof one !== 'string' || !isTokenName(one))
+  return index < 0 ? undefined : `${name}[${index}] must be the name of one token, such as "shop-api".`
+})

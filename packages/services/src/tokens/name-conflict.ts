@@ -1,5 +1,6 @@
 import type { ServicesConfig } from '../config.ts'
-import { foldHost, hostKey, isOwnHostName } from './host-token.ts'
+import { foldHost, hostKey } from '../values/host-names.ts'
+import { isOwnHostName } from './host-token.ts'
 import type { TokenError } from './token.ts'
 import { tokenError } from './token-name.ts'
 

@@ -1,13 +1,9 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { TOKEN_NAME, TOKEN_NAME_CHARS_MAX, TOKEN_NAME_TEXT } from '../values/token-names.ts'
 import { hostToken } from './host-token.ts'
 import { type JsonObject, ownValue } from '../values/json.ts'
 import type { TokenError } from './token.ts'
-
-/** Longest token name; a DNS name has at most 253 characters. */
-export const TOKEN_NAME_CHARS_MAX = 253
-const TOKEN_NAME = /^[a-zA-Z][a-zA-Z0-9\-_$.]+$/
-const TOKEN_NAME_TEXT = '[a-zA-Z]([a-zA-Z0-9\\-_$\\.])+'
 
 /** Creates a token error. Its details are empty by default. */
 export function tokenError(
@@ -54,11 +50,6 @@ export function chooseTokenNameForPost(body: JsonObject, sources: TokenNameSourc
   }
   if (typeof bodyToken !== 'string') return err(tokenError(400, 'The token in the JSON body must be a string'))
   return checkTokenName(bodyToken.trim(), sources.config)
-}
-
-/** Returns true if the text has the form of a token's name. */
-export function isTokenName(text: string): boolean {
-  return text.length <= TOKEN_NAME_CHARS_MAX && TOKEN_NAME.test(text)
 }
 
 /** Checks that a name is valid for a token. */

@@ -1,5 +1,6 @@
+import { hostKey } from '../values/host-names.ts'
 import { hostEntriesOf, isWildcard } from './host-entry.ts'
-import { hostKey, localAddress } from './host-token.ts'
+import { localAddress } from './host-token.ts'
 
 /**
  * Lists a token's URLs for a client that reaches a router at `routerUrl`. The list is never empty, and its first URL is

@@ -1,14 +1,7 @@
-import type { Millis } from '@waiter/base'
 import type { ServiceDescription } from '../description/description.ts'
 import type { ValuesOf } from '../keys/key-entry.ts'
 import type { METADATA_ENTRIES } from '../keys/metadata-entries.ts'
-
-/** One rule of `cors-rules`: which origins may call which paths with which methods. Patterns match the whole text. */
-export interface CorsRule {
-  readonly 'origin-regex': string
-  readonly 'target-path-regex'?: string
-  readonly methods?: readonly string[]
-}
+import type { TokenSystemMetadata } from '../keys/system-entries.ts'
 
 /**
  * Whether a token gets a service of its own (`exclusive`), or shares it with tokens that have the same description
@@ -18,28 +11,6 @@ export type ServiceMapping = NonNullable<TokenUserMetadata['service-mapping']>
 
 /** The metadata that users set on a token, besides the service parameters. Keys are wire names. */
 export interface TokenUserMetadata extends Partial<ValuesOf<typeof METADATA_ENTRIES>> {}
-
-/** The token metadata that Waiter itself sets. */
-export interface TokenSystemMetadata {
-  readonly cluster: string
-  /**
-   * True if the token is deleted. Release 0.1.0 omits the field otherwise, so its absence identifies that release (see
-   * `isOfFirstRelease`). Unlike a new marker field, it is accepted by all releases, is carried by backups and the token
-   * syncer, and gives the same etag everywhere.
-   */
-  readonly deleted?: boolean
-  /** The uid of the Kubernetes object that manages the token. The API neither shows nor accepts it. */
-  readonly 'kubernetes-object'?: string
-  readonly 'last-update-time': Millis
-  readonly 'last-update-user': string
-  /** The name of the cluster that created the token; never changes. */
-  readonly root: string
-  /**
-   * The id of the token's secrets, from its first secret on. Every write keeps it until the token is deleted or changes
-   * its owner. The API neither shows nor accepts it.
-   */
-  readonly 'secrets-id'?: string
-}
 
 /**
  * A token as it is stored: flat, under wire names, keys of every nested map sorted. `previous` is the version before this
@@ -87,4 +58,10 @@ export interface TokenError {
   readonly status: number
   readonly message: string
   readonly details: Readonly<Record<string, unknown>>
+}
+
+/** Returns a token's writes since it was last created, newest first. */
+export function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
+  if (record === undefined || record.deleted === true || Object.keys(record).length === 0) return []
+  return [record, ...writesOf(record.previous)]
 }

@@ -44,12 +44,6 @@ export function* formerVersions(latest: Descriptor, input: ResolveInput): Genera
   }
 }
 
-/** Returns a token's writes since it was last created, newest first. */
-export function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
-  if (record === undefined || record.deleted === true || Object.keys(record).length === 0) return []
-  return [record, ...writesOf(record.previous)]
-}
-
 /** Returns the time of the latest write to any of the descriptor's tokens, or undefined if it has no tokens. */
 export function latestUpdateMs({ discovery }: Descriptor): Millis | undefined {
   const times = discovery.records.map(({ record }) => record['last-update-time'])
