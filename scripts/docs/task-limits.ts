@@ -1,4 +1,5 @@
 import { TASK_COMMAND_CHARS_MAX, TASK_SECS_DEFAULT } from '../../packages/api/src/tasks/task-routes.ts'
+import { TASK_MS_MAX } from '../../packages/applications/src/tasks/task-rules.ts'
 import { POD_START_MS_MAX } from '../../packages/drivers/src/kubernetes/tasks/judge-task-pod.ts'
 import { POD_OUTCOMES_MAX } from '../../packages/drivers/src/kubernetes/tasks/task-follower.ts'
 import { POD_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/kubernetes/tasks/task-records.ts'
@@ -6,7 +7,6 @@ import { TASKS_RUNNING_MAX } from '../../packages/drivers/src/applications/host/
 import { TASK_CLIENT_SILENT_MS_MAX } from '../../packages/drivers/src/tasks/keeper.ts'
 import { TASK_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/tasks/task-log.ts'
 import { TASKS_MAX, TASKS_PER_USER_MAX } from '../../packages/leader/src/tasks/leader-tasks.ts'
-import { TASK_MS_MAX } from '../../packages/services/src/tasks/task.ts'
 import { bytes, count, duration, FIXED, type LimitSection } from './limit-cells.ts'
 
 export const TASK_SECTION: LimitSection = {

@@ -1,4 +1,5 @@
-import { createServicesConfig, releaseStepOf, type StepRun } from '@waiter/services'
+import { releaseStepOf } from '@waiter/applications'
+import { createServicesConfig, type StepRun } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 

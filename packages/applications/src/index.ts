@@ -1,10 +1,21 @@
 /** The rules for what `waiter deploy` adds: builds, data, deployments, release steps, secrets and tasks. */
+export { findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
 export { type Dockerfile, DOCKERFILE_CHARS_MAX, readDockerfile } from './builds/dockerfile/read.ts'
 export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
 export type { BaseImage } from './builds/dockerfile/scope.ts'
 export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
 export { chooseCopy, type Copy } from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
+export {
+  addPlaces,
+  describeTemporaryFiles,
+  NEWEST_COPY,
+  NO_COPY,
+  recentPlacesOf,
+  temporaryFilesKeyOf,
+  type TemporaryFilesRecord,
+  type Tenant,
+} from './data/temporary-files.ts'
 export {
   isGeneratedAsset,
   listLastingVolumes,
@@ -30,10 +41,31 @@ export {
 } from './deployments/deployment-queue.ts'
 export { decideStep, explainStep, type StepDecision, type StepObstacle } from './release-step/decide-step.ts'
 export {
+  embedReleaseLine,
+  listStepKeys,
+  mayHaveRunUnrecorded,
+  RELEASE_LINE_MARK,
+  type ReleaseStep,
+  releaseStepOf,
+} from './release-step/release-step.ts'
+export {
+  addStepRun,
+  changeStepRun,
+  findStepFiles,
+  findStepRun,
+  findStepSuccess,
+  findUnfinishedRun,
+  retryStep,
+  type StepRecord,
+} from './release-step/step-record.ts'
+export {
   changeSecrets,
   isReservedSecretName,
   SECRETS_PER_TOKEN_MAX,
   type SecretsChange,
   type SecretsChanged,
 } from './secrets/change-secrets.ts'
+export { describeUnreadable, openSecrets, renewSecrets } from './secrets/sealed-secrets.ts'
+export { addSecretsId, secretsIdOf } from './secrets/token-with-secrets.ts'
 export { planRun, refuseRun, type RunPlan } from './tasks/plan-run.ts'
+export { isTaskOver, reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX, TASK_WAIT_MS_MAX } from './tasks/task-rules.ts'

@@ -1,8 +1,9 @@
 import { chooseCopy, isGeneratedAsset, placeBesideCode, placeInImage } from '@waiter/applications'
 import { createServicesConfig, findKey } from '@waiter/services'
-import { addPlaces, describeTemporaryFiles, expandDataVariable, recentPlacesOf } from '@waiter/services/data'
+import { expandDataVariable } from '@waiter/services/data'
 import t from 'tap'
 import { findKeepProblems } from '../../services/src/platforms/keep-problems.ts'
+import { addPlaces, describeTemporaryFiles, recentPlacesOf } from '../src/index.ts'
 
 const DAY_MS = 86_400_000
 

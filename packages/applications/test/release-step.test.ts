@@ -1,19 +1,15 @@
 import t from 'tap'
 import { decideStep, explainStep } from '@waiter/applications'
 import {
-  addStepRun,
-  changeStepRun,
-  embedReleaseLine,
   extendFallback,
   type PreviousToken,
   RELEASE_STEP_SECS_MAX,
-  releaseStepOf,
-  retryStep,
   type RolloutRecord,
   type StepRun,
 } from '@waiter/services'
+import { addStepRun, changeStepRun, embedReleaseLine, releaseStepOf, retryStep } from '../src/index.ts'
 import type { StepInput } from '../src/release-step/decide-step.ts'
-import { findStepFiles, findStepSuccess, STEP_RUNS_MAX } from '../../services/src/release-step/step-record.ts'
+import { findStepFiles, findStepSuccess, STEP_RUNS_MAX } from '../src/release-step/step-record.ts'
 
 const STEP = { key: 'code', command: 'migrate', isOnEachHost: false }
 const LINE = { ...STEP, isOnEachHost: true }

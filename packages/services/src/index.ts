@@ -88,7 +88,6 @@ export type {
   PullOrder,
 } from './builds/build-order.ts'
 export { BUILT_IMAGE, explainNoDockerfile, findEnginePlatform, findImagePlatform } from './builds/built-image.ts'
-export { explainNoCommandBuild, findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
 export { findLanguage, LANGUAGES, type Language } from './builds/language.ts'
 export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './causes/capacity-finding.ts'
 export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './causes/causes.ts'
@@ -233,26 +232,7 @@ export { inspectPodParameters } from './pods/pod-parameters.ts'
 export { APP_CONTAINER, cpuLimitOf, type PodTemplate, type TemplateContainer } from './pods/pod-template.ts'
 export { parseQuantity } from './pods/quantity.ts'
 export type { GrantKind } from './pods/shapes.ts'
-export {
-  embedReleaseLine,
-  listStepKeys,
-  mayHaveRunUnrecorded,
-  RELEASE_LINE_MARK,
-  type ReleaseStep,
-  releaseStepOf,
-} from './release-step/release-step.ts'
-export {
-  addStepRun,
-  changeStepRun,
-  findStepFiles,
-  findStepRun,
-  findStepSuccess,
-  findUnfinishedRun,
-  retryStep,
-  STEP_STATES,
-  type StepRecord,
-  type StepRun,
-} from './release-step/step-record.ts'
+export { STEP_STATES, type StepRun } from './release-step/step-record.ts'
 export { isBypassService } from './request/bypass.ts'
 export type { Descriptor, DescriptorError, TokenTimeouts } from './request/descriptor.ts'
 export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
@@ -318,6 +298,7 @@ export {
   OVERTIME_MS,
   PROBATION_MS,
   type RolloutRecord,
+  usesFallback,
 } from './rollout/rollout-record.ts'
 export { warnOfWakes } from './rollout/wake-warnings.ts'
 export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
@@ -333,33 +314,21 @@ export {
 } from './schedule/schedule-entry.ts'
 export type { CallOrder, CallRecord, EntryRecord, ScheduleRecord } from './schedule/schedule-record.ts'
 export {
-  contextOf,
-  describeUnreadable,
   type OpenSecrets,
-  openSecrets,
-  renewSecrets,
   SECRETS_REVISION_FIELD,
   type SecretSealer,
   type SecretsRecord,
   type SecretsRef,
-  secretsIdOf,
   secretsRefOf,
 } from './secrets/secrets-record.ts'
-export { addSecretsId } from './secrets/token-with-secrets.ts'
 export { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES, STORED_KINDS, type StoredKind } from './store-keys.ts'
 export {
-  isTaskOver,
   type KeptFiles,
   placeOnPlatform,
   platformOfPlace,
   type RunningTask,
-  reportTaskState,
   type StoredTask,
-  TASK_ENDS,
-  TASK_ID,
-  TASK_MS_MAX,
   TASK_SIGNALS,
-  TASK_WAIT_MS_MAX,
   type TaskCode,
   type TaskEnd,
   type TaskInput,

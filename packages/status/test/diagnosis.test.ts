@@ -1,4 +1,5 @@
 import t from 'tap'
+import { describeUnreadable } from '../../applications/src/secrets/sealed-secrets.ts'
 import { DATA_PROBLEMS } from '../../services/src/data/data-problems.ts'
 import type { DataRecord } from '../../services/src/data/data-record.ts'
 import { findOversize } from '../../services/src/description/oversize.ts'
@@ -9,7 +10,6 @@ import { faultOfObstacle } from '../src/diagnosis/faults.ts'
 import { findTroubles } from '../src/diagnosis/find-troubles.ts'
 import type { Hold } from '../src/diagnosis/hold-troubles.ts'
 import { commandOn } from '../src/diagnosis/trouble.ts'
-import { describeUnreadable } from '../../services/src/secrets/secrets-record.ts'
 import type { FailureCounts } from '../../services/src/versions/failure-kinds.ts'
 
 const SETTINGS: Settings = {

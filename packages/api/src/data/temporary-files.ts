@@ -1,16 +1,16 @@
 // Shows the files that hosts have noticed in temporary places, and passes a user's wishes on to the hosts.
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { WaiterError } from '@waiter/base'
-import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import {
   describeTemporaryFiles,
   recentPlacesOf,
-  type TemporaryFilesNotice,
+  temporaryFilesKeyOf,
   type TemporaryFilesRecord,
   type Tenant,
-  temporaryFilesKeyOf,
-} from '@waiter/services/data'
+} from '@waiter/applications'
+import { WaiterError } from '@waiter/base'
+import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { StatusRow } from '@waiter/status'
 import { updateRecord } from '@waiter/store/port'
 import { type ApiCall, type ApiParts, mayLookInside, mayManage, userOf } from '../api-context.ts'

@@ -1,6 +1,7 @@
+import { findDeployProblem } from '@waiter/applications'
 import { OwnerShares, WaiterError } from '@waiter/base'
 import { DOWNLOAD_PATH, DOWNLOAD_USER, isReleaseId, isSignatureOf, readSignature } from '@waiter/releases'
-import { findDeployProblem, type JsonObject } from '@waiter/services'
+import type { JsonObject } from '@waiter/services'
 import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'

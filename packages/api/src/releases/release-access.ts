@@ -1,10 +1,9 @@
+import { findBuiltProblem, findDeployProblem } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { ClusterReleases } from '@waiter/protocol/releases'
 import { isReleaseId, POD_ARCHITECTURE, type ReleaseId, type ReleaseRecord, releaseNotFound } from '@waiter/releases'
 import {
   BUILT_IMAGE,
-  findBuiltProblem,
-  findDeployProblem,
   isPermitted,
   type JsonObject,
   roleTowards,

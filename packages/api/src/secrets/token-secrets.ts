@@ -1,11 +1,9 @@
 import { randomBytes } from 'node:crypto'
-import { changeSecrets, type SecretsChange, type SecretsChanged } from '@waiter/applications'
+import { addSecretsId, changeSecrets, openSecrets, type SecretsChange, type SecretsChanged } from '@waiter/applications'
 import { quoteWord, WaiterError } from '@waiter/base'
 import {
-  addSecretsId,
   findSecretsProblems,
   isPermitted,
-  openSecrets,
   refuseOtherWriter,
   roleTowardsToken,
   type SecretsRecord,

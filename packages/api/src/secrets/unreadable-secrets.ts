@@ -1,4 +1,5 @@
-import { openSecrets, type SecretSealer, type SecretsRecord, STORE_PREFIXES } from '@waiter/services'
+import { openSecrets } from '@waiter/applications'
+import { type SecretSealer, type SecretsRecord, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store/port'
 
 /** Returns, by token, the names of the stored secrets that this Waiter cannot decrypt. */

@@ -1,14 +1,6 @@
+import { findStepRun, findUnfinishedRun, releaseStepOf, retryStep, type StepRecord } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
-import {
-  findStepRun,
-  findUnfinishedRun,
-  releaseStepOf,
-  retryStep,
-  STORE_PREFIXES,
-  type StepRecord,
-  type StepRun,
-  type TokenRecord,
-} from '@waiter/services'
+import { type StepRun, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/status'
 import type { StatusParts } from './token-inspector.ts'
 

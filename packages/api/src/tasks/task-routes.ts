@@ -1,4 +1,5 @@
-import { type RunningTask, TASK_MS_MAX, TASK_SIGNALS, TASK_WAIT_MS_MAX, type TaskRef } from '@waiter/services'
+import { TASK_MS_MAX, TASK_WAIT_MS_MAX } from '@waiter/applications'
+import { type RunningTask, TASK_SIGNALS, type TaskRef } from '@waiter/services'
 import { z } from 'zod'
 import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { secretsIdOf } from '@waiter/applications'
 import { type BackoffLimits, computeRetryMs, type Result, WaiterError } from '@waiter/base'
 import {
   fitDeletedToken,
@@ -16,7 +17,6 @@ import {
   type ScheduleEntry,
   type ServicesConfig,
   STORE_PREFIXES,
-  secretsIdOf,
   type TokenDeleteDecision,
   type TokenError,
   type TokenPostDecision,

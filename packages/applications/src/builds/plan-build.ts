@@ -5,10 +5,9 @@ import {
   type BuildOrder,
   checkTokenName,
   computeEffectiveDescription,
-  type DockerfileOrder,
   describeOversize,
+  type DockerfileOrder,
   type Entitlements,
-  explainNoCommandBuild,
   explainNoDockerfile,
   findEnginePlatform,
   findImagePlatform,
@@ -22,11 +21,12 @@ import {
   refuseOtherWriter,
   type ServiceDescription,
   type ServicesConfig,
+  tokenError,
   type TokenError,
   type TokenRecord,
-  tokenError,
   validateTokenBody,
 } from '@waiter/services'
+import { explainNoCommandBuild } from './deploy-problem.ts'
 import { checkDockerfile, describeDockerfileProblem } from './dockerfile/render.ts'
 
 /** The keys of a token that affect its build. */

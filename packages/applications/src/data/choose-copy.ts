@@ -1,6 +1,6 @@
 import { countOf, quoteWord } from '@waiter/base'
 import type { DataProblem } from '@waiter/services'
-import { NEWEST_COPY, NO_COPY } from '@waiter/services/data'
+import { NEWEST_COPY, NO_COPY } from './temporary-files.ts'
 
 const COPIES_SHOWN_MAX = 8
 

@@ -1,13 +1,7 @@
 import { quoteWord, type ServiceId } from '@waiter/base'
-import {
-  findStepRun,
-  findStepSuccess,
-  findUnfinishedRun,
-  type Obstacle,
-  type ReleaseStep,
-  type StepRecord,
-  type StepRun,
-} from '@waiter/services'
+import type { Obstacle, StepRun } from '@waiter/services'
+import type { ReleaseStep } from './release-step.ts'
+import { findStepRun, findStepSuccess, findUnfinishedRun, type StepRecord } from './step-record.ts'
 
 /** One service of a token. */
 export interface StepInput {

@@ -1,6 +1,5 @@
 import { err, type Millis, ok, type Result, utf8Length } from '@waiter/base'
 import {
-  contextOf,
   ENV_VALUE_BYTES_MAX,
   isEnvName,
   isReservedEnvName,
@@ -8,9 +7,10 @@ import {
   type SecretSealer,
   type SecretsRecord,
   type SecretsRef,
-  type TokenError,
   tokenError,
+  type TokenError,
 } from '@waiter/services'
+import { contextOf } from './sealed-secrets.ts'
 
 export const SECRETS_PER_TOKEN_MAX = 200
 /** The limit on the stored, encrypted form of a token's secrets. It is about a third larger than the values. */

@@ -1,4 +1,4 @@
-import { embedReleaseLine } from '@waiter/services'
+import { embedReleaseLine } from '@waiter/applications'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
 import { APP_FILE, type AppFile } from './app-file.ts'

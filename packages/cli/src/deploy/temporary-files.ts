@@ -1,5 +1,6 @@
+import { describeTemporaryFiles } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
-import { describeTemporaryFiles, type TemporaryFilesNotice } from '@waiter/services/data'
+import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
 import { ask } from '../status/status-api.ts'
 import type { Target } from './target.ts'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { decideDataClaim } from '@waiter/applications'
+import { decideDataClaim, temporaryFilesKeyOf, type TemporaryFilesRecord } from '@waiter/applications'
 import type { Logger, Term } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
@@ -13,7 +13,6 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import { type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/services/data'
 import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
 
 const PREFIX = STORE_PREFIXES.dataDirectories

@@ -1,3 +1,4 @@
+import { temporaryFilesKeyOf, type TemporaryFilesRecord, type Tenant } from '@waiter/applications'
 import type { Logger } from '@waiter/base'
 import {
   CONFIG_TOKEN_VARIABLE,
@@ -6,7 +7,6 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import { type TemporaryFilesRecord, type Tenant, temporaryFilesKeyOf } from '@waiter/services/data'
 import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
 
 const PREFIX = STORE_PREFIXES.temporaryFiles

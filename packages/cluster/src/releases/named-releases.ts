@@ -1,12 +1,6 @@
+import type { StepRecord } from '@waiter/applications'
 import type { ReleaseId } from '@waiter/releases'
-import {
-  type PreviousToken,
-  type RolloutRecord,
-  type StepRecord,
-  STORE_PREFIXES,
-  type TokenRecord,
-  writesOf,
-} from '@waiter/services'
+import { type PreviousToken, type RolloutRecord, STORE_PREFIXES, type TokenRecord, writesOf } from '@waiter/services'
 
 /** For each key prefix whose records can name a release, a function that lists the descriptions in such a record. */
 const DESCRIPTIONS: Readonly<Record<string, (record: never) => readonly (PreviousToken | undefined)[]>> = {

@@ -1,5 +1,6 @@
 // The inputs of a build, on a host and in a pod.
-import { type BuildOrder, describeUnreadable, openSecrets, type SecretSealer } from '@waiter/services'
+import { describeUnreadable, openSecrets } from '@waiter/applications'
+import type { BuildOrder, SecretSealer } from '@waiter/services'
 import { buildFailed } from './build-errors.ts'
 
 /**

@@ -1,17 +1,17 @@
 import { once } from 'node:events'
 import type { Readable, Writable } from 'node:stream'
+import { TASK_ENDS } from '@waiter/applications'
 import type { CancelTimer, Clock } from '@waiter/base'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import {
-  TASK_ENDS,
-  type TaskEnd,
-  type TaskInput,
-  type TaskOutput,
-  type TaskQuery,
-  type TaskReceipt,
-  type TaskReport,
-  type TaskState,
-  type TerminalSize,
+import type {
+  TaskEnd,
+  TaskInput,
+  TaskOutput,
+  TaskQuery,
+  TaskReceipt,
+  TaskReport,
+  TaskState,
+  TerminalSize,
 } from '@waiter/services'
 import { TaskLog, type TaskLogCopy } from './task-log.ts'
 

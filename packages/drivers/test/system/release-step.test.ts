@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { embedReleaseLine } from '@waiter/applications'
 import { silentLogger } from '@waiter/base'
-import { embedReleaseLine } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import {

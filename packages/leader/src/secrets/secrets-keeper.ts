@@ -1,5 +1,6 @@
+import { renewSecrets } from '@waiter/applications'
 import type { BackoffLimits, RecordWriter, WorkQueue } from '@waiter/base'
-import { renewSecrets, type SecretsRecord, STORE_PREFIXES, secretsRefOf } from '@waiter/services'
+import { type SecretsRecord, secretsRefOf, STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'

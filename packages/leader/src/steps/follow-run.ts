@@ -1,6 +1,7 @@
+import { TASK_MS_MAX } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { TaskRunner } from '@waiter/schedulers'
-import { type KeptFiles, type ServiceDefinition, type StepRun, TASK_MS_MAX, type TaskRef } from '@waiter/services'
+import type { KeptFiles, ServiceDefinition, StepRun, TaskRef } from '@waiter/services'
 
 const READ_WAIT_MS = 10_000
 /** The errors after which the same files can be stored later. */

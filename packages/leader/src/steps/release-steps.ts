@@ -1,22 +1,27 @@
-import { decideStep, explainStep, type StepDecision, type StepObstacle } from '@waiter/applications'
-import { type Millis, WaiterError, type WorkQueue } from '@waiter/base'
 import {
   addStepRun,
-  type Descriptor,
+  decideStep,
+  explainStep,
   findStepSuccess,
   findUnfinishedRun,
-  isSingleInstance,
   listStepKeys,
   mayHaveRunUnrecorded,
-  platformOfPlace,
   type ReleaseStep,
-  type RolloutRecord,
   releaseStepOf,
-  type ServiceDefinition,
+  type StepDecision,
+  type StepObstacle,
   type StepRecord,
+} from '@waiter/applications'
+import { type Millis, WaiterError, type WorkQueue } from '@waiter/base'
+import {
+  type Descriptor,
+  isSingleInstance,
+  platformOfPlace,
+  type RolloutRecord,
+  type ServiceDefinition,
   type StepRun,
-  type TokenRecord,
   tokenEtag,
+  type TokenRecord,
 } from '@waiter/services'
 import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'

@@ -1,9 +1,7 @@
+import { changeStepRun, findUnfinishedRun, releaseStepOf } from '@waiter/applications'
 import { type BackoffLimits, type Millis, md5, WaiterError, type WorkQueue } from '@waiter/base'
 import {
-  changeStepRun,
-  findUnfinishedRun,
   RELEASE_STEP_SECS_MAX,
-  releaseStepOf,
   type ServiceDefinition,
   type StepRun,
   type TaskRef,

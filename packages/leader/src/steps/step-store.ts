@@ -1,5 +1,6 @@
+import type { StepRecord } from '@waiter/applications'
 import type { RecordWriter } from '@waiter/base'
-import { STORE_PREFIXES, type StepRecord } from '@waiter/services'
+import { STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
 

@@ -1,10 +1,9 @@
-import { refuseRun } from '@waiter/applications'
+import { isTaskOver, refuseRun } from '@waiter/applications'
 import { type Millis, OwnerShares, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
 import type { Resources } from '@waiter/scaling'
 import { noTasks, type TaskRunner } from '@waiter/schedulers'
 import {
   createSimpleEntitlements,
-  isTaskOver,
   type ServiceDefinition,
   STORE_PREFIXES,
   type StoredTask,

@@ -1,6 +1,6 @@
+import { embedReleaseLine, retryStep, type StepRecord } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
-import { embedReleaseLine, retryStep, type StepRecord } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { beginWithToken, type TokenWorld } from '../support/token-world.ts'
 

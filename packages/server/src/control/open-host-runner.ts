@@ -1,17 +1,9 @@
+import { findStepFiles, findStepSuccess, findUnfinishedRun, releaseStepOf, type StepRecord } from '@waiter/applications'
 import type { Logger } from '@waiter/base'
 import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/host-applications'
 import type { HostReleases, ReleaseRecord } from '@waiter/releases'
 import { schedulerError } from '@waiter/schedulers'
-import {
-  CONFIG_TOKEN_VARIABLE,
-  findStepFiles,
-  findStepSuccess,
-  findUnfinishedRun,
-  releaseStepOf,
-  type ServiceDefinition,
-  STORE_PREFIXES,
-  type StepRecord,
-} from '@waiter/services'
+import { CONFIG_TOKEN_VARIABLE, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import { openSecretSealer } from '../secret-sealer.ts'
 import { createFindIdentity } from './open-host-scheduler.ts'

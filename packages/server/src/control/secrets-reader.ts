@@ -1,19 +1,18 @@
+import { describeUnreadable, openSecrets } from '@waiter/applications'
 import type { StartStep } from '@waiter/drivers/process'
 import { schedulerError } from '@waiter/schedulers'
 import {
-  describeUnreadable,
   listVersions,
   type OpenSecrets,
-  openSecrets,
   type RolloutRecord,
   SECRETS_REVISION_FIELD,
   type SecretSealer,
   type SecretsRecord,
   type SecretsRef,
+  secretsRefOf,
   type ServiceDefinition,
   type ServicesConfig,
   STORE_PREFIXES,
-  secretsRefOf,
   type TokenRecord,
 } from '@waiter/services'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'

@@ -13,18 +13,7 @@ export {
   withoutSlash,
 } from './kept-paths.ts'
 export { isCacheDirectory, isScratchFile } from './scratch-files.ts'
-export {
-  addPlaces,
-  describeTemporaryFiles,
-  NEWEST_COPY,
-  NO_COPY,
-  recentPlacesOf,
-  temporaryFilesKeyOf,
-  type TemporaryFilesNotice,
-  type TemporaryFilesRecord,
-  type Tenant,
-  type WrittenPlace,
-} from './temporary-files.ts'
+export type { TemporaryFilesNotice, WrittenPlace } from './temporary-files.ts'
 export {
   DISK_USER_KINDS,
   type DiskReport,

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
+import { isTaskOver } from '@waiter/applications'
 import type { TaskRunner } from '@waiter/schedulers'
-import { isTaskOver, type ServiceDefinition, type TaskOrder, type TaskRef, type TaskState } from '@waiter/services'
+import type { ServiceDefinition, TaskOrder, TaskRef, TaskState } from '@waiter/services'
 
 type Tasks = Omit<TaskRunner, 'place'>
 

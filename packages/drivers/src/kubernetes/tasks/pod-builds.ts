@@ -1,13 +1,13 @@
 import { hash } from 'node:crypto'
 import { StringDecoder } from 'node:string_decoder'
+import { isTaskOver } from '@waiter/applications'
 import { type Clock, sleep, WaiterError } from '@waiter/base'
 import { POD_ARCHITECTURE } from '@waiter/releases'
 import type { FollowedBuild, PlatformBuilds } from '@waiter/schedulers'
 import {
   type BuildResult,
-  isTaskOver,
-  type PodBuildOrder,
   placeOnPlatform,
+  type PodBuildOrder,
   type SecretSealer,
   type TaskReport,
   type TaskState,

@@ -1,14 +1,11 @@
 import { randomBytes } from 'node:crypto'
+import { reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX } from '@waiter/applications'
 import { type Clock, WaiterError } from '@waiter/base'
 import { schedulerError, type TaskRunner } from '@waiter/schedulers'
 import {
   type KeptFiles,
   placeOnPlatform,
-  reportTaskState,
   type ServiceDefinition,
-  TASK_ENDS,
-  TASK_ID,
-  TASK_MS_MAX,
   type TaskCode,
   type TaskInput,
   type TaskOrder,

@@ -1,5 +1,6 @@
+import { TASK_ENDS } from '@waiter/applications'
 import { type Clock, type Logger, type Millis, sleep, WorkQueue } from '@waiter/base'
-import { APP_CONTAINER, TASK_ENDS, type TaskReport } from '@waiter/services'
+import { APP_CONTAINER, type TaskReport } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
 import type { ApiClient } from '../api/api-client.ts'
 import { unlessGone } from '../api/api-error.ts'

@@ -1,5 +1,6 @@
+import { TASK_MS_MAX } from '@waiter/applications'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
-import { APP_CONTAINER, type ServiceDefinition, TASK_MS_MAX, type TaskOrder } from '@waiter/services'
+import { APP_CONTAINER, type ServiceDefinition, type TaskOrder } from '@waiter/services'
 import type { ObjectName } from '../api/paths.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
 import { pinImages } from '../spec/pinned-images.ts'

@@ -1,6 +1,7 @@
+import type { StepRecord } from '@waiter/applications'
 import type { OutcomeRow } from '@waiter/protocol'
 import type { CallInstance, Scheduler } from '@waiter/schedulers'
-import { type StepRecord, type TaskState, STORE_PREFIXES } from '@waiter/services'
+import { STORE_PREFIXES, type TaskState } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { DEPLOYMENT_MUTANTS } from './deployment-mutants.ts'
 import type { Feature, Keys } from './mix.ts'

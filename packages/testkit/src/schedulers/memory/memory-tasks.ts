@@ -1,18 +1,8 @@
+import { isTaskOver, reportTaskState, TASK_ENDS } from '@waiter/applications'
 import type { Clock } from '@waiter/base'
 import { type HostTasks, schedulerError, type TaskRunner } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import {
-  isTaskOver,
-  type KeptFiles,
-  reportTaskState,
-  TASK_ENDS,
-  type TaskOrder,
-  type TaskQuery,
-  type TaskReceipt,
-  type TaskRef,
-  type TaskReport,
-  type TaskState,
-} from '@waiter/services'
+import type { KeptFiles, TaskOrder, TaskQuery, TaskReceipt, TaskRef, TaskReport, TaskState } from '@waiter/services'
 
 interface MemoryTask {
   /** Undefined if the task was stopped before it began. */

@@ -1,9 +1,10 @@
 /** The keeper of a task that runs as a container. */
 import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
+import { TASK_ENDS, TASK_MS_MAX } from '@waiter/applications'
 import { systemClock } from '@waiter/base/node'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { TASK_ENDS, TASK_MS_MAX, type TaskEnd, type TerminalSize } from '@waiter/services'
+import type { TaskEnd, TerminalSize } from '@waiter/services'
 import { type EngineCall, EngineClient } from '../../../containers/api/engine-client.ts'
 import { hasStatus } from '../../../containers/api/engine-error.ts'
 import { type ContainerState, hasExceededMemory, isLive } from '../../../containers/run/container-exit.ts'

@@ -1,5 +1,5 @@
+import type { TemporaryFilesRecord, Tenant } from '@waiter/applications'
 import type { ServiceDefinition } from '@waiter/services'
-import type { TemporaryFilesRecord, Tenant } from '@waiter/services/data'
 
 /** The port through which a host reaches the cluster's records of temporary files. */
 export interface FileNotes {

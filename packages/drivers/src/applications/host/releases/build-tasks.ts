@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
-import { type BuildOrder, isTaskOver, TASK_WAIT_MS_MAX, type TaskState } from '@waiter/services'
+import { isTaskOver, TASK_WAIT_MS_MAX } from '@waiter/applications'
+import type { BuildOrder, TaskState } from '@waiter/services'
 import { findBarrier } from '../../../process/sandboxes.ts'
 import {
   BUILD_OUTPUT_BYTES_MAX,

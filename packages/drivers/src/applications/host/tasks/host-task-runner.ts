@@ -1,21 +1,18 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX } from '@waiter/applications'
 import { type CancelTimer, OwnerShares, WaiterError } from '@waiter/base'
 import { type HostTasks, schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs, waitAtMost } from '@waiter/schedulers/driver'
-import {
-  type KeptFiles,
-  reportTaskState,
-  type ServiceDefinition,
-  TASK_ENDS,
-  TASK_ID,
-  TASK_MS_MAX,
-  type TaskCode,
-  type TaskInput,
-  type TaskOrder,
-  type TaskQuery,
-  type TaskReceipt,
-  type TaskRef,
-  type TaskReport,
+import type {
+  KeptFiles,
+  ServiceDefinition,
+  TaskCode,
+  TaskInput,
+  TaskOrder,
+  TaskQuery,
+  TaskReceipt,
+  TaskRef,
+  TaskReport,
 } from '@waiter/services'
 import { assertRunnable } from '../../../process/assert-runnable.ts'
 import { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from '../../../process/start-steps.ts'

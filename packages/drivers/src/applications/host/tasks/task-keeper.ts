@@ -1,7 +1,7 @@
 import { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
+import { TASK_ENDS } from '@waiter/applications'
 import { systemClock } from '@waiter/base/node'
-import { TASK_ENDS } from '@waiter/services'
 import { parseJson } from '../../../process/state-files.ts'
 import { type KeeperCall, type KeeperPlan, type RunTask, TaskKeeper } from '../../../tasks/keeper.ts'
 import { answerStarter, LIFELINE_FD, listenAsKeeper } from './keeper-link.ts'

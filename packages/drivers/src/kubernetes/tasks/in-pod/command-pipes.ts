@@ -3,9 +3,10 @@ import { constants, openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { TASK_ENDS } from '@waiter/applications'
 import { systemClock } from '@waiter/base/node'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { TASK_ENDS, type TaskEnd } from '@waiter/services'
+import type { TaskEnd } from '@waiter/services'
 import type { TaskKeeping } from '../../../tasks/keeper.ts'
 
 /** `COMMAND_SHELL` waits for the last one. */

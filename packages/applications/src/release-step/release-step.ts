@@ -1,8 +1,6 @@
 // A release step is a command that must succeed before the first instance of a version, such as a migration.
 import { md5, quoteWord } from '@waiter/base'
-import type { ServiceDescription } from '../description/description.ts'
-import type { RolloutRecord } from '../rollout/rollout-record.ts'
-import { type PreviousToken, writesOf } from '../tokens/token.ts'
+import { type PreviousToken, type RolloutRecord, type ServiceDescription, writesOf } from '@waiter/services'
 
 export interface ReleaseStep {
   /** Identifies the code and the command. Versions that differ only in other parameters share a step. */

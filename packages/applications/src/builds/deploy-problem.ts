@@ -1,14 +1,18 @@
-import type { ServicesConfig } from '../config.ts'
-import type { ServiceDescription } from '../description/description.ts'
-import { mergeDefaults } from '../description/effective-description.ts'
-import { worksOn } from '../platforms/capabilities.ts'
-import { explainForeignBuild, explainNoBuild, explainRefusedKey } from '../platforms/check-platform.ts'
-import { findPlatform } from '../platforms/find-platform.ts'
-import type { TokenError } from '../tokens/token.ts'
-import { tokenError } from '../tokens/token-name.ts'
-import { validateTokenBody } from '../tokens/validate-token-body.ts'
-import type { JsonObject } from '../values/json.ts'
-import { BUILT_IMAGE } from './built-image.ts'
+import {
+  BUILT_IMAGE,
+  explainForeignBuild,
+  explainNoBuild,
+  explainRefusedKey,
+  findPlatform,
+  type JsonObject,
+  mergeDefaults,
+  type ServiceDescription,
+  type ServicesConfig,
+  tokenError,
+  type TokenError,
+  validateTokenBody,
+  worksOn,
+} from '@waiter/services'
 
 /** The keys of a token that choose its platform. */
 const PLATFORM_KEYS = ['image', 'profile', 'scheduler']

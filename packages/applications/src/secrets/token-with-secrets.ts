@@ -1,9 +1,13 @@
 import type { Millis } from '@waiter/base'
-import type { ServicesConfig } from '../config.ts'
-import { findSecretsProblems } from '../platforms/secrets-problems.ts'
-import { type RolloutRecord, usesFallback } from '../rollout/rollout-record.ts'
-import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
-import { truncateHistory } from '../tokens/token-record.ts'
+import {
+  findSecretsProblems,
+  type PreviousToken,
+  type RolloutRecord,
+  type ServicesConfig,
+  type TokenRecord,
+  truncateHistory,
+  usesFallback,
+} from '@waiter/services'
 
 export interface FirstSecretInput {
   readonly live: TokenRecord
@@ -34,4 +38,9 @@ export function addSecretsId({ live, rollout, id, user, nowMs, config }: FirstSe
 
 function needsFallback(rollout: RolloutRecord): boolean {
   return usesFallback(rollout) || (!rollout.latest.isGood && rollout.fallback?.isGood === true)
+}
+
+/** Returns the id of a token's secrets. Returns undefined if it has none, is deleted, or does not exist. */
+export function secretsIdOf(token: PreviousToken | undefined): string | undefined {
+  return token?.deleted === true ? undefined : token?.['secrets-id']
 }

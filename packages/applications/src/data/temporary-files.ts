@@ -1,0 +1,104 @@
+// Hosts notice the files that an application writes to a place which does not last, and keep a record of them.
+import { md5, type Millis, quoteWord } from '@waiter/base'
+import { STORE_PREFIXES } from '@waiter/services'
+import {
+  isKeepable,
+  KEPT_HOME,
+  KEPT_PATHS_MAX,
+  liesIn,
+  type TemporaryFilesNotice,
+  type WrittenPlace,
+} from '@waiter/services/data'
+
+const DAY_MS = 86_400_000
+/** A place is forgotten when no instance has written to it for this long. */
+const PLACE_KEPT_MS = 30 * DAY_MS
+const EXAMPLES_MAX = 3
+const FILES_SHOWN_MAX = 5
+const FILE_CHARS_MAX = 120
+
+/** The words with which a user chooses among copies without naming one. */
+export const NEWEST_COPY = 'newest'
+export const NO_COPY = 'none'
+
+interface NoticedPlace extends WrittenPlace {
+  readonly host: string
+  readonly 'seen-at': Millis
+}
+
+/** The services of one token that run as one user. They share releases, and may read each other's files. */
+export interface Tenant {
+  readonly token: string
+  readonly user: string
+}
+
+export interface TemporaryFilesRecord extends Tenant {
+  readonly places?: readonly NoticedPlace[]
+  /** The latest request that hosts look at running instances, and how many each host has looked at since. */
+  readonly look?: { readonly id: string; readonly instances: Readonly<Record<string, number>> }
+  /** The copies that the user has chosen for the next first copy. */
+  readonly chosen?: readonly string[] | undefined
+}
+
+export function temporaryFilesKeyOf({ token, user }: Tenant): string {
+  return STORE_PREFIXES.temporaryFiles + md5(JSON.stringify([token, user]))
+}
+
+/** Leaves out the places to which no instance has written for long. They stay in the record until a host has news. */
+export function recentPlacesOf({ places = [] }: TemporaryFilesRecord, nowMs: Millis): readonly NoticedPlace[] {
+  return places.filter(place => nowMs - place['seen-at'] < PLACE_KEPT_MS)
+}
+
+/** Adds what a host has seen. The result equals the record unless there is news, so that most stops write nothing. */
+export function addPlaces(
+  record: TemporaryFilesRecord,
+  seen: readonly WrittenPlace[],
+  { host, nowMs }: { readonly host: string; readonly nowMs: Millis },
+): TemporaryFilesRecord {
+  const known = recentPlacesOf(record, nowMs)
+  const isSame = (place: NoticedPlace, { path }: WrittenPlace): boolean => place.host === host && place.path === path
+  const news = seen.filter(one => !known.some(place => isSame(place, one) && nowMs - place['seen-at'] < DAY_MS))
+  if (news.length === 0) return record
+  const added = news.map(({ path, files }) => ({ path, files: pickExamples(files), host, 'seen-at': nowMs }))
+  const others = known.filter(place => !news.some(one => isSame(place, one)))
+  return { ...record, places: [...others, ...added].slice(0, KEPT_PATHS_MAX) }
+}
+
+/**
+ * Describes the files that the token does not keep. Returns undefined if there are none, or if an empty `keep` says that
+ * the user wants none.
+ */
+export function describeTemporaryFiles(
+  token: string,
+  places: readonly WrittenPlace[],
+  keep: readonly string[] | undefined,
+): TemporaryFilesNotice | undefined {
+  const isKept = ({ path }: WrittenPlace): boolean => path !== null && (keep ?? []).some(kept => liesIn(path, kept))
+  const left = keep?.length === 0 ? [] : places.filter(place => !isKept(place))
+  if (left.length === 0) return undefined
+  const named = [...new Set(left.flatMap(({ path }) => (path !== null && isKeepable(path) ? path : [])))]
+  const paths = named.filter(path => !named.some(other => other !== path && liesIn(path, other))).sort()
+  const all = [...new Set(left.flatMap(place => pickExamples(place.files)))]
+  const files = all.slice(0, FILES_SHOWN_MAX)
+  const endsWithInstance = left.some(({ path, files }) => path === KEPT_HOME || files[0]?.startsWith('/'))
+  const end = endsWithInstance ? 'when the instance stops' : 'with the next release, or when the host restarts'
+  const remedy =
+    paths.length > 0
+      ? 'Keep them in a data directory.'
+      : 'Set data-directory: true, and let the application write to $WAITER_DATA.'
+  return {
+    places: left.map(({ path, files }) => ({ path, files: pickExamples(files) })),
+    message: `The application has written files that are lost ${end}, such as ${files.join(', ')}. ${remedy}`,
+    command: paths.length === 0 ? null : `waiter data keep ${[token, ...paths].map(quoteArgument).join(' ')}`,
+  }
+}
+
+function quoteArgument(word: string): string {
+  return quoteWord(word.startsWith('-') ? `./${word}` : word)
+}
+
+/** The names come from the application, so they are made safe to print. */
+function pickExamples(files: readonly string[]): readonly string[] {
+  const clean = (file: string): string => file.slice(0, FILE_CHARS_MAX).toWellFormed().replace(/\p{C}/gu, '?')
+  return files.slice(0, EXAMPLES_MAX).map(clean)
+}

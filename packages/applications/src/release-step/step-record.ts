@@ -1,0 +1,85 @@
+import type { StepRun } from '@waiter/services'
+
+/** The limit on the runs that a token's record keeps. */
+export const STEP_RUNS_MAX = 32
+
+/** What became of the release steps of one token. */
+export interface StepRecord {
+  /** Newest first. Only the first one can be unfinished. */
+  readonly runs: readonly StepRun[]
+}
+
+/** Returns the run whose command may be running. */
+export function findUnfinishedRun(record: StepRecord | undefined): StepRun | undefined {
+  const run = record?.runs[0]
+  return run?.state === 'running' || run?.state === 'unreachable' ? run : undefined
+}
+
+/** Returns the newest run of a step. */
+export function findStepRun(record: StepRecord | undefined, key: string | undefined): StepRun | undefined {
+  return record?.runs.find(run => run.key === key)
+}
+
+/** Returns the run after which a user's instances may start. Files may contain secrets, so each user needs their own. */
+export function findStepSuccess(record: StepRecord | undefined, key: string, user: string): StepRun | undefined {
+  const runs = record?.runs.filter(run => run.key === key && run.state === 'succeeded') ?? []
+  const leftNothing = ({ code, files, places }: StepRun): boolean =>
+    code === undefined || (files ?? places) === undefined
+  return runs.find(run => run.code?.user === user) ?? runs.find(leftNothing)
+}
+
+/** Returns the release from which a place runs the code of a step that has succeeded, if that is not the token's. */
+export function findStepFiles(success: StepRun | undefined, place: string): string | undefined {
+  return (success?.places?.find(one => one.place === place) ?? success)?.files
+}
+
+/**
+ * Adds a run, and drops those that it replaces.
+ *
+ * @param keptKeys the steps of the versions to which the token can return
+ */
+export function addStepRun(record: StepRecord | undefined, run: StepRun, keptKeys: ReadonlySet<string>): StepRecord {
+  const isKept = ({ key, serviceId }: StepRun): boolean => keptKeys.has(key) && serviceId !== run.serviceId
+  return { runs: [run, ...(record?.runs.filter(isKept) ?? [])].slice(0, STEP_RUNS_MAX) }
+}
+
+/** Changes the run of a task, unless it has finished meanwhile. */
+export function changeStepRun(
+  record: StepRecord | undefined,
+  taskId: string,
+  changes: Partial<StepRun>,
+): StepRecord | undefined {
+  const run = findUnfinishedRun(record)
+  return run?.task.id === taskId ? { runs: record!.runs.with(0, { ...run, ...changes }) } : record
+}
+
+/**
+ * Applies `waiter retry` (rule RS6). Returns undefined if there is nothing to do.
+ *
+ * `waiter deploy` also retries a failed step or a withdrawn version. So a run whose host does not answer is given up only
+ * by a retry that has no other purpose.
+ *
+ * @param isChecked whether a user has asked for the retry. The `waiter deploy` of 0.3.0 sends one without knowing of steps.
+ */
+export function retryStep(
+  record: StepRecord | undefined,
+  key: string | undefined,
+  isWithdrawn: boolean,
+  isChecked: boolean,
+): StepRecord | undefined {
+  const runs = record?.runs ?? []
+  const isOver = (run: StepRun): boolean =>
+    run.key === key && (run.state === 'failed' || (run.state === 'unknown' && isChecked))
+  const [newest] = runs
+  if (runs.some(isOver)) {
+    // The leader finds that the task of such a run has ended, and so only stores its files.
+    const again = (run: StepRun): StepRun =>
+      run === newest && run.unkeptFiles === 'on-host'
+        ? { ...run, state: 'running', reason: undefined, unkeptFiles: undefined }
+        : { ...run, state: 'dismissed' }
+    return { runs: runs.map(run => (isOver(run) ? again(run) : run)) }
+  }
+  if (newest?.state !== 'unreachable' || isWithdrawn) return undefined
+  const state = newest.key === key ? 'dismissed' : 'unknown'
+  return { runs: runs.with(0, { ...newest, state, reason: 'Its host did not answer.' }) }
+}
