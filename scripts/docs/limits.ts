@@ -58,27 +58,27 @@ import { NODES_DEFAULT, NODES_MAX } from '../../packages/server/src/launcher/opt
 import { OLD_SPACE_MB } from '../../packages/server/src/process/control-engine-flags.ts'
 import { BATCHING } from '../../packages/server/src/telemetry/otlp.ts'
 import { FORWARDED_LINES_PER_SECOND_MAX } from '../../packages/server/src/telemetry/output-forwarder.ts'
-import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/data/data-problems.ts'
+import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/carried/data/data-problems.ts'
 import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/services/src/images/registry-logins.ts'
 import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
-import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/request/no-wake.ts'
+import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/keys/checks/no-wake.ts'
 import { QUIET_LIMITS } from '../../packages/services/src/request/quiet-senders.ts'
 import { HELD_TOKENS_MAX } from '../../packages/services/src/rollout/wakes.ts'
-import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/schedule/schedule-entry.ts'
+import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/keys/checks/schedule-entry.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/applications/src/secrets/change-secrets.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/values/token-names.ts'
 import { HISTORY_TOKENS_MAX } from '../../packages/status/src/reports/history-axis.ts'
 import { REASON_CHARS_MAX } from '../../packages/status/src/reports/rows.ts'
-import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/tokens/host-entry.ts'
-import { CORS_RULES_MAX, WAKES_MAX } from '../../packages/services/src/tokens/metadata-checks.ts'
-import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
+import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/keys/checks/host-entry.ts'
+import { CORS_RULES_MAX, WAKES_MAX } from '../../packages/services/src/keys/checks/metadata-checks.ts'
+import { QUERY_VALUES_MAX } from '../../packages/services/src/reads/token-listing.ts'
 import {
   ENTRIES_MAX,
   ENV_VALUE_BYTES_MAX,
   KEY_CHARS_MAX,
   METADATA_VALUE_CHARS_MAX,
-} from '../../packages/services/src/values/map-checks.ts'
+} from '../../packages/services/src/keys/checks/map-checks.ts'
 import { PATTERN_CHARS_MAX } from '../../packages/services/src/values/pattern-parser.ts'
 import {
   REMEMBERED_TOKEN_SETS_MAX,

@@ -1,7 +1,7 @@
 import { createPrng, type Result } from '@waiter/base'
 import type { PreviousToken } from '@waiter/services'
 import t from 'tap'
-import { checkDeployCommit } from '../../services/src/deployments/deploy-commit.ts'
+import { checkDeployCommit } from '../../services/src/keys/checks/deploy-commit.ts'
 import { commitOf } from '../../services/src/tokens/token-commit.ts'
 import {
   beginDeployment,

@@ -10,7 +10,7 @@ import {
   validateTokenBody,
 } from '@waiter/services'
 import { timesOf } from '../src/schedule/cron-times.ts'
-import { listLaterCronParts } from '../../services/src/schedule/schedule-entry.ts'
+import { listLaterCronParts } from '../../services/src/keys/checks/schedule-entry.ts'
 
 const at = (time: string): number => Date.parse(`${time}Z`)
 const short = (atMs: number | undefined) => (atMs === undefined ? undefined : new Date(atMs).toISOString().slice(5, 16))

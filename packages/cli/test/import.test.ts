@@ -1,7 +1,7 @@
 import { createServicesConfig, OBJECT_SPEC_KEYS, parseQuantity } from '@waiter/services'
 import t from 'tap'
 import { parse, parseAllDocuments } from 'yaml'
-import { validateTokenBody } from '../../services/src/tokens/validate-token-body.ts'
+import { validateTokenBody } from '../../services/src/writes/validate-token-body.ts'
 import { convertService } from '../src/knative/convert-service.ts'
 import { parseDurationSecs } from '../src/knative/duration.ts'
 import { createCommandLine } from './support/command-line.ts'

@@ -1,9 +1,9 @@
-import { type DefaultedParameters, PARAMETER_DEFAULTS } from './description/parameters.ts'
 import type { NamesWith, ValuesOf } from './keys/key-entry.ts'
 import { defaultsOf, type ParameterName, USER_METADATA } from './keys/key-table.ts'
 import type { METADATA_ENTRIES } from './keys/metadata-entries.ts'
+import type { PodFieldsConfig } from './keys/pods/pod-checks.ts'
+import { type DefaultedParameters, PARAMETER_DEFAULTS } from './model/parameters.ts'
 import type { PlatformKind } from './model/platform-kinds.ts'
-import type { PodFieldsConfig } from './pods/pod-checks.ts'
 
 /**
  * The cluster's settings for descriptions and tokens. It is plain data, which the pure functions here take as a

@@ -30,7 +30,6 @@ export {
   writeAuthCookie,
 } from './access/auth-cookie.ts'
 export { type AuthorizationMode, chooseAuthorizationMode } from './access/authorization-mode.ts'
-export { authorizeRequest } from './access/authorize-request.ts'
 export { chooseStarter } from './access/choose-starter.ts'
 export {
   type ConsentContent,
@@ -86,26 +85,14 @@ export type {
   HostOrder,
   PodBuildOrder,
   PullOrder,
-} from './builds/build-order.ts'
-export { BUILT_IMAGE, explainNoDockerfile, findEnginePlatform, findImagePlatform } from './builds/built-image.ts'
-export { findLanguage, LANGUAGES, type Language } from './builds/language.ts'
-export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './causes/capacity-finding.ts'
-export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './causes/causes.ts'
-export {
-  createServicesConfig,
-  type MetricGroupMapping,
-  type Profile,
-  type ServicesConfig,
-  type TokenConfig,
-  type TokenDefaults,
-} from './config.ts'
-export { type DataClaim, dataClaimOf, findDataProblem } from './data/data-claim.ts'
+} from './carried/build-order.ts'
+export { type DataClaim, dataClaimOf, findDataProblem } from './carried/data/data-claim.ts'
 export {
   DATA_DIRECTORIES_PER_OWNER_MAX,
   DATA_PROBLEMS,
   type DataProblem,
   describeKeptData,
-} from './data/data-problems.ts'
+} from './carried/data/data-problems.ts'
 export {
   DATA_FOLDER,
   type DataRecord,
@@ -117,17 +104,51 @@ export {
   nameVolumePlace,
   parseDataRecord,
   readVolumePlace,
-} from './data/data-record.ts'
-export { COMMIT_ID, SUBJECT_CHARS_MAX } from './deployments/deploy-commit.ts'
-export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './description/affinity.ts'
+} from './carried/data/data-record.ts'
+export { findLanguage, LANGUAGES, type Language } from './carried/language.ts'
+export type { CallOrder, CallRecord, EntryRecord, ScheduleRecord } from './carried/schedule-record.ts'
+export {
+  type OpenSecrets,
+  SECRETS_REVISION_FIELD,
+  type SecretSealer,
+  type SecretsRecord,
+  type SecretsRef,
+  secretsRefOf,
+} from './carried/secrets-record.ts'
+export { STEP_STATES, type StepRun } from './carried/step-run.ts'
+export {
+  type KeptFiles,
+  placeOnPlatform,
+  platformOfPlace,
+  type RunningTask,
+  type StoredTask,
+  TASK_SIGNALS,
+  type TaskCode,
+  type TaskEnd,
+  type TaskInput,
+  type TaskOrder,
+  type TaskOutput,
+  type TaskQuery,
+  type TaskReceipt,
+  type TaskRef,
+  type TaskReport,
+  type TaskRequest,
+  type TaskState,
+  type TerminalSize,
+} from './carried/task.ts'
+export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './causes/capacity-finding.ts'
+export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './causes/causes.ts'
+export {
+  createServicesConfig,
+  type MetricGroupMapping,
+  type Profile,
+  type ServicesConfig,
+  type TokenConfig,
+  type TokenDefaults,
+} from './config.ts'
+export { isBypassService } from './description/bypass.ts'
 export { containerPortsOf } from './description/container-ports.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
-export type {
-  EffectiveDescription,
-  ServiceDefinition,
-  ServiceDescription,
-  StatusPage,
-} from './description/description.ts'
 export {
   computeEffectiveDescription,
   inferMetricGroup,
@@ -141,12 +162,7 @@ export {
 } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export { describeOversize, findOversize } from './description/oversize.ts'
-export {
-  type BackendProto,
-  findParameter,
-  type LoadBalancing,
-  type ParameterRule,
-} from './description/parameters.ts'
+export { inspectPodParameters } from './description/pod-parameters.ts'
 export {
   CONFIG_TOKEN_VARIABLE,
   ENV_OWNER_VARIABLE,
@@ -185,10 +201,59 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
+export { type HostClaim, HostClaims } from './hosts/host-claims.ts'
+export { type HostRoute, matchRoute } from './hosts/host-routes.ts'
+export type { OwnedName } from './hosts/name-conflict.ts'
+export { tokenUrls } from './hosts/token-urls.ts'
+export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './keys/checks/affinity.ts'
+export { COMMIT_ID, SUBJECT_CHARS_MAX } from './keys/checks/deploy-commit.ts'
+export {
+  domainKey,
+  formatHostEntry,
+  type HostEntry,
+  hostEntriesOf,
+  isWildcard,
+  wildcardOf,
+} from './keys/checks/host-entry.ts'
+export { ENV_VALUE_BYTES_MAX, isEnvName, isReservedEnvName, listed } from './keys/checks/map-checks.ts'
+export type { CorsRule } from './keys/checks/metadata-checks.ts'
+export {
+  checkNoWake,
+  compileNoWake,
+  type FixedAnswer,
+  NO_WAKE_MS_MAX,
+  type NoWakeMatcher,
+  type NoWakeRule,
+} from './keys/checks/no-wake.ts'
+export {
+  type CallEntry,
+  checkSchedule,
+  keyOfEntry,
+  methodOf,
+  type ScheduleEntry,
+  timeoutMsOf,
+  type WindowEntry,
+  zoneOf,
+} from './keys/checks/schedule-entry.ts'
+export {
+  bucketOf,
+  bucketOfCount,
+  isForNewest,
+  readSplitCookie,
+  SPLIT_BUCKETS,
+  SPLIT_COOKIE_PREFIX,
+  splitCookieName,
+  type TrafficSplit,
+} from './keys/checks/traffic-split.ts'
 export { plainAbout, schemaOfKeys } from './keys/key-schema.ts'
 export { findKey, PARAMETERS, type ParameterName, SYSTEM_KEYS, TOKEN_KEYS, type TokenKey } from './keys/key-table.ts'
 export { STREAM_CLOSE_SECS } from './keys/metadata-entries.ts'
 export { LOAD_BALANCING } from './keys/parameter-entries.ts'
+export { findExtraFieldProblem } from './keys/pods/extra-fields.ts'
+export type { DataSource, PodFieldsConfig } from './keys/pods/pod-checks.ts'
+export { APP_CONTAINER, cpuLimitOf, type PodTemplate, type TemplateContainer } from './keys/pods/pod-template.ts'
+export { parseQuantity } from './keys/pods/quantity.ts'
+export type { GrantKind } from './keys/pods/shapes.ts'
 export {
   FEATURES_SINCE,
   type Feature,
@@ -198,24 +263,31 @@ export {
   WAITER_RELEASES,
 } from './keys/releases.ts'
 export type { TokenSystemMetadata } from './keys/system-entries.ts'
-export { explainUnknown, findUnknown, listLaterKeys, listNovelties, type Novelty } from './keys/version-gate.ts'
+export type {
+  EffectiveDescription,
+  ServiceDefinition,
+  ServiceDescription,
+  StatusPage,
+} from './model/description.ts'
+export {
+  type BackendProto,
+  findParameter,
+  type LoadBalancing,
+  type ParameterRule,
+} from './model/parameters.ts'
 export { PLATFORM_KINDS, type PlatformKind } from './model/platform-kinds.ts'
 export {
-  describeObject,
-  namespaceOfUser,
-  namespaceUser,
-  OBJECT_API_VERSION,
-  OBJECT_GROUP,
-  OBJECT_KIND,
-  OBJECT_NAME,
-  OBJECT_PLURAL,
-  OBJECT_VERSION,
-  type ObjectName,
-  objectNameOf,
-  objectTokenName,
-} from './objects/object-names.ts'
-export { objectOfToken, referToObject, refuseOtherWriter } from './objects/object-token.ts'
+  previousOf,
+  type PreviousToken,
+  type ServiceMapping,
+  type SourceToken,
+  type TokenError,
+  type TokenRecord,
+  type TokenUserMetadata,
+  writesOf,
+} from './model/token.ts'
 export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
+export { BUILT_IMAGE, explainNoDockerfile, findEnginePlatform, findImagePlatform } from './platforms/built-image.ts'
 export { CAPABILITIES, listUnsupported, PLATFORM_COMMANDS, PLATFORM_KEYS, worksOn } from './platforms/capabilities.ts'
 export {
   explainForeignBuild,
@@ -226,17 +298,19 @@ export {
 } from './platforms/check-platform.ts'
 export { findPlatform, findRemotePlace, kindOf } from './platforms/find-platform.ts'
 export { explainNoSecrets, findSecretsProblems } from './platforms/secrets-problems.ts'
-export { findExtraFieldProblem } from './pods/extra-fields.ts'
-export type { DataSource, PodFieldsConfig } from './pods/pod-checks.ts'
-export { inspectPodParameters } from './pods/pod-parameters.ts'
-export { APP_CONTAINER, cpuLimitOf, type PodTemplate, type TemplateContainer } from './pods/pod-template.ts'
-export { parseQuantity } from './pods/quantity.ts'
-export type { GrantKind } from './pods/shapes.ts'
-export { STEP_STATES, type StepRun } from './release-step/step-record.ts'
-export { isBypassService } from './request/bypass.ts'
+export { renderTokenHistory, TOKEN_HISTORY_LENGTH_DEFAULT, type TokenHistoryEntry } from './reads/token-history.ts'
+export {
+  parseTokenListingQuery,
+  renderTokenEntry,
+  renderTokenListing,
+  type TokenListingContext,
+  type TokenListingEntry,
+  type TokenListingQuery,
+} from './reads/token-listing.ts'
+export { readToken, renderToken, type TokenInclude } from './reads/token-render.ts'
+export { authorizeRequest } from './request/authorize-request.ts'
 export type { Descriptor, DescriptorError, TokenTimeouts } from './request/descriptor.ts'
 export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
-export type { DiscoveredToken, Discovery, Maintenance } from './request/discovery.ts'
 export { redirectToHttps } from './request/https-redirect.ts'
 export {
   type InterstitialQuery,
@@ -244,14 +318,6 @@ export {
   wantsInterstitial,
   withBypass,
 } from './request/interstitial.ts'
-export {
-  checkNoWake,
-  compileNoWake,
-  type FixedAnswer,
-  NO_WAKE_MS_MAX,
-  type NoWakeMatcher,
-  type NoWakeRule,
-} from './request/no-wake.ts'
 export { QUIET_LIMITS, QUIET_MS, type QuietSender, QuietSenders } from './request/quiet-senders.ts'
 export { REQUEST_MESSAGES } from './request/request-messages.ts'
 export {
@@ -290,98 +356,29 @@ export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutS
 export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
 export { isRolledBack } from './rollout/rolled-back.ts'
 export { RolloutReader } from './rollout/rollout-reader.ts'
-export {
-  descriptionKey,
-  type FindRollout,
-  isPresumedSettled,
-  mayStandIn,
-  OVERTIME_MS,
-  PROBATION_MS,
-  type RolloutRecord,
-  usesFallback,
-} from './rollout/rollout-record.ts'
-export { warnOfWakes } from './rollout/wake-warnings.ts'
 export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
-export {
-  type CallEntry,
-  checkSchedule,
-  keyOfEntry,
-  methodOf,
-  type ScheduleEntry,
-  timeoutMsOf,
-  type WindowEntry,
-  zoneOf,
-} from './schedule/schedule-entry.ts'
-export type { CallOrder, CallRecord, EntryRecord, ScheduleRecord } from './schedule/schedule-record.ts'
-export {
-  type OpenSecrets,
-  SECRETS_REVISION_FIELD,
-  type SecretSealer,
-  type SecretsRecord,
-  type SecretsRef,
-  secretsRefOf,
-} from './secrets/secrets-record.ts'
 export { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES, STORED_KINDS, type StoredKind } from './store-keys.ts'
-export {
-  type KeptFiles,
-  placeOnPlatform,
-  platformOfPlace,
-  type RunningTask,
-  type StoredTask,
-  TASK_SIGNALS,
-  type TaskCode,
-  type TaskEnd,
-  type TaskInput,
-  type TaskOrder,
-  type TaskOutput,
-  type TaskQuery,
-  type TaskReceipt,
-  type TaskRef,
-  type TaskReport,
-  type TaskRequest,
-  type TaskState,
-  type TerminalSize,
-} from './tasks/task.ts'
-export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
-export {
-  domainKey,
-  formatHostEntry,
-  type HostEntry,
-  hostEntriesOf,
-  isWildcard,
-  wildcardOf,
-} from './tokens/host-entry.ts'
-export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
+export type { DiscoveredToken, Discovery, Maintenance } from './tokens/discovery.ts'
 export { findHostToken, hostToken, isOwnHostName, localAddress } from './tokens/host-token.ts'
 export { type LockRecord, releaseLock } from './tokens/lock-record.ts'
-export type { CorsRule } from './tokens/metadata-checks.ts'
-export type { OwnedName } from './tokens/name-conflict.ts'
-export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export {
-  previousOf,
-  type PreviousToken,
-  type ServiceMapping,
-  type SourceToken,
-  type TokenError,
-  type TokenRecord,
-  type TokenUserMetadata,
-  writesOf,
-} from './tokens/token.ts'
-export { authorizeTokenPost } from './tokens/token-authorization.ts'
-export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './tokens/token-body.ts'
+  describeObject,
+  namespaceOfUser,
+  namespaceUser,
+  OBJECT_API_VERSION,
+  OBJECT_GROUP,
+  OBJECT_KIND,
+  OBJECT_NAME,
+  OBJECT_PLURAL,
+  OBJECT_VERSION,
+  type ObjectName,
+  objectNameOf,
+  objectTokenName,
+} from './tokens/object-names.ts'
+export { objectOfToken, referToObject, refuseOtherWriter } from './tokens/object-token.ts'
 export { commitOf, type GitCommit, shortCommitId } from './tokens/token-commit.ts'
-export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './tokens/token-delete.ts'
 export { tokenEtag, tokenVersion } from './tokens/token-etag.ts'
-export { renderTokenHistory, TOKEN_HISTORY_LENGTH_DEFAULT, type TokenHistoryEntry } from './tokens/token-history.ts'
 export { findTokenKeyProblems, type TokenKeyProblem } from './tokens/token-keys.ts'
-export {
-  parseTokenListingQuery,
-  renderTokenEntry,
-  renderTokenListing,
-  type TokenListingContext,
-  type TokenListingEntry,
-  type TokenListingQuery,
-} from './tokens/token-listing.ts'
 export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
 export {
   checkTokenName,
@@ -391,11 +388,7 @@ export {
   type TokenNameSources,
   tokenError,
 } from './tokens/token-name.ts'
-export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './tokens/token-post.ts'
 export { truncateHistory } from './tokens/token-record.ts'
-export { readToken, renderToken, type TokenInclude } from './tokens/token-render.ts'
-export { tokenUrls } from './tokens/token-urls.ts'
-export { validateTokenBody } from './tokens/validate-token-body.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
 export { foldHost, hostKey, hostReadings, withoutPort } from './values/host-names.ts'
 export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
@@ -408,7 +401,6 @@ export {
   ownValue,
   parseLimitedJson,
 } from './values/json.ts'
-export { ENV_VALUE_BYTES_MAX, isEnvName, isReservedEnvName, listed } from './values/map-checks.ts'
 export { compilePattern, type Pattern } from './values/pattern.ts'
 export type { ValueSchema } from './values/value-checks.ts'
 export {
@@ -444,6 +436,16 @@ export {
   type StalenessInput,
 } from './versions/references.ts'
 export {
+  descriptionKey,
+  type FindRollout,
+  isPresumedSettled,
+  mayStandIn,
+  OVERTIME_MS,
+  PROBATION_MS,
+  type RolloutRecord,
+  usesFallback,
+} from './versions/rollout-record.ts'
+export {
   changesOf,
   editableOf,
   listVersions,
@@ -453,15 +455,13 @@ export {
   type VersionContext,
 } from './versions/token-versions.ts'
 export type { TrafficFigures } from './versions/traffic-log.ts'
-export {
-  bucketOf,
-  bucketOfCount,
-  isForNewest,
-  readSplitCookie,
-  SPLIT_BUCKETS,
-  SPLIT_COOKIE_PREFIX,
-  splitCookieName,
-  type TrafficSplit,
-} from './versions/traffic-split.ts'
 export { findWithdrawal, type WithdrawalRecord } from './versions/withdrawal.ts'
 export type { Withdrawal, WithdrawalCode } from './versions/withdrawal-record.ts'
+export { findUnmetCondition, isNamed, type Preconditions } from './writes/preconditions.ts'
+export { authorizeTokenPost } from './writes/token-authorization.ts'
+export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './writes/token-body.ts'
+export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './writes/token-delete.ts'
+export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './writes/token-post.ts'
+export { validateTokenBody } from './writes/validate-token-body.ts'
+export { explainUnknown, findUnknown, listLaterKeys, listNovelties, type Novelty } from './writes/version-gate.ts'
+export { warnOfWakes } from './writes/wake-warnings.ts'

@@ -2,10 +2,10 @@ import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from './config.ts'
 import { PRIVATE_PARAMETERS } from './description/private-service.ts'
 import { validateDescription } from './description/validate-description.ts'
+import { listed } from './keys/checks/map-checks.ts'
 import { findKey, PARAMETERS } from './keys/key-table.ts'
 import { findMetadataProblems } from './tokens/token-metadata.ts'
 import type { JsonObject } from './values/json.ts'
-import { listed } from './values/map-checks.ts'
 import { compilePattern } from './values/pattern.ts'
 
 /**

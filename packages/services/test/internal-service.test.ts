@@ -2,7 +2,7 @@ import { createSimpleEntitlements, tokenUrls } from '@waiter/services'
 import t from 'tap'
 import { barsWayBack } from '../src/rollout/going-back.ts'
 import { planRollback } from '../src/versions/token-versions.ts'
-import { validateTokenBody } from '../src/tokens/validate-token-body.ts'
+import { validateTokenBody } from '../src/writes/validate-token-body.ts'
 import { complete, config, record, resolve, resolved } from './fixtures.ts'
 
 const internal = { ...complete, internal: true }

@@ -10,7 +10,7 @@ import {
 import t from 'tap'
 import { hideEnv } from '../src/access/visible-env.ts'
 import { validateDescription } from '../src/description/validate-description.ts'
-import { listLaterPodFields } from '../src/pods/pod-checks.ts'
+import { listLaterPodFields } from '../src/keys/pods/pod-checks.ts'
 import { redactEnv } from '../src/request/resolve-descriptor.ts'
 import { complete, record, resolved } from './fixtures.ts'
 

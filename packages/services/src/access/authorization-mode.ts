@@ -1,6 +1,6 @@
-import type { EffectiveDescription } from '../description/description.ts'
-import type { Discovery } from '../request/discovery.ts'
-import { datesFromFirstRelease, isOfFirstRelease } from '../tokens/token.ts'
+import type { EffectiveDescription } from '../model/description.ts'
+import { datesFromFirstRelease, isOfFirstRelease } from '../model/token.ts'
+import type { Discovery } from '../tokens/discovery.ts'
 
 /**
  * Whose credentials a service receives in `authorization`: Waiter's, the client's, or the client's with Waiter's as the

@@ -1,5 +1,5 @@
 import type { ServicesConfig } from '../config.ts'
-import { type PreviousToken, type TokenRecord, writesOf } from '../tokens/token.ts'
+import { type PreviousToken, type TokenRecord, writesOf } from '../model/token.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import type { Entitlements } from './entitlements.ts'
 import { WHAT_PODS_RUN, WHAT_RUNS } from './env-access.ts'

@@ -1,4 +1,4 @@
-import type { CorsRule } from '../tokens/metadata-checks.ts'
+import type { CorsRule } from '../keys/checks/metadata-checks.ts'
 import { compilePattern } from '../values/pattern.ts'
 
 /** The policy for which pages of other origins may call services. */

@@ -1,4 +1,4 @@
-import type { TokenRecord } from '../tokens/token.ts'
+import type { TokenRecord } from '../model/token.ts'
 import type { Entitlements } from './entitlements.ts'
 import { isPermitted, roleTowardsToken } from './permissions.ts'
 

@@ -1,4 +1,4 @@
-import { namespaceOfUser } from '../objects/object-names.ts'
+import { namespaceOfUser } from '../tokens/object-names.ts'
 
 /**
  * Decides what each user may do. A subject is a principal (`alice@example.com`) or a user name as tokens spell it

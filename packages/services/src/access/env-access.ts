@@ -1,6 +1,6 @@
 import { ENV_OWNER_VARIABLE } from '../description/private-service.ts'
-import type { DescriptionSource } from '../request/discovery.ts'
-import type { PreviousToken } from '../tokens/token.ts'
+import type { PreviousToken } from '../model/token.ts'
+import type { DescriptionSource } from '../tokens/discovery.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import type { Entitlements } from './entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'

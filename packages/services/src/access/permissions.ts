@@ -1,4 +1,4 @@
-import type { PreviousToken } from '../tokens/token.ts'
+import type { PreviousToken } from '../model/token.ts'
 import type { Entitlements } from './entitlements.ts'
 
 /** The roles that a user can have for a token or a service, each with its label in the documentation. */

@@ -1,5 +1,5 @@
-import type { Discovery } from '../request/discovery.ts'
-import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
+import type { PreviousToken, TokenRecord } from '../model/token.ts'
+import type { Discovery } from '../tokens/discovery.ts'
 import type { Entitlements } from './entitlements.ts'
 import { mayReadTokenEnv } from './env-access.ts'
 import { wouldPublish } from './internal-service.ts'

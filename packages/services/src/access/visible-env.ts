@@ -1,4 +1,4 @@
-import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
+import type { PreviousToken, TokenRecord } from '../model/token.ts'
 import { mayReadVersion, type TokenViewer } from './version-access.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { ServiceDefinition } from './description.ts'
+import type { ServiceDefinition } from '../model/description.ts'
 
 /** Each container has its own address, so all instances can use the same `$PORT0`. */
 const DEFAULT_PORT = 8080

@@ -1,7 +1,7 @@
 import type { ServicesConfig } from '../config.ts'
 import { PARAMETERS } from '../keys/key-table.ts'
+import type { EffectiveDescription, ServiceDescription } from '../model/description.ts'
 import { compilePattern } from '../values/pattern.ts'
-import type { EffectiveDescription, ServiceDescription } from './description.ts'
 
 /** Parameters that may be changed for a live service, as validated by `validateOverrides`. */
 export type ServiceOverrides = ServiceDescription

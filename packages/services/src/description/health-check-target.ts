@@ -1,5 +1,5 @@
-import type { EffectiveDescription } from './description.ts'
-import type { BackendProto } from './parameters.ts'
+import type { EffectiveDescription } from '../model/description.ts'
+import type { BackendProto } from '../model/parameters.ts'
 
 /** The port, protocol and URL of an instance's health check. */
 export interface HealthCheckTarget {

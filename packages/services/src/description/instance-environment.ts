@@ -1,5 +1,5 @@
 import { assert } from '@waiter/base'
-import type { ServiceDefinition } from './description.ts'
+import type { ServiceDefinition } from '../model/description.ts'
 import {
   CONFIG_TOKEN_VARIABLE,
   ENV_OWNER_VARIABLE,

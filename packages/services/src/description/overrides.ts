@@ -1,10 +1,10 @@
 import { err, type Millis, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { listed } from '../keys/checks/map-checks.ts'
+import type { ServiceDescription } from '../model/description.ts'
+import { findParameter } from '../model/parameters.ts'
 import { isJsonObject, type JsonObject } from '../values/json.ts'
-import { listed } from '../values/map-checks.ts'
-import type { ServiceDescription } from './description.ts'
 import type { ServiceOverrides } from './effective-description.ts'
-import { findParameter } from './parameters.ts'
 import { validateDescription } from './validate-description.ts'
 
 /** Overrides of one service as they are stored and shown. */

@@ -1,6 +1,6 @@
 import { describeObstacle, type Obstacle } from '../causes/causes.ts'
 import type { ResourceLimits } from '../config.ts'
-import type { ServiceDescription } from './description.ts'
+import type { ServiceDescription } from '../model/description.ts'
 
 /** Explains why not even one instance fits into the empty cluster or the user's whole quota. Undefined if one fits. */
 export function findOversize(

@@ -2,8 +2,8 @@
 // such as a data directory. It is never shared with another token, and no request can derive another service from it.
 import type { ServicesConfig } from '../config.ts'
 import { PARAMETERS, type ParameterName } from '../keys/key-table.ts'
-import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
-import type { ServiceDescription } from './description.ts'
+import type { ServiceDescription } from '../model/description.ts'
+import type { PreviousToken, TokenRecord } from '../model/token.ts'
 
 /**
  * The `env` variable that holds the token's name in a service that is not shared with other tokens. Instances get it as

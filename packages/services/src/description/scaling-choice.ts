@@ -1,11 +1,11 @@
 import type { Millis } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import { isBypassService } from '../request/bypass.ts'
-import { datesFromFirstRelease, previousOf, type TokenRecord } from '../tokens/token.ts'
+import type { ServiceDefinition, ServiceDescription } from '../model/description.ts'
+import type { DefaultedParameters, ScalingPolicyName } from '../model/parameters.ts'
+import { datesFromFirstRelease, previousOf, type TokenRecord } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
-import type { ServiceDefinition, ServiceDescription } from './description.ts'
+import { isBypassService } from './bypass.ts'
 import { profileParameters, type ServiceOverrides } from './effective-description.ts'
-import type { DefaultedParameters, ScalingPolicyName } from './parameters.ts'
 
 /**
  * The tuning parameters of the scaling policy `waiter`. A service that sets one of them was written for that policy.

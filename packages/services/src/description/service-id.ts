@@ -1,7 +1,7 @@
 import { md5, type ServiceId } from '@waiter/base'
 import { PARAMETERS } from '../keys/key-table.ts'
+import type { ServiceDescription } from '../model/description.ts'
 import { canonicalJson } from '../values/json.ts'
-import type { ServiceDescription } from './description.ts'
 
 /**
  * The name part of an id is truncated to this length, because ids name directories and cluster objects. The hash keeps

@@ -1,7 +1,7 @@
 import type { ServicesConfig } from '../config.ts'
-import type { PreviousToken } from '../tokens/token.ts'
+import type { ServiceDescription } from '../model/description.ts'
+import type { PreviousToken } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
-import type { ServiceDescription } from './description.ts'
 import { mergeDefaults } from './effective-description.ts'
 
 /** Returns true if at most one instance of the description's token may exist at any time. */

@@ -1,6 +1,6 @@
 import type { ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDefinition, ServiceDescription, StatusPage } from './description.ts'
+import type { ServiceDefinition, ServiceDescription, StatusPage } from '../model/description.ts'
 import { computeHealthCheckTarget } from './health-check-target.ts'
 
 /** The stored health check findings for a token that uses the default `health-check-url`. */

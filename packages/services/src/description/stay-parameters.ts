@@ -1,5 +1,5 @@
 import { BUSY_SECS_DEFAULT, SESSION_IDLE_SECS_DEFAULT } from '../keys/checks/stay-checks.ts'
-import type { ServiceDescription } from './description.ts'
+import type { ServiceDescription } from '../model/description.ts'
 
 /** The path that tells whether an instance is busy, and the longest time for which a busy instance stays. */
 export interface BusyCheck {

@@ -1,13 +1,13 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { listed } from '../keys/checks/map-checks.ts'
+import { checkInstanceCount } from '../keys/checks/parameter-checks.ts'
 import { PARAMETERS, type ParameterName } from '../keys/key-table.ts'
-import { findCpuLimitConflict } from '../pods/pod-parameters.ts'
+import type { ServiceDescription } from '../model/description.ts'
+import type { ParameterRule, ScalingPolicyName } from '../model/parameters.ts'
 import { type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
-import { listed } from '../values/map-checks.ts'
-import type { ServiceDescription } from './description.ts'
 import { mergeDefaults } from './effective-description.ts'
-import { checkInstanceCount } from './parameter-checks.ts'
-import type { ParameterRule, ScalingPolicyName } from './parameters.ts'
+import { findCpuLimitConflict } from './pod-parameters.ts'
 import { chooseDefaultPolicy } from './scaling-choice.ts'
 
 /** One validation problem. `parameter` is undefined if it involves several parameters. */

@@ -1,6 +1,6 @@
 // The registry logins of one user are stored in one record. A service uses those of its `run-as-user`.
 import { err, type Millis, ok, type Result, utf8Length } from '@waiter/base'
-import type { SecretSealer } from '../secrets/secrets-record.ts'
+import type { SecretSealer } from '../carried/secrets-record.ts'
 
 export const LOGINS_PER_OWNER_MAX = 20
 /** Cloud registries use a key file or a signed token as the password, which takes up to 3 KiB. */

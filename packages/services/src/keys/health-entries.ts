@@ -1,5 +1,5 @@
-import { checkHost, checkPortIndex, checkProtoOrNull, checkUrlPath } from '../description/parameter-checks.ts'
 import { integerBetween, oneOf } from '../values/value-checks.ts'
+import { checkHost, checkPortIndex, checkProtoOrNull, checkUrlPath } from './checks/parameter-checks.ts'
 import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, TEXT } from './key-entry.ts'
 
 export const HEALTH_CHECK_ENTRIES = {

@@ -1,8 +1,8 @@
 // The table of token keys. Every list of keys is derived from it: key-entry.ts explains what an entry can say.
-import type { PodFieldsConfig } from '../pods/pod-checks.ts'
 import type { KeyEntry, ParameterEntry } from './key-entry.ts'
 import { METADATA_ENTRIES } from './metadata-entries.ts'
 import { PARAMETER_ENTRIES } from './parameter-entries.ts'
+import type { PodFieldsConfig } from './pods/pod-checks.ts'
 import { SYSTEM_ENTRIES, type SystemEntry } from './system-entries.ts'
 
 /** The entry of a key that users set, with its name. */

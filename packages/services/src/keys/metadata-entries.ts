@@ -1,10 +1,10 @@
-import { checkDeployCommit } from '../deployments/deploy-commit.ts'
-import { checkNoWake } from '../request/no-wake.ts'
-import { checkSchedule, listLaterCronParts } from '../schedule/schedule-entry.ts'
-import { checkHosts } from '../tokens/host-entry.ts'
-import { checkCorsRules, checkDeployKeys, checkMaintenance, checkWakes } from '../tokens/metadata-checks.ts'
 import { booleanValue, integerBetween, nameText, oneOf } from '../values/value-checks.ts'
-import { checkTrafficSplit } from '../versions/traffic-split.ts'
+import { checkDeployCommit } from './checks/deploy-commit.ts'
+import { checkHosts } from './checks/host-entry.ts'
+import { checkCorsRules, checkDeployKeys, checkMaintenance, checkWakes } from './checks/metadata-checks.ts'
+import { checkNoWake } from './checks/no-wake.ts'
+import { checkSchedule, listLaterCronParts } from './checks/schedule-entry.ts'
+import { checkTrafficSplit } from './checks/traffic-split.ts'
 import type { KeyEntry } from './key-entry.ts'
 
 /** The default of `stream-close-secs`. */

@@ -1,26 +1,3 @@
-import { checkKeep } from '../data/kept-paths.ts'
-import { checkAffinity } from '../description/affinity.ts'
-import {
-  checkCommandType,
-  checkInstanceCount,
-  checkMetricGroup,
-  checkName,
-  checkOpenFraction,
-  checkPositive,
-  checkProto,
-  checkRelease,
-} from '../description/parameter-checks.ts'
-import {
-  checkConfigMaps,
-  checkGpus,
-  checkNodeSelector,
-  checkPodTemplate,
-  checkSecrets,
-  checkServiceAccount,
-  checkTolerations,
-  listLaterPodFields,
-} from '../pods/pod-checks.ts'
-import { checkAllowedParams, checkEnv, checkMetadata, listLaterVariables } from '../values/map-checks.ts'
 import {
   booleanValue,
   integerBetween,
@@ -31,10 +8,33 @@ import {
   numberWhere,
   oneOf,
 } from '../values/value-checks.ts'
+import { checkAffinity } from './checks/affinity.ts'
+import { checkKeep } from './checks/kept-paths.ts'
+import { checkAllowedParams, checkEnv, checkMetadata, listLaterVariables } from './checks/map-checks.ts'
+import {
+  checkCommandType,
+  checkInstanceCount,
+  checkMetricGroup,
+  checkName,
+  checkOpenFraction,
+  checkPositive,
+  checkProto,
+  checkRelease,
+} from './checks/parameter-checks.ts'
 import { BUSY_SECS_DEFAULT, checkBusyCheck, checkStaySecs, SESSION_IDLE_SECS_DEFAULT } from './checks/stay-checks.ts'
 import { HEALTH_CHECK_ENTRIES, LIVENESS_CHECK_ENTRIES } from './health-entries.ts'
 import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, TEXT } from './key-entry.ts'
 import { KPA_ENTRIES } from './kpa-entries.ts'
+import {
+  checkConfigMaps,
+  checkGpus,
+  checkNodeSelector,
+  checkPodTemplate,
+  checkSecrets,
+  checkServiceAccount,
+  checkTolerations,
+  listLaterPodFields,
+} from './pods/pod-checks.ts'
 
 /** Ways to choose the instance that gets a request. Each has its picker in `packages/slots/src/balancing/policies.ts`. */
 export const LOAD_BALANCING = ['oldest', 'youngest', 'random', 'least-loaded', 'round-robin'] as const

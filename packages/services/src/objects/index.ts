@@ -1,6 +1,6 @@
 /** The decisions about tokens that Kubernetes objects manage. */
-export { findShortNameHolder } from '../tokens/host-ownership.ts'
-export type { NamespacesRecord } from './object-names.ts'
+export type { NamespacesRecord } from '../tokens/object-names.ts'
+export { findShortNameHolder } from '../writes/host-ownership.ts'
 export {
   findOwnUid,
   OBJECT_ENTITLEMENTS,

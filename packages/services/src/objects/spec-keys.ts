@@ -1,6 +1,6 @@
 import { TOKEN_KEYS } from '../keys/key-table.ts'
+import type { GrantKind } from '../keys/pods/shapes.ts'
 import { worksOn } from '../platforms/capabilities.ts'
-import type { GrantKind } from '../pods/shapes.ts'
 
 /** The keys that the spec of an object may have, sorted. */
 export const OBJECT_SPEC_KEYS: readonly string[] = TOKEN_KEYS.filter(

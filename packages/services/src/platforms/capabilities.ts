@@ -1,8 +1,8 @@
 // What the driver of each kind of platform can do. Writes, drivers and the manual all follow these declarations. They are
 // not beside the drivers, because routers check writes and load no driver.
-import type { ServiceDescription } from '../description/description.ts'
 import type { ParameterName } from '../keys/key-table.ts'
 import type { WaiterRelease } from '../keys/releases.ts'
+import type { ServiceDescription } from '../model/description.ts'
 import type { PlatformKind } from '../model/platform-kinds.ts'
 
 /** The parameters that some drivers lack. All others work everywhere. */

@@ -1,10 +1,10 @@
 // Checks a token against what its platform can do.
-import { BUILT_IMAGE, explainNoDockerfile } from '../builds/built-image.ts'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import { listed } from '../keys/checks/map-checks.ts'
+import type { ServiceDescription } from '../model/description.ts'
 import type { PlatformKind } from '../model/platform-kinds.ts'
-import { listed } from '../values/map-checks.ts'
+import { BUILT_IMAGE, explainNoDockerfile } from './built-image.ts'
 import { listUsedKeys, type Support, worksOn } from './capabilities.ts'
 import { findOwnHosts, findPlatform, type NamedPlatform } from './find-platform.ts'
 

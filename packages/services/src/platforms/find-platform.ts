@@ -1,6 +1,6 @@
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import type { ServiceDescription } from '../model/description.ts'
 import type { PlatformKind } from '../model/platform-kinds.ts'
 
 export interface NamedPlatform {

@@ -1,5 +1,5 @@
-import { KEPT_HOME } from '../data/kept-paths.ts'
-import type { ServiceDescription } from '../description/description.ts'
+import { KEPT_HOME } from '../keys/checks/kept-paths.ts'
+import type { ServiceDescription } from '../model/description.ts'
 import type { PlatformKind } from '../model/platform-kinds.ts'
 
 /** Returns a sentence for each reason why the token's `keep` cannot work. */

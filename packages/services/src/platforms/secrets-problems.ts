@@ -1,6 +1,6 @@
 import type { ServicesConfig } from '../config.ts'
 import { findPrivateProblems } from '../description/private-service.ts'
-import type { PreviousToken } from '../tokens/token.ts'
+import type { PreviousToken } from '../model/token.ts'
 import { worksOn } from './capabilities.ts'
 import { findPlatform } from './find-platform.ts'
 

@@ -1,8 +1,8 @@
 import type { ServiceId } from '@waiter/base'
 import type { AuthorizationMode } from '../access/authorization-mode.ts'
-import type { EffectiveDescription, ServiceDefinition, ServiceDescription } from '../description/description.ts'
-import type { SourceToken } from '../tokens/token.ts'
-import type { Discovery } from './discovery.ts'
+import type { EffectiveDescription, ServiceDefinition, ServiceDescription } from '../model/description.ts'
+import type { SourceToken } from '../model/token.ts'
+import type { Discovery } from '../tokens/discovery.ts'
 
 /** Timeouts that the tokens set, with defaults, in milliseconds. Headers may change them per request. */
 export interface TokenTimeouts {

@@ -1,14 +1,14 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDescription } from '../description/description.ts'
 import { PARAMETERS } from '../keys/key-table.ts'
+import type { ServiceDescription } from '../model/description.ts'
+import type { PreviousToken, TokenRecord } from '../model/token.ts'
+import type { DiscoveredToken, Discovery } from '../tokens/discovery.ts'
 import { findHostToken, hostToken } from '../tokens/host-token.ts'
-import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import { withoutPort } from '../values/host-names.ts'
 import type { DescriptorError } from './descriptor.ts'
-import type { DiscoveredToken, Discovery } from './discovery.ts'
 import type { WaiterHeaders } from './waiter-headers.ts'
 
 /** The prefix of a raw service id that is used as a token: `^SERVICE-ID#<service-id>`. */

@@ -1,6 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
+import { findParameter } from '../model/parameters.ts'
 import { isJsonObject, type JsonLimits, parseLimitedJson } from '../values/json.ts'
-import { findParameter } from '../description/parameters.ts'
 import { isDescriptionHeader, type WaiterHeaders } from './waiter-headers.ts'
 
 /**

@@ -4,7 +4,6 @@ import { createSimpleEntitlements, type Entitlements } from '../access/entitleme
 import { mayUseRelease, withholdSecrets } from '../access/env-access.ts'
 import { hidePodTemplate } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
 import { computeEffectiveDescription, type ServiceOverrides } from '../description/effective-description.ts'
 import {
   CONFIG_TOKEN_VARIABLE,
@@ -15,11 +14,12 @@ import {
 } from '../description/private-service.ts'
 import { computeServiceId } from '../description/service-id.ts'
 import { type DescriptionProblems, validateDescription } from '../description/validate-description.ts'
+import type { ServiceDefinition, ServiceDescription } from '../model/description.ts'
+import type { SourceToken } from '../model/token.ts'
 import { kindOf } from '../platforms/find-platform.ts'
-import type { SourceToken } from '../tokens/token.ts'
+import type { Discovery } from '../tokens/discovery.ts'
 import type { Descriptor, DescriptorError } from './descriptor.ts'
 import { type DiscoveryInput, discoverService } from './discover-service.ts'
-import type { Discovery } from './discovery.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
 import { REQUEST_MESSAGES } from './request-messages.ts'
 

@@ -1,4 +1,4 @@
-import { findParameter } from '../description/parameters.ts'
+import { findParameter } from '../model/parameters.ts'
 
 /** The prefix of all Waiter headers. They are never forwarded. */
 export const WAITER_HEADER_PREFIX = 'x-waiter-'

@@ -1,10 +1,11 @@
 import type { ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { EffectiveDescription, ServiceDefinition } from '../description/description.ts'
+import type { EffectiveDescription, ServiceDefinition } from '../model/description.ts'
+import type { SourceToken } from '../model/token.ts'
 import type { Descriptor } from '../request/descriptor.ts'
-import type { SourceToken } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeStaleness, type ServiceReference } from '../versions/references.ts'
+import { splitsTraffic } from '../versions/rollout-record.ts'
 import { findWithdrawal } from '../versions/withdrawal.ts'
 import {
   findVariant,
@@ -15,7 +16,6 @@ import {
   type VersionLookup,
   type Writes,
 } from './request-variant.ts'
-import { splitsTraffic } from './rollout-record.ts'
 
 /** A service that must run without a request, and the token writes that lead to it. */
 export type WantedService = Pick<Descriptor, 'definition' | 'reference'>

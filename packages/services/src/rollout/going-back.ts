@@ -3,9 +3,9 @@ import { wouldPublish } from '../access/internal-service.ts'
 import type { ServicesConfig } from '../config.ts'
 import { profileParameters } from '../description/effective-description.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
-import type { PreviousToken } from '../tokens/token.ts'
+import type { PreviousToken } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
-import { isSettled, type RolloutRecord, splitsTraffic } from './rollout-record.ts'
+import { isSettled, type RolloutRecord, splitsTraffic } from '../versions/rollout-record.ts'
 
 /** Returns true if the latest version can still be withdrawn in favour of the fallback (rules RO7 and RO8). */
 export function mayGoBack(record: RolloutRecord, config: ServicesConfig, nowMs: Millis): boolean {

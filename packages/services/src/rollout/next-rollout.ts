@@ -1,13 +1,9 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import { previousOf, type PreviousToken, type TokenRecord, writesOf } from '../tokens/token.ts'
+import { previousOf, type PreviousToken, type TokenRecord, writesOf } from '../model/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { pickEditable, truncateHistory } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
-import { WITHDRAWALS_PER_TOKEN_MAX, type WithdrawalRecord } from '../versions/withdrawal.ts'
-import type { Withdrawal } from '../versions/withdrawal-record.ts'
-import { allowsWithdrawal, barsWayBack, mayGoBack } from './going-back.ts'
-import { findLeftWrites } from './rolled-back.ts'
 import {
   descriptionKey,
   isLatestWithdrawn,
@@ -18,7 +14,11 @@ import {
   type RolloutRecord,
   splitsTraffic,
   usesFallback,
-} from './rollout-record.ts'
+} from '../versions/rollout-record.ts'
+import { WITHDRAWALS_PER_TOKEN_MAX, type WithdrawalRecord } from '../versions/withdrawal.ts'
+import type { Withdrawal } from '../versions/withdrawal-record.ts'
+import { allowsWithdrawal, barsWayBack, mayGoBack } from './going-back.ts'
+import { findLeftWrites } from './rolled-back.ts'
 
 /** The limit on the etags that are kept for each version, on the services of a takeover, and on failed starts. */
 const IDS_MAX = 32

@@ -1,12 +1,12 @@
 import type { ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { ServiceDefinition } from '../description/description.ts'
 import type { ServiceOverrides } from '../description/effective-description.ts'
+import type { ServiceDefinition } from '../model/description.ts'
+import { type PreviousToken, type SourceToken, type TokenRecord, writesOf } from '../model/token.ts'
 import type { Descriptor } from '../request/descriptor.ts'
 import { resolveDescriptor } from '../request/resolve-descriptor.ts'
-import { type PreviousToken, type SourceToken, type TokenRecord, writesOf } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
-import type { FindRollout } from './rollout-record.ts'
+import type { FindRollout } from '../versions/rollout-record.ts'
 
 export interface VersionLookup {
   /** Returns undefined if the token is deleted or absent. */

@@ -1,6 +1,6 @@
-import { type PreviousToken, type SourceToken, writesOf } from '../tokens/token.ts'
+import { type PreviousToken, type SourceToken, writesOf } from '../model/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
-import { type FindRollout, keyWithoutSecrets, type RolloutRecord, usesFallback } from './rollout-record.ts'
+import { type FindRollout, keyWithoutSecrets, type RolloutRecord, usesFallback } from '../versions/rollout-record.ts'
 
 /**
  * Returns the etags of the writes that this one leaves by returning to an earlier description (rule RB1). A rollback

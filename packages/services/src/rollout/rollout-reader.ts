@@ -1,9 +1,9 @@
 import type { Millis } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import type { TokenRecord } from '../tokens/token.ts'
+import type { TokenRecord } from '../model/token.ts'
+import type { RolloutRecord } from '../versions/rollout-record.ts'
 import type { WithdrawalRecord } from '../versions/withdrawal.ts'
 import { nextRollout } from './next-rollout.ts'
-import type { RolloutRecord } from './rollout-record.ts'
 
 export interface RolloutReaderOptions {
   readonly findToken: (name: string) => TokenRecord | undefined

@@ -1,6 +1,6 @@
 // A token holds the tokens in its `wakes` while it is in use (rules Z9 to Z11).
 
-import type { TokenRecord } from '../tokens/token.ts'
+import type { TokenRecord } from '../model/token.ts'
 
 export const HELD_TOKENS_MAX = 64
 

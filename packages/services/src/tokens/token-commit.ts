@@ -1,4 +1,4 @@
-import type { PreviousToken } from './token.ts'
+import type { PreviousToken } from '../model/token.ts'
 
 /** The Git commit of a deployed folder. */
 export interface GitCommit {

@@ -1,7 +1,7 @@
 import { md5 } from '@waiter/base'
+import type { PreviousToken, TokenRecord } from '../model/token.ts'
 import { isJsonObject } from '../values/json.ts'
 import { oncePerObject } from '../values/once-per-object.ts'
-import type { PreviousToken, TokenRecord } from './token.ts'
 
 /**
  * Computes a token's etag: `E-` plus the MD5 of all keys except `previous` in sorted order, each followed by its value.

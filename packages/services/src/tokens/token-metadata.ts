@@ -1,7 +1,7 @@
 import type { ServicesConfig, TokenDefaults } from '../config.ts'
 import { SYSTEM_KEYS, USER_METADATA } from '../keys/key-table.ts'
+import type { PreviousToken, TokenUserMetadata } from '../model/token.ts'
 import { type JsonObject, ownValue } from '../values/json.ts'
-import type { PreviousToken, TokenUserMetadata } from './token.ts'
 
 /** The names of the system metadata that the API shows, and accepts from an administrator. */
 export const SYSTEM_METADATA: readonly string[] = SYSTEM_KEYS.filter(key => !key.isHidden).map(key => key.name)

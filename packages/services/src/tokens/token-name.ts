@@ -1,9 +1,9 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import type { TokenError } from '../model/token.ts'
+import { type JsonObject, ownValue } from '../values/json.ts'
 import { TOKEN_NAME, TOKEN_NAME_CHARS_MAX, TOKEN_NAME_TEXT } from '../values/token-names.ts'
 import { hostToken } from './host-token.ts'
-import { type JsonObject, ownValue } from '../values/json.ts'
-import type { TokenError } from './token.ts'
 
 /** Creates a token error. Its details are empty by default. */
 export function tokenError(

@@ -1,9 +1,9 @@
 import { err, ok, type Result } from '@waiter/base'
 import { TOKEN_KEYS } from '../keys/key-table.ts'
 import type { TokenSystemMetadata } from '../keys/system-entries.ts'
+import { datesFromFirstRelease, type PreviousToken, type TokenError } from '../model/token.ts'
 import { parseIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
-import { datesFromFirstRelease, type PreviousToken, type TokenError } from './token.ts'
 import { SYSTEM_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
 

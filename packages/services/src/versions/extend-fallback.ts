@@ -1,5 +1,5 @@
-import type { RolloutRecord } from '../rollout/rollout-record.ts'
-import type { PreviousToken } from '../tokens/token.ts'
+import type { PreviousToken } from '../model/token.ts'
+import type { RolloutRecord } from './rollout-record.ts'
 
 /** A step is stopped after this time. */
 export const RELEASE_STEP_SECS_MAX = 3_600

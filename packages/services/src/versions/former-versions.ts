@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
+import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../model/token.ts'
 import type { Descriptor } from '../request/descriptor.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
-import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 
 /** The service that a request would have reached before one of its tokens was changed. */

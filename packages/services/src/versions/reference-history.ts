@@ -1,5 +1,5 @@
 import type { ServiceId } from '@waiter/base'
-import type { SourceToken } from '../tokens/token.ts'
+import type { SourceToken } from '../model/token.ts'
 
 /**
  * The sets of tokens through which a service was requested, oldest first. An empty set stands for requests that

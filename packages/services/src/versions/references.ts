@@ -1,11 +1,11 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../model/token.ts'
 import { RAW_SERVICE_ID_PREFIX } from '../request/discover-service.ts'
-import { descriptionKey, type FindRollout, type RolloutRecord, splitsTraffic } from '../rollout/rollout-record.ts'
-import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import { extendFallback } from './extend-fallback.ts'
+import { descriptionKey, type FindRollout, type RolloutRecord, splitsTraffic } from './rollout-record.ts'
 
 /** The token versions through which a service was reached. An empty list means that it was described by headers. */
 export interface ServiceReference {

@@ -1,13 +1,13 @@
 import { err, ok, quoteWord, type Result, type ServiceId } from '@waiter/base'
 import { mayReadVersion, type TokenViewer } from '../access/version-access.ts'
+import { type PreviousToken, type TokenError, type TokenRecord, writesOf } from '../model/token.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
-import { descriptionKey, keyWithoutSecrets, type RolloutRecord } from '../rollout/rollout-record.ts'
-import { type PreviousToken, type TokenError, type TokenRecord, writesOf } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { pickEditable } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
+import { descriptionKey, keyWithoutSecrets, type RolloutRecord } from './rollout-record.ts'
 
 /** One write of a token. */
 export interface TokenVersion {

@@ -1,5 +1,5 @@
 import type { Millis, ServiceId } from '@waiter/base'
-import type { SourceToken } from '../tokens/token.ts'
+import type { SourceToken } from '../model/token.ts'
 
 /** Why a version was withdrawn. */
 export type WithdrawalCode = 'crash-loop' | 'error-rate' | 'latency'

@@ -1,5 +1,5 @@
 import type { Descriptor } from '../request/descriptor.ts'
-import type { FindRollout } from '../rollout/rollout-record.ts'
+import type { FindRollout } from './rollout-record.ts'
 import type { Withdrawal } from './withdrawal-record.ts'
 
 /** The stored list of a token's withdrawn versions, newest first. */

@@ -1,7 +1,7 @@
-import { checkUrlPath } from '../../description/parameter-checks.ts'
 import { isJsonObject } from '../../values/json.ts'
-import { listed } from '../../values/map-checks.ts'
 import { integerBetween, type ValueSchema, withSchema } from '../../values/value-checks.ts'
+import { listed } from './map-checks.ts'
+import { checkUrlPath } from './parameter-checks.ts'
 
 export const BUSY_SECS_DEFAULT = 3_600
 export const SESSION_IDLE_SECS_DEFAULT = 300

@@ -1,0 +1,67 @@
+import type { ValuesOf } from '../keys/key-entry.ts'
+import type { METADATA_ENTRIES } from '../keys/metadata-entries.ts'
+import type { TokenSystemMetadata } from '../keys/system-entries.ts'
+import type { ServiceDescription } from './description.ts'
+
+/**
+ * Whether a token gets a service of its own (`exclusive`), or shares it with tokens that have the same description
+ * (`legacy`). `default` depends on the cluster's configuration.
+ */
+export type ServiceMapping = NonNullable<TokenUserMetadata['service-mapping']>
+
+/** The metadata that users set on a token, besides the service parameters. Keys are wire names. */
+export interface TokenUserMetadata extends Partial<ValuesOf<typeof METADATA_ENTRIES>> {}
+
+/**
+ * A token as it is stored: flat, under wire names, keys of every nested map sorted. `previous` is the version before this
+ * one and holds its own `previous`, at most `historyLengthMax` deep.
+ */
+export type TokenRecord = ServiceDescription &
+  TokenUserMetadata &
+  TokenSystemMetadata & { readonly owner: string; readonly previous?: PreviousToken }
+
+/** A former version of a token. Any field may be missing if an administrator copied it from another cluster. */
+export type PreviousToken = ServiceDescription &
+  TokenUserMetadata &
+  Partial<TokenSystemMetadata> & { readonly previous?: PreviousToken }
+
+/**
+ * Returns true if release 0.1.0 stored this token version, which shows in the missing `deleted` field. The token's
+ * service may then depend on request headers that only that release sent by default.
+ */
+export function isOfFirstRelease({ deleted }: PreviousToken): boolean {
+  return deleted === undefined
+}
+
+/** Returns true if release 0.1.0 created the token, regardless of later writes. After a deletion it counts as new. */
+export function datesFromFirstRelease(record: PreviousToken | undefined): boolean {
+  if (record === undefined || record.deleted === true) return false
+  return isOfFirstRelease(record) || datesFromFirstRelease(record.previous)
+}
+
+/** Returns the previous version, ignoring the empty marker with which `truncateHistory` may end a history. */
+export function previousOf({ previous }: PreviousToken): PreviousToken | undefined {
+  return previous === undefined || Object.keys(previous).length === 0 ? undefined : previous
+}
+
+/** A token from which a descriptor was resolved, with the version that was read. */
+export interface SourceToken {
+  readonly token: string
+  /** The token's etag. */
+  readonly version: string
+}
+
+/**
+ * An expected failure of a token operation. The message is for the user, and the details go into the error response.
+ */
+export interface TokenError {
+  readonly status: number
+  readonly message: string
+  readonly details: Readonly<Record<string, unknown>>
+}
+
+/** Returns a token's writes since it was last created, newest first. */
+export function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
+  if (record === undefined || record.deleted === true || Object.keys(record).length === 0) return []
+  return [record, ...writesOf(record.previous)]
+}

@@ -1,0 +1,44 @@
+import type { ServicesConfig } from '../config.ts'
+import type { TokenRecord } from '../model/token.ts'
+import { pickParameters } from '../request/discover-service.ts'
+import { findHeldTokens, HELD_TOKENS_MAX, type SkipReason } from '../rollout/wakes.ts'
+import { findUnattendedProblems } from './validate-token-body.ts'
+
+const NAMES_SHOWN_MAX = 3
+const WHY: Readonly<Record<SkipReason | 'incomplete', string>> = {
+  missing: 'no token has that name',
+  maintenance: 'maintenance is on',
+  'other-owner': 'the owner is another user',
+  'too-many': `a token wakes at most ${HELD_TOKENS_MAX} others`,
+  incomplete: 'a start without a request needs a run-as-user and all required parameters',
+}
+
+export interface WakeLookup {
+  readonly findLive: (name: string) => TokenRecord | undefined
+  /** Absent if the state of services is unknown. */
+  readonly isFailing?: ((name: string) => boolean) | undefined
+  readonly config: ServicesConfig
+}
+
+/** Returns a sentence for each reason why tokens that a root lists do not wake with it. */
+export function warnOfWakes(root: string, { findLive, isFailing, config }: WakeLookup): readonly string[] {
+  if (findLive(root)?.wakes === undefined) return []
+  const { held, skipped } = findHeldTokens(root, findLive)
+  const isIncomplete = (name: string): boolean =>
+    findUnattendedProblems('wakes', pickParameters(findLive(name)!), config).length > 0
+  const left = [...skipped, ...[...held].filter(isIncomplete).map(name => [name, 'incomplete'] as const)]
+  const failing = [...held].filter(name => isFailing?.(name))
+  return [
+    ...(failing.length === 0
+      ? []
+      : [`It wakes ${list(failing)}, which ${failing.length === 1 ? 'is' : 'are'} failing.`]),
+    ...[...Map.groupBy(left, ([, reason]) => reason)].map(
+      ([reason, entries]) => `It does not wake ${list(entries.map(([name]) => name))}, because ${WHY[reason]}.`,
+    ),
+  ]
+}
+
+function list(names: readonly string[]): string {
+  const more = names.length - NAMES_SHOWN_MAX
+  return names.slice(0, NAMES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
+}
