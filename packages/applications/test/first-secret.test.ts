@@ -1,7 +1,7 @@
 import { addSecretsId } from '@waiter/applications'
 import { nextRollout, type RolloutRecord, tokenEtag, type TokenRecord } from '@waiter/services'
 import t from 'tap'
-import { complete, config, record } from './fixtures.ts'
+import { complete, config, record } from '../../services/test/fixtures.ts'
 
 const NOW_MS = 1_700_000_000_000
 
