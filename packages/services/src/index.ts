@@ -7,19 +7,7 @@
  * outside is `unknown` or a header until it has been validated here, and nowhere else. Nothing here stores, logs, waits
  * or authenticates, and nothing decides which instance answers.
  *
- * - `keys/`: the table of token keys, and the version gate. Start with `key-entry.ts`.
- * - `platforms/`: what each driver can do, and the checks of a token against that.
- * - `description/`: validation, defaults and the service id.
- * - `request/`: which service a request names (`discover-service`, then `resolve-descriptor`).
- * - `tokens/`: reading and writing tokens (`token-body`, then `token-post`).
- * - `access/`: permissions, logins, consents and CORS.
- * - `release-step/`: the command that runs before a version's first instance, and the record of its runs.
- * - `rollout/`: the rollout record of a token, and its state machine (`next-rollout`).
- * - `versions/`: which version of a token serves, and when one is bad or stale.
- * - `objects/`: tokens as Kubernetes objects (`plan-object`, then `object-status`).
- * - `values/`: JSON, times, patterns and checks of single values.
- *
- * The rules are numbered in SPEC.md.
+ * README.md describes the folders, and SPEC.md numbers the rules.
  */
 export {
   type AuthCookie,
