@@ -1,10 +1,11 @@
-import { BUILD_COMMAND_CHARS_MAX } from '../../packages/api/src/releases/build-routes.ts'
+import { BUILD_COMMAND_CHARS_MAX } from '../../packages/api/src/builds/build-routes.ts'
 import { DOWNLOADS_MAX } from '../../packages/api/src/releases/platform-release-routes.ts'
-import { BUILD_CACHE_KEPT_MS } from '../../packages/drivers/src/applications/containers/builds/open-image-builds.ts'
 import {
-  DOWNLOAD_ATTEMPTS_MAX,
-  DOWNLOAD_SILENCE_SECS,
-} from '../../packages/drivers/src/kubernetes/spec/download-script.ts'
+  BASE_IMAGES_MAX,
+  DOCKERFILE_CHARS_MAX,
+  STAGES_MAX,
+} from '../../packages/applications/src/builds/dockerfile/read.ts'
+import { BUILD_CACHE_KEPT_MS } from '../../packages/drivers/src/applications/containers/builds/open-image-builds.ts'
 import {
   BUILD_CACHE_BYTES_MAX,
   BUILD_CACHES_BYTES_MAX,
@@ -19,12 +20,11 @@ import {
 } from '../../packages/drivers/src/applications/host/releases/builds.ts'
 import { FETCH_MS_MAX } from '../../packages/drivers/src/applications/host/releases/fetch-attempts.ts'
 import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/applications/host/releases/release-directories.ts'
-import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/tasks/build-errors.ts'
 import {
-  BASE_IMAGES_MAX,
-  DOCKERFILE_CHARS_MAX,
-  STAGES_MAX,
-} from '../../packages/applications/src/builds/dockerfile/read.ts'
+  DOWNLOAD_ATTEMPTS_MAX,
+  DOWNLOAD_SILENCE_SECS,
+} from '../../packages/drivers/src/kubernetes/spec/download-script.ts'
+import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/tasks/build-errors.ts'
 import { RELEASE_STEP_SECS_MAX } from '../../packages/services/src/versions/extend-fallback.ts'
 import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf } from './limit-cells.ts'
 

@@ -1,7 +1,7 @@
 import { createServicesConfig } from '@waiter/services'
 import t from 'tap'
 import { requireReleases, requireUsableRelease } from '../src/releases/release-access.ts'
-import { requireKnownKeys } from '../src/tokens/version-gate.ts'
+import { requireKnownKeys } from '../src/version-gate.ts'
 
 const release = `sha256:${'0a'.repeat(32)}`
 const writer = { requester: 'ann', token: 'shop' }

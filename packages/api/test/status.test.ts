@@ -11,7 +11,7 @@ import type { Settings } from '@waiter/status/diagnosis'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
-import { ROWS_PER_SLICE } from '../src/status/send-overview.ts'
+import { ROWS_PER_SLICE } from '../src/monitoring/send-overview.ts'
 
 const BASE = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'alice', 'permitted-user': '*' }
 const RUNNING = detailsOfView(exampleView('waiter-service-alone')).status

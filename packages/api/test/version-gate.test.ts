@@ -1,5 +1,5 @@
 import t from 'tap'
-import { requireKnownKeys } from '../src/tokens/version-gate.ts'
+import { requireKnownKeys } from '../src/version-gate.ts'
 
 const partsOf = (release: string, stored?: object) => ({
   tokens: { find: () => stored && { record: stored } },

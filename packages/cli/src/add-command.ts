@@ -13,7 +13,7 @@ export type AddCommand = (
 /** Lets a command whose first argument is `[token]` take the token of the working directory. */
 export function orFolderToken(run: Parameters<AddCommand>[2]): Parameters<AddCommand>[2] {
   return async (context, named, ...rest) => {
-    const { chooseToken } = await import('./commands/choose-token.ts')
+    const { chooseToken } = await import('./lookup/choose-token.ts')
     return await run(context, await chooseToken(context, named), ...rest)
   }
 }

@@ -8,7 +8,7 @@ import { type Plan, planDeployment } from '../src/deploy/plan.ts'
 import { composeProcfileCommand } from '../src/deploy/procfile.ts'
 import { readProject } from '../src/deploy/read-project.ts'
 import { type BodyInput, composeBody } from '../src/deploy/token-body.ts'
-import { deriveTokenName } from '../src/deploy/token-name.ts'
+import { deriveTokenName } from '../src/lookup/token-name.ts'
 import { createCommandLine } from './support/command-line.ts'
 import { createFolder, type Files, writeFiles } from './support/folders.ts'
 

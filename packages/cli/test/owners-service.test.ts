@@ -1,5 +1,5 @@
 import t from 'tap'
-import { warnOfLending } from '../src/commands/owners-service.ts'
+import { warnOfLending } from '../src/lookup/owners-service.ts'
 
 async function warningsOf(version: string, options = {}) {
   const lines = []

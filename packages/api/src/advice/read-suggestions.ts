@@ -3,7 +3,7 @@ import { computeEffectiveDescription, mayInspect, resolveVersion, worksOn } from
 import type { Suggestion } from '@waiter/status'
 import { type AdviceInput, advise } from '@waiter/status/advice'
 import { type ApiParts, leaderOf } from '../api-context.ts'
-import { readHistory } from '../status/read-history.ts'
+import { readHistory } from '../monitoring/read-history.ts'
 
 /** How long the routers get to name the senders that they have noted. */
 const ASK_MS = 1_000

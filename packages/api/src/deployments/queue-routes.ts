@@ -5,7 +5,7 @@ import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 import { ownerForUpload } from '../releases/release-access.ts'
-import { requireFeature } from '../tokens/version-gate.ts'
+import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { StoredQueue } from './stored-queue.ts'
 

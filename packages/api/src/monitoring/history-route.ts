@@ -32,7 +32,7 @@ export function addHistoryRoute(endpoints: Endpoints, parts: ApiParts): void {
       if (token !== undefined && serviceId !== undefined) throw badRequest('Give token or service-id, not both')
       const tokens = token?.split(',')
       if (tokens?.includes('') || serviceId === '') throw badRequest('token and service-id must not be empty')
-      const { readHistory } = await import('../status/read-history.ts')
+      const { readHistory } = await import('./read-history.ts')
       return call.json(await readHistory(parts, { tokens, serviceId, user: call.env.requester }, period))
     },
   )

@@ -15,10 +15,10 @@ import {
 } from '../schemas/status.ts'
 import { warnOfDisks } from '../status/disk-warnings.ts'
 import { noLeaderError } from '../status/no-leader.ts'
-import { ROWS_PER_SLICE, sendOverview } from '../status/send-overview.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 import { urlOfToken } from '../tokens/token-url.ts'
 import { addWakesToRows } from '../tokens/wake-warnings.ts'
+import { ROWS_PER_SLICE, sendOverview } from './send-overview.ts'
 
 /**
  * Registers the endpoints that report and explain the state of services and deployments. Their code is loaded on first
@@ -95,7 +95,7 @@ function showDoubtAsStart(report: DeploymentReport): DeploymentReport {
 
 function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const open = async (call: ApiCall, token: string | undefined) => {
-    const { Deployments } = await import('../status/deployments.ts')
+    const { Deployments } = await import('../deployments/deployments.ts')
     const { requester, exchange } = call.env
     return new Deployments(parts, {
       token: requireName('token', token),
@@ -200,7 +200,7 @@ export function requireName(parameter: string, value: string | undefined): strin
 }
 
 async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[], shared?: SharedReads) {
-  const schedules = await (await import('../status/read-schedules.ts')).readSchedules(parts, rows, shared)
+  const schedules = await (await import('./read-schedules.ts')).readSchedules(parts, rows, shared)
   const notices = await (await import('../data/temporary-files.ts')).readNotices(call, parts, rows, shared)
   const baseUrl = baseUrlOf(call)
   return rows.map(row => {

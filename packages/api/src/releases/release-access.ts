@@ -12,7 +12,7 @@ import {
   writesOf,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
-import { requireFeature } from '../tokens/version-gate.ts'
+import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 
 /** How many releases one call asks for. Each costs the control process a read of the store. */

@@ -1,6 +1,6 @@
 import { resolveVersion, tokenEtag } from '@waiter/services'
 import type { ServiceDetails, TokenStanding } from '@waiter/status'
-import { Deployments, type TokenCall } from '../status/deployments.ts'
+import { Deployments, type TokenCall } from '../deployments/deployments.ts'
 import { type StatusParts, TokenInspector } from '../status/token-inspector.ts'
 
 /** The state of a token before its secrets change. */

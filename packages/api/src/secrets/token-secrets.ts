@@ -12,7 +12,7 @@ import {
 } from '@waiter/services'
 import type { Version, Write } from '@waiter/store/port'
 import type { ApiParts } from '../api-context.ts'
-import { requireFeature } from '../tokens/version-gate.ts'
+import { requireFeature } from '../version-gate.ts'
 import { tokenBusy, tokenFailure } from '../writers/token-service.ts'
 
 /** Writes of one token's secrets rarely conflict. After this many conflicts, the client must retry. */

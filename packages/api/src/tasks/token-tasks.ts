@@ -4,7 +4,7 @@ import type { TaskInput, TaskOrder, TaskReceipt, TaskRef } from '@waiter/service
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 import { TokenInspector } from '../status/token-inspector.ts'
-import { requireFeature } from '../tokens/version-gate.ts'
+import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 
 const LOGGED_CHARS_MAX = 1_000

@@ -22,11 +22,11 @@ import { StoredQueue } from '../deployments/stored-queue.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { withKeys } from '../schemas/token-keys.ts'
+import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { warnOfRefusal } from './platform-refusal.ts'
 import { readJsonObject } from './read-json.ts'
 import { clusterUrlHeader } from './token-url.ts'
-import { requireKnownKeys } from './version-gate.ts'
 import { listWakeWarnings } from './wake-warnings.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')

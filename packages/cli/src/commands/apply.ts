@@ -7,10 +7,10 @@ import { nameOf, readText } from '../documents/read-text.ts'
 import { type DocumentProblem, renderPlace, type TokenDocument } from '../documents/token-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { isJson, type StoredToken } from '../http/waiter-api.ts'
+import { chooseTarget } from '../lookup/find.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { areServing, followAll, type WaitOptions } from '../status/wait.ts'
-import { chooseTarget } from './find.ts'
 import { findMissingParameters, renderMissing } from './token-hints.ts'
 
 export interface ApplyOptions extends FormatOptions, WaitOptions {

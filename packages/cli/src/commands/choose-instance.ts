@@ -1,8 +1,8 @@
 import { type CommandContext, onlyOne } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { type Json, listOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { choosePrimary, chooseService, type Destination, findDestination, findDestinations } from '../lookup/find.ts'
 import { renderTable } from '../output/table.ts'
-import { choosePrimary, chooseService, type Destination, findDestination, findDestinations } from './find.ts'
 
 /** Criteria for selecting an instance. */
 export interface InstanceChoice {

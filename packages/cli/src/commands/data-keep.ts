@@ -5,11 +5,11 @@ import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
+import { chooseTarget } from '../lookup/find.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { ask } from '../status/status-api.ts'
 import { progressOf, startVersion, waitIfWanted } from '../status/wait.ts'
-import { chooseTarget } from './find.ts'
 
 const RECHECK = { everyMs: 200, timesMax: 100 }
 

@@ -2,10 +2,10 @@ import { type CommandContext, type FormatOptions, formatOf, print } from '../con
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { objectOf, textOf } from '../http/waiter-api.ts'
+import { type Copy, choosePrimaries, choosePrimary, findCopies, isInUse, OR_ALL_CLUSTERS } from '../lookup/find.ts'
 import { printable } from '../output/printable.ts'
 import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
 import { confirmEach } from './confirm.ts'
-import { type Copy, choosePrimaries, choosePrimary, findCopies, isInUse, OR_ALL_CLUSTERS } from './find.ts'
 
 export interface DeleteOptions extends FormatOptions, AllClustersOptions {
   /** `--force` is an alias of `--in-use`, or of `--all-clusters` if `--original` is given. */

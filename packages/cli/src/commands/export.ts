@@ -3,8 +3,8 @@ import type { CommandContext } from '../context.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { EXIT } from '../errors.ts'
 import { type Json, objectOf } from '../http/waiter-api.ts'
+import { findToken } from '../lookup/find.ts'
 import { renderData, sortKeys } from '../output/format.ts'
-import { findToken } from './find.ts'
 
 /** `waiter export`: prints tokens as a file that `waiter apply` accepts. It prints nothing unless it finds all. */
 export async function exportTokens(

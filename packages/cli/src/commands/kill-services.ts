@@ -2,12 +2,12 @@ import { cliError } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { type Json, numberOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
+import { type FoundService, isInUse } from '../lookup/find.ts'
 import { renderAge } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
 import { renderFields } from '../output/table.ts'
 import { tryEach } from './all-clusters.ts'
 import { confirmEach } from './confirm.ts'
-import { type FoundService, isInUse } from './find.ts'
 
 const MS_PER_S = 1000
 

@@ -1,8 +1,6 @@
 import { type CommandContext, type FormatOptions, formatOf, onlyOne, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
-import { printable } from '../output/printable.ts'
-import { type AllClustersOptions, hasMissedCluster } from './all-clusters.ts'
 import {
   type Copy,
   choosePrimary,
@@ -13,9 +11,11 @@ import {
   type Search,
   searchCopies,
   searchServicesOf,
-} from './find.ts'
+} from '../lookup/find.ts'
+import type { AsMeOptions } from '../lookup/owners-service.ts'
+import { printable } from '../output/printable.ts'
+import { type AllClustersOptions, hasMissedCluster } from './all-clusters.ts'
 import { killServices } from './kill-services.ts'
-import type { AsMeOptions } from './owners-service.ts'
 import { ping } from './ping.ts'
 
 export interface KillOptions extends FormatOptions, AllClustersOptions, AsMeOptions {

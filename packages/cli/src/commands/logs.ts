@@ -3,9 +3,9 @@ import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { type Json, listOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
-import { parseLogTime, renderOutputLine } from '../output/output-line.ts'
+import { parseLogTime, renderOutputLine } from '../logs/output-line.ts'
+import { chooseService, findDestination, findToken } from '../lookup/find.ts'
 import { StepOutput } from '../status/step-output.ts'
-import { chooseService, findDestination, findToken } from './find.ts'
 import { chooseInstance, FAILURES_MAX, type Instance, listInstances, POLL_MS, showFiles } from './instance-files.ts'
 
 export interface LogsOptions {

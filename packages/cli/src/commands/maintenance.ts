@@ -3,8 +3,6 @@ import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import type { Json } from '../http/waiter-api.ts'
-import { printable } from '../output/printable.ts'
-import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
 import {
   type Copy,
   choosePrimaries,
@@ -13,9 +11,11 @@ import {
   findToken,
   OR_ALL_CLUSTERS,
   searchServicesOf,
-} from './find.ts'
+} from '../lookup/find.ts'
+import type { AsMeOptions } from '../lookup/owners-service.ts'
+import { printable } from '../output/printable.ts'
+import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
 import { killServices } from './kill-services.ts'
-import type { AsMeOptions } from './owners-service.ts'
 import { pingAll } from './ping.ts'
 
 export interface StartMaintenanceOptions extends AllClustersOptions {

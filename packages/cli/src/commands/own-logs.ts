@@ -2,7 +2,7 @@ import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { cliError, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
-import { LOG_LEVELS, type LogLevel, type LogRecord, readLogLine, renderLogRecord } from '../output/log-line.ts'
+import { LOG_LEVELS, type LogLevel, type LogRecord, readLogLine, renderLogRecord } from '../logs/log-line.ts'
 
 export interface OwnLogsOptions {
   readonly dataDir: string

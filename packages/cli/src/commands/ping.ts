@@ -5,10 +5,10 @@ import { EXIT } from '../errors.ts'
 import { labelOf, readWaiterError } from '../http/problems.ts'
 import { CALL_MS_MAX, type Json, numberOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
+import { belongsTo, type Destination, findDestinations } from '../lookup/find.ts'
+import { type AsMeOptions, describeOwnersService, runsAsCaller, warnOfLending } from '../lookup/owners-service.ts'
 import { printable } from '../output/printable.ts'
 import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
-import { belongsTo, type Destination, findDestinations } from './find.ts'
-import { type AsMeOptions, describeOwnersService, runsAsCaller, warnOfLending } from './owners-service.ts'
 import { tellProgress } from './tell-progress.ts'
 
 export interface PingOptions extends FormatOptions, AllClustersOptions, AsMeOptions {

@@ -2,9 +2,9 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { chooseService, findDestinations } from '../lookup/find.ts'
+import type { AsMeOptions } from '../lookup/owners-service.ts'
 import { waitForSsl } from './ensure-ssl.ts'
-import { chooseService, findDestinations } from './find.ts'
-import type { AsMeOptions } from './owners-service.ts'
 import { pingAll, skipForeignCopies } from './ping.ts'
 
 const MS_PER_S = 1_000

@@ -6,9 +6,9 @@ import type { CommandContext } from '../context.ts'
 import { readDocument } from '../documents/read-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { isJson, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { type AsMeOptions, describeOwnersService, warnOfLending } from '../lookup/owners-service.ts'
 import { renderData } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
-import { type AsMeOptions, describeOwnersService, warnOfLending } from './owners-service.ts'
 import { saveFile } from '../output/save-file.ts'
 
 export interface BackupOptions {

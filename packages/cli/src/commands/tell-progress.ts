@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import type { Io } from '../io.ts'
 import { type Json, textOf } from '../http/waiter-api.ts'
-import { chooseService, type Destination } from './find.ts'
+import type { Io } from '../io.ts'
+import { chooseService, type Destination } from '../lookup/find.ts'
 
 const LOOK_EVERY_MS = 1_000
 

@@ -10,12 +10,12 @@ import { parseTemplate } from '../documents/template.ts'
 import { readTokenWords } from '../documents/token-words.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
+import { chooseTarget } from '../lookup/find.ts'
 import { renderData, sortKeys } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
 import { type WaitOptions, waitIfWanted } from '../status/wait.ts'
 import { isOn } from '../yes-or-no.ts'
-import { chooseTarget } from './find.ts'
 import { findMissingParameters, renderMissing, withSuggestions } from './token-hints.ts'
 
 /** Flags of `create` and `update`, other than those named after a parameter. */

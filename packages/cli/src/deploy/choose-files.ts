@@ -1,7 +1,7 @@
 import { type Dirent, existsSync, readdirSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { UPLOAD_LIMITS } from '@waiter/releases'
-import { APP_FILES } from './app-file.ts'
+import { APP_FILES } from '../documents/app-file.ts'
 import type { DockerIgnore } from './docker-ignore.ts'
 import { listTracked, readExcludes } from './git-excludes.ts'
 import { IgnoreRules, readRules } from './ignore-rules.ts'

@@ -1,7 +1,7 @@
 import { embedReleaseLine } from '@waiter/applications'
+import { APP_FILE, type AppFile } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
-import { APP_FILE, type AppFile } from './app-file.ts'
 import {
   chooseNodeBuild,
   chooseNodeStart,

@@ -1,8 +1,8 @@
 // A Procfile's `release` line becomes `release-cmd`. Tokens that cannot have that key, or have done without it so far,
 // get the line as a part of `cmd`.
 import { findKey, findUnknown } from '@waiter/services'
+import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
-import { APP_FILE } from './app-file.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
 import { composeFor, type FolderTarget, findPlatformRefusal } from './publish.ts'
 

@@ -1,9 +1,9 @@
 import { WaiterError } from '@waiter/base'
+import { APP_FILE } from '../documents/app-file.ts'
 import type { Json, WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { ask } from '../status/status-api.ts'
 import { followAll, type Outcome, startVersion, type WaitOptions, type Written } from '../status/wait.ts'
-import { APP_FILE } from './app-file.ts'
 import { withRetries } from './retry.ts'
 
 export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout' | 'rewrite'> {

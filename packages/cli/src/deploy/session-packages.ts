@@ -1,5 +1,5 @@
+import { APP_FILE } from '../documents/app-file.ts'
 import { isMap, type JsonObject } from '../documents/json-document.ts'
-import { APP_FILE } from './app-file.ts'
 import type { Project } from './plan.ts'
 
 interface SessionPackage {

@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { quoteWord } from '@waiter/base'
-import { chooseToken } from '../commands/choose-token.ts'
-import { findToken } from '../commands/find.ts'
 import type { CommandContext } from '../context.ts'
 import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
+import { chooseToken } from '../lookup/choose-token.ts'
+import { findToken } from '../lookup/find.ts'
 import { attach, readTerminalSize } from './attach.ts'
 import { TaskClient, type TaskPage } from './task-client.ts'
 

@@ -1,11 +1,11 @@
 import { createPrng } from '@waiter/base'
 import { REQUESTS_MAX, WorkloadBuilder } from '@waiter/scaling/simulator'
 import { createServicesConfig, type ServiceDescription } from '@waiter/services'
-import { chooseService, findToken } from '../commands/find.ts'
 import type { CommandContext } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { type Json, listOf, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
-import { parseLogTime } from '../output/output-line.ts'
+import { parseLogTime } from '../logs/output-line.ts'
+import { chooseService, findToken } from '../lookup/find.ts'
 import type { Source } from './compare.ts'
 import { SIMULATED_PARAMETERS } from './variants.ts'
 

@@ -7,10 +7,10 @@ import type {
   Occurrence,
   StatusRow,
 } from '@waiter/status'
-import { findDestination } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
+import { findDestination } from '../lookup/find.ts'
 import { renderAge } from '../output/format.ts'
 import { describeCertificate } from './certificates.ts'
 import { describeScheduleEntry } from './schedules.ts'

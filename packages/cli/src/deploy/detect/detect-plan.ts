@@ -1,5 +1,5 @@
+import { APP_FILE } from '../../documents/app-file.ts'
 import { cliError } from '../../errors.ts'
-import { APP_FILE } from '../app-file.ts'
 import { exportPath, type Plan, type Project, planDeployment } from '../plan.ts'
 import { FIND_RUSTUP, findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'

@@ -1,6 +1,6 @@
 // Nothing shows whether a server needs the package in a directory such as `client`, so the command only names it.
 import { posix } from 'node:path'
-import { APP_FILE } from '../app-file.ts'
+import { APP_FILE } from '../../documents/app-file.ts'
 import { chooseNodeBuild, scriptOf } from '../node-project.ts'
 import type { Plan, Project } from '../plan.ts'
 import { parseMember } from './node.ts'

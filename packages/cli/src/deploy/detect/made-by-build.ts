@@ -1,6 +1,6 @@
 // Shell commands that run after a build, and look at what it has made. If they fail, no token is written.
 import { quoteWord } from '@waiter/base'
-import { APP_FILE } from '../app-file.ts'
+import { APP_FILE } from '../../documents/app-file.ts'
 import type { Source } from './provider.ts'
 
 /** The link to the server that a build has made. */

@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { quoteWord } from '@waiter/base'
+import { APP_FILE } from '../../documents/app-file.ts'
 import { isMap, type JsonObject } from '../../documents/json-document.ts'
-import { APP_FILE } from '../app-file.ts'
 import { chooseNodeStart, chooseOutputDirectory, composeBuildScript, scriptOf } from '../node-project.ts'
 import { BUILT_SERVER, linkServer, requireServer } from './made-by-build.ts'
 import { dependsOn, type FoundFramework, findFramework, type NodePackage } from './node-frameworks.ts'

@@ -1,5 +1,5 @@
 // Waiter builds no Ruby, PHP or Java by itself, but knows the lines that do.
-import { APP_FILE } from '../app-file.ts'
+import { APP_FILE } from '../../documents/app-file.ts'
 import type { Finding, Source } from './provider.ts'
 
 interface Language {

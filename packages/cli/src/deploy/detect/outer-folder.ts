@@ -1,10 +1,10 @@
 // Only the folder is uploaded, so a dependency that its manifest finds beside it is missing in the build.
 import { join, posix, resolve, sep } from 'node:path'
 import { quoteWord } from '@waiter/base'
+import { APP_FILE } from '../../documents/app-file.ts'
+import { deriveTokenName } from '../../lookup/token-name.ts'
 import { renderYaml } from '../../output/render-yaml.ts'
-import { APP_FILE } from '../app-file.ts'
 import { exportPath, type Found, type Project, planDeployment } from '../plan.ts'
-import { deriveTokenName } from '../token-name.ts'
 import { BUILT_SERVER } from './made-by-build.ts'
 import type { Finding, Source } from './provider.ts'
 

@@ -30,11 +30,11 @@ import {
   type TokenStanding,
   type VersionWritten,
 } from '@waiter/status'
-import { StoredQueue } from '../deployments/stored-queue.ts'
 import { findGoneReleases, RELEASE_GONE, requireUsableRelease } from '../releases/release-access.ts'
+import { allowStepAgain, readStepOutput, readStepRun, reportSteps } from '../status/release-steps.ts'
+import { type StatusParts, TokenInspector } from '../status/token-inspector.ts'
 import { tokenFailure } from '../writers/token-service.ts'
-import { allowStepAgain, readStepOutput, readStepRun, reportSteps } from './release-steps.ts'
-import { type StatusParts, TokenInspector } from './token-inspector.ts'
+import { StoredQueue } from './stored-queue.ts'
 
 export interface TokenCall {
   readonly token: string

@@ -20,10 +20,10 @@ import { z } from 'zod'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest } from '../contract/query.ts'
+import { requireOwnRelease, requireReleases } from '../releases/release-access.ts'
 import { sendPieces } from '../send-pieces.ts'
-import { requireFeature } from '../tokens/version-gate.ts'
+import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
-import { requireOwnRelease, requireReleases } from './release-access.ts'
 
 export const BUILD_COMMAND_CHARS_MAX = 8192
 const IMAGE_CHARS_MAX = 1024

@@ -8,8 +8,8 @@ import {
   listNovelties,
   type Novelty,
 } from '@waiter/services'
-import { type ApiParts, leaderOf } from '../api-context.ts'
-import { requireGuards } from '../writers/require-guards.ts'
+import { type ApiParts, leaderOf } from './api-context.ts'
+import { requireGuards } from './writers/require-guards.ts'
 
 /** @throws WaiterError 409 if the body brings a key or a part of a value that a member of the cluster does not know */
 export async function requireKnownKeys(parts: ApiParts, token: string, body: JsonObject): Promise<void> {

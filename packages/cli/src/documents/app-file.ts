@@ -1,13 +1,13 @@
 import { posix } from 'node:path'
 import { checkTokenName, createServicesConfig, isEnvName } from '@waiter/services'
-import { checkDocument } from '../documents/check-document.ts'
-import { explainName } from '../documents/explain-name.ts'
-import type { JsonObject } from '../documents/json-document.ts'
-import { type DocumentFile, readMaps, type WrittenMap } from '../documents/read-maps.ts'
-import { type DocumentProblem, renderPlace } from '../documents/token-document.ts'
 import { cliError } from '../errors.ts'
 import { printable } from '../output/printable.ts'
 import { renderYaml } from '../output/render-yaml.ts'
+import { checkDocument } from './check-document.ts'
+import { explainName } from './explain-name.ts'
+import type { JsonObject } from './json-document.ts'
+import { type DocumentFile, readMaps, type WrittenMap } from './read-maps.ts'
+import { type DocumentProblem, renderPlace } from './token-document.ts'
 
 export const APP_FILE = 'waiter-app.yaml'
 export const APP_FILES: readonly string[] = [APP_FILE, 'waiter-app.yml']

@@ -1,7 +1,7 @@
 import { type ScheduleRecord, STORE_PREFIXES } from '@waiter/services'
 import { describeSchedule, type ScheduleStatus, type StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
-import type { SharedReads } from './shared-reads.ts'
+import type { SharedReads } from '../status/shared-reads.ts'
 
 /** Describes the schedules of those rows that have one, by token. Without the store, it shows only their entries. */
 export async function readSchedules(

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../context.ts'
-import { findAppFile, readFolderToken } from '../deploy/folder-token.ts'
 import { cliError } from '../errors.ts'
 import { searchCopies } from './find.ts'
+import { findAppFile, readFolderToken } from './folder-token.ts'
 
 /** Stands for the token of the working directory. No token can have this name. */
 export const THIS_FOLDER = '.'
