@@ -6,6 +6,7 @@ import {
   type AdmissionGates,
   type AsyncRequests,
   type BackendFields,
+  type ClusterLink,
   type Consents,
   type CorsGate,
   contentTypeOf,
@@ -108,6 +109,12 @@ export function leaderOf(parts: ApiParts): LeaderLink {
   const link = parts.leader()
   if (link !== undefined) return link
   throw new WaiterError('this router is still starting', { code: 'WTR_STARTING', status: 503, retryable: true })
+}
+
+export function clusterOf(parts: ApiParts): ClusterLink {
+  const { cluster } = parts.options
+  if (cluster !== undefined) return cluster
+  throw new WaiterError('this router knows no control nodes', { code: 'WTR_CONTROL_UNREACHABLE', status: 503 })
 }
 
 /** Returns the requester's user name in the form that tokens use. */

@@ -3,7 +3,8 @@
  *
  * - `contract/` and `schemas/`: how an endpoint declares its input and output, and the OpenAPI document.
  * - `secrets/`: sets, removes and lists the secrets of tokens.
- * - `status/`: what runs and why; rollbacks and restarts. It is loaded at first use.
+ * - `status/`: what runs and why. It is loaded at first use.
+ * - `deployments/`: the order and progress of deployments, rollbacks and restarts.
  * - `operations/`: snapshots, and the answers to other routers.
  * - `reports/`: renders metrics.
  * - `writers/`: writes tokens, overrides and suspensions to the store.

@@ -143,3 +143,10 @@ export function onlyOne<T extends { readonly api: WaiterApi }>(
   const names = found.map(({ api }) => labelOf(api.cluster)).join(', ')
   throw cliError('notDone', `${what} exists in ${names}; say which with --cluster NAME${hint}`)
 }
+
+/** Returns the only selected cluster. Commands that change a whole cluster need exactly one. */
+export function onlyCluster({ apis }: CommandContext): WaiterApi {
+  const [api, ...others] = apis
+  if (api !== undefined && others.length === 0) return api
+  throw cliError('usage', 'say which cluster with --cluster NAME or --url URL')
+}

@@ -3,7 +3,7 @@ import type { Members } from '@waiter/dashboard'
 import type { MembersView } from '@waiter/protocol'
 import { askRouters, type ClusterLink } from '@waiter/router'
 import { z } from 'zod'
-import { type ApiParts, requireAdministrator } from '../api-context.ts'
+import { type ApiParts, clusterOf, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, text } from '../contract/query.ts'
 import { requireNoDataOn } from '../data/data-guards.ts'
@@ -105,12 +105,6 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
       return call.json({ node: name, state: 'leaving' })
     },
   )
-}
-
-export function clusterOf(parts: ApiParts): ClusterLink {
-  const { cluster } = parts.options
-  if (cluster !== undefined) return cluster
-  throw new WaiterError('this router knows no control nodes', { code: 'WTR_CONTROL_UNREACHABLE', status: 503 })
 }
 
 /**

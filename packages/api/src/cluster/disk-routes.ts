@@ -1,10 +1,9 @@
 import { WaiterError } from '@waiter/base'
 import { DISK_USER_KINDS, type DiskReport, type HostDiskCalls } from '@waiter/services/data'
 import { z } from 'zod'
-import { type ApiParts, requireAdministrator } from '../api-context.ts'
+import { type ApiParts, clusterOf, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
-import { clusterOf } from './cluster-routes.ts'
 
 const PATH = '/cluster/disks'
 const SILENT = 'The host does not answer.'

@@ -11,8 +11,7 @@ import {
   readVolumePlace,
 } from '@waiter/services'
 import { z } from 'zod'
-import { type ApiCall, type ApiParts, mayManage, requireAdministrator } from '../api-context.ts'
-import { clusterOf } from '../cluster/cluster-routes.ts'
+import { type ApiCall, type ApiParts, clusterOf, mayManage, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
 import { temporaryFilesSchema } from '../schemas/status.ts'

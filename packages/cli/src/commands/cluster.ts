@@ -1,7 +1,7 @@
-import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
-import { type Json, listOf, numberOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { type Json, listOf, numberOf, textOf } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 
@@ -81,13 +81,6 @@ export async function leaveCluster(
   }
   context.io.out(printable(`${node} has left ${labelOf(api.cluster)}.`))
   return EXIT.ok
-}
-
-/** Returns the only selected cluster. Commands that change a whole cluster need exactly one. */
-export function onlyCluster({ apis }: CommandContext): WaiterApi {
-  const [api, ...others] = apis
-  if (api !== undefined && others.length === 0) return api
-  throw cliError('usage', 'say which cluster with --cluster NAME or --url URL')
 }
 
 const HEADINGS = 'Cluster Node Host Role Leader Heard Behind Drains Routers Instances Version Address'.split(' ')

@@ -1,11 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import { ask, type DataDirectory } from '../status/status-api.ts'
-import { onlyCluster } from './cluster.ts'
 import { confirmEach } from './confirm.ts'
 
 /** How often `waiter data remove` checks whether the host has finished. */

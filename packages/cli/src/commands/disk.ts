@@ -1,12 +1,11 @@
 import { formatBytes } from '@waiter/base'
 import { type DiskReport, type DiskUser, nameDiskUser } from '@waiter/services/data'
-import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import { ask, type HostProblem } from '../status/status-api.ts'
-import { onlyCluster } from './cluster.ts'
 import { confirmEach } from './confirm.ts'
 
 const ROWS_MAX = 15

@@ -5,7 +5,7 @@ import { FileReplacement } from '@waiter/base/node'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import { describeObject, describeObstacle } from '@waiter/services'
 import { SnapshotReader } from '@waiter/store/port'
-import type { CommandContext } from '../context.ts'
+import { type CommandContext, onlyCluster } from '../context.ts'
 import { withRetries } from '../deploy/retry.ts'
 import { type Backup, checkBackup, findSavedObject, noteReleases, readPart } from '../documents/backup-file.ts'
 import { cliError, EXIT } from '../errors.ts'
@@ -13,7 +13,6 @@ import { labelOf } from '../http/problems.ts'
 import { numberOf } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { BACKUP_MODE, restoreArchives, saveArchives, writing } from './backup-releases.ts'
-import { onlyCluster } from './cluster.ts'
 
 /**
  * A restore often follows the replacement of all control nodes. Each router then needs time to find the new ones, as DNS

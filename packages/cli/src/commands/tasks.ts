@@ -1,10 +1,9 @@
-import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import { ask } from '../status/status-api.ts'
 import { renderTime } from '../status/text.ts'
-import { onlyCluster } from './cluster.ts'
 
 const HEADINGS = ['Cluster', 'Id', 'Kind', 'State', 'Token', 'User', 'Since', 'Host']
 

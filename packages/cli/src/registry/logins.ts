@@ -1,6 +1,5 @@
 import { PASSWORD_BYTES_MAX, parseRegistry } from '@waiter/services/images'
-import { onlyCluster } from '../commands/cluster.ts'
-import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
