@@ -15,10 +15,10 @@ export { crc32c } from './crc32c.ts'
 export { decodeLoosely, decodePem, decodeText } from './decode-text.ts'
 export {
   computeSpareBytes,
-  findLack,
   DISK_RESERVE_BYTES,
   type DiskSize,
   findDiskShortage,
+  findLack,
   type MeasureDisk,
 } from './disk-room.ts'
 export { createDurations, type Durations, recordDuration } from './durations.ts'
@@ -42,6 +42,7 @@ export { err, ok, type Result } from './result.ts'
 export { sleep } from './sleep.ts'
 export { describeNewerFormat, refuseNewerFormat } from './stored-format.ts'
 export { syntaxHint, withSyntaxHint } from './syntax-hint.ts'
+export { recordBusy, updateRecord } from './update-record.ts'
 export { utf8Length } from './utf8-length.ts'
 export { WaiterError, type WaiterErrorOptions } from './waiter-error.ts'
 export { WorkQueue, type WorkQueueOptions } from './work-queue.ts'

@@ -4,6 +4,7 @@ import type { Millis } from './ids.ts'
 import type { LeaderStore, StoreOutcome } from './leader-store.ts'
 import type { Logger } from './logger.ts'
 import type { Signal } from './sleep.ts'
+import { updateRecord } from './update-record.ts'
 import { WaiterError } from './waiter-error.ts'
 import { WorkQueue } from './work-queue.ts'
 
@@ -157,16 +158,18 @@ export class RecordWriter {
 
   async #change(name: string, change: (stored: Text) => Text, isInDoubt: boolean): Promise<void> {
     const { store, prefix } = this.#options
-    let stored = await store.get(prefix + name).catch(rethrow)
-    for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
-      const text = change(stored?.value)
-      // In doubt, write even the same text. The new version keeps the failed attempt from taking effect later.
-      if (text === stored?.value && !isInDoubt) return
-      const outcome = await this.#send(name, stored?.version ?? 0, text)
-      if (outcome.kind === 'written') return
-      stored = outcome.current
-    }
-    rethrow(unavailable('Others keep changing the record.'))
+    await updateRecord({
+      store: {
+        get: key => store.get(key).catch(rethrow),
+        compareAndSet: (_, version, text) => this.#send(name, version, text),
+      },
+      key: prefix + name,
+      update: stored => change(stored),
+      // A new version keeps the failed attempt from taking effect later.
+      needsNewVersion: isInDoubt,
+      attemptsMax: CONFLICTS_MAX,
+      busy: () => rethrow(unavailable('Others keep changing the record.')),
+    })
   }
 
   async #send(name: string, version: number, text: Text): Promise<StoreOutcome> {

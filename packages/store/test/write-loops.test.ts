@@ -1,6 +1,7 @@
+import { recordBusy, updateRecord } from '@waiter/base'
 import t from 'tap'
 import { createMemoryStore, type OnceOutcome } from '../src/index.ts'
-import { updateRecord, WriteSession } from '../src/port.ts'
+import { WriteSession } from '../src/port.ts'
 
 /** Another client writes the record before each of the first `conflicts` attempts. */
 function contend(conflicts: number) {
@@ -11,14 +12,14 @@ function contend(conflicts: number) {
     if (left-- > 0) await inner.compareAndSet(key, expected, 'other')
     return await inner.compareAndSet(key, expected, value)
   }
-  const run = (update: (stored: string | undefined) => string | undefined) =>
+  const run = (update: (stored: string | undefined) => string | undefined, options = {}) =>
     updateRecord({
       store: { ...inner, compareAndSet },
-      mirror: { learn: (...args) => learned.push(args) },
-      prefix: 'p/',
-      name: 'a',
+      key: 'p/a',
       update,
-      busy: { code: 'WTR_RECORD_BUSY', message: 'busy' },
+      busy: () => recordBusy('WTR_RECORD_BUSY', 'busy'),
+      onWritten: (...args) => learned.push(args),
+      ...options,
     })
   return { run, learned }
 }
@@ -29,8 +30,8 @@ t.test('updateRecord retries with the current text, and skips a write that chang
   await run(stored => stored)
   await run(() => undefined)
   t.strictSame(learned, [
-    ['a', 'other+mine', 10],
-    ['a', undefined, 11],
+    ['other+mine', 10],
+    [undefined, 11],
   ])
 })
 
@@ -41,6 +42,18 @@ t.test('updateRecord gives up after ten conflicts', async t => {
     { code: 'WTR_RECORD_BUSY', status: 503, retryable: true },
   )
   t.strictSame(learned, [])
+})
+
+t.test('updateRecord can leave the record to another writer without an error', async t => {
+  const result = await contend(1).run(() => 'mine', { attemptsMax: 1, busy: 'give-up' })
+  t.strictSame(result, { text: 'other', isWritten: false })
+})
+
+t.test('updateRecord gives the same text a new version, unless another writer has just done so', async t => {
+  const { run } = contend(1)
+  const renew = () => run(() => 'other', { needsNewVersion: true })
+  t.strictSame(await renew(), { text: 'other', isWritten: false })
+  t.strictSame(await renew(), { text: 'other', isWritten: true })
 })
 
 const WRITTEN: OnceOutcome = { kind: 'written', version: 1 }

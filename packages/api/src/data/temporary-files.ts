@@ -8,11 +8,10 @@ import {
   type TemporaryFilesRecord,
   type Tenant,
 } from '@waiter/applications'
-import { WaiterError } from '@waiter/base'
+import { recordBusy, updateRecord, WaiterError } from '@waiter/base'
 import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { StatusRow } from '@waiter/status'
-import { updateRecord } from '@waiter/store/port'
 import { type ApiCall, type ApiParts, mayLookInside, mayManage, userOf } from '../api-context.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 
@@ -101,17 +100,15 @@ function findTenant(call: ApiCall, parts: ApiParts, token: string, record: Token
   return mayLookInside(call, parts, { ...record, 'run-as-user': user }) ? { token, user } : undefined
 }
 
-function update(
+async function update(
   { options: { store } }: ApiParts,
   tenant: Tenant,
   change: (record: TemporaryFilesRecord) => TemporaryFilesRecord,
 ): Promise<void> {
-  return updateRecord({
+  await updateRecord({
     store,
-    mirror: { learn: () => undefined },
-    prefix: temporaryFilesKeyOf(tenant),
-    name: '',
+    key: temporaryFilesKeyOf(tenant),
     update: stored => JSON.stringify(change(stored === undefined ? tenant : JSON.parse(stored))),
-    busy: { code: 'WTR_CONTENDED', message: `The record of the temporary files of ${tenant.token} keeps changing.` },
+    busy: () => recordBusy('WTR_CONTENDED', `The record of the temporary files of ${tenant.token} keeps changing.`),
   })
 }

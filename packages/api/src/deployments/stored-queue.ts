@@ -10,7 +10,7 @@ import {
   writeDeployment,
   writeRollback,
 } from '@waiter/applications'
-import { ok, type Result, WaiterError } from '@waiter/base'
+import { ok, type Result, updateRecord, WaiterError } from '@waiter/base'
 import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 import { type Companion, isAtomicWithTokens, type TokenService, tokenBusy } from '../writers/token-service.ts'
@@ -83,25 +83,21 @@ export class StoredQueue {
   }
 
   async #update(decide: (queue: DeploymentQueue) => Decided | Promise<Decided>): Promise<DeploymentQueue> {
-    for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-      const { queue, replace } = await this.#read()
-      const next = this.#accept(await decide(queue))
-      if (JSON.stringify(next) === JSON.stringify(queue)) return next
-      const { key, expected, value } = replace(next)
-      if ((await this.#store.compareAndSet(key, expected, value)).kind === 'written') return next
-    }
-    throw tokenBusy(this.#token)
+    const { text } = await updateRecord({
+      store: this.#store,
+      key: this.#key,
+      update: async stored => renderQueue(this.#accept(await decide(parseQueue(stored)))),
+      attemptsMax: CONFLICTS_MAX,
+      busy: () => tokenBusy(this.#token),
+    })
+    return parseQueue(text)
   }
 
   async #read(): Promise<{ readonly queue: DeploymentQueue; replace(next: DeploymentQueue): Write }> {
     const entry = await this.#store.get(this.#key)
     return {
-      queue: entry === undefined ? [] : (JSON.parse(entry.value) as DeploymentQueue),
-      replace: next => ({
-        key: this.#key,
-        expected: entry?.version ?? 0,
-        value: next.length === 0 ? undefined : JSON.stringify(next),
-      }),
+      queue: parseQueue(entry?.value),
+      replace: next => ({ key: this.#key, expected: entry?.version ?? 0, value: renderQueue(next) }),
     }
   }
 
@@ -137,4 +133,12 @@ function atPresent<Call extends Named>(named: Call): Call & DeploymentCall {
 
 function liveOf(record: TokenRecord | undefined): TokenRecord | undefined {
   return record?.deleted === true ? undefined : record
+}
+
+function parseQueue(text: string | undefined): DeploymentQueue {
+  return text === undefined ? [] : JSON.parse(text)
+}
+
+function renderQueue(queue: DeploymentQueue): string | undefined {
+  return queue.length === 0 ? undefined : JSON.stringify(queue)
 }

@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { updateRecord, WaiterError } from '@waiter/base'
 import { isPermitted, roleTowards, STORE_PREFIXES } from '@waiter/services'
 import { changeLogin, type LoginsRecord, openLogin, parseRegistry, type RegistryLogin } from '@waiter/services/images'
 import type { ApiParts } from '../api-context.ts'
@@ -43,20 +43,22 @@ export class OwnerLogins {
     const registry = parseRegistry(named ?? '')
     if (registry === undefined)
       throw badRequest('The registry must be a host without https:// or a path, such as ghcr.io or docker.io')
-    const key = STORE_PREFIXES.registryLogins + owner
-    for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
-      const entry = await store.get(key)
-      const stored: LoginsRecord | undefined = entry && JSON.parse(entry.value)
-      if (login === undefined && !stored?.logins.some(one => one.registry === registry))
-        throw refusal(404, `${owner} has no login for ${registry}.`)
-      const changed = changeLogin(stored, { owner, registry, login, user, nowMs: Date.now() }, secretSealer)
-      if (!changed.ok) throw badRequest(changed.error)
-      const value = changed.value.logins.length === 0 ? undefined : JSON.stringify(changed.value)
-      if ((await store.compareAndSet(key, entry?.version ?? 0, value)).kind === 'conflict') continue
-      log.info({ owner, registry, user }, login === undefined ? 'removed a registry login' : 'stored a registry login')
-      return this.#show(changed.value)
-    }
-    throw refusal(409, `The logins of ${owner} are being changed by other calls. Try again.`)
+    const { text } = await updateRecord({
+      store,
+      key: STORE_PREFIXES.registryLogins + owner,
+      update: before => {
+        const stored: LoginsRecord | undefined = before && JSON.parse(before)
+        if (login === undefined && !stored?.logins.some(one => one.registry === registry))
+          throw refusal(404, `${owner} has no login for ${registry}.`)
+        const changed = changeLogin(stored, { owner, registry, login, user, nowMs: Date.now() }, secretSealer)
+        if (!changed.ok) throw badRequest(changed.error)
+        return changed.value.logins.length === 0 ? undefined : JSON.stringify(changed.value)
+      },
+      attemptsMax: CONFLICTS_MAX,
+      busy: () => refusal(409, `The logins of ${owner} are being changed by other calls. Try again.`),
+    })
+    log.info({ owner, registry, user }, login === undefined ? 'removed a registry login' : 'stored a registry login')
+    return this.#show(text && JSON.parse(text))
   }
 
   #show(record: LoginsRecord | undefined): ListedLogins {

@@ -1,3 +1,4 @@
+import { updateRecord } from '@waiter/base'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { KeyValueStore, SnapshotEntry } from '@waiter/store/port'
@@ -26,12 +27,16 @@ export async function restoreReleaseRecords(
 
 /** Writes the record even if it does not change, because that renews its grace period. */
 async function mergeRecord(store: KeyValueStore, key: string, saved: ReleaseRecord): Promise<void> {
-  let entry = await store.get(key)
-  for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-    const stored = entry && (JSON.parse(entry.value) as ReleaseRecord)
-    const record = { ...saved, ...stored, owners: [...new Set([...saved.owners, ...(stored?.owners ?? [])])] }
-    const outcome = await store.compareAndSet(key, entry?.version ?? 0, JSON.stringify(record))
-    if (outcome.kind === 'written') return
-    entry = outcome.current
-  }
+  await updateRecord({
+    store,
+    key,
+    update: text => {
+      const stored: ReleaseRecord | undefined = text && JSON.parse(text)
+      const owners = [...new Set([...saved.owners, ...(stored?.owners ?? [])])]
+      return JSON.stringify({ ...saved, ...stored, owners })
+    },
+    needsNewVersion: true,
+    attemptsMax: CONFLICTS_MAX,
+    busy: 'give-up',
+  })
 }

@@ -1,5 +1,5 @@
 import { findStepRun, findUnfinishedRun, releaseStepOf, retryStep, type StepRecord } from '@waiter/applications'
-import { WaiterError } from '@waiter/base'
+import { recordBusy, updateRecord } from '@waiter/base'
 import { type StepRun, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/status'
 import type { StatusParts } from './token-inspector.ts'
@@ -14,7 +14,7 @@ export async function readStepRun(
   latest: TokenRecord,
 ): Promise<StepRun | undefined> {
   const key = releaseStepOf(latest)?.key
-  return key === undefined ? undefined : findStepRun((await readRecord(parts, token)).record, key)
+  return key === undefined ? undefined : findStepRun(await readRecord(parts, token), key)
 }
 
 /** Returns what the report of a deployment says about release steps. */
@@ -25,7 +25,7 @@ export async function reportSteps(
 ): Promise<Pick<DeploymentReport, 'release-step' | 'is-step-running'>> {
   const key = releaseStepOf(latest)?.key
   if (key === undefined) return {}
-  const { record } = await readRecord(parts, token)
+  const record = await readRecord(parts, token)
   const run = findStepRun(record, key)
   const isRunning = findUnfinishedRun(record)?.state === 'running'
   return { ...(run && { 'release-step': reportStep(run) }), ...(isRunning && { 'is-step-running': true }) }
@@ -60,18 +60,22 @@ export async function allowStepAgain(
   isWithdrawn: boolean,
   isChecked: boolean,
 ): Promise<boolean> {
-  for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
-    const { record, version } = await readRecord(parts, token)
-    const retried = retryStep(record, releaseStepOf(latest)?.key, isWithdrawn, isChecked)
-    if (retried === undefined) return false
-    const key = STORE_PREFIXES.releaseSteps + token
-    if ((await parts.options.store.compareAndSet(key, version, JSON.stringify(retried))).kind === 'written') return true
-  }
-  const message = `The release steps of ${token} keep changing. Try again.`
-  throw new WaiterError(message, { code: 'WTR_STORE_UNAVAILABLE', status: 503, retryable: true })
+  let isAllowed = false
+  await updateRecord({
+    store: parts.options.store,
+    key: STORE_PREFIXES.releaseSteps + token,
+    update: stored => {
+      const retried = retryStep(stored && JSON.parse(stored), releaseStepOf(latest)?.key, isWithdrawn, isChecked)
+      isAllowed = retried !== undefined
+      return isAllowed ? JSON.stringify(retried) : stored
+    },
+    attemptsMax: CONFLICTS_MAX,
+    busy: () => recordBusy('WTR_STORE_UNAVAILABLE', `The release steps of ${token} keep changing. Try again.`),
+  })
+  return isAllowed
 }
 
 async function readRecord({ options }: StatusParts, token: string) {
   const entry = await options.store.get(STORE_PREFIXES.releaseSteps + token)
-  return { record: entry && (JSON.parse(entry.value) as StepRecord), version: entry?.version ?? 0 }
+  return entry && (JSON.parse(entry.value) as StepRecord)
 }

@@ -1,4 +1,4 @@
-import { quoteWord, WaiterError } from '@waiter/base'
+import { quoteWord, updateRecord, WaiterError } from '@waiter/base'
 import { type LockRecord, releaseLock, STORE_PREFIXES } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiParts, requireAdministrator } from '../api-context.ts'
@@ -27,21 +27,22 @@ export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void 
       requireAdministrator(call, parts)
       if (!token) throw badRequest('The query parameter token must name a token')
       const { store, log } = parts.options
-      const entry = await store.get(STORE_PREFIXES.locks + token)
-      const record = entry && (JSON.parse(entry.value) as LockRecord)
-      const hosts = record?.['awaited-hosts'] ?? []
-      if (entry === undefined || record === undefined || hosts.length === 0)
-        throw refusal(token, `${token} does not wait for an unreachable host, so there is nothing to unlock`)
-      const outcome = await store.compareAndSet(
-        STORE_PREFIXES.locks + token,
-        entry.version,
-        JSON.stringify(releaseLock(record)),
-      )
-      if (outcome.kind !== 'written')
-        throw refusal(
-          token,
-          `The hosts that ${token} waits for have just changed. See: waiter status ${quoteWord(token)}`,
-        )
+      let hosts: readonly string[] = []
+      await updateRecord({
+        store,
+        key: STORE_PREFIXES.locks + token,
+        update: stored => {
+          const record: LockRecord | undefined = stored && JSON.parse(stored)
+          hosts = record?.['awaited-hosts'] ?? []
+          if (record === undefined || hosts.length === 0)
+            throw refusal(token, `${token} does not wait for an unreachable host, so there is nothing to unlock`)
+          return JSON.stringify(releaseLock(record))
+        },
+        // A second attempt could give up a host that the administrator has not checked.
+        attemptsMax: 1,
+        busy: () =>
+          refusal(token, `The hosts that ${token} waits for have just changed. See: waiter status ${quoteWord(token)}`),
+      })
       log.warn({ token, hosts, user: call.env.requester }, 'an administrator unlocked a token')
       return call.json({ token, hosts: [...hosts] })
     },

@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { recordBusy, updateRecord, WaiterError } from '@waiter/base'
 import {
   type OverridesRecord,
   type ServiceDescription,
@@ -6,7 +6,7 @@ import {
   STORE_PREFIXES,
   validateOverrides,
 } from '@waiter/services'
-import { type KeyValueStore, type StoreMirror, updateRecord } from '@waiter/store/port'
+import type { KeyValueStore, StoreMirror } from '@waiter/store/port'
 
 export interface OverrideServiceOptions {
   readonly store: KeyValueStore
@@ -88,10 +88,15 @@ export class OverrideService {
     return hadSome
   }
 
-  #update(serviceId: string, update: (stored: string | undefined) => string | undefined): Promise<void> {
+  async #update(serviceId: string, update: (stored: string | undefined) => string | undefined): Promise<void> {
     const { store, mirror } = this.#options
     const message = `The overrides of ${serviceId} are being changed by others right now: try again`
-    const busy = { code: 'WTR_OVERRIDES_BUSY', message } as const
-    return updateRecord({ store, mirror, prefix: STORE_PREFIXES.overrides, name: serviceId, update, busy })
+    await updateRecord({
+      store,
+      key: STORE_PREFIXES.overrides + serviceId,
+      update,
+      busy: () => recordBusy('WTR_OVERRIDES_BUSY', message),
+      onWritten: (text, version) => mirror.learn(serviceId, text, version),
+    })
   }
 }

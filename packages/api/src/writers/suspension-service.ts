@@ -1,6 +1,6 @@
-import type { ServiceId } from '@waiter/base'
+import { recordBusy, type ServiceId, updateRecord } from '@waiter/base'
 import { STORE_PREFIXES, type SuspensionRecord } from '@waiter/services'
-import { type KeyValueStore, type StoreMirror, updateRecord } from '@waiter/store/port'
+import type { KeyValueStore, StoreMirror } from '@waiter/store/port'
 
 export interface SuspensionServiceOptions {
   readonly store: KeyValueStore
@@ -29,16 +29,13 @@ export class SuspensionService {
 
   async write(serviceId: ServiceId, record: SuspensionRecord): Promise<void> {
     const { store, mirror } = this.#options
+    const message = `${serviceId} is being suspended or resumed by others right now: try again`
     await updateRecord({
       store,
-      mirror,
-      prefix: STORE_PREFIXES.suspensions,
-      name: serviceId,
+      key: STORE_PREFIXES.suspensions + serviceId,
       update: () => JSON.stringify(record),
-      busy: {
-        code: 'WTR_SERVICE_BUSY',
-        message: `${serviceId} is being suspended or resumed by others right now: try again`,
-      },
+      busy: () => recordBusy('WTR_SERVICE_BUSY', message),
+      onWritten: (text, version) => mirror.learn(serviceId, text, version),
     })
   }
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { decideDataClaim, temporaryFilesKeyOf, type TemporaryFilesRecord } from '@waiter/applications'
-import type { Logger, Term } from '@waiter/base'
+import { type Logger, recordBusy, type Term, updateRecord } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
   type DataClaim,
@@ -13,7 +13,7 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
+import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 
 const PREFIX = STORE_PREFIXES.dataDirectories
 const UNIQUE_BYTES = 6
@@ -74,14 +74,13 @@ export class DataRecords {
     let result: DataRecord | undefined
     await updateRecord({
       store: this.#store,
-      mirror: this.#mirror,
-      prefix: PREFIX,
-      name: nameOf(identity),
+      key: PREFIX + nameOf(identity),
       update: stored => {
         result = change(stored === undefined ? undefined : parseDataRecord(stored))
         return result && JSON.stringify(result)
       },
-      busy: { code: 'WTR_CONTENDED', message: `The record of the data directory of ${identity.token} keeps changing.` },
+      busy: () => recordBusy('WTR_CONTENDED', `The record of the data directory of ${identity.token} keeps changing.`),
+      onWritten: (text, version) => this.#mirror.learn(nameOf(identity), text, version),
     })
     return result
   }

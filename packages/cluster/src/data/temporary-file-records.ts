@@ -1,5 +1,5 @@
 import { temporaryFilesKeyOf, type TemporaryFilesRecord, type Tenant } from '@waiter/applications'
-import type { Logger } from '@waiter/base'
+import { type Logger, recordBusy, updateRecord } from '@waiter/base'
 import {
   CONFIG_TOKEN_VARIABLE,
   type ServiceDefinition,
@@ -7,7 +7,7 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
+import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 
 const PREFIX = STORE_PREFIXES.temporaryFiles
 /** The limit on the records of deleted tokens that one write removes. */
@@ -96,16 +96,14 @@ export class TemporaryFileRecords {
     return record?.deleted === true ? undefined : record
   }
 
-  #write(tenant: Tenant, update: (stored: string | undefined) => string | undefined): Promise<void> {
+  async #write(tenant: Tenant, update: (stored: string | undefined) => string | undefined): Promise<void> {
     const message = `The record of the temporary files of ${tenant.token} keeps changing.`
-    const busy = { code: 'WTR_CONTENDED', message } as const
-    return updateRecord({
+    await updateRecord({
       store: this.#store,
-      mirror: this.#mirror,
-      prefix: PREFIX,
-      name: nameOf(tenant),
+      key: temporaryFilesKeyOf(tenant),
       update,
-      busy,
+      busy: () => recordBusy('WTR_CONTENDED', message),
+      onWritten: (text, version) => this.#mirror.learn(nameOf(tenant), text, version),
     })
   }
 }

@@ -1,4 +1,4 @@
-import { type Logger, WaiterError } from '@waiter/base'
+import { type Logger, updateRecord, WaiterError } from '@waiter/base'
 import {
   type AnnounceRequest,
   type AnnounceResponse,
@@ -202,32 +202,33 @@ export class MembershipRequests {
 
   async #nextId(): Promise<number> {
     const { store } = this.#options.member
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const current = await store.get(NEXT_ID_KEY)
-      if (current === undefined)
-        throw new WaiterError('the group has no leader that takes members in yet', {
-          code: 'WTR_NOT_LEADER',
-          status: 503,
-          retryable: true,
-        })
-      const id = Number(current.value)
-      const outcome = await store.compareAndSet(NEXT_ID_KEY, current.version, String(id + 1))
-      if (outcome.kind === 'written') return id
-    }
-    throw contended()
+    const { text: following } = await updateRecord({
+      store,
+      key: NEXT_ID_KEY,
+      update: stored => {
+        if (stored === undefined)
+          throw new WaiterError('the group has no leader that takes members in yet', {
+            code: 'WTR_NOT_LEADER',
+            status: 503,
+            retryable: true,
+          })
+        return String(Number(stored) + 1)
+      },
+      attemptsMax: ATTEMPTS_MAX,
+      busy: contended,
+    })
+    return Number(following) - 1
   }
 
   async #update(id: number, change: (record: MemberRecord) => MemberRecord): Promise<void> {
     const { store } = this.#options.member
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const current = await store.get(keyOfMember(id))
-      if (current === undefined) return
-      const value = JSON.stringify(change(JSON.parse(current.value) as MemberRecord))
-      if (value === current.value) return
-      const outcome = await store.compareAndSet(keyOfMember(id), current.version, value)
-      if (outcome.kind === 'written') return
-    }
-    throw contended()
+    await updateRecord({
+      store,
+      key: keyOfMember(id),
+      update: stored => stored && JSON.stringify(change(JSON.parse(stored) as MemberRecord)),
+      attemptsMax: ATTEMPTS_MAX,
+      busy: contended,
+    })
   }
 
   async #readAll(): Promise<readonly { readonly id: number; readonly record: MemberRecord }[]> {

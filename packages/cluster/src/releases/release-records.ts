@@ -1,4 +1,4 @@
-import { type Clocks, formatBytes, WaiterError } from '@waiter/base'
+import { type Clocks, formatBytes, recordBusy, updateRecord, WaiterError } from '@waiter/base'
 import {
   type ArchiveFacts,
   type NewRelease,
@@ -99,22 +99,22 @@ export class ReleaseRecords {
     id: ReleaseId,
     change: (stored: ReleaseRecord | undefined) => Omit<ReleaseRecord, 'renewedMs'>,
   ): Promise<ReleaseRecord> {
-    const key = STORE_PREFIXES.releases + id
-    let entry = await this.#store.get(key)
-    for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-      const record = { ...change(entry && JSON.parse(entry.value)), renewedMs: this.#clocks.wallMs() }
-      const outcome = await this.#store.compareAndSet(key, entry?.version ?? 0, JSON.stringify(record))
-      if (outcome.kind === 'written') return record
-      entry = outcome.current
-      // A concurrent write that has made the same change has also renewed the record.
-      const current = entry && (JSON.parse(entry.value) as ReleaseRecord)
-      if (current !== undefined && JSON.stringify(change(current)) === entry?.value) return current
-    }
-    throw new WaiterError(`Others are writing the release ${id} right now. Try again.`, {
-      code: 'WTR_CONTENDED',
-      status: 503,
-      retryable: true,
+    const hasChange = (text: string | undefined): boolean =>
+      text !== undefined && JSON.stringify(change(JSON.parse(text))) === text
+    const { text, isWritten } = await updateRecord({
+      store: this.#store,
+      key: STORE_PREFIXES.releases + id,
+      update: (stored, conflicts) => {
+        // A concurrent write that has made the same change has also renewed the record.
+        if (conflicts > 0 && hasChange(stored)) return stored
+        return JSON.stringify({ ...change(stored && JSON.parse(stored)), renewedMs: this.#clocks.wallMs() })
+      },
+      needsNewVersion: true,
+      attemptsMax: CONFLICTS_MAX,
+      busy: 'give-up',
     })
+    if (isWritten || hasChange(text)) return JSON.parse(text!)
+    throw recordBusy('WTR_CONTENDED', `Others are writing the release ${id} right now. Try again.`)
   }
 }
 

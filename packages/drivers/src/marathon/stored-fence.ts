@@ -1,4 +1,4 @@
-import type { LeaderStore, StoreEntry, Term } from '@waiter/base'
+import { type LeaderStore, type Term, updateRecord } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
 import { fencedError } from '@waiter/schedulers/driver'
 import { STORE_PREFIXES } from '@waiter/services'
@@ -17,17 +17,17 @@ export interface StoredFenceOptions {
  * @throws WaiterError `WTR_FENCED`
  */
 export async function admit({ store, platform, group }: StoredFenceOptions, { term }: Fence): Promise<void> {
-  const key = `${STORE_PREFIXES.marathon}${platform}/term`
-  let entry: StoreEntry | undefined
-  for await (const found of store.list(key)) entry = found
-  // This loop terminates, because each conflict means that the stored term has increased.
-  for (;;) {
-    const stored = JSON.parse(entry?.value ?? 'null') as { group: string; term: Term } | null
-    const highest = stored?.group === group ? stored.term : -1
-    if (highest === term) return
-    if (highest > term) throw fencedError(term, highest)
-    const outcome = await store.compareAndSet(key, entry?.version ?? 0, JSON.stringify({ group, term }))
-    if (outcome.kind === 'written') return
-    entry = outcome.current
-  }
+  await updateRecord({
+    store,
+    key: `${STORE_PREFIXES.marathon}${platform}/term`,
+    update: text => {
+      const stored = JSON.parse(text ?? 'null') as { group: string; term: Term } | null
+      const highest = stored?.group === group ? stored.term : -1
+      if (highest > term) throw fencedError(term, highest)
+      return highest === term ? text : JSON.stringify({ group, term })
+    },
+    // The attempts end without a limit, because each conflict means that the stored term has increased.
+    attemptsMax: Number.POSITIVE_INFINITY,
+    busy: 'give-up',
+  })
 }

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Logger, OwnerShares } from '@waiter/base'
+import { type Logger, OwnerShares, updateRecord } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import {
   type CallEntry,
@@ -158,16 +158,20 @@ export class ScheduledCalls {
   /** Replaces the record of a call. Returns false if the call is no longer stored in one of the given states. */
   async #change({ token, key, due }: CallOrder, from: readonly CallRecord['state'][], last: CallRecord) {
     const { store } = this.#options
-    for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-      const stored = await store.get(STORE_PREFIXES.schedules + token)
-      if (stored === undefined) return false
-      const record = JSON.parse(stored.value) as ScheduleRecord
-      const before = record[key]?.last
-      if (before?.due !== due || !from.includes(before.state)) return false
-      const text = JSON.stringify({ ...record, [key]: { ...record[key], last } })
-      if ((await store.compareAndSet(stored.key, stored.version, text)).kind === 'written') return true
-    }
-    throw new Error('the record of the schedule keeps changing')
+    let isExpected = false
+    await updateRecord({
+      store,
+      key: STORE_PREFIXES.schedules + token,
+      update: stored => {
+        const record = JSON.parse(stored ?? '{}') as ScheduleRecord
+        const before = record[key]?.last
+        isExpected = before?.due === due && from.includes(before.state)
+        return isExpected ? JSON.stringify({ ...record, [key]: { ...record[key], last } }) : stored
+      },
+      attemptsMax: CONFLICTS_MAX,
+      busy: () => new Error('the record of the schedule keeps changing'),
+    })
+    return isExpected
   }
 }
 

@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import type { Logger } from '@waiter/base'
+import { type Logger, updateRecord } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import type { DataRecords } from '@waiter/cluster/data'
 import type { Releases } from '@waiter/cluster/releases'
@@ -62,8 +62,13 @@ export function openHostDisk(message: ControlStart, parts: DiskParts): DiskDuty 
     drop: collected => releases.dropArchives(collected),
     hasRecord: () => peek(key) !== undefined,
     publish: async (record: FullDiskRecord | undefined) => {
-      const version = (await store.get(key))?.version ?? 0
-      await store.compareAndSet(key, version, record && JSON.stringify(record))
+      await updateRecord({
+        store,
+        key,
+        update: () => record && JSON.stringify(record),
+        attemptsMax: 1,
+        busy: 'give-up',
+      })
     },
     clock: epochClock,
     log,

@@ -1,4 +1,4 @@
-import type { Clock, ServiceId, StoreEntry } from '@waiter/base'
+import { type Clock, type ServiceId, type StoreEntry, updateRecord } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import { isPinOf, listObsoletePins, needsRenewal, type PinRecord, pinPrefixOf } from '../../images/pins.ts'
 import type { ImageStore } from './image-store.ts'
@@ -49,21 +49,26 @@ export class HostPins {
    * the pin that `replaces` names.
    */
   async offer(id: ServiceId, image: string, pin: Pin, replaces?: string): Promise<Pin> {
-    const key = PREFIX + id
     const tentative = pin.isTentative || undefined
     const record: HostPinRecord = { images: { [CONTAINER]: pin.pinned }, 'used-at': this.#wallMs(), tentative }
-    let entry = await this.#store.get(key).catch(failWithoutLeader)
-    for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
-      const stored = readPin(entry?.value, image)
-      const givesWay =
-        stored?.isTentative && (!pin.isTentative || (stored.pinned === replaces && pin.pinned !== replaces))
-      if (stored !== undefined && !givesWay) return stored
-      const written = this.#store.compareAndSet(key, entry?.version ?? 0, JSON.stringify(record))
-      const outcome = await written.catch(failWithoutLeader)
-      if (outcome.kind === 'written') return pin
-      entry = outcome.current
-    }
-    throw schedulerError('WTR_START_FAILED', `Other hosts keep changing the digest of ${image}.`)
+    let counting = pin
+    await updateRecord({
+      store: {
+        get: key => this.#store.get(key).catch(failWithoutLeader),
+        compareAndSet: (...write) => this.#store.compareAndSet(...write).catch(failWithoutLeader),
+      },
+      key: PREFIX + id,
+      update: text => {
+        const stored = readPin(text, image)
+        const givesWay =
+          stored?.isTentative && (!pin.isTentative || (stored.pinned === replaces && pin.pinned !== replaces))
+        counting = stored === undefined || givesWay ? pin : stored
+        return counting === pin ? JSON.stringify(record) : text
+      },
+      attemptsMax: CONFLICTS_MAX,
+      busy: () => schedulerError('WTR_START_FAILED', `Other hosts keep changing the digest of ${image}.`),
+    })
+    return counting
   }
 
   /** Renews the records of services that exist, and deletes obsolete ones. Returns the pins of all services. */

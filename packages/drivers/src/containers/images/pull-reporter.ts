@@ -1,4 +1,4 @@
-import type { CancelTimer, Clock, Logger, Millis } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, type Millis, updateRecord } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { PullNews, PullReport } from '@waiter/services/images'
 import type { ImageStore } from './image-store.ts'
@@ -64,7 +64,7 @@ export class PullReporter {
       const report: PullReport = { until: Math.floor(clock.wallMs() + validMs), pulls }
       const key = STORE_PREFIXES.imagePulls + hostId
       // A conflict comes from another control process of this host, which reports the same pulls.
-      await store.compareAndSet(key, (await store.get(key))?.version ?? 0, JSON.stringify(report))
+      await updateRecord({ store, key, update: () => JSON.stringify(report), attemptsMax: 1, busy: 'give-up' })
       this.#written = { text, renewAtMs: clock.nowMs() + validMs / 2 }
     }
     if (pulls.length > 0) this.#writeIn(Math.max(WRITE_EVERY_MS, this.#written.renewAtMs - clock.nowMs()))
