@@ -51,6 +51,7 @@ t.test('a terminal says that a token with only secrets has nothing deployed', as
     'the token to be listed',
   )
   t.match(row, 'Nothing is deployed yet.')
+  t.match((await cli.runHere(['status', '--json'])).stdout, /"missing-parameters":\s*\[[^\]]*"cmd"/)
 })
 
 t.test('explain shows what visitors wait in a queue, and in a pipe on standard error', async t => {

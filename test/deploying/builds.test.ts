@@ -113,7 +113,7 @@ t.test("a build never runs with Waiter's rights", { skip: !isRoot && 'needs root
   const { output, ...result } = await build(b, command)
   t.match(output, /^nobody\nkey=\n.*cluster-secret: Permission denied\n.*beside.*Permission denied\n$/)
   const message = 'The build exited with code 7.'
-  t.strictSame(result, { kind: 'failed', code: 'WTR_BUILD_FAILED', message, retryable: false })
+  t.strictSame(result, { kind: 'failed', code: 'WTR_BUILD_FAILED', message, retryable: false, 'exit-code': 7 })
   const asRoot = { token: 'shop', source, command, description: { ...description, 'run-as-user': 'root' } }
   t.equal((await post(b, '/builds', asRoot)).status, 403)
 })

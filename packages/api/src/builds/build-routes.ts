@@ -71,7 +71,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: {
         200: {
           description:
-            'One JSON event per line, of the `kind` `waiting`, `started` (`host`) or `output` (`text`). The last is `built` (`release`, `cached`, and the `port` and `volumes` of an image) or `failed` (`code`, `message`, `retryable`).',
+            'One JSON event per line, of the `kind` `waiting`, `started` (`host`) or `output` (`text`). The last is `built` (`release`, `cached`, and the `port` and `volumes` of an image) or `failed` (`code`, `message`, `retryable`, and the `exit-code` of a command that has exited).',
           media: [LINES],
         },
       },

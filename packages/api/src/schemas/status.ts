@@ -84,6 +84,7 @@ const row = () =>
     cause: maybeText().meta({ description: 'A stable word for the cause of trouble, such as `max-instances`.' }),
     ...remedy(),
     'serving-version': maybeText(),
+    'missing-parameters': z.array(z.string()).readonly().optional(),
     'wanted-version': maybeText(),
     'service-id': maybeText(),
     instances: z.int(),

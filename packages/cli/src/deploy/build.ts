@@ -113,6 +113,7 @@ async function follow(api: WaiterApi, path: string, request: object, { tell, sho
   if (kind !== 'failed') return last
   throw new WaiterError(textOf(last, 'message'), {
     code: textOf(last, 'code'),
+    details: { 'exit-code': last['exit-code'] },
     ...(retryable === true && { status: SERVICE_UNAVAILABLE }),
   })
 }

@@ -1,14 +1,13 @@
 // A folder that 0.3.0 could deploy still deploys if its detected build is impossible, as on a host without a package index.
+
 import { WaiterError } from '@waiter/base'
 import type { JsonObject } from '../documents/json-document.ts'
+import { lacksProgram } from '../http/causes.ts'
 import type { Plan } from './plan.ts'
 import { composeFor, type FolderTarget, findPlatformRefusal, type MadeRelease, makeRelease } from './publish.ts'
 import { settleReleaseLine } from './release-line.ts'
 
 type OpenedTarget = FolderTarget & { readonly stored: JsonObject }
-
-/** How a host reports a build whose shell has not found a program. */
-const NOT_FOUND = /exited with code 127\b/
 
 /** Fits the plan to the token and its platform, before anything is uploaded. */
 export async function settlePlan(target: OpenedTarget): Promise<OpenedTarget> {
@@ -27,7 +26,7 @@ export async function makeReleaseOrFallBack(target: OpenedTarget): Promise<reado
   } catch (error) {
     if (!isFailedBuild(error)) throw error
     const { fallback, runtimes = [] } = target.plan
-    const isMissing = NOT_FOUND.test(error.message) && runtimes.length > 0
+    const isMissing = lacksProgram(error) && runtimes.length > 0
     const advice = isMissing ? ` This project needs ${runtimes.join(' and ')} there, or a Dockerfile.` : ''
     const failure = new WaiterError(error.message + advice, { code: error.code, cause: error })
     if (fallback === undefined) throw failure

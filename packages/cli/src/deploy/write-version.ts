@@ -3,6 +3,7 @@ import type { GitCommit } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
+import { isCommitRefused } from '../http/causes.ts'
 import type { StoredToken } from '../http/waiter-api.ts'
 import { chooseTarget } from '../lookup/find.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
@@ -24,7 +25,6 @@ export interface WrittenVersion extends Pick<StoredToken, 'clusterUrl'> {
   readonly body: JsonObject
 }
 
-const BAD_REQUEST = 400
 const PRECONDITION_FAILED = 412
 const COMMIT = 'deploy-commit'
 /** These keys only change with others, so their changes are not shown. */
@@ -83,7 +83,7 @@ export async function writeVersion(
     const send = (sent: JsonObject) => api.writeToken(token, sent, stored?.etag ?? '', undefined, turn.id)
     const { etag, warnings, clusterUrl } = await send(body).catch(error => {
       // During an upgrade, a load balancer may send this one call to a router of an earlier release.
-      if (!(error instanceof WaiterError && error.status === BAD_REQUEST && error.message.includes(COMMIT))) throw error
+      if (!isCommitRefused(error)) throw error
       return send(withCommit(body, undefined))
     })
     tell(`${before === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)

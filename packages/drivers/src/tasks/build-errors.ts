@@ -6,8 +6,8 @@ const BYTES_PER_MIB = 1024 * 1024
 /** A build that prints more than this is stopped. */
 export const BUILD_OUTPUT_BYTES_MAX: number = 16 * BYTES_PER_MIB
 
-export function buildFailed(message: string): WaiterError {
-  return new WaiterError(message, { code: 'WTR_BUILD_FAILED', status: 422 })
+export function buildFailed(message: string, details: { readonly exitCode?: number } = {}): WaiterError {
+  return new WaiterError(message, { code: 'WTR_BUILD_FAILED', status: 422, details })
 }
 
 export function describeFlood(): WaiterError {
@@ -45,5 +45,5 @@ export function describeBuildEnd({ cause, exitCode, signal }: TaskEnd, build: Bu
     exitCode === EXIT_NOT_FOUND && `A program that it calls is not ${build.programs}.`,
     build.advice,
   ]
-  return buildFailed(sentences.filter(Boolean).join(' '))
+  return buildFailed(sentences.filter(Boolean).join(' '), signal ? {} : { exitCode })
 }

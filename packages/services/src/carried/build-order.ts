@@ -50,7 +50,14 @@ export type BuildResult =
     }
   /** `image` is the reference with its digest. */
   | { readonly kind: 'pulled'; readonly image: string; readonly port?: number; readonly volumes?: readonly string[] }
-  | { readonly kind: 'failed'; readonly code: string; readonly message: string; readonly retryable: boolean }
+  | {
+      readonly kind: 'failed'
+      readonly code: string
+      readonly message: string
+      readonly retryable: boolean
+      /** Present if the build's command has exited by itself. Releases up to 0.4.0 omit it. */
+      readonly 'exit-code'?: number
+    }
 
 /** One line of the response to `POST /builds` or `POST /image-check`. */
 export type BuildEvent =

@@ -25,6 +25,8 @@ export interface StatusRow {
   readonly cause?: string | null
   readonly remedy?: string | null
   readonly command?: string | null
+  /** The required parameters that an invalid token lacks. Absent for a valid token, and in releases up to 0.4.0. */
+  readonly 'missing-parameters'?: readonly string[]
   /** The `version` parameter of the service that serves requests. Null if no instance is healthy. */
   readonly 'serving-version': string | null
   /** The token's current `version` parameter. */

@@ -45,6 +45,7 @@ export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
     instances,
     'wanted-instances': wanted,
     ...(obstacle === undefined ? {} : { 'serving-version': null }),
+    ...(standing.missingParameters && { 'missing-parameters': standing.missingParameters }),
   }
 }
 

@@ -3,6 +3,7 @@ import {
   chooseVersion,
   computeTokenMetadata,
   extendFallback,
+  findMissingRequired,
   mayGoBack,
   mayStandIn,
   previousOf,
@@ -67,6 +68,8 @@ export interface TokenStanding {
   readonly isWithdrawnAtStart: boolean
   /** The reason why requests cannot reach any service of the token, if there is one. */
   readonly obstacle: Finding | undefined
+  /** The required parameters that the chosen version lacks. Undefined if that version is valid. */
+  readonly missingParameters: readonly string[] | undefined
   readonly timeouts: TokenContext['timeouts']
   readonly justRaised: readonly string[]
   /** The time at which the chosen version changes if nothing else happens. */
@@ -118,6 +121,7 @@ export function computeStanding(input: StandingInput): TokenStanding {
       rollout?.takeover === undefined &&
       rollout?.withdrawn.find(({ serviceId }) => serviceId === latest.serviceId)?.code === 'crash-loop',
     obstacle: findObstacle(input, chosen),
+    missingParameters: chosen.problem === undefined ? undefined : findMissingRequired(chosen.record, config),
     timeouts: metadata,
     justRaised: findJustRaised(input, metadata),
     untilMs,

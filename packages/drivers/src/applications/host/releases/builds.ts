@@ -158,10 +158,17 @@ export class Builds {
     this.#builds.set(key, build)
     const run = work(build)
       .catch((cause): BuildResult => {
-        const { code, message, retryable } = describeHostTrouble(this.#host, 'build the release', cause)
+        const { code, message, retryable, details } = describeHostTrouble(this.#host, 'build the release', cause)
         const source = 'source' in order ? order.source : undefined
         log.info({ token: order.token, source, code, why: message }, 'a build failed')
-        return { kind: 'failed', code, message, retryable }
+        const { exitCode } = details
+        return {
+          kind: 'failed',
+          code,
+          message,
+          retryable,
+          ...(typeof exitCode === 'number' && { 'exit-code': exitCode }),
+        }
       })
       .then(result => {
         this.#runs.delete(run)
