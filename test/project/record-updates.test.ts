@@ -10,7 +10,7 @@ const CALL = /(?<![#\w])compareAndSet\w*(?:\?\.|!)?\(/g
 const DIRECT_CALLS = {
   // These declare the call, or pass it on.
   'base leader-store.ts': 1,
-  'base record-writer.ts': 1,
+  'base leader-writer.ts': 1,
   'base update-record.ts': 1,
   'server control-main.ts': 1,
   'server open-host-images.ts': 1,

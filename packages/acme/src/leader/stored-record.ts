@@ -1,4 +1,4 @@
-import { RecordWriter, type RecordWriterOptions } from '@waiter/base'
+import { LeaderWriter, type LeaderWriterOptions } from '@waiter/base'
 import type { KeeperOptions } from './keeper-options.ts'
 
 /** A record that the leader has read and may replace. A write fails if another one came between. */
@@ -17,9 +17,9 @@ export function openRecords<Value>(
   { ownStore: store, clock, signal, log }: KeeperOptions,
   prefix: string,
   parse: (text: string | undefined) => Value,
-  logFieldsOf: RecordWriterOptions['logFieldsOf'] = () => ({}),
+  logFieldsOf: LeaderWriterOptions['logFieldsOf'] = () => ({}),
 ): ReadRecord<Value> {
-  const writer = new RecordWriter({ store, prefix, clock, signal, log, logFieldsOf })
+  const writer = new LeaderWriter({ store, prefix, clock, signal, log, logFieldsOf })
   return async name => {
     const entry = await store.get(prefix + name)
     let version = entry?.version ?? 0

@@ -1,4 +1,4 @@
-import type { RecordWriter } from '@waiter/base'
+import type { LeaderWriter } from '@waiter/base'
 import { type LockRecord, STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -7,7 +7,7 @@ import type { LeaderState } from '../state/leader-state.ts'
 export class LockStore {
   readonly #onChange: (token: string) => void
   readonly #mirror: StoreMirror<{ readonly record: LockRecord; readonly version: number }>
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
 
   /** @param onChange called when a lock has changed, or a write has ended */
   constructor(state: LeaderState, onChange: (token: string) => void) {

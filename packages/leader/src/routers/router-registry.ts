@@ -1,4 +1,4 @@
-import { type Clock, type LeaderStore, type Logger, RecordWriter, type RouterId, type Term } from '@waiter/base'
+import { type Clock, type LeaderStore, LeaderWriter, type Logger, type RouterId, type Term } from '@waiter/base'
 import type { ServiceSlotsRow } from '@waiter/protocol'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { HostStart } from '../state/leader-options.ts'
@@ -82,7 +82,7 @@ interface Wanted {
  */
 export class RouterRegistry {
   readonly #options: RouterRegistryOptions
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** The cached records of the store, by key without the prefix. Only the current leader writes them. */
   readonly #known = new Map<string, RouterRecord | undefined>()
   readonly #keys = new Map<RouterId, string>()
@@ -91,7 +91,7 @@ export class RouterRegistry {
 
   constructor(options: RouterRegistryOptions) {
     this.#options = options
-    this.#writer = new RecordWriter({ ...options, prefix: STORE_PREFIXES.routers, signal: this.#end.signal })
+    this.#writer = new LeaderWriter({ ...options, prefix: STORE_PREFIXES.routers, signal: this.#end.signal })
   }
 
   get #isOver(): boolean {

@@ -1,4 +1,4 @@
-import { type Millis, type RecordWriter, type ServiceId, type WorkQueue, wallTimeOf } from '@waiter/base'
+import { type LeaderWriter, type Millis, type ServiceId, type WorkQueue, wallTimeOf } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Restored } from '../services/service-scaler.ts'
@@ -21,7 +21,7 @@ interface HistoryRecord {
 /** Persists what scaling policies have learned, for the next leader and for services that are started again. */
 export class ScalingHistory {
   readonly #state: LeaderState
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** The stored histories, in the order in which they were written. */
   readonly #stored = new Map<ServiceId, string>()
   /** The services with unsaved history. Nothing is saved until the histories have been loaded. */

@@ -1,4 +1,4 @@
-import type { RecordWriter, ServiceId } from '@waiter/base'
+import type { LeaderWriter, ServiceId } from '@waiter/base'
 import { isAsGood, nextWriteAt, WRITE_PAUSE_SECONDS } from '@waiter/scaling'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -20,7 +20,7 @@ const UNCLAIMED_MS = 600_000
  */
 export class StoredLevels {
   readonly #state: LeaderState
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** The records of earlier leaders whose services this leader does not know yet. */
   readonly #unclaimed = new Map<ServiceId, string>()
   /** The services whose write or pause is under way, and for each whether another write must follow. */

@@ -1,5 +1,5 @@
 import type { SchedulePlan } from '@waiter/applications/schedule'
-import { type Millis, type RecordWriter, SetClock, type WorkQueue } from '@waiter/base'
+import { type LeaderWriter, type Millis, SetClock, type WorkQueue } from '@waiter/base'
 import { type CallOrder, type ScheduleRecord, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -26,7 +26,7 @@ export interface TokenSchedulesParts {
 export class TokenSchedules {
   readonly #state: LeaderState
   readonly #parts: TokenSchedulesParts
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** The tokens that have a schedule, or may still have its record. */
   readonly #known = new Set<string>()
   readonly #queue: WorkQueue

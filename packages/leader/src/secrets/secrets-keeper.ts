@@ -1,5 +1,5 @@
 import { renewSecrets } from '@waiter/applications'
-import type { BackoffLimits, RecordWriter, WorkQueue } from '@waiter/base'
+import type { BackoffLimits, LeaderWriter, WorkQueue } from '@waiter/base'
 import { type SecretsRecord, secretsRefOf, STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -20,7 +20,7 @@ type Revision = Pick<SecretsRecord, 'id' | 'revision'>
 export class SecretsKeeper {
   readonly #state: LeaderState
   readonly #records: StoreMirror<Revision>
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** The services whose platform must get newer secrets. */
   readonly #outdated: WorkQueue<ManagedService>
 

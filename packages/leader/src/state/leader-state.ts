@@ -1,9 +1,9 @@
 import {
   type Clock,
+  LeaderWriter,
+  type LeaderWriterOptions,
   type Logger,
   type Millis,
-  RecordWriter,
-  type RecordWriterOptions,
   type RouterId,
   type ServiceId,
   WorkQueue,
@@ -149,11 +149,11 @@ export class LeaderState {
   openWriter(
     prefix: string,
     namedBy: 'token' | 'serviceId' | 'task',
-    mirror?: RecordWriterOptions['mirror'],
-  ): RecordWriter {
+    mirror?: LeaderWriterOptions['mirror'],
+  ): LeaderWriter {
     const { store, ownStore = store, clock, log } = this.options
     const logFieldsOf = (name: string) => ({ [namedBy]: name })
-    return new RecordWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log, logFieldsOf })
+    return new LeaderWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log, logFieldsOf })
   }
 
   /** Opens a work queue that ends with the term. */

@@ -1,5 +1,5 @@
 import type { StepRecord } from '@waiter/applications'
-import type { RecordWriter } from '@waiter/base'
+import type { LeaderWriter } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -7,7 +7,7 @@ import type { LeaderState } from '../state/leader-state.ts'
 /** The leader's copy of the records of release steps. It shows only what the store has confirmed. */
 export class StepStore {
   readonly mirror: StoreMirror<StepRecord>
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
 
   constructor(state: LeaderState, onChange: (token: string) => void) {
     const { options, log } = state

@@ -1,5 +1,5 @@
 import { isTaskOver, refuseRun } from '@waiter/applications'
-import { type Millis, OwnerShares, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
+import { type LeaderWriter, type Millis, OwnerShares, WaiterError, type WorkQueue } from '@waiter/base'
 import type { Resources } from '@waiter/scaling'
 import { noTasks, type TaskRunner } from '@waiter/schedulers'
 import {
@@ -61,7 +61,7 @@ export class LeaderTasks {
   readonly #tokens: TaskTokens
   readonly #tasks = new Map<string, KnownTask>()
   readonly #mirror: StoreMirror<TaskRecord>
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   readonly #following: WorkQueue
   /** Resolves when the tasks of earlier leaders hold their locks. */
   readonly loaded: Promise<void>

@@ -1,4 +1,4 @@
-import type { RecordWriter, WorkQueue } from '@waiter/base'
+import type { LeaderWriter, WorkQueue } from '@waiter/base'
 import {
   isPresumedSettled,
   nextRollout,
@@ -36,7 +36,7 @@ interface Entry {
 /** The stored records below one prefix. */
 interface Records<Stored> {
   readonly mirror: StoreMirror<LazyRecord<Stored>>
-  readonly writer: RecordWriter
+  readonly writer: LeaderWriter
   readonly pool: RecordPool<Stored>
 }
 

@@ -1,4 +1,4 @@
-import type { RecordWriter, ServiceId } from '@waiter/base'
+import type { LeaderWriter, ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import { type ServiceDescription, STORE_PREFIXES, type TokenSets } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -33,7 +33,7 @@ export function archivedOf({ definition, references }: ManagedService): Archived
  */
 export class ServiceArchive {
   readonly #state: LeaderState
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
 
   constructor(state: LeaderState) {
     this.#state = state

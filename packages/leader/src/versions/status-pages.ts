@@ -1,4 +1,4 @@
-import { BoundedMap, type RecordWriter, type ServiceId } from '@waiter/base'
+import { BoundedMap, type LeaderWriter, type ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
   findStatusPage,
@@ -34,7 +34,7 @@ export class StatusPages {
   readonly #commands: ServiceCommands
   readonly #knowledge: TokenKnowledge
   readonly #mirror: StoreMirror<StatusPageRecord>
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** For each service that passed a health check under this leader: whether the status was 2xx. */
   readonly #shown = new BoundedMap<ServiceId, boolean>(SHOWN_MAX)
 

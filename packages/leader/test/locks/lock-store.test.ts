@@ -1,4 +1,4 @@
-import { RecordWriter, silentLogger } from '@waiter/base'
+import { LeaderWriter, silentLogger } from '@waiter/base'
 import { createMemoryStore } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
@@ -18,7 +18,7 @@ t.test('a write that finds its lock deleted is not repeated before the watch has
   }
   const { signal } = new AbortController()
   const openWriter = (prefix: string) =>
-    new RecordWriter({ store: { get: ahead.get, compareAndSet }, prefix, clock, signal, log })
+    new LeaderWriter({ store: { get: ahead.get, compareAndSet }, prefix, clock, signal, log })
   const state = { options: { store }, log, openWriter } as unknown as LeaderState
   const locks = new LockStore(state, token => writes < 10 && locks.ensure(token, lockOf('new')))
   void locks.run()

@@ -1,9 +1,9 @@
 import {
   type Clock,
   type LeaderStore,
+  LeaderWriter,
   type Logger,
   type Millis,
-  RecordWriter,
   type ServiceId,
   WorkQueue,
 } from '@waiter/base'
@@ -50,7 +50,7 @@ export interface CheckpointOptions {
 export class Checkpoint {
   readonly #options: CheckpointOptions
   readonly #prefix: string
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** The stored texts, by key without the prefix. */
   readonly #stored = new Map<string, string>()
   /** The keys that may be outdated. They are saved one by one, so that a confirmation follows the earlier changes. */
@@ -60,7 +60,7 @@ export class Checkpoint {
     this.#options = options
     this.#prefix = `${STORE_PREFIXES.checkpoints}${options.platform}/`
     const logFieldsOf = () => ({ platform: options.platform })
-    this.#writer = new RecordWriter({ ...options, prefix: this.#prefix, logFieldsOf })
+    this.#writer = new LeaderWriter({ ...options, prefix: this.#prefix, logFieldsOf })
     const work = (key: string) => (key === CONFIRMED_KEY ? this.#confirm() : this.#saveService(key))
     this.#unsaved = new WorkQueue({ ...options, work, atOnce: 1, isPaused: true })
   }

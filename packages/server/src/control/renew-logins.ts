@@ -1,4 +1,4 @@
-import { type LeaderStore, type Logger, RecordWriter, sleep } from '@waiter/base'
+import { type LeaderStore, LeaderWriter, type Logger, sleep } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import { type SecretSealer, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -16,7 +16,7 @@ export interface LoginRenewal {
 /** Encrypts the passwords of registry logins with the newest cluster secret, until a leader's session ends. */
 export async function keepLoginsRenewed({ store, ownStore, sealer, signal, log }: LoginRenewal): Promise<void> {
   const prefix = STORE_PREFIXES.registryLogins
-  const writer = new RecordWriter({ store: ownStore, prefix, clock: epochClock, signal, log })
+  const writer = new LeaderWriter({ store: ownStore, prefix, clock: epochClock, signal, log })
   while (!signal.aborted) {
     try {
       for await (const change of store.watch(prefix, signal)) {

@@ -1,4 +1,4 @@
-import { type Clock, type LeaderStore, type Logger, type Millis, RecordWriter } from '@waiter/base'
+import { type Clock, type LeaderStore, LeaderWriter, type Logger, type Millis } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { NamespacesRecord } from '@waiter/services/objects'
 import type { ApiClient } from '../api/api-client.ts'
@@ -44,7 +44,7 @@ export function keepObjectNamespaces(options: ObjectNamespacesOptions): void {
   const { store, policy, platform, namespaceSelector, signal, log } = options
   if (namespaceSelector !== undefined) followSelector(options, namespaceSelector)
   if (store === undefined) return
-  const writer = new RecordWriter({ ...options, store, prefix: STORE_PREFIXES.objectNamespaces })
+  const writer = new LeaderWriter({ ...options, store, prefix: STORE_PREFIXES.objectNamespaces })
   const save = (): void => {
     const record: NamespacesRecord = { all: policy.get().objectNamespaces, selected: policy.selectedNamespaces }
     writer.put(platform, record.all.length === 0 ? undefined : JSON.stringify(record)).catch(error => {

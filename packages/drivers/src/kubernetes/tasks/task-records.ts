@@ -1,4 +1,4 @@
-import { type Clock, type LeaderStore, type Logger, type Millis, RecordWriter } from '@waiter/base'
+import { type Clock, type LeaderStore, LeaderWriter, type Logger, type Millis } from '@waiter/base'
 import { Conditions, KeyedLock } from '@waiter/schedulers/driver'
 import { type KeptFiles, type SecretSealer, STORE_PREFIXES } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
@@ -46,7 +46,7 @@ export interface PodTaskRecordsOptions {
 export class PodTaskRecords {
   readonly #options: PodTaskRecordsOptions
   readonly #prefix: string
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   readonly #changes: Conditions
   readonly #lock = new KeyedLock()
   readonly #tasks = new Map<string, PodTask>()
@@ -54,7 +54,7 @@ export class PodTaskRecords {
   constructor(options: PodTaskRecordsOptions) {
     this.#options = options
     this.#prefix = `${STORE_PREFIXES.podTasks}${options.platform}/`
-    this.#writer = new RecordWriter({ ...options, prefix: this.#prefix })
+    this.#writer = new LeaderWriter({ ...options, prefix: this.#prefix })
     this.#changes = new Conditions(options.clock, options.signal)
   }
 

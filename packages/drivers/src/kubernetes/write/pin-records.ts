@@ -1,4 +1,4 @@
-import { type Clock, type LeaderStore, type Logger, RecordWriter, type ServiceId } from '@waiter/base'
+import { type Clock, type LeaderStore, LeaderWriter, type Logger, type ServiceId } from '@waiter/base'
 import { listObsoletePins, needsRenewal, type PinRecord, type Pins, pinPrefixOf } from '../../images/pins.ts'
 
 export interface PinRecordsOptions {
@@ -18,14 +18,14 @@ export interface PinRecordsOptions {
 export class PinRecords {
   readonly #options: PinRecordsOptions
   readonly #prefix: string
-  readonly #writer: RecordWriter
+  readonly #writer: LeaderWriter
   /** The records, starting with the one that has been unused for longest. */
   readonly #records = new Map<ServiceId, PinRecord>()
 
   constructor(options: PinRecordsOptions) {
     this.#options = options
     this.#prefix = pinPrefixOf(options.platform)
-    this.#writer = new RecordWriter({ ...options, prefix: this.#prefix })
+    this.#writer = new LeaderWriter({ ...options, prefix: this.#prefix })
   }
 
   async load(): Promise<void> {

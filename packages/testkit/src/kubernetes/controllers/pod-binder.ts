@@ -4,7 +4,7 @@ import type { Node, Pod } from '../objects.ts'
 import { withCondition } from '../pod-conditions.ts'
 import { parseQuantity } from '../quantity.ts'
 import { CLAIMS, NODES, PODS } from '../resources.ts'
-import { WorkQueue } from './work-queue.ts'
+import { ControllerQueue } from './controller-queue.ts'
 
 interface Amounts {
   readonly cpu: number
@@ -20,7 +20,7 @@ const NOTHING: Amounts = { cpu: 0, memory: 0, gpus: 0, pods: 0 }
 export class PodBinder {
   readonly #store: ObjectStore
   readonly #clock: Clock
-  readonly #queue: WorkQueue
+  readonly #queue: ControllerQueue
   readonly #unsubscribe: () => void
   readonly #usedByNode = new Map<string, Amounts>()
   readonly #unschedulable = new Set<string>()
@@ -28,7 +28,7 @@ export class PodBinder {
   constructor(store: ObjectStore, clock: Clock) {
     this.#store = store
     this.#clock = clock
-    this.#queue = new WorkQueue(clock, key => this.#bind(key))
+    this.#queue = new ControllerQueue(clock, key => this.#bind(key))
     this.#unsubscribe = store.subscribe(event => this.#hear(event))
   }
 

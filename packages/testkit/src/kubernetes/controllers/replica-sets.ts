@@ -5,8 +5,8 @@ import { keyOf, type ObjectStore, type StoreEvent, timestamp } from '../object-s
 import type { Condition, Labels, Pod, ReplicaSet } from '../objects.ts'
 import { PODS, REPLICA_SETS } from '../resources.ts'
 import { selects } from '../selectors.ts'
+import { ControllerQueue } from './controller-queue.ts'
 import { rankVictims } from './rank-victims.ts'
-import { WorkQueue } from './work-queue.ts'
 
 export interface ControllerOptions {
   readonly store: ObjectStore
@@ -23,7 +23,7 @@ export class ReplicaSetController {
   readonly #options: ControllerOptions
   readonly #sets: Informer<ReplicaSet>
   readonly #pods: Informer<Pod>
-  readonly #queue: WorkQueue
+  readonly #queue: ControllerQueue
   /** Pods by the UID of the ReplicaSet that controls them. */
   readonly #podsByOwner = new Map<string, Map<string, Pod>>()
   /**
@@ -36,7 +36,7 @@ export class ReplicaSetController {
     this.#options = options
     const { store, clock, lagMs } = options
     const common = { store, clock, ...(lagMs === undefined ? {} : { lagMs }) }
-    this.#queue = new WorkQueue(clock, key => this.#sync(key))
+    this.#queue = new ControllerQueue(clock, key => this.#sync(key))
     this.#sets = new Informer({ ...common, resource: REPLICA_SETS, onEvent: event => this.#hearSet(event) })
     this.#pods = new Informer({ ...common, resource: PODS, onEvent: event => this.#hearPod(event) })
   }

@@ -4,7 +4,7 @@ const BACK_OFF_FIRST_MS = 5
 const BACK_OFF_MS_MAX = 1_000_000
 
 /** A queue of keys to reconcile, without duplicates. Failures are retried with back-off. */
-export class WorkQueue {
+export class ControllerQueue {
   readonly #clock: Clock
   readonly #work: (key: string) => void
   readonly #waiting = new Set<string>()

@@ -1,7 +1,7 @@
-import { RecordWriter, silentLogger } from '@waiter/base'
+import { LeaderWriter, silentLogger } from '@waiter/base'
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { RECORD_WRITES_MAX } from '../../base/src/record-writer.ts'
+import { RECORD_WRITES_MAX } from '../../base/src/leader-writer.ts'
 import { createMemoryStore, type Outcome, storeUnavailable, VALUE_BYTES_MAX } from '../src/index.ts'
 
 type Send = () => Promise<Outcome>
@@ -18,7 +18,7 @@ class World {
   readonly learnt: (string | undefined)[] = []
   readonly warnings: string[] = []
   readonly tokens: unknown[] = []
-  readonly writer = new RecordWriter({
+  readonly writer = new LeaderWriter({
     store: {
       get: this.store.get,
       compareAndSet: (key, version, text) => {

@@ -21,7 +21,7 @@ const WARN_EVERY_MS = 10_000
 /** The text of a record, or undefined if there is no record. */
 type Text = string | undefined
 
-export interface RecordWriterOptions {
+export interface LeaderWriterOptions {
   readonly store: Pick<LeaderStore, 'get' | 'compareAndSet'>
   /** The key prefix of the records. A name is a key without it. */
   readonly prefix: string
@@ -57,14 +57,14 @@ class Outage extends Error {}
  * A promise resolves only when the store has confirmed the outcome. It rejects if this node stops leading, or if
  * repeating cannot help. The writer logs the latter, so a caller that does not depend on a write may ignore its promise.
  */
-export class RecordWriter {
-  readonly #options: RecordWriterOptions
+export class LeaderWriter {
+  readonly #options: LeaderWriterOptions
   readonly #backlogs = new Map<string, Backlog>()
   readonly #queue: WorkQueue
   #unfinished = 0
   readonly #warnedAtMs = new Map<string, Millis>()
 
-  constructor(options: RecordWriterOptions) {
+  constructor(options: LeaderWriterOptions) {
     const { clock, signal } = options
     this.#options = options
     const onError = (error: unknown, name: string): void =>
