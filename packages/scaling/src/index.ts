@@ -32,19 +32,6 @@ export { countBelow, findLongest, rangeForPolicy, resolveBounds } from './bounds
 export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from './bounds/rules.ts'
 export { keepLast } from './bounds/terms.ts'
 export {
-  type Handover,
-  isAsGood,
-  nextWriteAt,
-  type Trouble,
-  type UsualRoute,
-  WRITE_PAUSE_SECONDS,
-} from './capacity/handover.ts'
-export { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from './capacity/observation.ts'
-export { PROBE_PAUSE_SECONDS } from './capacity/probe.ts'
-export { RESERVE_SECONDS } from './capacity/reserve.ts'
-export { ServiceCapacity, slotsOfInstance } from './capacity/service-capacity.ts'
-export { isFittingLevel } from './capacity/tuning.ts'
-export {
   type ChooseVictimsInput,
   chooseSurplus,
   chooseVictims,
@@ -96,6 +83,19 @@ export { explainStart, type StartCause } from './explain-start.ts'
 export { type Contender, FULL_PLATFORM_TIMES, FullPlatform } from './full-platform.ts'
 export { type InstanceFacts, isOverMemory } from './instance-facts.ts'
 export { tellingLineOf } from './last-output.ts'
+export {
+  type Handover,
+  isAsGood,
+  nextWriteAt,
+  type Trouble,
+  type UsualRoute,
+  WRITE_PAUSE_SECONDS,
+} from './learner/handover.ts'
+export { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from './learner/observation.ts'
+export { PROBE_PAUSE_SECONDS } from './learner/probe.ts'
+export { RESERVE_SECONDS } from './learner/reserve.ts'
+export { ServiceCapacity, slotsOfInstance } from './learner/service-learner.ts'
+export { isFittingLevel } from './learner/tuning.ts'
 export { adaptivePolicy, DEFAULT_PRICE, DEFAULT_WEAR } from './policies/adaptive.ts'
 export { decisionOf } from './policies/decision.ts'
 export { DEFAULT_KPA, kpaPolicy } from './policies/kpa.ts'

@@ -1,11 +1,11 @@
 /** A few quick answers must neither hide a flood nor keep a stall from ending it. */
 import type { RouteWork } from '@waiter/scaling'
 import t from 'tap'
-import { Limiter } from '../src/capacity/limiter.ts'
-import { Opening } from '../src/capacity/opening.ts'
-import { RouteHistory } from '../src/capacity/route-history.ts'
-import { Sample } from '../src/capacity/sample.ts'
-import { Stall } from '../src/capacity/stall.ts'
+import { Limiter } from '../src/learner/limiter.ts'
+import { Opening } from '../src/learner/opening.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
+import { Sample } from '../src/learner/sample.ts'
+import { Stall } from '../src/learner/stall.ts'
 import { answered, calmRoute, feed, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { within } from './world.ts'
 

@@ -1,9 +1,9 @@
 /** Services that fill the cores of their hosts. `packages/leader` tests when the leader says so. */
 import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { TunedGrowth } from '../src/capacity/growth-limit.ts'
-import { InstanceTrials } from '../src/capacity/instance-trials.ts'
-import { Level } from '../src/capacity/level.ts'
+import { TunedGrowth } from '../src/learner/growth-limit.ts'
+import { InstanceTrials } from '../src/learner/instance-trials.ts'
+import { Level } from '../src/learner/level.ts'
 import { answered, seenOf } from './observations.ts'
 import { run, within } from './world.ts'
 

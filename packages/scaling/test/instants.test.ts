@@ -1,7 +1,7 @@
 /** Instant answers, such as cache hits, must neither hide a queue nor be held back for nothing. */
 import { LATENCY_OFFSET_SECONDS, type RouteWork, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { RouteHistory } from '../src/capacity/route-history.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
 import { answered, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { run, within } from './world.ts'
 

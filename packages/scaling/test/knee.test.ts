@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Knee } from '../src/capacity/knee.ts'
+import { Knee } from '../src/learner/knee.ts'
 import { NONE } from './observations.ts'
 import { within } from './world.ts'
 

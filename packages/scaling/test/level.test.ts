@@ -1,10 +1,10 @@
 /** How a level is learned, tested and forgotten. */
 import { type RouteWork, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { BlockedWorkers } from '../src/capacity/blocked-workers.ts'
-import { Level } from '../src/capacity/level.ts'
-import { Refusals } from '../src/capacity/refusals.ts'
-import { RouteHistory } from '../src/capacity/route-history.ts'
+import { BlockedWorkers } from '../src/learner/blocked-workers.ts'
+import { Level } from '../src/learner/level.ts'
+import { Refusals } from '../src/learner/refusals.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { median, ONE_WORKER, run, within } from './world.ts'
 

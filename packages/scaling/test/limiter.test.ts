@@ -1,12 +1,12 @@
 /** How a limit begins, opens, steers and ends, on single observations. */
 import { type RouteWork, ServiceCapacity, slotsOfInstance } from '@waiter/scaling'
 import t from 'tap'
-import { Limiter } from '../src/capacity/limiter.ts'
-import { Opening } from '../src/capacity/opening.ts'
-import { RouteHistory } from '../src/capacity/route-history.ts'
-import { Sample } from '../src/capacity/sample.ts'
-import { Stall } from '../src/capacity/stall.ts'
-import { Steering } from '../src/capacity/steering.ts'
+import { Limiter } from '../src/learner/limiter.ts'
+import { Opening } from '../src/learner/opening.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
+import { Sample } from '../src/learner/sample.ts'
+import { Stall } from '../src/learner/stall.ts'
+import { Steering } from '../src/learner/steering.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { within } from './world.ts'
 

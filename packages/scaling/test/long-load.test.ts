@@ -1,6 +1,6 @@
 import t from 'tap'
-import { LongLoad } from '../src/capacity/long-load.ts'
-import type { RouteWork } from '../src/capacity/observation.ts'
+import { LongLoad } from '../src/learner/long-load.ts'
+import type { RouteWork } from '../src/learner/observation.ts'
 
 const STEADY = { arrivals: 10, answers: 10, inFlightSeconds: 60, quickestSeconds: 4, streams: 0, waiting: 0 }
 

@@ -1,6 +1,6 @@
 /** Builds what the learner is told. */
 import { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from '@waiter/scaling'
-import { RouteHistory } from '../src/capacity/route-history.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
 
 export const NONE: number = Number.POSITIVE_INFINITY
 /** The time between two observations. */

@@ -1,8 +1,8 @@
 /** These tests cover how the learner reacts to a probe that waits, and how it tests a queue without one. */
 import { ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { Sample } from '../src/capacity/sample.ts'
-import { Steering } from '../src/capacity/steering.ts'
+import { Sample } from '../src/learner/sample.ts'
+import { Steering } from '../src/learner/steering.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { median, runSeeds, runThrice, within } from './world.ts'
 

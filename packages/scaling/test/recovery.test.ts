@@ -1,9 +1,9 @@
 /** States that once kept themselves alive after a fault. */
 import { type RouteWork, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { Limiter } from '../src/capacity/limiter.ts'
-import { Refusals } from '../src/capacity/refusals.ts'
-import { RouteHistory } from '../src/capacity/route-history.ts'
+import { Limiter } from '../src/learner/limiter.ts'
+import { Refusals } from '../src/learner/refusals.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { run, within } from './world.ts'
 

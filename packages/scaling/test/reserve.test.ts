@@ -1,7 +1,7 @@
 /** When a reserve begins, grows and ends, and how it keeps its age through a handover. */
 import { type Handover, type Observation, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
 import t from 'tap'
-import { Reserve } from '../src/capacity/reserve.ts'
+import { Reserve } from '../src/learner/reserve.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { DATABASE, median, run, runThrice, within } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** What is usual for a route, and when it is a suspect. */
 import type { RouteWork } from '@waiter/scaling'
 import t from 'tap'
-import { RouteHistory } from '../src/capacity/route-history.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
 import { answered, calmRoute, feed, NONE, TICK, workOf } from './observations.ts'
 import { within } from './world.ts'
 

@@ -1,10 +1,10 @@
 /** When a trial of instances gives its verdict, on single observations. */
 import type { RouteWork } from '@waiter/scaling'
 import t from 'tap'
-import { Limiter } from '../src/capacity/limiter.ts'
-import { RouteHistory } from '../src/capacity/route-history.ts'
-import { Sample } from '../src/capacity/sample.ts'
-import { Trial, type TrialVerdict } from '../src/capacity/trial.ts'
+import { Limiter } from '../src/learner/limiter.ts'
+import { RouteHistory } from '../src/learner/route-history.ts'
+import { Sample } from '../src/learner/sample.ts'
+import { Trial, type TrialVerdict } from '../src/learner/trial.ts'
 import { answered, feed, repeat, seenOf, TICK, workOf } from './observations.ts'
 
 /** One instance has given 10 answers a second, and now there are four. Returns a function that lets time pass. */

@@ -4,7 +4,7 @@ import { InstanceProbe } from '../services/instance-probe.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { hasLearner } from './observe-capacity.ts'
+import { hasLearner } from './feed-learner.ts'
 
 /** A probe that is given up stays in the queue of its instance, so the next one must not follow soon. */
 const TIMEOUT_MS = 60_000

@@ -4,7 +4,7 @@ import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { parseHandover, TROUBLE_MS_MAX, toStored } from '../services/stored-handover.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { hasLearner } from './observe-capacity.ts'
+import { hasLearner } from './feed-learner.ts'
 
 const PREFIX = STORE_PREFIXES.learnedLevels
 const MS_PER_SECOND = 1_000

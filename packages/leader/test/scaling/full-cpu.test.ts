@@ -1,5 +1,5 @@
 import t from 'tap'
-import { observeCapacity } from '../../src/scaling/observe-capacity.ts'
+import { observeCapacity } from '../../src/scaling/feed-learner.ts'
 import { ServiceLoads } from '../../src/services/service-loads.ts'
 
 const SNAPSHOT = { healthy: 2, requested: 6, scheduled: 3, expiredHealthy: 0, expiredUnhealthy: 0 }

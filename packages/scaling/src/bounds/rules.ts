@@ -4,8 +4,8 @@
  */
 import { countOf } from '@waiter/base'
 import { sessionIdleSecsOf } from '@waiter/services'
-import { GROWTH_REASONS } from '../capacity/growth-limit.ts'
 import { decideStay } from '../decide-stay.ts'
+import { GROWTH_REASONS } from '../learner/growth-limit.ts'
 import { limitFailingStarts } from '../limit-failing-starts.ts'
 import { limitSuperseded } from '../limit-superseded.ts'
 import { type BoundFacts, isAskedFor, isRunning } from './bound-facts.ts'

@@ -1,4 +1,4 @@
-import { INSTANT_SECONDS, LATENCY_OFFSET_SECONDS, type RouteWork } from '../capacity/observation.ts'
+import { INSTANT_SECONDS, LATENCY_OFFSET_SECONDS, type RouteWork } from '../learner/observation.ts'
 
 type Counts = { -readonly [Key in Exclude<keyof RouteWork, 'route' | 'inFlight' | 'streams' | 'waiting'>]: number }
 

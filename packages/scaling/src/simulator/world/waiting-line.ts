@@ -1,5 +1,5 @@
 /** The requests that wait in the simulated router, and the order in which they get a slot. */
-import { sumOf } from '../../capacity/sums.ts'
+import { sumOf } from '../../learner/sums.ts'
 import type { RouteCounter } from '../route-counter.ts'
 import type { Route } from './scenario.ts'
 import type { Visit } from './visit.ts'

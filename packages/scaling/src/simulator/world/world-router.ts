@@ -1,6 +1,6 @@
 /** The router of one simulated service: it queues requests, gives them the slots of a `Machine`, and counts them. */
-import type { RouteLimit } from '../../capacity/observation.ts'
-import { slotsOfInstance } from '../../capacity/service-capacity.ts'
+import type { RouteLimit } from '../../learner/observation.ts'
+import { slotsOfInstance } from '../../learner/service-learner.ts'
 import { RouteCounter } from '../route-counter.ts'
 import type { Instance, Job, Machine } from './machine.ts'
 import type { Application, Route } from './scenario.ts'

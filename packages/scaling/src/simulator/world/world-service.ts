@@ -1,7 +1,8 @@
 /** One simulated service with its router, its machine and its leader. The leader's decisions are those of the product. */
-import { type Handover, isAsGood, nextWriteAt } from '../../capacity/handover.ts'
-import { ServiceCapacity } from '../../capacity/service-capacity.ts'
+
 import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
+import { type Handover, isAsGood, nextWriteAt } from '../../learner/handover.ts'
+import { ServiceCapacity } from '../../learner/service-learner.ts'
 import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
 import { type Host, type Instance, type Job, Machine } from './machine.ts'
 import type { Application, Dependency } from './scenario.ts'
