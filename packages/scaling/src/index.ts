@@ -94,7 +94,7 @@ export {
 export { LATENCY_OFFSET_SECONDS, type Observation, type RouteWork } from './learner/observation.ts'
 export { PROBE_PAUSE_SECONDS } from './learner/probe.ts'
 export { RESERVE_SECONDS } from './learner/reserve.ts'
-export { ServiceCapacity, slotsOfInstance } from './learner/service-learner.ts'
+export { ServiceLearner, slotsOfInstance } from './learner/service-learner.ts'
 export { isFittingLevel } from './learner/tuning.ts'
 export { adaptivePolicy, DEFAULT_PRICE, DEFAULT_WEAR } from './policies/adaptive.ts'
 export { decisionOf } from './policies/decision.ts'

@@ -1,5 +1,5 @@
 /** Services that fill the cores of their hosts. `packages/leader` tests when the leader says so. */
-import { ServiceCapacity } from '@waiter/scaling'
+import { ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { TunedGrowth } from '../src/learner/growth-limit.ts'
 import { InstanceTrials } from '../src/learner/instance-trials.ts'
@@ -16,9 +16,9 @@ t.test('H13 on full cores, starts that have begun go on, and no further one begi
     [2, 12, 9, 3],
     [4, 12, 8, 4],
   ] as const) {
-    const capacity = new ServiceCapacity()
-    capacity.observe(seenOf({ routes, healthy, requested, held, filledCores: 2 }))
-    t.strictSame(capacity.growthLimit, { atMost, cause: 'full-cpu' })
+    const learner = new ServiceLearner()
+    learner.observe(seenOf({ routes, healthy, requested, held, filledCores: 2 }))
+    t.strictSame(learner.growthLimit, { atMost, cause: 'full-cpu' })
   }
 })
 

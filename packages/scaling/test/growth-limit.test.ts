@@ -1,5 +1,5 @@
 /** How many instances a service may have, and the trials that raise that number. */
-import { ServiceCapacity } from '@waiter/scaling'
+import { ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { limitByHosts, TunedGrowth } from '../src/learner/growth-limit.ts'
 import { InstanceTrials } from '../src/learner/instance-trials.ts'
@@ -58,11 +58,11 @@ t.test('H9 instances that add no answers stop, are reported, and are tried ever 
 })
 
 t.test('H10 requests that a limit holds back justify no instance', async t => {
-  const capacity = new ServiceCapacity()
-  repeat(0.5, () => capacity.observe(seenOf({ routes: [workOf({ inFlight: 4, waiting: 5_000 })] })))
-  t.strictSame(capacity.growthLimit, { atMost: 1, cause: 'more-slots' })
-  t.equal(capacity.narrow(SPEC).maxInstances, 1)
-  t.equal(capacity.narrow({ ...SPEC, minInstances: 3 }).maxInstances, 3, "the service's minimum still holds")
+  const learner = new ServiceLearner()
+  repeat(0.5, () => learner.observe(seenOf({ routes: [workOf({ inFlight: 4, waiting: 5_000 })] })))
+  t.strictSame(learner.growthLimit, { atMost: 1, cause: 'more-slots' })
+  t.equal(learner.narrow(SPEC).maxInstances, 1)
+  t.equal(learner.narrow({ ...SPEC, minInstances: 3 }).maxInstances, 3, "the service's minimum still holds")
 })
 
 t.test('H10 requests that wait for the level get instances, although their route is a suspect', async t => {
@@ -87,10 +87,10 @@ t.test('H10 there is no trial without a queue, or while the instances keep pace'
 })
 
 t.test('H10 before the first healthy instance, 2 are allowed, and twice as many every 2 s up to 16', async t => {
-  const capacity = new ServiceCapacity()
+  const learner = new ServiceLearner()
   const limits = [0, 2, 2, 2, 2, 60].map(seconds => {
-    capacity.observe(seenOf({ seconds, healthy: 0, routes: [workOf({ waiting: 5_000 })] }))
-    return capacity.growthLimit
+    learner.observe(seenOf({ seconds, healthy: 0, routes: [workOf({ waiting: 5_000 })] }))
+    return learner.growthLimit
   })
   t.strictSame(
     limits,
@@ -141,14 +141,14 @@ t.test('H14 a service may have 16 instances, or twice as many as have begun to s
 })
 
 t.test('H14 without auto-tune, a token always has the slots of its concurrency-level', async t => {
-  const capacity = new ServiceCapacity()
+  const learner = new ServiceLearner()
   const stall = workOf({ inFlight: 200, waiting: 50, dropped: 5 })
-  repeat(3, () => capacity.observe(seenOf({ routes: [answered(10, 0.1)] })))
-  repeat(3, () => capacity.observe(seenOf({ routes: [stall] })))
-  t.ok(capacity.slots < 200, 'with the key, this stall is limited')
+  repeat(3, () => learner.observe(seenOf({ routes: [answered(10, 0.1)] })))
+  repeat(3, () => learner.observe(seenOf({ routes: [stall] })))
+  t.ok(learner.slots < 200, 'with the key, this stall is limited')
   for (const healthy of [1, 0, 3]) {
-    capacity.observe(seenOf({ routes: [stall], healthy, filledCores: 2, isTuned: false }))
-    const { slots, level, routeLimit, finding, growthLimit, isLosingClients } = capacity
+    learner.observe(seenOf({ routes: [stall], healthy, filledCores: 2, isTuned: false }))
+    const { slots, level, routeLimit, finding, growthLimit, isLosingClients } = learner
     t.strictSame(
       [slots, level, routeLimit, finding, growthLimit, isLosingClients],
       [NONE, NONE, undefined, {}, { atMost: 16, cause: 'hosts' }, false],

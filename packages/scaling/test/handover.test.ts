@@ -1,5 +1,5 @@
 /** A new version and a new leader go on with a limit that is at work. */
-import { type Handover, isAsGood, nextWriteAt, type RouteWork, ServiceCapacity } from '@waiter/scaling'
+import { type Handover, isAsGood, nextWriteAt, type RouteWork, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { answered, NONE, repeat, seenOf, workOf } from './observations.ts'
 import { run, within } from './world.ts'
@@ -8,29 +8,29 @@ const ROUTE = '/users/alice'
 const CALM = answered(10, 0.1, { route: ROUTE })
 const WAITING = workOf({ route: ROUTE, inFlight: 1, waiting: 100 })
 
-function pass(capacity: ServiceCapacity, seconds: number, ...routes: RouteWork[]): ServiceCapacity {
-  repeat(seconds, () => capacity.observe(seenOf({ routes })))
-  return capacity
+function pass(learner: ServiceLearner, seconds: number, ...routes: RouteWork[]): ServiceLearner {
+  repeat(seconds, () => learner.observe(seenOf({ routes })))
+  return learner
 }
 
 function stalled(): Handover {
   const stall = workOf({ route: ROUTE, inFlight: 30, waiting: 50, dropped: 1 })
-  return pass(pass(new ServiceCapacity(), 10, CALM), 8, stall).learned!
+  return pass(pass(new ServiceLearner(), 10, CALM), 8, stall).learned!
 }
 
 t.test('H3 only a trouble is handed over, and without the names of its routes', async t => {
-  t.equal(pass(new ServiceCapacity(), 10, CALM).learned, undefined)
+  t.equal(pass(new ServiceLearner(), 10, CALM).learned, undefined)
   t.match(stalled(), { trouble: { limit: 2, isStalled: true, routes: [{ inFlight: 10 }] } })
   t.notMatch(JSON.stringify(stalled()), 'alice')
 })
 
 t.test('H3 a limit is handed over for 10 s after it has ended, without its evidence', async t => {
-  const capacity = new ServiceCapacity()
-  capacity.recall(stalled())
-  pass(capacity, 1, WAITING)
-  for (let tick = 0; tick < 300 && capacity.slots < NONE; tick++) pass(capacity, 0.1, CALM)
-  t.match(pass(capacity, 9, CALM).learned, { trouble: { isStalled: false, hasQueued: false } })
-  t.equal(pass(capacity, 2, CALM).learned, undefined)
+  const learner = new ServiceLearner()
+  learner.recall(stalled())
+  pass(learner, 1, WAITING)
+  for (let tick = 0; tick < 300 && learner.slots < NONE; tick++) pass(learner, 0.1, CALM)
+  t.match(pass(learner, 9, CALM).learned, { trouble: { isStalled: false, hasQueued: false } })
+  t.equal(pass(learner, 2, CALM).learned, undefined)
 })
 
 t.test('four handovers may be written at once, and then one every 5 s', async t => {
@@ -42,28 +42,28 @@ t.test('four handovers may be written at once, and then one every 5 s', async t 
 
 t.test('H3 a trouble whose routes do not appear is forgotten after 10 s, with or without instances', async t => {
   for (const healthy of [0, 1]) {
-    const capacity = new ServiceCapacity()
-    capacity.recall(stalled())
-    repeat(9, () => capacity.observe(seenOf({ healthy })))
-    t.ok(capacity.learned?.trouble)
-    repeat(2, () => capacity.observe(seenOf({ healthy })))
-    t.equal(capacity.learned, undefined)
-    t.notOk(pass(capacity, 0.1, WAITING).finding.isStalled)
+    const learner = new ServiceLearner()
+    learner.recall(stalled())
+    repeat(9, () => learner.observe(seenOf({ healthy })))
+    t.ok(learner.learned?.trouble)
+    repeat(2, () => learner.observe(seenOf({ healthy })))
+    t.equal(learner.learned, undefined)
+    t.notOk(pass(learner, 0.1, WAITING).finding.isStalled)
   }
 })
 
 t.test('H3 a rollback takes the trouble over, unless the older version still has requests', async t => {
   for (const isIdle of [true, false]) {
-    const capacity = pass(pass(new ServiceCapacity(), 10, CALM), 5, ...(isIdle ? [] : [CALM]))
-    capacity.recall(stalled())
-    t.equal(pass(capacity, 0.1, WAITING).slots, isIdle ? 2 : NONE)
+    const learner = pass(pass(new ServiceLearner(), 10, CALM), 5, ...(isIdle ? [] : [CALM]))
+    learner.recall(stalled())
+    t.equal(pass(learner, 0.1, WAITING).slots, isIdle ? 2 : NONE)
   }
 })
 
 t.test('H7 a version that has cured the stall is free within seconds', async t => {
-  const capacity = new ServiceCapacity()
-  capacity.recall(stalled())
-  t.equal(pass(pass(capacity, 0.1, WAITING), 3, CALM).slots, NONE)
+  const learner = new ServiceLearner()
+  learner.recall(stalled())
+  t.equal(pass(pass(learner, 0.1, WAITING), 3, CALM).slots, NONE)
 })
 
 t.test('H3 a stored handover is replaced only if the present one differs much', async t => {

@@ -1,5 +1,5 @@
 /** Instant answers, such as cache hits, must neither hide a queue nor be held back for nothing. */
-import { LATENCY_OFFSET_SECONDS, type RouteWork, ServiceCapacity } from '@waiter/scaling'
+import { LATENCY_OFFSET_SECONDS, type RouteWork, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { RouteHistory } from '../src/learner/route-history.ts'
 import { answered, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
@@ -15,9 +15,9 @@ function beside(instants: number, others: number, latency: number, changes: Part
 
 const cached = () => feed(new RouteHistory(workOf()), 10, beside(5, 5, 0.3))
 
-function pass(capacity: ServiceCapacity, seconds: number, work: RouteWork): ServiceCapacity {
-  repeat(seconds, () => capacity.observe(seenOf({ routes: [work] })))
-  return capacity
+function pass(learner: ServiceLearner, seconds: number, work: RouteWork): ServiceLearner {
+  repeat(seconds, () => learner.observe(seenOf({ routes: [work] })))
+  return learner
 }
 
 t.test('H1 instant answers are left out only if the other requests do the work', async t => {
@@ -45,10 +45,10 @@ t.test('H2 cache hits do not refute a queue of the other requests', async t => {
 })
 
 t.test('H1 a route whose other answers have gone counts its instant ones again, even if it was slow', async t => {
-  const capacity = pass(pass(new ServiceCapacity(), 10, beside(5, 5, 0.3)), 1, beside(5, 5, 2, { inFlight: 60 }))
-  t.ok(capacity.slots < NONE, 'it is a suspect')
-  pass(capacity, 30, beside(10, 0, 0, { inFlight: 60, inFlightSeconds: 6 }))
-  t.strictSame([capacity.slots, capacity.learned], [NONE, undefined])
+  const learner = pass(pass(new ServiceLearner(), 10, beside(5, 5, 0.3)), 1, beside(5, 5, 2, { inFlight: 60 }))
+  t.ok(learner.slots < NONE, 'it is a suspect')
+  pass(learner, 30, beside(10, 0, 0, { inFlight: 60, inFlightSeconds: 6 }))
+  t.strictSame([learner.slots, learner.learned], [NONE, undefined])
 })
 
 t.test('H1 instant answers stay left out while the other requests are sent, but not answered', async t => {
@@ -66,11 +66,11 @@ t.test('H3 a new leader goes on leaving instant answers out, and keeps the base 
 
 t.test('H7 a stall lets cache hits pass if they outnumber the stuck requests', async t => {
   const stuck = beside(7, 0, 0, { arrivals: 10, sends: 10, inFlight: 90, inFlightSeconds: 9, dropped: 3 })
-  const capacity = pass(new ServiceCapacity(), 10, beside(7, 3, 0.3))
-  for (let tick = 0; tick < 100 && !capacity.finding.isStalled; tick++) pass(capacity, TICK, stuck)
-  t.ok(capacity.finding.isStalled)
-  within(t, capacity.slots, [40, 60], 'the first limit on 90 stuck requests')
-  within(t, pass(capacity, 5, stuck).slots, [20, 30], 'it halves in about 5 s')
+  const learner = pass(new ServiceLearner(), 10, beside(7, 3, 0.3))
+  for (let tick = 0; tick < 100 && !learner.finding.isStalled; tick++) pass(learner, TICK, stuck)
+  t.ok(learner.finding.isStalled)
+  within(t, learner.slots, [40, 60], 'the first limit on 90 stuck requests')
+  within(t, pass(learner, 5, stuck).slots, [20, 30], 'it halves in about 5 s')
 })
 
 t.test('H5 a flood of queries is cut, although cache hits share their route', async t => {
@@ -97,9 +97,9 @@ t.test('H1 instant answers that a new instance delays do not pull the base laten
 })
 
 t.test('H3 a new version leaves instant answers out from its first observation on', async t => {
-  const capacity = new ServiceCapacity()
-  capacity.recall({ trouble: { limit: 100, isStalled: false, hasQueued: false, routes: [cached().usual] } })
-  capacity.observe(seenOf())
-  pass(capacity, TICK, beside(200, 0, 0, { sends: 300, inFlight: 100, inFlightSeconds: 3, waiting: 50 }))
-  t.equal(capacity.slots, 100)
+  const learner = new ServiceLearner()
+  learner.recall({ trouble: { limit: 100, isStalled: false, hasQueued: false, routes: [cached().usual] } })
+  learner.observe(seenOf())
+  pass(learner, TICK, beside(200, 0, 0, { sends: 300, inFlight: 100, inFlightSeconds: 3, waiting: 50 }))
+  t.equal(learner.slots, 100)
 })

@@ -1,5 +1,5 @@
 /** What holds for any observations, however unlikely they are. */
-import { type Observation, ServiceCapacity } from '@waiter/scaling'
+import { type Observation, ServiceLearner } from '@waiter/scaling'
 import fc from 'fast-check'
 import t from 'tap'
 import { answered, NONE, seenOf } from './observations.ts'
@@ -40,10 +40,10 @@ const history = fc.array(period, { maxLength: 25, size: 'max' }).map(periods => 
 
 t.test('H5 whatever is observed, no order is NaN, and each is at least 1', async t => {
   const property = fc.property(history, observations => {
-    const capacity = new ServiceCapacity()
+    const learner = new ServiceLearner()
     for (const seen of observations) {
-      capacity.observe(seen)
-      const { slots, slotsEach, level, routeLimit, growthLimit } = capacity
+      learner.observe(seen)
+      const { slots, slotsEach, level, routeLimit, growthLimit } = learner
       const orders = { slots, slotsEach, level, inFlight: routeLimit?.inFlight ?? 1, atMost: growthLimit?.atMost ?? 1 }
       for (const [name, value] of Object.entries(orders)) if (!(value >= 1)) throw new Error(`${name} is ${value}`)
     }
@@ -53,25 +53,19 @@ t.test('H5 whatever is observed, no order is NaN, and each is at least 1', async
 
 t.test('H6 H11 whatever was observed, all limits end after the load has gone', async t => {
   const property = fc.property(history, fc.integer({ min: 1, max: 9 }), (observations, healthy) => {
-    const capacity = new ServiceCapacity()
-    for (const seen of observations) capacity.observe(seen)
+    const learner = new ServiceLearner()
+    for (const seen of observations) learner.observe(seen)
     const idle = (times: number, seconds: number) => {
-      for (let time = 0; time < times; time++) capacity.observe(seenOf({ seconds, healthy }))
+      for (let time = 0; time < times; time++) learner.observe(seenOf({ seconds, healthy }))
     }
     idle(60, 1)
     // After a peak of over 400 requests, a reserve takes more than a minute to fade.
-    const isWatching = capacity.nextSeconds < (capacity.reserve > 0 ? 1 : NONE)
-    if (capacity.routeLimit !== undefined || capacity.slots < NONE || isWatching)
-      throw new Error(`a limit outlasts a minute: ${JSON.stringify([capacity.slots, capacity.routeLimit])}`)
+    const isWatching = learner.nextSeconds < (learner.reserve > 0 ? 1 : NONE)
+    if (learner.routeLimit !== undefined || learner.slots < NONE || isWatching)
+      throw new Error(`a limit outlasts a minute: ${JSON.stringify([learner.slots, learner.routeLimit])}`)
     idle(60, 10)
-    const { slots, level, growthLimit, isLosingClients } = capacity
-    if (
-      slots < NONE ||
-      level < NONE ||
-      growthLimit?.cause !== 'hosts' ||
-      isLosingClients ||
-      capacity.nextSeconds < NONE
-    )
+    const { slots, level, growthLimit, isLosingClients } = learner
+    if (slots < NONE || level < NONE || growthLimit?.cause !== 'hosts' || isLosingClients || learner.nextSeconds < NONE)
       throw new Error(`a limit outlasts 11 minutes: ${JSON.stringify({ slots, level, growthLimit, isLosingClients })}`)
   })
   t.doesNotThrow(() => fc.assert(property, { ...RUNS, endOnFailure: true }))

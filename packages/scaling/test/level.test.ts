@@ -1,5 +1,5 @@
 /** How a level is learned, tested and forgotten. */
-import { type RouteWork, ServiceCapacity } from '@waiter/scaling'
+import { type RouteWork, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { BlockedWorkers } from '../src/learner/blocked-workers.ts'
 import { Level } from '../src/learner/level.ts'
@@ -70,11 +70,11 @@ t.test('H11 the late probes of two tests confirm an unsure level, so that instan
 
 t.test('H11 a fresh reserve delays the test of an unsure level only while no request waits', async t => {
   for (const waiting of [0, 10]) {
-    const [capacity, slots] = [new ServiceCapacity(), new Set<number>()]
-    capacity.recall({ level: 4, isUnsure: true, reserve: 4, reserveAgeSeconds: 0 })
+    const [learner, slots] = [new ServiceLearner(), new Set<number>()]
+    learner.recall({ level: 4, isUnsure: true, reserve: 4, reserveAgeSeconds: 0 })
     repeat(15, () => {
-      capacity.observe(seenOf({ routes: [answered(12, 0.1, { waiting })], healthy: 4 }))
-      slots.add(capacity.slotsEach)
+      learner.observe(seenOf({ routes: [answered(12, 0.1, { waiting })], healthy: 4 }))
+      slots.add(learner.slotsEach)
     })
     t.equal(slots.has(8), waiting > 0, `${waiting} wait`)
   }
@@ -152,17 +152,17 @@ function refusing(atRefusals: number, atOthers: number, inFlight: number): Route
 }
 
 /** A service whose instance refuses any requests beyond 20. */
-function refusedAt20(): ServiceCapacity {
-  const capacity = new ServiceCapacity()
-  repeat(5, () => capacity.observe(seenOf({ routes: [answered(20, 0.1)] })))
+function refusedAt20(): ServiceLearner {
+  const learner = new ServiceLearner()
+  repeat(5, () => learner.observe(seenOf({ routes: [answered(20, 0.1)] })))
   repeat(3, () =>
-    capacity.observe(seenOf({ routes: [capacity.slotsEach > 20 ? refusing(20, 12, 20) : answered(20, 0.1)] })),
+    learner.observe(seenOf({ routes: [learner.slotsEach > 20 ? refusing(20, 12, 20) : answered(20, 0.1)] })),
   )
-  return capacity
+  return learner
 }
 
 t.test('H11 a new version and a new leader begin with the level', async t => {
-  const [old, version, leader] = [refusedAt20(), new ServiceCapacity(), new ServiceCapacity()]
+  const [old, version, leader] = [refusedAt20(), new ServiceLearner(), new ServiceLearner()]
   t.strictSame(old.learned, { level: 20, accepted: 20 })
   version.recall(old.learned!)
   leader.recall(old.learned!)
@@ -173,10 +173,10 @@ t.test('H11 a new version and a new leader begin with the level', async t => {
 })
 
 t.test('H12 an instance is tested beyond what it accepts only after 10,000 answers', async t => {
-  const capacity = refusedAt20()
+  const learner = refusedAt20()
   let answers = 0
-  for (; answers < 20_000 && capacity.slotsEach === 20; answers += 40)
-    capacity.observe(seenOf({ routes: [answered(40, 0.1)], healthy: 2 }))
+  for (; answers < 20_000 && learner.slotsEach === 20; answers += 40)
+    learner.observe(seenOf({ routes: [answered(40, 0.1)], healthy: 2 }))
   within(t, answers, [9_000, 13_000], 'answers before the test')
 })
 
@@ -185,9 +185,9 @@ t.test('H12 the level goes if refusals go on while no instance is full, unless c
     [0, NONE],
     [2, 20],
   ] as const) {
-    const capacity = refusedAt20()
-    repeat(2, () => capacity.observe(seenOf({ routes: [{ ...refusing(8, 8, 8), dropped }] })))
-    t.equal(capacity.level, expected, `${dropped} clients leave`)
+    const learner = refusedAt20()
+    repeat(2, () => learner.observe(seenOf({ routes: [{ ...refusing(8, 8, 8), dropped }] })))
+    t.equal(learner.level, expected, `${dropped} clients leave`)
   }
 })
 

@@ -1,5 +1,5 @@
 /** How a limit begins, opens, steers and ends, on single observations. */
-import { type RouteWork, ServiceCapacity, slotsOfInstance } from '@waiter/scaling'
+import { type RouteWork, ServiceLearner, slotsOfInstance } from '@waiter/scaling'
 import t from 'tap'
 import { Limiter } from '../src/learner/limiter.ts'
 import { Opening } from '../src/learner/opening.ts'
@@ -10,13 +10,13 @@ import { Steering } from '../src/learner/steering.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { within } from './world.ts'
 
-function pass(capacity: ServiceCapacity, seconds: number, ...routes: RouteWork[]): ServiceCapacity {
-  repeat(seconds, () => capacity.observe(seenOf({ routes })))
-  return capacity
+function pass(learner: ServiceLearner, seconds: number, ...routes: RouteWork[]): ServiceLearner {
+  repeat(seconds, () => learner.observe(seenOf({ routes })))
+  return learner
 }
 
 /** A service that has had 10 requests of 0.1 s in flight for a while. */
-const warm = (...others: RouteWork[]) => pass(new ServiceCapacity(), 10, answered(10, 0.1), ...others)
+const warm = (...others: RouteWork[]) => pass(new ServiceLearner(), 10, answered(10, 0.1), ...others)
 
 /** Returns a second of a route whose base latency is 0.1 s. */
 function sampleOf(work: RouteWork) {
@@ -28,33 +28,33 @@ function sampleOf(work: RouteWork) {
 
 t.test('H3 a limit on suspects begins above their requests in flight', async t => {
   for (const inFlight of [30, 100, 1_000]) {
-    const capacity = warm()
-    t.equal(capacity.slots, NONE)
-    for (let tick = 0; tick < 20 && capacity.slots === NONE; tick++) pass(capacity, TICK, workOf({ inFlight }))
-    within(t, capacity.slots, [inFlight + 1, 2 * inFlight + 120], `${inFlight} in flight`)
+    const learner = warm()
+    t.equal(learner.slots, NONE)
+    for (let tick = 0; tick < 20 && learner.slots === NONE; tick++) pass(learner, TICK, workOf({ inFlight }))
+    within(t, learner.slots, [inFlight + 1, 2 * inFlight + 120], `${inFlight} in flight`)
   }
 })
 
 t.test('H3 a cold start begins at 4 for all routes, and a new leader with what it finds', async t => {
   const routes = ['/a', '/b'].map(route => workOf({ route, waiting: 100 }))
-  const cold = new ServiceCapacity()
+  const cold = new ServiceLearner()
   for (const healthy of [0, 1]) {
     cold.observe(seenOf({ routes, healthy }))
     t.equal(cold.slots, 4, `${healthy} healthy`)
   }
-  const leader = new ServiceCapacity()
+  const leader = new ServiceLearner()
   leader.observe(seenOf({ routes: [workOf({ inFlight: 300, waiting: 1_500 })], healthy: 10 }))
   t.strictSame([leader.slots, leader.growthLimit?.atMost], [300, 10])
 })
 
 t.test('H3 a route that gives no answer in the first 0.9 s goes free', async t => {
   const polls = workOf({ inFlight: 4, waiting: 100 })
-  const capacity = new ServiceCapacity()
-  capacity.observe(seenOf({ routes: [polls], healthy: 0 }))
-  pass(capacity, 0.8, polls)
-  within(t, capacity.slots, [4, 20], 'before')
-  pass(capacity, 0.4, polls)
-  t.strictSame([capacity.slots, capacity.routeLimit], [NONE, undefined])
+  const learner = new ServiceLearner()
+  learner.observe(seenOf({ routes: [polls], healthy: 0 }))
+  pass(learner, 0.8, polls)
+  within(t, learner.slots, [4, 20], 'before')
+  pass(learner, 0.4, polls)
+  t.strictSame([learner.slots, learner.routeLimit], [NONE, undefined])
 })
 
 t.test('H3 a cold start begins at 12 if its clients have waited for more than 1.5 s', async t => {
@@ -63,9 +63,9 @@ t.test('H3 a cold start begins at 12 if its clients have waited for more than 1.
     [1.4, 4],
     [1.6, 12],
   ] as const) {
-    const capacity = new ServiceCapacity()
-    repeat(seconds, () => capacity.observe(seenOf({ routes, healthy: 0 })))
-    t.strictSame([capacity.slots, pass(capacity, TICK, ...routes).slots], [expected, expected], `${seconds} s`)
+    const learner = new ServiceLearner()
+    repeat(seconds, () => learner.observe(seenOf({ routes, healthy: 0 })))
+    t.strictSame([learner.slots, pass(learner, TICK, ...routes).slots], [expected, expected], `${seconds} s`)
   }
 })
 
@@ -265,9 +265,9 @@ t.test('H6 a limit is given up if a heavy tail turns out to explain its cause', 
 })
 
 t.test('H7 a silence raises a limit that holds requests back, and never lowers it', async t => {
-  const capacity = pass(warm(), 1, workOf({ inFlight: 30 }))
-  const limits = [capacity.slots]
-  repeat(10, () => limits.push(pass(capacity, TICK, workOf({ inFlight: capacity.slots, waiting: 500 })).slots))
+  const learner = pass(warm(), 1, workOf({ inFlight: 30 }))
+  const limits = [learner.slots]
+  repeat(10, () => limits.push(pass(learner, TICK, workOf({ inFlight: learner.slots, waiting: 500 })).slots))
   t.ok(limits.every((limit, index) => limit >= (limits[index - 1] ?? 0)))
   within(t, limits.at(-1)! / limits[0]!, [4, 30], 'growth')
 })
@@ -275,13 +275,13 @@ t.test('H7 a silence raises a limit that holds requests back, and never lowers i
 const STALL = workOf({ inFlight: 30, waiting: 50, dropped: 2 })
 
 t.test('H7 the limit falls while clients leave silent instances, and answers end that', async t => {
-  const capacity = pass(warm(), 1, workOf({ inFlight: 30 }))
-  t.equal(pass(capacity, 8, STALL).slots, 2)
-  t.match(capacity.finding, { isStalled: true, hold: { evidence: 'stall' } })
-  t.ok(capacity.isLosingClients)
-  pass(capacity, 0.5, answered(1, 0.1, { waiting: 50 }))
-  t.equal(capacity.finding.isStalled, undefined)
-  within(t, capacity.slots, [4, NONE], 'after the answers')
+  const learner = pass(warm(), 1, workOf({ inFlight: 30 }))
+  t.equal(pass(learner, 8, STALL).slots, 2)
+  t.match(learner.finding, { isStalled: true, hold: { evidence: 'stall' } })
+  t.ok(learner.isLosingClients)
+  pass(learner, 0.5, answered(1, 0.1, { waiting: 50 }))
+  t.equal(learner.finding.isStalled, undefined)
+  within(t, learner.slots, [4, NONE], 'after the answers')
 })
 
 t.test('H7 a stall ends with useful answers, even if more requests than its limit get slots', async t => {
@@ -295,10 +295,10 @@ t.test('H7 a stall ends with useful answers, even if more requests than its limi
 })
 
 t.test('H7 after a long stall, the limit opens at half of what the usual load needs at the new latency', async t => {
-  const capacity = pass(warm(), 8, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
-  t.equal(capacity.slots, 2)
-  for (let tick = 0; tick < 20 && capacity.slots === 2; tick++) pass(capacity, TICK, answered(1, 1, { inFlight: 1 }))
-  within(t, capacity.slots, [25, 60], 'slots')
+  const learner = pass(warm(), 8, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
+  t.equal(learner.slots, 2)
+  for (let tick = 0; tick < 20 && learner.slots === 2; tick++) pass(learner, TICK, answered(1, 1, { inFlight: 1 }))
+  within(t, learner.slots, [25, 60], 'slots')
 })
 
 t.test(
@@ -309,39 +309,39 @@ t.test(
       [8, 0.1, [4, 10]],
       [8, 12, [120, 160]],
     ] as const) {
-      const capacity = pass(warm(), seconds, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
-      t.equal(capacity.slots, 2)
-      for (let tick = 0; tick < 20 && capacity.slots === 2; tick++)
-        pass(capacity, TICK, answered(1, latency, { inFlight: 1 }))
-      within(t, capacity.slots, range, `after ${seconds} s, with answers of ${latency} s`)
+      const learner = pass(warm(), seconds, workOf({ inFlight: 200, waiting: 50, dropped: 5 }))
+      t.equal(learner.slots, 2)
+      for (let tick = 0; tick < 20 && learner.slots === 2; tick++)
+        pass(learner, TICK, answered(1, latency, { inFlight: 1 }))
+      within(t, learner.slots, range, `after ${seconds} s, with answers of ${latency} s`)
     }
   },
 )
 
 t.test('H7 a stall also ends if requests end with errors, and no client leaves for 15 s', async t => {
-  const capacity = pass(pass(warm(), 8, STALL), 14, workOf({ inFlight: 1, arrivals: 1, sends: 1 }))
-  t.ok(capacity.finding.isStalled)
-  t.notOk(pass(capacity, 2, workOf({ inFlight: 1, arrivals: 1, sends: 1 })).finding.isStalled)
+  const learner = pass(pass(warm(), 8, STALL), 14, workOf({ inFlight: 1, arrivals: 1, sends: 1 }))
+  t.ok(learner.finding.isStalled)
+  t.notOk(pass(learner, 2, workOf({ inFlight: 1, arrivals: 1, sends: 1 })).finding.isStalled)
 })
 
 t.test('H7 a stall ends after 15 s if requests that hang have taken its slots', async t => {
   const hanging = workOf({ inFlight: 2, waiting: 50 })
-  const capacity = pass(pass(warm(), 8, STALL), 14, hanging)
-  t.equal(capacity.slots, 2)
-  within(t, pass(capacity, 2, hanging).slots, [4, 20], 'slots')
+  const learner = pass(pass(warm(), 8, STALL), 14, hanging)
+  t.equal(learner.slots, 2)
+  within(t, pass(learner, 2, hanging).slots, [4, 20], 'slots')
 })
 
 t.test('H7 a stall holds back no more quick requests than are stuck on their route, and only for a minute', async t => {
   const mixed = answered(9, 0.01, { inFlight: 30, arrivals: 10, sends: 10, dropped: 1, waiting: 1 })
-  const capacity = pass(pass(new ServiceCapacity(), 10, answered(10, 0.01)), 10, mixed)
-  t.notOk(capacity.finding.isStalled, 'the route still answers, and has lost only 1 s worth of its requests')
-  t.ok(pass(capacity, 20, mixed).finding.isStalled)
-  within(t, capacity.slots, [25, 28], 'the limit on 30 stuck requests')
-  t.notOk(pass(capacity, 60, mixed).finding.isStalled)
+  const learner = pass(pass(new ServiceLearner(), 10, answered(10, 0.01)), 10, mixed)
+  t.notOk(learner.finding.isStalled, 'the route still answers, and has lost only 1 s worth of its requests')
+  t.ok(pass(learner, 20, mixed).finding.isStalled)
+  within(t, learner.slots, [25, 28], 'the limit on 30 stuck requests')
+  t.notOk(pass(learner, 60, mixed).finding.isStalled)
 })
 
 t.test('H7 a new version and a new leader go on holding a stalled route back', async t => {
-  const [version, leader] = [new ServiceCapacity(), new ServiceCapacity()]
+  const [version, leader] = [new ServiceLearner(), new ServiceLearner()]
   const { learned } = pass(warm(), 8, STALL)
   version.recall(learned!)
   version.observe(seenOf({ healthy: 0 }))
@@ -356,12 +356,12 @@ t.test('H7 a new version and a new leader go on holding a stalled route back', a
 
 t.test('H5 streams that have had their answer never use up a limit', async t => {
   const streams = { streams: 40, inFlight: 70, inFlightSeconds: 70 * TICK }
-  const capacity = pass(pass(new ServiceCapacity(), 10, answered(10, 0.1, { streams: 40, inFlight: 50 })), 8, {
+  const learner = pass(pass(new ServiceLearner(), 10, answered(10, 0.1, { streams: 40, inFlight: 50 })), 8, {
     ...STALL,
     ...streams,
   })
-  t.ok(capacity.finding.isStalled)
-  within(t, capacity.slots, [41, 45], 'limit')
+  t.ok(learner.finding.isStalled)
+  within(t, learner.slots, [41, 45], 'limit')
 })
 
 t.test('H8 the limit is given as slots only while no other route has requests', async t => {

@@ -1,5 +1,5 @@
 /** These tests cover how the learner reacts to a probe that waits, and how it tests a queue without one. */
-import { ServiceCapacity } from '@waiter/scaling'
+import { ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { Sample } from '../src/learner/sample.ts'
 import { Steering } from '../src/learner/steering.ts'
@@ -8,10 +8,10 @@ import { median, runSeeds, runThrice, within } from './world.ts'
 
 const BACKLOG = workOf({ inFlight: 4, waiting: 100 })
 
-function pass(seconds: number, changes: Parameters<typeof seenOf>[0]): ServiceCapacity {
-  const capacity = new ServiceCapacity()
-  repeat(seconds, () => capacity.observe(seenOf(changes)))
-  return capacity
+function pass(seconds: number, changes: Parameters<typeof seenOf>[0]): ServiceLearner {
+  const learner = new ServiceLearner()
+  repeat(seconds, () => learner.observe(seenOf(changes)))
+  return learner
 }
 
 function steerFrom(work: ReturnType<typeof answered>): Steering {
@@ -30,9 +30,9 @@ t.test('H15 a service is probed only under pressure, and not with a fitting leve
 t.test('H15 a silence raises no limit while the probe waits, and then begins a stall', async t => {
   t.ok(pass(0.8, { routes: [BACKLOG] }).slots > 4)
   t.equal(pass(0.8, { routes: [BACKLOG], probeSeconds: 0.5 }).slots, 4)
-  const capacity = pass(0.1, { routes: [answered(2, 0.1)] })
-  repeat(4, () => capacity.observe(seenOf({ routes: [{ ...BACKLOG, inFlight: 20 }], probeSeconds: 4 })))
-  t.equal(capacity.finding.isStalled, true)
+  const learner = pass(0.1, { routes: [answered(2, 0.1)] })
+  repeat(4, () => learner.observe(seenOf({ routes: [{ ...BACKLOG, inFlight: 20 }], probeSeconds: 4 })))
+  t.equal(learner.finding.isStalled, true)
 })
 
 t.test('H6 a cut that halves the throughput is undone before it gives a sample', async t => {

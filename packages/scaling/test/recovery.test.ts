@@ -1,5 +1,5 @@
 /** States that once kept themselves alive after a fault. */
-import { type RouteWork, ServiceCapacity } from '@waiter/scaling'
+import { type RouteWork, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { Limiter } from '../src/learner/limiter.ts'
 import { Refusals } from '../src/learner/refusals.ts'
@@ -7,9 +7,9 @@ import { RouteHistory } from '../src/learner/route-history.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
 import { run, within } from './world.ts'
 
-function pass(capacity: ServiceCapacity, seconds: number, work: RouteWork, changes = {}): ServiceCapacity {
-  repeat(seconds, () => capacity.observe(seenOf({ routes: [work], ...changes })))
-  return capacity
+function pass(learner: ServiceLearner, seconds: number, work: RouteWork, changes = {}): ServiceLearner {
+  repeat(seconds, () => learner.observe(seenOf({ routes: [work], ...changes })))
+  return learner
 }
 
 t.test('H9 instances are not tried while far fewer requests make progress than there are instances', async t => {
@@ -35,13 +35,13 @@ t.test('H9 instances are not tried while far fewer requests make progress than t
 
 t.test('H8 a stall holds requests back from more instances than it has slots', async t => {
   const stall = workOf({ inFlight: 200, waiting: 50, dropped: 5 })
-  const { routeLimit } = pass(pass(new ServiceCapacity(), 10, answered(10, 0.1)), 8, stall, { healthy: 50 })
+  const { routeLimit } = pass(pass(new ServiceLearner(), 10, answered(10, 0.1)), 8, stall, { healthy: 50 })
   within(t, routeLimit?.inFlight ?? NONE, [4, 25], 'the limit on the route')
 })
 
 t.test('H8 after a stall, the requests of one stuck instance do not use up the opening limit', async t => {
   const page = answered(5, 0.02, { route: '/page' })
-  const next = new ServiceCapacity()
+  const next = new ServiceLearner()
   next.recall({ trouble: { limit: 8, isStalled: false, hasQueued: true, routes: [calmRoute().usual] } })
   const stuck = workOf({ inFlight: 200, waiting: 100 })
   repeat(1, () => next.observe(seenOf({ routes: [stuck, page], healthy: 4, fullest: 200 })))
@@ -73,12 +73,12 @@ t.test('H12 refusals of an instance that works for clients who have left do not 
 })
 
 t.test('H11 a test that ends the wait of requests does not confirm an unsure level beside a fresh reserve', async t => {
-  const capacity = new ServiceCapacity()
-  capacity.recall({ level: 4, isUnsure: true, reserve: 2, reserveAgeSeconds: 0 })
-  pass(capacity, 6, answered(3, 0.1), { healthy: 2 })
+  const learner = new ServiceLearner()
+  learner.recall({ level: 4, isUnsure: true, reserve: 2, reserveAgeSeconds: 0 })
+  pass(learner, 6, answered(3, 0.1), { healthy: 2 })
   repeat(8, () => {
-    const inFlight = Math.min(12, 2 * capacity.slotsEach)
-    pass(capacity, TICK, answered(inFlight, 0.1, { waiting: 12 - inFlight }), { healthy: 2 })
+    const inFlight = Math.min(12, 2 * learner.slotsEach)
+    pass(learner, TICK, answered(inFlight, 0.1, { waiting: 12 - inFlight }), { healthy: 2 })
   })
-  t.match(capacity.learned, { level: 8, isUnsure: true })
+  t.match(learner.learned, { level: 8, isUnsure: true })
 })

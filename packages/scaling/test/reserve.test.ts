@@ -1,5 +1,5 @@
 /** When a reserve begins, grows and ends, and how it keeps its age through a handover. */
-import { type Handover, type Observation, type ScaleSpec, ServiceCapacity } from '@waiter/scaling'
+import { type Handover, type Observation, type ScaleSpec, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { Reserve } from '../src/learner/reserve.ts'
 import { answered, calmRoute, feed, NONE, repeat, seenOf, TICK, workOf } from './observations.ts'
@@ -11,52 +11,52 @@ const STALL = workOf({ inFlight: 30, waiting: 50, dropped: 1 })
 const HURT = answered(10, 0.5, { dropped: 5 })
 
 function pass(
-  capacity: ServiceCapacity,
+  learner: ServiceLearner,
   seconds: number,
   routes = [CALM],
   changes: Partial<Observation> = {},
-): ServiceCapacity {
-  repeat(seconds, () => capacity.observe(seenOf({ routes, healthy: 4, ...changes })))
-  return capacity
+): ServiceLearner {
+  repeat(seconds, () => learner.observe(seenOf({ routes, healthy: 4, ...changes })))
+  return learner
 }
 
-function recall(handover: Handover | undefined): ServiceCapacity {
-  const capacity = new ServiceCapacity()
-  capacity.recall({ ...handover })
-  return capacity
+function recall(handover: Handover | undefined): ServiceLearner {
+  const learner = new ServiceLearner()
+  learner.recall({ ...handover })
+  return learner
 }
 
 t.test('a reserve ends after five minutes, however often it is handed over', async t => {
-  let capacity = recall({ reserve: 4 })
+  let learner = recall({ reserve: 4 })
   const seen: unknown[] = []
   for (let turn = 0; turn < 4; turn++) {
-    capacity = pass(turn === 0 ? capacity : recall(capacity.learned), 90)
-    seen.push([capacity.reserve, capacity.isSpread])
+    learner = pass(turn === 0 ? learner : recall(learner.learned), 90)
+    seen.push([learner.reserve, learner.isSpread])
   }
   t.strictSame(seen.flat(), [4, true, 4, true, 4, true, 0, false])
-  t.strictSame([capacity.learned, capacity.nextSeconds], [undefined, NONE])
+  t.strictSame([learner.learned, learner.nextSeconds], [undefined, NONE])
 })
 
 t.test('further lost clients renew a reserve that was handed over', async t => {
-  const capacity = pass(recall({ reserve: 4, reserveAgeSeconds: 250 }), 10)
-  pass(pass(capacity, 8, [STALL]), 200)
-  t.equal(capacity.reserve, 4)
-  t.ok(Math.abs(capacity.learned!.reserveAgeSeconds! - 200) < 20)
+  const learner = pass(recall({ reserve: 4, reserveAgeSeconds: 250 }), 10)
+  pass(pass(learner, 8, [STALL]), 200)
+  t.equal(learner.reserve, 4)
+  t.ok(Math.abs(learner.learned!.reserveAgeSeconds! - 200) < 20)
 })
 
 t.test('a decision is due until the reserve has faded', async t => {
-  const capacity = pass(recall({ reserve: 4 }), 30)
-  t.equal(capacity.nextSeconds, 1)
-  t.strictSame([pass(capacity, 30, []).reserve, capacity.nextSeconds], [0, NONE])
+  const learner = pass(recall({ reserve: 4 }), 30)
+  t.equal(learner.nextSeconds, 1)
+  t.strictSame([pass(learner, 30, []).reserve, learner.nextSeconds], [0, NONE])
 })
 
 t.test('the simulator gets the reserve as a floor, within the maximum', async t => {
-  const capacity = pass(recall({ reserve: 4 }), 1)
-  const floorOf = (maxInstances: number) => capacity.narrow({ minInstances: 0, maxInstances } as ScaleSpec).minInstances
+  const learner = pass(recall({ reserve: 4 }), 1)
+  const floorOf = (maxInstances: number) => learner.narrow({ minInstances: 0, maxInstances } as ScaleSpec).minInstances
   t.strictSame([10, 3].map(floorOf), [4, 3])
 })
 
-const warm = (changes: Partial<Observation> = {}) => pass(new ServiceCapacity(), 10, [CALM], changes)
+const warm = (changes: Partial<Observation> = {}) => pass(new ServiceLearner(), 10, [CALM], changes)
 
 t.test('H10 lost clients begin a reserve, and so does a slow suspect that fills only one instance', async t => {
   const slow = answered(10, 0.3)
@@ -78,17 +78,17 @@ t.test('H10 a stall begins a reserve, and so does a limit that holds requests ba
     ['one that holds nothing back', false, true, 0, 0],
     ['one without evidence', false, false, 50, 0],
   ] as const) {
-    const capacity = recall({ trouble: { limit: 10, isStalled, hasQueued, routes: [calmRoute().usual] } })
-    t.equal(pass(capacity, 0.3, [workOf({ inFlight: 10, waiting })]).reserve, expected, name)
+    const learner = recall({ trouble: { limit: 10, isStalled, hasQueued, routes: [calmRoute().usual] } })
+    t.equal(pass(learner, 0.3, [workOf({ inFlight: 10, waiting })]).reserve, expected, name)
   }
 })
 
 t.test('H10 a queue that ends before any trial has a verdict leaves a reserve', async t => {
-  const capacity = warm()
+  const learner = warm()
   for (let step = 0; step < 30; step++)
-    pass(capacity, TICK, [answered(10, 0.3 * 1.08 ** step, { arrivals: 40 })], { probeSeconds: 0.2 })
-  t.equal(capacity.reserve, 0, 'no client has left')
-  t.strictSame([pass(capacity, 20).slots, capacity.reserve], [NONE, 4])
+    pass(learner, TICK, [answered(10, 0.3 * 1.08 ** step, { arrivals: 40 })], { probeSeconds: 0.2 })
+  t.equal(learner.reserve, 0, 'no client has left')
+  t.strictSame([pass(learner, 20).slots, learner.reserve], [NONE, 4])
 })
 
 t.test('H10 a service with a fitting level has no reserve after a short stall', async t => {
@@ -127,8 +127,8 @@ t.test('H10 a stall gets three further instances after 15 s, or after 4 s if a p
 })
 
 t.test('H10 a reserve does not grow within 10 s of full cores', async t => {
-  const capacity = pass(warm(), 20, [STALL], { filledCores: 2 })
-  t.strictSame([pass(capacity, 9, [STALL]).reserve, pass(capacity, 2, [STALL]).reserve], [4, 7])
+  const learner = pass(warm(), 20, [STALL], { filledCores: 2 })
+  t.strictSame([pass(learner, 9, [STALL]).reserve, pass(learner, 2, [STALL]).reserve], [4, 7])
 })
 
 t.test('H10 a reserve grows in four steps while clients keep leaving, with longer and longer pauses', async t => {
@@ -162,25 +162,25 @@ t.test('H10 a pool that the health check does not use gets instances before its 
 })
 
 t.test('H11 requests are spread while there is a level, also without a reserve', async t => {
-  const capacity = pass(recall({ level: 8 }), 1)
-  t.strictSame([capacity.reserve, capacity.isSpread], [0, true])
+  const learner = pass(recall({ level: 8 }), 1)
+  t.strictSame([learner.reserve, learner.isSpread], [0, true])
 })
 
 t.test('H10 a level is not tested in the first minute of a reserve, and a test is not spread', async t => {
-  const capacity = recall({ level: 4, reserve: 4 })
+  const learner = recall({ level: 4, reserve: 4 })
   let seconds = 0
   const more = { healthy: 5 }
-  for (; seconds < 100 && pass(capacity, TICK, [CALM], more).slotsEach === 4 && capacity.isSpread; ) seconds += TICK
+  for (; seconds < 100 && pass(learner, TICK, [CALM], more).slotsEach === 4 && learner.isSpread; ) seconds += TICK
   within(t, seconds, [60, 75], 'the first test')
-  t.strictSame([capacity.slotsEach, capacity.reserve, capacity.isSpread], [8, 4, false])
-  t.ok(capacity.isProbing)
-  t.equal(pass(capacity, TICK, [CALM], { ...more, probeSeconds: 0.1 }).slotsEach, 4, 'a probe that waits ends the test')
+  t.strictSame([learner.slotsEach, learner.reserve, learner.isSpread], [8, 4, false])
+  t.ok(learner.isProbing)
+  t.equal(pass(learner, TICK, [CALM], { ...more, probeSeconds: 0.1 }).slotsEach, 4, 'a probe that waits ends the test')
 })
 
 t.test('H11 a level is not tested while the reserve keeps all instances', async t => {
-  const capacity = recall({ level: 4, reserve: 4 })
+  const learner = recall({ level: 4, reserve: 4 })
   const slots = new Set()
-  repeat(200, () => slots.add(pass(capacity, TICK).slotsEach))
+  repeat(200, () => slots.add(pass(learner, TICK).slotsEach))
   t.strictSame([...slots], [4])
 })
 

@@ -1,5 +1,5 @@
 /** Runs a scenario in the simulator's world, and records each decision. */
-import { POLICIES, type ScaleSpec, type ServiceCapacity } from '@waiter/scaling'
+import { POLICIES, type ScaleSpec, type ServiceLearner } from '@waiter/scaling'
 import { type Application, runScenario, type Scenario, type WorldSetup } from '@waiter/scaling/simulator'
 import { NONE } from './observations.ts'
 import { SPEC } from './simulate.ts'
@@ -8,7 +8,7 @@ export type Sketch = Partial<Omit<Scenario, 'application'>> &
   Pick<Scenario, 'load'> & { readonly application?: Partial<Application> }
 type Options = Partial<Omit<WorldSetup, 'spec'>> & { readonly spec?: Partial<ScaleSpec> }
 
-export interface State extends Pick<ServiceCapacity, 'level' | 'routeLimit' | 'growthLimit' | 'finding' | 'reserve'> {
+export interface State extends Pick<ServiceLearner, 'level' | 'routeLimit' | 'growthLimit' | 'finding' | 'reserve'> {
   readonly at: number
   readonly healthy: number
   readonly requested: number
@@ -41,8 +41,8 @@ export function run(sketch: Sketch, { spec, ...options }: Options = {}) {
       cores: 2,
       seed: 1 + SEED_SHIFT,
       ...options,
-      onDecision: (at, { capacity, ...counts }) => {
-        const { slots = NONE, level = NONE, reserve = 0, routeLimit, growthLimit, finding = {} } = capacity ?? {}
+      onDecision: (at, { learner, ...counts }) => {
+        const { slots = NONE, level = NONE, reserve = 0, routeLimit, growthLimit, finding = {} } = learner ?? {}
         const limit = Math.min(slots, routeLimit?.inFlight ?? NONE)
         states.push({ at, ...counts, slots, limit, level, reserve, routeLimit, growthLimit, finding })
       },

@@ -311,8 +311,8 @@ export class Leader {
   countInstances(): readonly InstanceCounts[] {
     const { counters, autoscaler } = this.#lifecycle
     const stuck = new Set<ServiceId>()
-    for (const { id, loads, capacity } of this.#state.services.values())
-      if (loads.waiting > 0 && limitOfCapacity(capacity?.finding) !== undefined) stuck.add(id)
+    for (const { id, loads, learner } of this.#state.services.values())
+      if (loads.waiting > 0 && limitOfCapacity(learner?.finding) !== undefined) stuck.add(id)
     return counters.list(autoscaler.standby.sleeps.count(this.#state.clock.nowMs()), stuck)
   }
 

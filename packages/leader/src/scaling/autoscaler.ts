@@ -18,7 +18,7 @@ import type { StartGate } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
-import { observeCapacity } from './feed-learner.ts'
+import { feedLearner } from './feed-learner.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { RuleFacts } from './rule-facts.ts'
@@ -132,7 +132,7 @@ export class Autoscaler {
     const traffic = this.#policies.measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
     abortStaleProbe(service)
-    observeCapacity(service, snapshot, traffic, nowMs, this.#state.clock)
+    feedLearner(service, snapshot, traffic, nowMs, this.#state.clock)
     sendProbe(this.#state, service)
     this.levels.follow(service)
     const facts = new RuleFacts(this.#state, this.#migrations, service, nowMs)

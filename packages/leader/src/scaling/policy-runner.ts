@@ -72,7 +72,7 @@ export class PolicyRunner {
     const pauseMs = scaler.policyName === 'waiter' ? this.#state.settings.decisionIntervalMs : 0
     const nextMs = Math.min(
       scaler.nextDecisionMs,
-      nowMs + 1_000 * (service.capacity?.nextSeconds ?? Number.POSITIVE_INFINITY),
+      nowMs + 1_000 * (service.learner?.nextSeconds ?? Number.POSITIVE_INFINITY),
     )
     return { wish: isColdStart ? COLD_START : wish, wishUntilMs: Math.max(nowMs + pauseMs, nextMs) }
   }

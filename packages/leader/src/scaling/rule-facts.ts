@@ -44,8 +44,8 @@ export class RuleFacts implements BoundFacts {
     this.effective = definition.effective
     const spec = scaleSpecOf(definition.effective, { isStale: needs.superseded !== undefined })
     this.spec = service.level < spec.concurrencyLevel ? { ...spec, concurrencyLevel: service.level } : spec
-    this.growthLimit = service.capacity?.growthLimit
-    this.reserve = service.capacity?.reserve
+    this.growthLimit = service.learner?.growthLimit
+    this.reserve = service.learner?.reserve
     this.scalesToZero = scaler.isChosen ? scaler.choice.scalesToZero : undefined
     this.requested = service.requested - service.pendingRemovals
     this.healthy = service.healthyCount

@@ -4,7 +4,7 @@ import { InstanceProbe } from '../services/instance-probe.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { hasLearner } from './feed-learner.ts'
+import { isAutoTuned } from './feed-learner.ts'
 
 /** A probe that is given up stays in the queue of its instance, so the next one must not follow soon. */
 const TIMEOUT_MS = 60_000
@@ -15,8 +15,8 @@ const TIMEOUT_MS = 60_000
  * measure how long the check takes by nature.
  */
 export function sendProbe(state: LeaderState, service: ManagedService): void {
-  if (service.capacity === undefined) return
-  const isCalm = !service.capacity.isProbing
+  if (service.learner === undefined) return
+  const isCalm = !service.learner.isProbing
   if (isCalm && !needsCalmProbe(service)) return
   const { effective } = service.definition
   const { portIndex, proto, url: path, isAuthenticated } = computeHealthCheckTarget(effective)
@@ -40,7 +40,7 @@ export function abortStaleProbe(service: ManagedService): void {
 }
 
 function needsCalmProbe(service: ManagedService): boolean {
-  if (service.probe?.hasSentAllCalm || !hasLearner(service)) return false
+  if (service.probe?.hasSentAllCalm || !isAutoTuned(service)) return false
   return !isFittingLevel({ concurrencyLevel: service.definition.effective['concurrency-level'] })
 }
 

@@ -4,7 +4,7 @@ import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { parseHandover, TROUBLE_MS_MAX, toStored } from '../services/stored-handover.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { hasLearner } from './feed-learner.ts'
+import { isAutoTuned } from './feed-learner.ts'
 
 const PREFIX = STORE_PREFIXES.learnedLevels
 const MS_PER_SECOND = 1_000
@@ -51,7 +51,7 @@ export class StoredLevels {
     const text = this.#unclaimed.get(service.id)
     if (text === undefined) return
     this.#unclaimed.delete(service.id)
-    service.storedLevel = hasLearner(service) ? parseHandover(text, this.#state.clock.wallMs()) : undefined
+    service.storedLevel = isAutoTuned(service) ? parseHandover(text, this.#state.clock.wallMs()) : undefined
     if (service.storedLevel === undefined) this.#write(service.id)
   }
 
@@ -64,15 +64,15 @@ export class StoredLevels {
     })
   }
 
-  /** Stores the service's level if it has changed. Call it after each `observeCapacity`. */
+  /** Stores the service's level if it has changed. Call it after each `feedLearner`. */
   follow(service: ManagedService): void {
-    const { capacity, storedLevel, scaler } = service
-    const learned = capacity?.learned
+    const { learner, storedLevel, scaler } = service
+    const learned = learner?.learned
     const present = learned && toStored(learned, this.#state.clock.wallMs())
     const isRecent = isNear(storedLevel?.writtenAt, present?.writtenAt) && isNear(storedLevel?.lostAt, present?.lostAt)
     if (isRecent && isAsGood(storedLevel, present)) return
     // A new leader has no learner for the service until it knows the tokens, which choose the policy.
-    if (!scaler.isChosen && hasLearner(service)) return
+    if (!scaler.isChosen && isAutoTuned(service)) return
     service.storedLevel = present
     this.#write(service.id)
   }

@@ -11,7 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { IN_ORDER, isAskedFor, type QueueOrder, type ServiceCapacity, SickInstances } from '@waiter/scaling'
+import { IN_ORDER, isAskedFor, type QueueOrder, type ServiceLearner, SickInstances } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -116,12 +116,12 @@ export class ManagedService {
   isSpread = false
   readonly needs: ServiceNeeds = new ServiceNeeds()
   readonly scaler: ServiceScaler
-  /** The learned limits on the service's slots and instances. Only `observeCapacity` changes them. */
-  capacity: ServiceCapacity | undefined
+  /** The learned limits on the service's slots and instances. Only `feedLearner` changes them. */
+  learner: ServiceLearner | undefined
   /** Only `sendProbe` creates it. */
   probe: InstanceProbe | undefined
   /**
-   * The level that the store has or is about to get. Under a new leader, it applies until there is a `capacity`. Only
+   * The level that the store has or is about to get. Under a new leader, it applies until there is a `learner`. Only
    * `StoredLevels` changes it.
    */
   storedLevel: StoredHandover | undefined
@@ -192,13 +192,13 @@ export class ManagedService {
 
   /** The slots of one instance to plan with: `concurrency-level`, or fewer if `auto-tune` has found that. */
   get level(): number {
-    const learned = this.capacity?.level ?? this.storedLevel?.level ?? Number.POSITIVE_INFINITY
+    const learned = this.learner?.level ?? this.storedLevel?.level ?? Number.POSITIVE_INFINITY
     return Math.min(this.#definition.effective['concurrency-level'], learned)
   }
 
   /** The most slots that one instance gets now. While `auto-tune` tests a higher level, this exceeds `level`. */
   get slotsEach(): number {
-    const learned = this.capacity?.slotsEach ?? this.storedLevel?.level ?? Number.POSITIVE_INFINITY
+    const learned = this.learner?.slotsEach ?? this.storedLevel?.level ?? Number.POSITIVE_INFINITY
     return Math.min(this.#definition.effective['concurrency-level'], learned)
   }
 

@@ -24,7 +24,7 @@ export function readQueueNews(before: LoadFigures | undefined, { work, isFirst }
 export function updateQueueOrder(service: ManagedService, news: QueueNews, nowMs: Millis): boolean {
   const { queueOrder: before, loads } = service
   service.queueOrder = mayServeNewestFirst(service)
-    ? decideQueueOrder(before, { ...news, waiting: loads.waiting, isLosing: service.capacity?.isLosingClients, nowMs })
+    ? decideQueueOrder(before, { ...news, waiting: loads.waiting, isLosing: service.learner?.isLosingClients, nowMs })
     : IN_ORDER
   return service.queueOrder.isNewestFirst !== before.isNewestFirst
 }

@@ -16,13 +16,13 @@ export function splitLimit(inFlight: number, demand: number, demandInAll: number
 
 /** Decides what each router must know about the service's routes. Returns the routers for which that has changed. */
 export function updateRouteOrders(service: ManagedService): readonly RouterId[] {
-  const { definition, scaler, capacity, subscribers, loads } = service
+  const { definition, scaler, learner, subscribers, loads } = service
   if (definition.effective['auto-tune'] !== true) return NOBODY
   const hasOtherPolicy = scaler.isChosen && scaler.policyName !== 'adaptive'
   const described = definition.effective['concurrency-level']
-  const hasFewerInAll = capacity !== undefined && capacity.slots < service.healthyCount * described
+  const hasFewerInAll = learner !== undefined && learner.slots < service.healthyCount * described
   const hasFewerSlots = hasFewerInAll || (service.healthyCount > 0 && service.slotsEach < described)
-  const limit = capacity?.routeLimit
+  const limit = learner?.routeLimit
   const limitedRoutes = limit?.routes.slice(0, LIMITED_ROUTES_MAX) ?? []
   const demands = limit === undefined ? NO_ENTRIES : loads.demandOn(limitedRoutes)
   let demandInAll = 0

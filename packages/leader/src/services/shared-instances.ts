@@ -17,7 +17,7 @@ export class SharedInstances {
   update(service: ManagedService, expired: Expired, nowMs: Millis): void {
     const { definition, loads, sick, lost, ledger, slotsEach } = service
     const full = findFullInstances(definition.effective, loads)
-    const slotsInAll = service.capacity?.slots ?? Number.POSITIVE_INFINITY
+    const slotsInAll = service.learner?.slots ?? Number.POSITIVE_INFINITY
     const key = `${full.join()} ${sick.key} ${slotsInAll} ${slotsEach}`
     if (this.#expired === expired && this.#key === key && lost.isEmpty) return
     this.#key = key

@@ -4,7 +4,7 @@ import type { ManagedService } from './managed-service.ts'
 export function updateSpread(service: ManagedService): boolean {
   const before = service.isSpread
   // Until a new leader has a learner, the stored reserve stands for its order.
-  const isOrdered = service.capacity?.isSpread ?? service.storedLevel?.reserve !== undefined
+  const isOrdered = service.learner?.isSpread ?? service.storedLevel?.reserve !== undefined
   service.isSpread = isOrdered && hasDefaultBalancing(service)
   return service.isSpread !== before
 }

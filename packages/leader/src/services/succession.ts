@@ -97,10 +97,10 @@ export class Succession {
 
   /** Returns what the predecessor has learned, until the first call after the takeover. */
   takeHandover(): Handover | undefined {
-    const [isDue, capacity] = [this.isPending || this.#isHandoverDue, this.predecessor?.capacity]
+    const [isDue, learner] = [this.isPending || this.#isHandoverDue, this.predecessor?.learner]
     this.#isHandoverDue = this.isPending
-    if (!isDue || capacity === undefined) return undefined
-    const [{ learned }, { share }] = [capacity, this.request]
+    if (!isDue || learner === undefined) return undefined
+    const [{ learned }, { share }] = [learner, this.request]
     if (share >= 1) return { ...learned }
     // A limit or a reserve for all requests does not fit a version that gets only some of them.
     return { ...learned, trouble: undefined, ...(learned?.reserve && { reserve: Math.ceil(share * learned.reserve) }) }
@@ -110,16 +110,16 @@ export class Succession {
   computeWanted(): number {
     const { successor, predecessor, request } = this
     if (predecessor === undefined) return this.#wanted
-    const { capacity } = predecessor
+    const { learner } = predecessor
     const size = computeSuccessorSize({
       predecessor: {
         target: predecessor.lastDecision?.target ?? predecessor.requested,
         // A queue that more instances could not shorten calls for none.
         outstanding: Math.min(
           predecessor.usage().outstanding,
-          (capacity?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) * predecessor.level,
-          capacity?.finding.growth?.hasHelped === false
-            ? Math.min(capacity.slots, Math.max(1, predecessor.healthyCount) * capacity.slotsEach)
+          (learner?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) * predecessor.level,
+          learner?.finding.growth?.hasHelped === false
+            ? Math.min(learner.slots, Math.max(1, predecessor.healthyCount) * learner.slotsEach)
             : Number.POSITIVE_INFINITY,
         ),
         spec: scaleSpecOf(predecessor.definition.effective, { isStale: false }),

@@ -30,7 +30,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     isQueueStanding: loads.waiting > 0 && clocks.nowMs() - loads.waitingSinceMs >= QUEUE_STANDING_MS,
     obstacle: supplyOf(service).obstacle,
     autoTune: describeAutoTune(service),
-    capacity: service.capacity?.finding,
+    capacity: service.learner?.finding,
     hasAffinity: service.definition.effective.affinity !== undefined,
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),
@@ -58,7 +58,7 @@ export function supplyOf(service: ManagedService): Supply {
     starts.problem === null
       ? obstacles.findTrouble(service.lacksInstances, starts)?.fault
       : obstacles.explainProblem(starts.problem, starts.problemKind)
-  return { healthy, ...(obstacle && { obstacle }), ...(service.capacity?.finding.hold && { isHeld: true }) }
+  return { healthy, ...(obstacle && { obstacle }), ...(service.learner?.finding.hold && { isHeld: true }) }
 }
 
 function describeAutoTune({ scaler, definition }: ManagedService): LeaderFacts['autoTune'] {

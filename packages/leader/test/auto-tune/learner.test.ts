@@ -1,5 +1,5 @@
 import type { WorkRow } from '@waiter/protocol'
-import { ServiceCapacity } from '@waiter/scaling'
+import { ServiceLearner } from '@waiter/scaling'
 import { type ServiceDescription, tokenEtag } from '@waiter/services'
 import { diagnose, type ServiceStatus } from '@waiter/status'
 import t, { type Test } from 'tap'
@@ -271,21 +271,21 @@ t.test('a limit on a route ends when a router of 0.4.0 joins', async t => {
 })
 
 t.test('each order of the learner reaches the router in the review that makes it', async t => {
-  let capacity: ServiceCapacity | undefined
-  const { observe } = ServiceCapacity.prototype
+  let learner: ServiceLearner | undefined
+  const { observe } = ServiceLearner.prototype
   t.teardown(() => {
-    ServiceCapacity.prototype.observe = observe
+    ServiceLearner.prototype.observe = observe
   })
-  ServiceCapacity.prototype.observe = function (seen) {
-    capacity = this
+  ServiceLearner.prototype.observe = function (seen) {
+    learner = this
     observe.call(this, seen)
   }
   const w = await beginWith(t, PAIR, CLIENTS)
   const { id } = w.clients.definition
   const [kinds, late] = [new Set<string>(), new Set<string>()]
   w.afterStep = () => {
-    if (capacity === undefined) return
-    const { slots, slotsEach, routeLimit, isLosingClients } = capacity
+    if (learner === undefined) return
+    const { slots, slotsEach, routeLimit, isLosingClients } = learner
     const orders = w.front.routeOrders.get(id)
     const check = (kind: string, isOrdered: boolean, isObeyed: boolean): void => {
       if (isOrdered) kinds.add(kind)
@@ -340,13 +340,13 @@ for (const [name, keys] of [
     await w.load(6_000)
     await w.pass(900_000, 30_000)
     t.equal(w.count(), name === 'idle' ? 1 : 0)
-    const observations = t.capture(ServiceCapacity.prototype, 'observe', ServiceCapacity.prototype.observe)
+    const observations = t.capture(ServiceLearner.prototype, 'observe', ServiceLearner.prototype.observe)
     await w.pass(10_000)
     t.equal(observations().length, 0)
   })
 
-t.test('a sleeping service without auto-tune keeps no capacity', async t => {
-  const observations = t.capture(ServiceCapacity.prototype, 'observe', ServiceCapacity.prototype.observe)
+t.test('a sleeping service without auto-tune keeps no learner', async t => {
+  const observations = t.capture(ServiceLearner.prototype, 'observe', ServiceLearner.prototype.observe)
   const w = await beginWith(t, { 'scaling-policy': 'adaptive' }, 1)
   await w.load(1_000)
   w.clients.count = 0

@@ -1,5 +1,5 @@
 /** The leader obeys the learner's orders `reserve` and `isSpread`, and hands the reserve over. */
-import { ServiceCapacity } from '@waiter/scaling'
+import { ServiceLearner } from '@waiter/scaling'
 import { type ServiceDescription, STORE_PREFIXES, tokenEtag } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { parseHandover } from '../../src/services/stored-handover.ts'
@@ -95,7 +95,7 @@ t.test('a token that sets load-balancing keeps it', async t => {
 
 t.test('routers learn of a change of isSpread, even if nothing else changes', async t => {
   let isSpread = false
-  t.intercept(ServiceCapacity.prototype, 'isSpread', { get: () => isSpread })
+  t.intercept(ServiceLearner.prototype, 'isSpread', { get: () => isSpread })
   const w = await beginWith(t, 6 * MINUTE)
   for (isSpread of [true, false]) {
     await w.load(200)
@@ -108,7 +108,7 @@ t.test('a reserve is stored with its time, and again when the service has lost f
   t.equal(await storedOf(w), null)
   let lostAt = w.clock.wallMs() - MINUTE
   const get = () => ({ reserve: 4, reserveAgeSeconds: (w.clock.wallMs() - lostAt) / 1_000 })
-  t.intercept(ServiceCapacity.prototype, 'learned', { get })
+  t.intercept(ServiceLearner.prototype, 'learned', { get })
   await w.load(6_000)
   const first = { reserve: 4, lostAt }
   for (const isWritten of [false, true]) {

@@ -1,5 +1,5 @@
 import { createRouteNews, type RouteRow } from '@waiter/protocol'
-import { type Observation, ServiceCapacity } from '@waiter/scaling'
+import { type Observation, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { splitLimit } from '../../src/services/route-orders.ts'
 import { LEADER_ROUTES_MAX, RouteTotals } from '../../src/services/route-totals.ts'
@@ -78,13 +78,13 @@ t.test("a router's part of a limit follows its demand, is rounded up, and is at 
 })
 
 t.test('the learner sees the routes, and its limit reaches the routers and ends there', async t => {
-  let limit: ServiceCapacity['routeLimit']
+  let limit: ServiceLearner['routeLimit']
   let seen: Observation | undefined
-  const { observe } = ServiceCapacity.prototype
+  const { observe } = ServiceLearner.prototype
   t.teardown(() => {
-    ServiceCapacity.prototype.observe = observe
+    ServiceLearner.prototype.observe = observe
   })
-  ServiceCapacity.prototype.observe = function (observation) {
+  ServiceLearner.prototype.observe = function (observation) {
     seen = observation
     Object.defineProperty(this, 'routeLimit', { value: limit, configurable: true })
   }

@@ -17,7 +17,7 @@ function setUp(changes: object = {}, isProbing = true) {
   const [a, b] = ['a', 'b'].map((id, port) => ({ instanceId: id, state: 'healthy', reported: { host: id, port } }))
   const staying = [a, b]
   const service = {
-    capacity: { isProbing },
+    learner: { isProbing },
     definition: { effective: { ...EFFECTIVE, ...changes } },
     loads: { inUseByInstance: () => new Map(Object.entries({ a: 2, b: 9 })), waiting: 1 },
     staying: () => staying,
@@ -141,7 +141,7 @@ t.test('H15 a probe waits only beyond twice the quickest of three calm ones', as
     calls.map(call => call.host),
     ['a', 'a', 'a'],
   )
-  service.capacity.isProbing = true
+  service.learner.isProbing = true
   send()
   calls[3].onConnected()
   await clock.advance(600)
@@ -155,7 +155,7 @@ t.test('H15 a calm probe without a response measures nothing, but is one of the 
   for (const ms of [500, 500, 500]) await measure(ms, 'hangup')
   send()
   t.equal(calls.length, 3)
-  service.capacity.isProbing = true
+  service.learner.isProbing = true
   send()
   calls[3].onConnected()
   await clock.advance(92)
@@ -169,7 +169,7 @@ t.test('H15 a calm probe never waits, sets no timer, and gives way under pressur
   await clock.advance(5_000)
   send()
   t.strictSame([calls.length, service.probe.waitedSeconds, clock.scheduled], [1, 0, 0])
-  service.capacity.isProbing = true
+  service.learner.isProbing = true
   send()
   t.strictSame([calls[0].signal.aborted, calls[1].host], [true, 'b'])
   calls[0].answer({ kind: 'response' })
@@ -202,7 +202,7 @@ t.test('H15 a service that could not be probed gets no calm probe', async t => {
     t.equal(calls.length, 0, JSON.stringify(changes))
   }
   const { calls, service, send } = setUpCalm()
-  service.capacity = undefined
+  service.learner = undefined
   send()
   t.equal(calls.length, 0, 'another policy')
 })
@@ -216,7 +216,7 @@ t.test('H15 a quick probe under pressure corrects a calm one that met a queue', 
     calls.at(-1).answer({ kind: 'response' })
     await clock.settle()
     await clock.advance(250)
-    service.capacity.isProbing = true
+    service.learner.isProbing = true
   }
   send()
   calls[2].onConnected()

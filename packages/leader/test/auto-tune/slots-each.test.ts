@@ -1,4 +1,4 @@
-import { ServiceCapacity } from '@waiter/scaling'
+import { ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { BottleneckWorld, Clients } from '../support/bottleneck-world.ts'
 import { service } from '../support/leader-world.ts'
@@ -8,9 +8,9 @@ const NONE = Number.POSITIVE_INFINITY
 
 t.test('each instance gets the least of its part of all slots, the slots of one, and concurrency-level', async t => {
   const orders = { slots: NONE, slotsEach: NONE }
-  t.capture(ServiceCapacity.prototype, 'observe')
+  t.capture(ServiceLearner.prototype, 'observe')
   for (const name of ['slots', 'slotsEach'] as const)
-    t.intercept(ServiceCapacity.prototype, name, { get: () => orders[name] })
+    t.intercept(ServiceLearner.prototype, name, { get: () => orders[name] })
   const w = await begin(t, {}, NEW_TOKEN, new BottleneckWorld())
   const app = service('app', { 'auto-tune': true, 'concurrency-level': 10, 'min-instances': 3, 'max-instances': 3 })
   w.clients = new Clients(w.front, app, 50)

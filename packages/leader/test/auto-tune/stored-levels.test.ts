@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import { type Handover, ServiceCapacity } from '@waiter/scaling'
+import { type Handover, ServiceLearner } from '@waiter/scaling'
 import { type ServiceDescription, STORE_PREFIXES } from '@waiter/services'
 import { storeUnavailable } from '@waiter/store'
 import t, { type Test } from 'tap'
@@ -47,7 +47,7 @@ async function beginWith(t: Test, record?: string): Promise<LevelWorld> {
 /** Lets the test decide what every learner has learned. */
 function dictate(t: Test): { learned?: Handover | undefined } {
   const learner: { learned?: Handover | undefined } = {}
-  t.intercept(ServiceCapacity.prototype, 'learned', { get: () => learner.learned })
+  t.intercept(ServiceLearner.prototype, 'learned', { get: () => learner.learned })
   return learner
 }
 
@@ -204,7 +204,7 @@ for (const keys of [{ 'auto-tune': false }, { 'scaling-policy': 'kpa' }] as cons
 
 for (const record of ['{', 'null', '{"level":"2"}', '{"level":0}', '{"level":1e999}', '{"level":2,"accepted":null}'])
   t.test(`the record ${record} is ignored and removed`, async t => {
-    const recalls = t.capture(ServiceCapacity.prototype, 'recall')
+    const recalls = t.capture(ServiceLearner.prototype, 'recall')
     const w = await beginWith(t, record)
     w.connect(ONE, 1)
     await w.load(1_000)

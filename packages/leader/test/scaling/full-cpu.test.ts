@@ -1,5 +1,5 @@
 import t from 'tap'
-import { observeCapacity } from '../../src/scaling/feed-learner.ts'
+import { feedLearner } from '../../src/scaling/feed-learner.ts'
 import { ServiceLoads } from '../../src/services/service-loads.ts'
 
 const SNAPSHOT = { healthy: 2, requested: 6, scheduled: 3, expiredHealthy: 0, expiredUnhealthy: 0 }
@@ -10,11 +10,11 @@ function observe(obstacles: object, snapshot: object) {
     loads: new ServiceLoads(),
     scaler: { policyName: 'adaptive', secondsSinceDecision: () => 1 },
     definition: { effective: { 'auto-tune': true } },
-    capacity: { observe: observation => seen.push(observation) },
+    learner: { observe: observation => seen.push(observation) },
     obstacles: { shortage: null, filledCores: 0, ...obstacles },
     successions: new Map(),
   }
-  observeCapacity(service, { ...SNAPSHOT, ...snapshot }, {}, 0)
+  feedLearner(service, { ...SNAPSHOT, ...snapshot }, {}, 0)
   return seen[0]
 }
 

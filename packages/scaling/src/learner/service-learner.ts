@@ -15,7 +15,7 @@ const WATCH_SECONDS = 0.25
 /** A reserve fades and ends with time alone, so a decision is due at this interval while there is one. */
 const FADE_SECONDS = 1
 
-export class ServiceCapacity {
+export class ServiceLearner {
   growthLimit: GrowthLimit | undefined
   #learner: Learner | undefined
   #orders: Orders | undefined

@@ -2,7 +2,7 @@
 
 import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
 import { type Handover, isAsGood, nextWriteAt } from '../../learner/handover.ts'
-import { ServiceCapacity } from '../../learner/service-learner.ts'
+import { ServiceLearner } from '../../learner/service-learner.ts'
 import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
 import { type Host, type Instance, type Job, Machine } from './machine.ts'
 import type { Application, Dependency } from './scenario.ts'
@@ -30,7 +30,7 @@ export interface WorldState {
   readonly inFlight: number
   readonly waiting: number
   readonly isNewestFirst: boolean
-  readonly capacity: ServiceCapacity | undefined
+  readonly learner: ServiceLearner | undefined
 }
 
 export class WorldService {
@@ -40,7 +40,7 @@ export class WorldService {
   readonly #probe: WorldProbe<Ticket>
   #startSeconds: number | undefined
   #memory: unknown
-  #capacity: ServiceCapacity | undefined
+  #learner: ServiceLearner | undefined
   #order = IN_ORDER
   #planned = { orders: NO_ORDERS, instances: 1 }
   #leaderAt = 0
@@ -106,19 +106,19 @@ export class WorldService {
     const outstanding = inFlight + waiting
     const { concurrencyLevel } = spec
     const seen = { seconds, routes, outstanding, waiting, healthy, requested, filledCores, concurrencyLevel, isTuned }
-    if (policy.name === 'adaptive' && !isPolicyAlone) this.#capacity ??= new ServiceCapacity()
-    const capacity = this.#capacity
-    capacity?.observe({
+    if (policy.name === 'adaptive' && !isPolicyAlone) this.#learner ??= new ServiceLearner()
+    const learner = this.#learner
+    learner?.observe({
       ...seen,
       fullest: router.fullest,
       held: requested - begun,
       probeSeconds: this.#probe.read(now),
     })
-    if (capacity?.isProbing) this.#probe.send(router.fullestInstance, now)
-    if (now >= this.#stored.dueAt) this.#store(capacity?.learned, now)
+    if (learner?.isProbing) this.#probe.send(router.fullestInstance, now)
+    if (now >= this.#stored.dueAt) this.#store(learner?.learned, now)
     const counts = { healthy, requested, scheduled: requested, expiredHealthy: 0, expiredUnhealthy: 0 }
     const { decision, memory } = policy.decide({
-      spec: capacity?.narrow(spec) ?? spec,
+      spec: learner?.narrow(spec) ?? spec,
       snapshot: { outstanding, ...counts },
       memory: this.#memory,
       elapsedSeconds: this.#memory === undefined ? undefined : seconds,
@@ -127,13 +127,13 @@ export class WorldService {
     })
     this.#memory = memory
     this.#startSeconds = undefined
-    const isLosing = capacity?.isLosingClients
+    const isLosing = learner?.isLosingClients
     if (isTuned) this.#order = decideQueueOrder(this.#order, { ...news, waiting, isLosing, nowMs: now * 1_000 })
     const { isNewestFirst } = this.#order
-    const { slots, slotsEach, routeLimit, isSpread } = capacity ?? NO_ORDERS
+    const { slots, slotsEach, routeLimit, isSpread } = learner ?? NO_ORDERS
     const orders = { slots, slotsEach, routeLimit, isSpread, isNewestFirst }
     this.#planned = { orders, instances: decision.scaleTo }
-    onDecision?.(now, { healthy, requested, inFlight, waiting, isNewestFirst, capacity })
+    onDecision?.(now, { healthy, requested, inFlight, waiting, isNewestFirst, learner })
   }
 
   /** The youngest instances stop first, after their requests. */
@@ -154,12 +154,12 @@ export class WorldService {
     for (const instance of this.#outdated) instance.isDraining = true
     this.#outdated = []
     this.#memory = undefined
-    this.#recall(this.#capacity?.learned)
+    this.#recall(this.#learner?.learned)
   }
 
   #recall(learned: Handover | undefined): void {
-    this.#capacity = learned && new ServiceCapacity()
-    if (learned !== undefined) this.#capacity?.recall(learned)
+    this.#learner = learned && new ServiceLearner()
+    if (learned !== undefined) this.#learner?.recall(learned)
   }
 
   #store(learned: Handover | undefined, now: number): void {
