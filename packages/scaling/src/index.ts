@@ -26,10 +26,10 @@ export {
   type ScaleAction,
   type ScaleLimits,
 } from './apply-limits.ts'
-export { type Bound, boundOf, findBounds, findLastInstanceBounds } from './bounds/bound.ts'
+export { type Bound, boundOf, findBounds, findLastInstanceBounds, rankOf } from './bounds/bound.ts'
 export { type BoundFacts, isAskedFor, type Superseded } from './bounds/bound-facts.ts'
 export { countBelow, findLongest, rangeForPolicy, resolveBounds } from './bounds/resolve-bounds.ts'
-export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from './bounds/rules.ts'
+export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, type SuppliedRule, TOTAL_RULES } from './bounds/rules.ts'
 export { keepLast } from './bounds/terms.ts'
 export {
   type ChooseVictimsInput,

@@ -5,6 +5,7 @@ import {
   countBelow,
   decisionOf,
   findBounds,
+  rankOf,
   resolveBounds,
   type ScaleDecision,
 } from '@waiter/scaling'
@@ -60,7 +61,7 @@ export class Autoscaler {
   constructor(state: LeaderState, gates: readonly StartGate[], stays: StayKeeper, migrations: Migrations) {
     this.#state = state
     this.#migrations = migrations
-    this.#gates = gates.toSorted((a, b) => rankOf(b) - rankOf(a))
+    this.#gates = gates.toSorted((a, b) => rankOf(b.rule) - rankOf(a.rule))
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
     this.standby = new StandbyKeeper(state)
@@ -216,10 +217,6 @@ export class Autoscaler {
       )
     this.#state.touch(service)
   }
-}
-
-function rankOf({ rule }: StartGate): number {
-  return boundOf(rule, { reason: '' }).rank
 }
 
 /**

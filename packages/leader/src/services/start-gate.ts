@@ -1,4 +1,4 @@
-import type { boundOf } from '@waiter/scaling'
+import type { SuppliedRule } from '@waiter/scaling'
 import type { ManagedService } from './managed-service.ts'
 
 /** The most instances that a gate allows, and the reason that users are given. */
@@ -13,7 +13,7 @@ export interface StartLimit {
  */
 export interface StartGate {
   /** The entry of the scaling rules that gives this gate its precedence. */
-  readonly rule: Parameters<typeof boundOf>[0]
+  readonly rule: SuppliedRule
   /** Begins what must happen before a start, or withdraws the request if `to <= from`. Called once in each decision. */
   prepare(service: ManagedService, from: number, to: number): void
   /** Returns a limit below `to` if the prepared start is held back. It changes nothing. */

@@ -18,6 +18,7 @@ export interface Bound {
   readonly lead: string | undefined
 }
 
+/** Returns a rule's place in the order of precedence. The strongest rule has the lowest rank. */
 export function rankOf(rule: string): number {
   return RANKS.get(rule) ?? RULES.length
 }
