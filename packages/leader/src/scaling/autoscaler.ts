@@ -151,7 +151,10 @@ export class Autoscaler {
     const isUnwanted = countBelow('wakes', draft) === 0
     // An instance that only a hold keeps is not about to stop, so it is not asked again whether it is busy.
     const losesLast = isUnwanted && snapshot.requested > 0 && (service.isInUse || facts.heldBy === undefined)
-    if (losesLast) bounds.push(...this.#stays.holdLast(service, facts))
+    if (losesLast) {
+      this.#stays.prepareLastStop(service, facts)
+      bounds.push(...this.#stays.findBounds(service, facts))
+    }
     const staysByItself = losesLast ? countBelow('wakes', draft) > 0 : !isUnwanted
     service.isInUse = staysByItself && hasOwnCause(service, last.atMs, nowMs)
     scaler.instanceLimit = this.#limit.limitOf(service)
@@ -200,7 +203,8 @@ export class Autoscaler {
       if (held !== undefined) bounds.push(boundOf(gate.rule, held))
     }
 
-    const cut = this.shares.claim(service, from, countBelow('share', draft), isReplacing)
+    this.shares.claim(service, from, countBelow('share', draft), isReplacing)
+    const cut = this.shares.findCut(service)
     if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))
     // A service of deleted tokens keeps what it has and wants no more, so it lacks nothing.
     this.#report(service, service.hasOnlyDeletedTokens ? null : (cut?.shortage ?? limit?.shortage ?? null))

@@ -16,6 +16,8 @@ export interface Cut {
 export class Shares {
   readonly #configured: FairShares | undefined
   readonly #platform: PlatformShares
+  /** Only services whose last claim was not met have an entry. */
+  readonly #cuts = new WeakMap<ManagedService, Cut>()
 
   constructor(state: LeaderState, standby: StandbyKeeper) {
     const { capacity } = state.settings
@@ -28,19 +30,25 @@ export class Shares {
     return this.#configured?.grant(service, wanted).shortage ?? null
   }
 
-  /** Claims room for a change from one number of instances to another. @returns undefined if the service gets it all */
-  claim(service: ManagedService, from: number, to: number, isReplacing: boolean): Cut | undefined {
+  /** Claims room for a change from one number of instances to another. */
+  claim(service: ManagedService, from: number, to: number, isReplacing: boolean): void {
+    this.#cuts.delete(service)
     // Instances that stay for sessions or jobs need room, too. They are the first to lose it.
     const lingering = findUnneeded(service, to - from)
     const wanted = to + lingering.length
     const configured = this.#configured?.grant(service, wanted, isReplacing)
     const grant = this.#platform.limit(service, configured?.count ?? wanted) ?? configured
-    if (!grant?.shortage) return undefined
+    if (!grant?.shortage) return
     const { count, shortage } = grant
     for (const { removal } of lingering.slice(0, wanted - count)) service.changeRemoval(removal, { isHurried: true })
     // Their room is free only when they have ended.
     const most = Math.min(count, Math.max(from, count - lingering.length))
-    return most < to ? { count: most, shortage } : undefined
+    if (most < to) this.#cuts.set(service, { count: most, shortage })
+  }
+
+  /** Returns undefined if the service's last claim was met in full. It changes nothing. */
+  findCut(service: ManagedService): Cut | undefined {
+    return this.#cuts.get(service)
   }
 
   /** Counts a task against the configured limits, if it fits. @returns the limit that it would exceed */

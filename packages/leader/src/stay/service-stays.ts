@@ -16,6 +16,8 @@ const NEVER = Number.POSITIVE_INFINITY
 export class ServiceStays {
   /** When a verdict of the present review may change by itself. */
   dueMs: Millis = NEVER
+  /** Why a busy check keeps the last instance, as `askLast` has found. */
+  stayOfLast: Stay | undefined
   readonly #state: LeaderState
   readonly #service: ManagedService
   readonly #checks: BusyChecks
@@ -55,16 +57,17 @@ export class ServiceStays {
       if (healthyAtMs !== null) this.#note(instanceId, { kind: 'time', reason, untilMs, asks: false })
   }
 
-  /** Returns why a busy check keeps the last instance. The instances go on serving while they are asked. */
-  askLast(nowMs: Millis): Stay | undefined {
+  /** Finds out whether a busy check keeps the last instance. The instances go on serving while they are asked. */
+  askLast(nowMs: Millis): void {
+    this.stayOfLast = undefined
     const { superseded, jobWait } = this.#service.needs
-    if (jobWait === undefined && nowMs >= (superseded?.endsAtMs ?? NEVER)) return undefined
+    if (jobWait === undefined && nowMs >= (superseded?.endsAtMs ?? NEVER)) return
     let hold: Stay | undefined
     for (const record of this.#service.staying()) {
       const verdict = this.judge(record, undefined, NEVER, nowMs)
       if (verdict.kind !== 'stop' && hold?.kind !== 'busy') hold = verdict
     }
-    return hold
+    this.stayOfLast = hold
   }
 
   /** Withdraws the instances whose sessions are idle or must end from the routers. */

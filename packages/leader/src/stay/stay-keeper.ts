@@ -12,7 +12,7 @@ const NEVER = Number.POSITIVE_INFINITY
 /**
  * Postpones stops for `keep-warm-secs`, sessions and `busy-check`. A stop passes up to three points, in this order:
  *
- * 1. The last instance goes on serving as usual (`holdLast`, `postponesDeletion`).
+ * 1. The last instance goes on serving as usual (`prepareLastStop`, `postponesDeletion`).
  * 2. An instance that is being removed serves only its own sessions (`endIdleSessions`).
  * 3. When every router has released it, the instance is asked whether it is busy (`permitStop`, `permitDeletion`).
  */
@@ -40,22 +40,26 @@ export class StayKeeper {
     return stays.dueMs
   }
 
-  /** Returns the bounds that keep the last instance. The instances are asked whether they are busy if there is no other. */
-  holdLast(service: ManagedService, facts: BoundFacts): readonly Bound[] {
+  /** Notes in the timeline which rule keeps the last instance. If none does, it asks the instances whether they are busy. */
+  prepareLastStop(service: ManagedService, facts: BoundFacts): void {
+    const longest = findLongest(findLastInstanceBounds(facts))
+    if (longest !== undefined) this.#staysOf(service).noteKept(longest)
+    else this.#services.get(service)?.askLast(facts.nowMs)
+  }
+
+  /** Returns the bounds that keep the last instance from the prepared stop. It changes nothing. */
+  findBounds(service: ManagedService, facts: BoundFacts): readonly Bound[] {
     const bounds = findLastInstanceBounds(facts)
-    const longest = findLongest(bounds)
-    if (longest !== undefined) {
-      this.#staysOf(service).noteKept(longest)
-      return bounds
-    }
-    const busy = this.#services.get(service)?.askLast(facts.nowMs)
+    if (findLongest(bounds) !== undefined) return bounds
+    const busy = this.#services.get(service)?.stayOfLast
     return busy === undefined ? [] : [boundOf('busy-check', keepLast(facts, busy, { replaces: false }))]
   }
 
-  /** Returns true if a service that is unused or superseded may not be deleted yet. */
+  /** Returns true if a service that is unused or superseded may not be deleted yet. It may send busy checks. */
   postponesDeletion(service: ManagedService, facts: BoundFacts): boolean {
     if (facts.nowMs >= (facts.superseded?.endsAtMs ?? NEVER)) return false
-    return this.holdLast(service, facts).length > 0 || service.lingering.length > 0
+    this.prepareLastStop(service, facts)
+    return this.findBounds(service, facts).length > 0 || service.lingering.length > 0
   }
 
   endIdleSessions(service: ManagedService, nowMs: Millis): void {
