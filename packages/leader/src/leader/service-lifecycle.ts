@@ -57,6 +57,8 @@ export class ServiceLifecycle implements ServiceCommands {
     readonly sourceTokens: readonly SourceToken[]
     readonly session: RouterSession | undefined
   }[] = []
+  /** The services for which a request arrived during their deletion. Each is recreated as soon as it is deleted. */
+  readonly #wantedAgain = new WeakSet<ManagedService>()
   readonly #firstListing = Promise.withResolvers<void>()
   #isListed = false
   #restored = Promise.resolve()
@@ -182,7 +184,7 @@ export class ServiceLifecycle implements ServiceCommands {
       service.journal.begin(`${cause ?? 'A request or a deployment asked for it'}.`, this.#state.clock)
       service.journal.coldStarts.begin(this.#state.clock.nowMs(), false)
       this.reviewer.create(service)
-    } else if (!service.revokeDeletion()) service.isWantedAgain = true
+    } else if (!service.revokeDeletion()) this.#wantedAgain.add(service)
     this.#versions.addReference(service, sourceTokens, known === undefined)
     this.#state.touch(service)
   }
@@ -209,7 +211,7 @@ export class ServiceLifecycle implements ServiceCommands {
       const replaced = isSameVersion ? `the earlier settings of version ${version}` : `version ${version}`
       successor.journal.begin(`It is to replace ${replaced}.`, this.#state.clock)
       this.reviewer.create(successor, wanted)
-    } else if (!successor.revokeDeletion()) successor.isWantedAgain = true
+    } else if (!successor.revokeDeletion()) this.#wantedAgain.add(successor)
     this.#versions.addReference(successor, request.sourceTokens, known === undefined)
   }
 
@@ -331,7 +333,7 @@ export class ServiceLifecycle implements ServiceCommands {
     service.resolveGone()
     this.#versions.forget(service)
     this.#locks.forget(service)
-    if (service.isWantedAgain) this.#revive(service)
+    if (this.#wantedAgain.has(service)) this.#revive(service)
   }
 
   /**

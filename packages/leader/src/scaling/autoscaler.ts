@@ -24,7 +24,7 @@ import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { RuleFacts } from './rule-facts.ts'
 import { carryOut } from './scale-actions.ts'
-import { abortStaleProbe, sendProbe } from './send-probe.ts'
+import { Probes } from './send-probe.ts'
 import { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
 import { StandbyKeeper } from './standby-keeper.ts'
@@ -55,6 +55,7 @@ export class Autoscaler {
   readonly #gates: readonly StartGate[]
   readonly #stays: StayKeeper
   readonly #policies: PolicyRunner
+  readonly #probes: Probes
   readonly shares: Shares
   readonly #limit: InstanceLimit
 
@@ -64,6 +65,7 @@ export class Autoscaler {
     this.#gates = gates.toSorted((a, b) => rankOf(b.rule) - rankOf(a.rule))
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
+    this.#probes = new Probes(state)
     this.standby = new StandbyKeeper(state)
     this.levels = new StoredLevels(state)
     this.shares = new Shares(state, this.standby)
@@ -110,7 +112,7 @@ export class Autoscaler {
     this.standby.forget(service)
     this.shares.forget(service)
     this.levels.forget(service)
-    service.probe?.abort()
+    this.#probes.abort(service)
   }
 
   /** Returns the earliest time of the next decision. Decisions are rate-limited, except for cold starts. */
@@ -132,9 +134,9 @@ export class Autoscaler {
 
     const traffic = this.#policies.measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
-    abortStaleProbe(service)
-    feedLearner(service, snapshot, traffic, nowMs, this.#state.clock)
-    sendProbe(this.#state, service)
+    this.#probes.abortStale(service)
+    feedLearner(service, snapshot, traffic, this.#probes.waitedSeconds(service), nowMs, this.#state.clock)
+    this.#probes.send(service)
     this.levels.follow(service)
     const facts = new RuleFacts(this.#state, this.#migrations, service, nowMs)
     const bounds = findBounds(facts)

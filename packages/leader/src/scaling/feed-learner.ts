@@ -17,6 +17,7 @@ export function feedLearner(
   service: ManagedService,
   { healthy, requested, scheduled, expiredHealthy, expiredUnhealthy }: ScaleSnapshot,
   traffic: Traffic | undefined,
+  probeSeconds: number,
   nowMs: Millis,
   clock: Pick<Clock, 'wallMs'>,
 ): void {
@@ -55,7 +56,7 @@ export function feedLearner(
     outstanding: loads.outstanding,
     waiting: loads.waiting,
     fullest,
-    probeSeconds: service.probe?.waitedSeconds ?? 0,
+    probeSeconds,
     healthy,
     requested,
     held: obstacles.shortage === null ? Math.max(0, requested - scheduled) : 0,

@@ -9,38 +9,60 @@ import { isAutoTuned } from './feed-learner.ts'
 /** A probe that is given up stays in the queue of its instance, so the next one must not follow soon. */
 const TIMEOUT_MS = 60_000
 
-/**
- * Sends the health check to the instance with the most requests, if the learner asks for it (rule H15). The result
- * counts only as a wait, and never against the instance's health. At other times, it sends the few calm probes that
- * measure how long the check takes by nature.
- */
-export function sendProbe(state: LeaderState, service: ManagedService): void {
-  if (service.learner === undefined) return
-  const isCalm = !service.learner.isProbing
-  if (isCalm && !needsCalmProbe(service)) return
-  const { effective } = service.definition
-  const { portIndex, proto, url: path, isAuthenticated } = computeHealthCheckTarget(effective)
-  // Only a request like those of clients shares their queue.
-  if (portIndex !== 0 || proto !== effective['backend-proto'] || isAuthenticated) return
-  const instance = isCalm ? findCalmest(service) : findFullest(service)
-  if (instance === undefined) return
-  const { host, port } = instance.reported
-  const call = { effective, host, port, method: 'GET', path, purpose: 'health-check', timeoutMs: TIMEOUT_MS } as const
-  service.probe ??= new InstanceProbe(state.clock)
-  service.probe.send(instance.instanceId, isCalm, (onConnected, signal) =>
-    state.options.callInstance({ ...call, onConnected }, AbortSignal.any([state.signal, signal])),
-  )
-}
+/** Measures for the learner how long a health check waits inside an instance. */
+export class Probes {
+  readonly #state: LeaderState
+  /** Only services that have been probed have an entry. */
+  readonly #probes = new WeakMap<ManagedService, InstanceProbe>()
 
-/** Aborts a probe whose instance is unhealthy, on standby or being removed. Call it before the learner reads the probe's wait. */
-export function abortStaleProbe(service: ManagedService): void {
-  const probed = service.probe?.instanceId
-  if (probed === undefined) return
-  if (!listCandidates(service).some(({ instanceId }) => instanceId === probed)) service.probe?.abort()
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  /**
+   * Sends the health check to the instance with the most requests, if the learner asks for it (rule H15). The result
+   * counts only as a wait, and never against the instance's health. At other times, it sends the few calm probes that
+   * measure how long the check takes by nature.
+   */
+  send(service: ManagedService): void {
+    if (service.learner === undefined) return
+    const isCalm = !service.learner.isProbing
+    const known = this.#probes.get(service)
+    if (isCalm && (known?.hasSentAllCalm || !needsCalmProbe(service))) return
+    const { effective } = service.definition
+    const { portIndex, proto, url: path, isAuthenticated } = computeHealthCheckTarget(effective)
+    // Only a request like those of clients shares their queue.
+    if (portIndex !== 0 || proto !== effective['backend-proto'] || isAuthenticated) return
+    const instance = isCalm ? findCalmest(service) : findFullest(service)
+    if (instance === undefined) return
+    const { host, port } = instance.reported
+    const call = { effective, host, port, method: 'GET', path, purpose: 'health-check', timeoutMs: TIMEOUT_MS } as const
+    const state = this.#state
+    const probe = known ?? new InstanceProbe(state.clock)
+    this.#probes.set(service, probe)
+    probe.send(instance.instanceId, isCalm, (onConnected, signal) =>
+      state.options.callInstance({ ...call, onConnected }, AbortSignal.any([state.signal, signal])),
+    )
+  }
+
+  /** Aborts a probe whose instance is unhealthy, on standby or being removed. Call it before the learner reads the probe's wait. */
+  abortStale(service: ManagedService): void {
+    const probed = this.#probes.get(service)?.instanceId
+    if (probed === undefined) return
+    if (!listCandidates(service).some(({ instanceId }) => instanceId === probed)) this.abort(service)
+  }
+
+  abort(service: ManagedService): void {
+    this.#probes.get(service)?.abort()
+  }
+
+  waitedSeconds(service: ManagedService): number {
+    return this.#probes.get(service)?.waitedSeconds ?? 0
+  }
 }
 
 function needsCalmProbe(service: ManagedService): boolean {
-  if (service.probe?.hasSentAllCalm || !isAutoTuned(service)) return false
+  if (!isAutoTuned(service)) return false
   return !isFittingLevel({ concurrencyLevel: service.definition.effective['concurrency-level'] })
 }
 

@@ -26,7 +26,6 @@ import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import type { StartReview } from './examine-starts.ts'
 import { findFailing } from './find-failing.ts'
 import { type Expired, InstanceExpiry } from './instance-expiry.ts'
-import type { InstanceProbe } from './instance-probe.ts'
 import { isSameDescription } from './is-same-description.ts'
 import { LenderLists } from './lender-lists.ts'
 import { LostInstances } from './lost-instances.ts'
@@ -99,16 +98,9 @@ export class ManagedService {
   hasOnlyDeletedTokens = false
   /** True from a request, or a start by its own policy or keys, until nothing but a hold or standby would keep it. */
   isInUse = true
-  /** True while its tokens hold those that they list in `wakes`. Only `TokenHolds` changes it. */
-  makesRoots = false
   readonly traffic: TrafficTotals = new TrafficTotals()
   /** The rollouts in which this service replaces an older version, by the older version's id. */
   successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
-  /**
-   * When the leader last checked whether to keep the newer version that replaces this service running (see
-   * `wantsSuccessor`), or 0 if it never has.
-   */
-  succeededAtMs: Millis = 0
   #requested = 0
   /** Only `updateQueueOrder` changes it. */
   queueOrder: QueueOrder = IN_ORDER
@@ -118,8 +110,6 @@ export class ManagedService {
   readonly scaler: ServiceScaler
   /** The learned limits on the service's slots and instances. Only `feedLearner` changes them. */
   learner: ServiceLearner | undefined
-  /** Only `sendProbe` creates it. */
-  probe: InstanceProbe | undefined
   /**
    * The level that the store has or is about to get. Under a new leader, it applies until there is a `learner`. Only
    * `StoredLevels` changes it.
@@ -146,8 +136,6 @@ export class ManagedService {
   isScaling = false
   /** The pending deletion. It is set from the decision to delete until the scheduler has deleted the service. */
   #deletion: Deletion | undefined
-  /** True if a request arrived during the deletion. The service is then recreated as soon as it is deleted. */
-  isWantedAgain = false
   #isQueueNearlyFull = false
   /** Revision counters that invalidate caches: one for the instances, and one for all data that is sent to routers. */
   #instancesRevision = 0

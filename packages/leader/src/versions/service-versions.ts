@@ -23,7 +23,7 @@ import { deleteUnlessServing, hasOnlyDeletedTokens } from './deleted-tokens.ts'
 import { RolloutReconciler } from './rollout-reconciler.ts'
 import { type ArchivedService, ServiceArchive } from './service-archive.ts'
 import { SleepingTokens } from './sleeping-tokens.ts'
-import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
+import { StalenessTracker } from './staleness-tracker.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
 import { SupersededVersions } from './superseded-versions.ts'
@@ -249,7 +249,7 @@ export class ServiceVersions {
     if (service.hasOnlyDeletedTokens) deleteUnlessServing(service, nowMs)
     const { isChanged, nextMs } = this.#tracker.refresh(service, this.#knowledge, this.#state.clock)
     if (isChanged) this.#state.publish(service)
-    if (wantsSuccessor(service, nowMs, this.#state.settledAtMs)) {
+    if (this.#tracker.wantsSuccessor(service, nowMs, this.#state.settledAtMs)) {
       const latest = this.#knowledge.latestOf(service)
       if (latest !== undefined && latest.serviceId !== service.id)
         this.#commands.need(latest.definition, latest.reference)

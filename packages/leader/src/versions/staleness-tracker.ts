@@ -21,6 +21,8 @@ export class StalenessTracker {
   readonly #dueAt = new Map<ManagedService, Millis>()
   /** When each service was superseded, both by its token's wall-clock time and by the leader's clock. */
   readonly #supersededAt = new Map<ManagedService, { readonly wallMs: Millis; readonly momentMs: Millis }>()
+  /** When `wantsSuccessor` was last true for each service. */
+  readonly #successorWantedAt = new WeakMap<ManagedService, Millis>()
 
   add(service: ManagedService, nowMs: Millis): void {
     for (const { token } of service.references.sourceTokens.flat()) this.#servicesByToken.add(token, service)
@@ -73,23 +75,24 @@ export class StalenessTracker {
     this.#supersededAt.set(service, { wallMs, momentMs })
     return { ...staleness, sinceMs: momentMs }
   }
-}
 
-/**
- * Returns true if a superseded service still gets requests, so that its successor should be kept warm. Clients may have
- * cached its address or may bypass Waiter. This is true at most every 5 s, and only after new requests.
- *
- * @param settledAtMs until this time, routers may still report requests that were made under the previous leader
- */
-export function wantsSuccessor(service: ManagedService, nowMs: Millis, settledAtMs: Millis): boolean {
-  if (service.staleness === undefined || service.isWithdrawn) return false
-  // Requests from before the write do not count, because a write alone starts nothing.
-  if (service.lastUsedMs <= Math.max(service.staleness.sinceMs ?? 0, settledAtMs)) return false
-  if (service.lastUsedMs <= service.succeededAtMs || nowMs < service.succeededAtMs + SUCCESSOR_EVERY_MS) return false
-  // Ignore requests to the old version that arrived just after the last check. Otherwise they could restart the newer
-  // version much later, after it has stopped for being idle.
-  const isCovered = service.succeededAtMs > 0 && service.lastUsedMs < service.succeededAtMs + SUCCESSOR_EVERY_MS
-  if (isCovered) return false
-  service.succeededAtMs = nowMs
-  return true
+  /**
+   * Returns true if a superseded service still gets requests, so that its successor should be kept warm. Clients may have
+   * cached its address or may bypass Waiter. This is true at most every 5 s, and only after new requests.
+   *
+   * @param settledAtMs until this time, routers may still report requests that were made under the previous leader
+   */
+  wantsSuccessor(service: ManagedService, nowMs: Millis, settledAtMs: Millis): boolean {
+    if (service.staleness === undefined || service.isWithdrawn) return false
+    // Requests from before the write do not count, because a write alone starts nothing.
+    if (service.lastUsedMs <= Math.max(service.staleness.sinceMs ?? 0, settledAtMs)) return false
+    const wantedAtMs = this.#successorWantedAt.get(service) ?? 0
+    if (service.lastUsedMs <= wantedAtMs || nowMs < wantedAtMs + SUCCESSOR_EVERY_MS) return false
+    // Ignore requests to the old version that arrived just after the last check. Otherwise they could restart the newer
+    // version much later, after it has stopped for being idle.
+    const isCovered = wantedAtMs > 0 && service.lastUsedMs < wantedAtMs + SUCCESSOR_EVERY_MS
+    if (isCovered) return false
+    this.#successorWantedAt.set(service, nowMs)
+    return true
+  }
 }

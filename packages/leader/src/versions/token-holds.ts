@@ -14,6 +14,8 @@ export interface TokenHoldsParts {
  */
 export class TokenHolds {
   readonly #parts: TokenHoldsParts
+  /** The services that are in use, and so make their tokens roots. */
+  readonly #rootMakers = new WeakSet<ManagedService>()
   readonly #roots = new Map<string, HeldTokens>()
   /** For each name, the roots that hold it or have skipped it. A write of that token can change their holds. */
   readonly #namedBy = new Map<string, Set<string>>()
@@ -27,8 +29,9 @@ export class TokenHolds {
     const { isInUse, deletion, requested, obstacles } = service
     // While the service waits for room, the tokens that it lists could only take that room away.
     const makesRoots = isInUse && deletion === undefined && (requested > 0 || obstacles.shortage === null)
-    if (makesRoots === service.makesRoots) return
-    service.makesRoots = makesRoots
+    if (makesRoots === this.#rootMakers.has(service)) return
+    if (makesRoots) this.#rootMakers.add(service)
+    else this.#rootMakers.delete(service)
     this.serviceChanged(service)
   }
 
@@ -43,7 +46,7 @@ export class TokenHolds {
 
   #refresh(root: string): void {
     const { findLive, servicesOf, setHeld } = this.#parts
-    const isRoot = [...servicesOf(root)].some(({ makesRoots }) => makesRoots) && findLive(root)?.wakes !== undefined
+    const isRoot = [...servicesOf(root)].some(one => this.#rootMakers.has(one)) && findLive(root)?.wakes !== undefined
     const before = this.#roots.get(root)
     if (!isRoot && before === undefined) return
     const after = isRoot ? findHeldTokens(root, findLive) : undefined

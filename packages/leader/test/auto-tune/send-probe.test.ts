@@ -1,6 +1,6 @@
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { abortStaleProbe, sendProbe } from '../../src/scaling/send-probe.ts'
+import { Probes } from '../../src/scaling/send-probe.ts'
 
 const EFFECTIVE = {
   'auto-tune': true,
@@ -21,27 +21,27 @@ function setUp(changes: object = {}, isProbing = true) {
     definition: { effective: { ...EFFECTIVE, ...changes } },
     loads: { inUseByInstance: () => new Map(Object.entries({ a: 2, b: 9 })), waiting: 1 },
     staying: () => staying,
-    probe: undefined,
   }
   const leader = new AbortController()
-  const send = () => sendProbe({ options: { callInstance }, clock, signal: leader.signal }, service)
-  return { calls, clock, service, staying, leader, send }
+  const probes = new Probes({ options: { callInstance }, clock, signal: leader.signal })
+  const send = () => probes.send(service)
+  return { calls, clock, service, staying, leader, probes, send }
 }
 
 t.test('H15 one probe at a time goes to the fullest instance, and waits from its connection on', async t => {
-  const { calls, clock, service, send } = setUp()
+  const { calls, clock, service, probes, send } = setUp()
   send()
   await clock.advance(1_000)
   send()
   t.match(calls, [{ host: 'b', path: '/status', purpose: 'health-check' }])
-  t.strictSame([calls.length, service.probe.waitedSeconds], [1, 0])
+  t.strictSame([calls.length, probes.waitedSeconds(service)], [1, 0])
   calls[0].onConnected()
   await clock.advance(460)
-  t.equal(service.probe.waitedSeconds, 0.46)
+  t.equal(probes.waitedSeconds(service), 0.46)
   calls[0].answer({ kind: 'response' })
   await Promise.resolve()
   send()
-  t.strictSame([calls.length, service.probe.waitedSeconds], [1, 0])
+  t.strictSame([calls.length, probes.waitedSeconds(service)], [1, 0])
   await clock.advance(250)
   send()
   t.equal(calls.length, 2)
@@ -61,24 +61,24 @@ t.test('H15 no probe is sent unasked, or if it would not share the queue of clie
 })
 
 t.test('H15 a wait counts only once the leader has had a chance to read the answer', async t => {
-  const { calls, clock, service, send } = setUp()
+  const { calls, clock, service, probes, send } = setUp()
   send()
   calls[0].onConnected()
   clock.advanceSync(100)
-  t.equal(service.probe.waitedSeconds, 0, 'the event loop has not turned')
+  t.equal(probes.waitedSeconds(service), 0, 'the event loop has not turned')
   calls[0].answer({ kind: 'response' })
   await Promise.resolve()
   await clock.settle()
-  t.strictSame([service.probe.waitedSeconds, clock.pendingTimers], [0, 0])
+  t.strictSame([probes.waitedSeconds(service), clock.pendingTimers], [0, 0])
 })
 
 t.test('H15 the decision that follows 0.1 s later sees a probe that waits', async t => {
-  const { calls, clock, service, send } = setUp()
+  const { calls, clock, service, probes, send } = setUp()
   send()
   await clock.advance(5)
   calls[0].onConnected()
   await clock.advance(95)
-  t.ok(service.probe.waitedSeconds > 0.09)
+  t.ok(probes.waitedSeconds(service) > 0.09)
 })
 
 for (const [name, disqualify] of [
@@ -95,20 +95,24 @@ for (const [name, disqualify] of [
 
   t.test(`H15 a probe is aborted when its instance ${name}`, async t => {
     const world = setUp()
-    const { calls, clock, service, send } = world
+    const { calls, clock, service, probes, send } = world
     send()
     calls[0].onConnected()
     await clock.advance(1_000)
     disqualify(world)
-    abortStaleProbe(service)
-    t.strictSame([calls[0].signal.aborted, service.probe.waitedSeconds, clock.pendingTimers], [true, 0, 0])
+    probes.abortStale(service)
+    t.strictSame([calls[0].signal.aborted, probes.waitedSeconds(service), clock.pendingTimers], [true, 0, 0])
     await clock.advance(250)
     send()
     calls[1].onConnected()
     calls[0].answer({ kind: 'timeout' })
     await clock.advance(460)
-    abortStaleProbe(service)
-    t.strictSame([calls[1].host, service.probe.waitedSeconds], ['a', 0.46], 'its late result does not end the next one')
+    probes.abortStale(service)
+    t.strictSame(
+      [calls[1].host, probes.waitedSeconds(service)],
+      ['a', 0.46],
+      'its late result does not end the next one',
+    )
   })
 }
 
@@ -134,7 +138,7 @@ function setUpCalm(changes: object = {}) {
 }
 
 t.test('H15 a probe waits only beyond twice the quickest of three calm ones', async t => {
-  const { calls, clock, service, send, measure } = setUpCalm()
+  const { calls, clock, service, probes, send, measure } = setUpCalm()
   for (const ms of [900, 300, 400]) await measure(ms)
   send()
   t.strictSame(
@@ -145,13 +149,13 @@ t.test('H15 a probe waits only beyond twice the quickest of three calm ones', as
   send()
   calls[3].onConnected()
   await clock.advance(600)
-  t.equal(service.probe.waitedSeconds, 0)
+  t.equal(probes.waitedSeconds(service), 0)
   await clock.advance(92)
-  t.equal(service.probe.waitedSeconds, 0.092)
+  t.equal(probes.waitedSeconds(service), 0.092)
 })
 
 t.test('H15 a calm probe without a response measures nothing, but is one of the three', async t => {
-  const { calls, clock, service, send, measure } = setUpCalm()
+  const { calls, clock, service, probes, send, measure } = setUpCalm()
   for (const ms of [500, 500, 500]) await measure(ms, 'hangup')
   send()
   t.equal(calls.length, 3)
@@ -159,16 +163,16 @@ t.test('H15 a calm probe without a response measures nothing, but is one of the 
   send()
   calls[3].onConnected()
   await clock.advance(92)
-  t.equal(service.probe.waitedSeconds, 0.092)
+  t.equal(probes.waitedSeconds(service), 0.092)
 })
 
 t.test('H15 a calm probe never waits, sets no timer, and gives way under pressure', async t => {
-  const { calls, clock, service, send } = setUpCalm()
+  const { calls, clock, service, probes, send } = setUpCalm()
   send()
   calls[0].onConnected()
   await clock.advance(5_000)
   send()
-  t.strictSame([calls.length, service.probe.waitedSeconds, clock.scheduled], [1, 0, 0])
+  t.strictSame([calls.length, probes.waitedSeconds(service), clock.scheduled], [1, 0, 0])
   service.learner.isProbing = true
   send()
   t.strictSame([calls[0].signal.aborted, calls[1].host], [true, 'b'])
@@ -176,7 +180,7 @@ t.test('H15 a calm probe never waits, sets no timer, and gives way under pressur
   await clock.settle()
   calls[1].onConnected()
   await clock.advance(92)
-  t.equal(service.probe.waitedSeconds, 0.092)
+  t.equal(probes.waitedSeconds(service), 0.092)
 })
 
 t.test('H15 while requests wait, a calm probe goes only to an instance that has none', async t => {
@@ -208,7 +212,7 @@ t.test('H15 a service that could not be probed gets no calm probe', async t => {
 })
 
 t.test('H15 a quick probe under pressure corrects a calm one that met a queue', async t => {
-  const { calls, clock, service, send } = setUpCalm()
+  const { calls, clock, service, probes, send } = setUpCalm()
   for (const tookMs of [2_000, 0]) {
     send()
     calls.at(-1).onConnected()
@@ -221,5 +225,5 @@ t.test('H15 a quick probe under pressure corrects a calm one that met a queue', 
   send()
   calls[2].onConnected()
   await clock.advance(92)
-  t.equal(service.probe.waitedSeconds, 0.092)
+  t.equal(probes.waitedSeconds(service), 0.092)
 })

@@ -14,7 +14,7 @@ function observe(obstacles: object, snapshot: object) {
     obstacles: { shortage: null, filledCores: 0, ...obstacles },
     successions: new Map(),
   }
-  feedLearner(service, { ...SNAPSHOT, ...snapshot }, {}, 0)
+  feedLearner(service, { ...SNAPSHOT, ...snapshot }, {}, 0, 0)
   return seen[0]
 }
 

@@ -1,8 +1,9 @@
 import t from 'tap'
-import { wantsSuccessor } from '../../src/versions/staleness-tracker.ts'
+import { StalenessTracker } from '../../src/versions/staleness-tracker.ts'
 
 t.test('only new requests to a superseded version start its successor', async t => {
-  const service = { staleness: { sinceMs: 8_000 }, isWithdrawn: false, lastUsedMs: 0, succeededAtMs: 0 }
+  const service = { staleness: { sinceMs: 8_000 }, isWithdrawn: false, lastUsedMs: 0 }
+  const tracker = new StalenessTracker()
   for (const [lastUsedMs, nowMs, expected, story] of [
     [7_000, 8_000, false, 'a request before the write'],
     [10_000, 10_000, true, 'the first request'],
@@ -11,6 +12,6 @@ t.test('only new requests to a superseded version start its successor', async t 
     [95_000, 95_000, true, 'a new request'],
   ]) {
     service.lastUsedMs = lastUsedMs
-    t.equal(wantsSuccessor(service, nowMs, 5_000), expected, story)
+    t.equal(tracker.wantsSuccessor(service, nowMs, 5_000), expected, story)
   }
 })
