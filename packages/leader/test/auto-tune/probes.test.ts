@@ -1,6 +1,6 @@
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { Probes } from '../../src/scaling/send-probe.ts'
+import { Probes } from '../../src/scaling/probes.ts'
 
 const EFFECTIVE = {
   'auto-tune': true,

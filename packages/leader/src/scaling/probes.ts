@@ -1,10 +1,10 @@
 import { isFittingLevel } from '@waiter/scaling'
 import { computeHealthCheckTarget } from '@waiter/services'
-import { InstanceProbe } from '../services/instance-probe.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { isAutoTuned } from './feed-learner.ts'
+import { InstanceProbe } from './instance-probe.ts'
 
 /** A probe that is given up stays in the queue of its instance, so the next one must not follow soon. */
 const TIMEOUT_MS = 60_000
