@@ -27,8 +27,14 @@ export type StartWait = Obstacle<'single-instance' | 'single-instance-lock'> & {
   readonly awaitsTask?: true
 }
 
-/** The causes that a release step may report. Each is shown differently: as a wait, as trouble, or as a refusal. */
-type StepReport = Obstacle<'release-step' | 'release-step-unreachable' | 'release-step-failed'>
+/** Says why the work that must precede a start is not done. The part that does the work chooses how that is shown. */
+export interface Preparation {
+  readonly obstacle: Obstacle
+  /** True if the wait may last until an operator acts. */
+  readonly isTrouble?: boolean
+  /** Is set if the work has failed, so that requests do not wait for it. */
+  readonly refusal?: Refusal
+}
 
 /** Says who makes room for a service on a full platform: instances on standby, services that run, or nobody. */
 export type RoomGiver = 'standby' | 'services' | null
@@ -53,8 +59,7 @@ export class ServiceObstacles {
   #revision = 0
   #shortage: Shortage | null = null
   #lockWait: StartWait | null = null
-  #stepWait: StepReport | null = null
-  #stepRefusal: Refusal | null = null
+  #preparation: Preparation | null = null
   #roomGiver: RoomGiver = null
   #refusal: Refusal | null = null
   #startTrouble: Obstacle | null = null
@@ -100,25 +105,15 @@ export class ServiceObstacles {
     return true
   }
 
-  /** The reason why a release step keeps the service from starting an instance. */
-  get step(): Obstacle | null {
-    return this.#stepWait ?? this.#stepRefusal?.obstacle ?? null
+  /** The reason why the work that must precede a start is not done. */
+  get preparation(): Obstacle | null {
+    return this.#preparation?.obstacle ?? null
   }
 
-  /** A step that has failed counts as a refusal. @returns false if the obstacle is unchanged */
-  setStep(obstacle: StepReport | null, nowMs: Millis): boolean {
-    if (isSameObstacle(obstacle, this.step)) return false
-    const hasFailed = obstacle?.cause === 'release-step-failed'
-    this.#stepWait = hasFailed ? null : obstacle
-    this.#stepRefusal = hasFailed
-      ? {
-          key: obstacle.cause,
-          message: obstacle.message,
-          details: { advice: obstacle.advice },
-          sinceMs: nowMs,
-          obstacle,
-        }
-      : null
+  /** @returns false if the obstacle is unchanged */
+  setPreparation(preparation: Preparation | null): boolean {
+    if (isSameObstacle(preparation?.obstacle ?? null, this.preparation)) return false
+    this.#preparation = preparation
     this.#revision += 1
     return true
   }
@@ -134,7 +129,7 @@ export class ServiceObstacles {
   }
 
   get refusal(): Refusal | null {
-    return this.#stepRefusal ?? this.#refusal
+    return this.#preparation?.refusal ?? this.#refusal
   }
 
   /** Records that the scheduler has refused to create the service. */
@@ -216,11 +211,12 @@ export class ServiceObstacles {
     return this.#noRoom !== undefined || this.isDataUnavailable
   }
 
-  /** What the service waits for although the scheduler has no request for it yet: its lock, a step, or standby. */
+  /** What the service waits for although the scheduler has no request for it yet: its lock, a preparation, or standby. */
   get wait(): Obstacle | null {
     const waitsForStandby =
       this.#shortage?.cause === 'standby-gives-way' || (this.#roomGiver === 'standby' && this.#noRoom !== undefined)
-    return this.#lockWait ?? this.#stepWait ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
+    const preparing = this.#preparation?.refusal === undefined ? this.preparation : null
+    return this.#lockWait ?? preparing ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
   }
 
   /**
@@ -230,7 +226,7 @@ export class ServiceObstacles {
    */
   findTrouble(lacksInstances: boolean, { failing, cause }: StartReview): StartTrouble | undefined {
     if (this.#lockWait?.cause === 'single-instance-lock') return this.#troubleOf(this.#lockWait)
-    if (this.#stepWait?.cause === 'release-step-unreachable') return this.#troubleOf(this.#stepWait)
+    if (this.#preparation?.isTrouble) return this.#troubleOf(this.#preparation.obstacle)
     const reported = lacksInstances && this.#roomGiver !== 'standby' ? this.#startTrouble : null
     if (this.#roomGiver === 'services') {
       const message = reported === null ? GETTING_ROOM : `${GETTING_ROOM} ${describeObstacle(reported)}`

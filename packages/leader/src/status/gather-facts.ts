@@ -40,7 +40,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     startSeconds: service.scaler.lastStartSeconds,
     isStartLong:
       isStarting &&
-      service.obstacles.step === null &&
+      service.obstacles.preparation === null &&
       startingSinceMs > 0 &&
       clocks.wallMs() - startingSinceMs >= START_LONG_MS,
     crash: faultOf(starts.crash),
@@ -67,9 +67,9 @@ function describeAutoTune({ scaler, definition }: ManagedService): LeaderFacts['
   return setting ? 'on' : 'possible'
 }
 
-function describeStart({ obstacles: { lockWait, step }, loads, starts }: ManagedService): Fault | undefined {
-  if (lockWait === null && step?.cause === 'release-step' && loads.waiting > 0)
-    return { kind: step.cause, text: step.message }
+function describeStart({ obstacles: { lockWait, preparation }, loads, starts }: ManagedService): Fault | undefined {
+  if (lockWait === null && preparation?.cause === 'release-step' && loads.waiting > 0)
+    return { kind: preparation.cause, text: preparation.message }
   if (lockWait === null || loads.waiting === 0) return starts.progress === null ? undefined : faultOf(starts.cause)
   return {
     kind: 'single-instance',

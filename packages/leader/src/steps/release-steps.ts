@@ -26,6 +26,7 @@ import {
 import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Migrations } from '../services/migrations.ts'
+import type { Preparation } from '../services/service-obstacles.ts'
 import type { StartGate, StartLimit } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { StepRuns, type StepRunsOptions } from './step-runs.ts'
@@ -155,7 +156,8 @@ export class ReleaseSteps implements StartGate, Migrations {
     // An ordinary wait matters only to the version of the step, and to a service that lacks its first instance.
     const isWaiting = isOwn || (this.#wanting.has(service) && service.requested === 0)
     const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
-    if (service.obstacles.setStep(shown ?? null, this.#state.clock.nowMs())) this.#state.touch(service)
+    const preparation = shown === undefined ? null : preparationOf(shown, this.#state.clock.nowMs())
+    if (service.obstacles.setPreparation(preparation)) this.#state.touch(service)
   }
 
   #mayRunLine(service: ManagedService, token: string | undefined): boolean {
@@ -330,6 +332,13 @@ export class ReleaseSteps implements StartGate, Migrations {
     if (!this.#steps.has(service)) this.#steps.set(service, releaseStepOf(service.definition.core))
     return this.#steps.get(service)
   }
+}
+
+/** A step that has failed counts as a refusal, and one that cannot be reached counts as trouble. */
+function preparationOf(obstacle: StepObstacle, nowMs: Millis): Preparation {
+  const { cause, message, advice } = obstacle
+  if (cause !== 'release-step-failed') return { obstacle, isTrouble: cause === 'release-step-unreachable' }
+  return { obstacle, refusal: { key: cause, message, details: { advice }, sinceMs: nowMs, obstacle } }
 }
 
 function setMember(set: WeakSet<ManagedService>, service: ManagedService, isMember: boolean): void {
