@@ -303,7 +303,7 @@ module.exports = {
       severity: 'error',
       from: {
         path: '^packages/[^/]+/src/',
-        pathNot: below(['proxy/', 'raft-ts/', 'leader/src/services/', 'slots/src/queue/']),
+        pathNot: below(['proxy/', 'raft-ts/', 'slots/src/queue/']),
       },
       to: { circular: true },
     },

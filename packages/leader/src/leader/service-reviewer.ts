@@ -11,7 +11,9 @@ import type { ManagedService } from '../services/managed-service.ts'
 import { NO_NEWS, updateQueueOrder } from '../services/queue-order.ts'
 import { updateRouteOrders } from '../services/route-orders.ts'
 import { GOODBYE_MS } from '../services/service-ending.ts'
+import { shareInstances } from '../services/shared-instances.ts'
 import { updateSpread } from '../services/spread.ts'
+import { summarizeService } from '../services/summarize-service.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
@@ -175,7 +177,9 @@ export class ServiceReviewer {
 
   #publishSummary(service: ManagedService, nowMs: number): void {
     const { settings, sessions } = this.#state
-    const urgency = service.startWatch.review(settings.deploymentError, sessions.size, nowMs)
+    const urgency = service.startWatch.review(settings.deploymentError, sessions.size, nowMs, () =>
+      summarizeService(service),
+    )
     if (urgency === 'none') return
     if (urgency === 'now') this.#publishState(service)
     else for (const routerId of service.subscribers.ids()) sessions.get(routerId)?.postpone(service.id, 'counts')
@@ -227,7 +231,7 @@ export class ServiceReviewer {
   #share(service: ManagedService, nowMs: number): number {
     const { sessions, settings } = this.#state
     // Recompute the expired instances, because the scaling decision just made may have chosen instances to stop.
-    service.shared.update(service, service.expired(nowMs, settings.suspectAfterFailures), nowMs)
+    shareInstances(service, service.expired(nowMs, settings.suspectAfterFailures), nowMs)
     for (const instanceId of service.lost.takeUnreachable())
       this.#state.publishUnreachable({ serviceId: service.id, instanceId })
     const changed = service.ledger.rebalance(turnOf(service, nowMs))

@@ -1,13 +1,25 @@
 import { countOf, type InstanceId, type Millis, NO_ENTRIES, withEntry } from '@waiter/base'
-import type { ManagedService } from './managed-service.ts'
-import type { Accusation } from './service-loads.ts'
+import type { SickInstances } from '@waiter/scaling'
+import type { ServiceDefinition } from '@waiter/services'
+import type { LoggedDecision } from './decision-log.ts'
+import type { Accusation, ServiceLoads } from './service-loads.ts'
 import type { TrackedInstance } from './tracked-instance.ts'
 
 /** A router that cannot say how its requests have failed is overruled by another one's good answer within this time. */
 const VOUCHES_MS = 10_000
 
+/** What these judgements read of a service. */
+interface JudgedService {
+  readonly definition: ServiceDefinition
+  readonly loads: ServiceLoads
+  readonly sick: SickInstances
+  readonly requested: number
+  readonly lastDecision: LoggedDecision | undefined
+  reachable(): readonly TrackedInstance[]
+}
+
 interface Case {
-  readonly service: ManagedService
+  readonly service: JudgedService
   readonly record: TrackedInstance
   readonly failuresMin: number
   readonly nowMs: Millis
@@ -15,7 +27,7 @@ interface Case {
 
 /** Returns the instances that expire for their failures without a comparison with siblings, each with the evidence. */
 export function findFailing(
-  service: ManagedService,
+  service: JudgedService,
   failuresMin: number,
   nowMs: Millis,
 ): ReadonlyMap<InstanceId, string> {

@@ -10,8 +10,21 @@ import {
   withoutEntry,
   withoutMember,
 } from '@waiter/base'
-import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { IN_ORDER, isAskedFor, type QueueOrder, type ServiceLearner, SickInstances } from '@waiter/scaling'
+import {
+  type ExternalMetricsRow,
+  ServiceJournal,
+  type ServiceProblem,
+  type SuccessionRequest,
+  type SuccessionState,
+} from '@waiter/protocol'
+import {
+  type Handover,
+  IN_ORDER,
+  isAskedFor,
+  type QueueOrder,
+  type ServiceLearner,
+  SickInstances,
+} from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -35,13 +48,11 @@ import { ServiceNeeds } from './service-needs.ts'
 import { ServiceObstacles } from './service-obstacles.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
-import { SharedInstances } from './shared-instances.ts'
 import type { Standby } from './standby.ts'
 import { StartWatch } from './start-watch.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import type { StoredHandover } from './stored-handover.ts'
 import { Subscribers } from './subscribers.ts'
-import type { Succession } from './succession.ts'
 import { forgetEnded, isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 
@@ -55,6 +66,17 @@ export interface Usage {
   readonly waiting: number
   readonly total: number
   readonly lastRequestMs: Millis
+}
+
+/** What all parts may use of a `Succession`, the rollout of one version over another. */
+interface SuccessionView {
+  readonly request: SuccessionRequest
+  readonly predecessor: ManagedService | undefined
+  readonly isPending: boolean
+  readonly isWithdrawable: boolean
+  readonly isWithdrawn: boolean
+  describe(): SuccessionState
+  takeHandover(): Handover | undefined
 }
 
 /** The leader's state of one service, with derived views. This class makes no decisions and has no side effects. */
@@ -75,7 +97,8 @@ export class ManagedService {
   /** `hashText` of the id. */
   readonly hash: number
   readonly ledger: SlotLedger
-  readonly shared: SharedInstances = new SharedInstances()
+  /** What the ledger's instances were derived from. Only `shareInstances` uses it. */
+  sharedFrom: { readonly expired: Expired; readonly key: string } | undefined
   readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
   readonly lost: LostInstances = new LostInstances()
@@ -99,8 +122,8 @@ export class ManagedService {
   /** True from a request, or a start by its own policy or keys, until nothing but a hold or standby would keep it. */
   isInUse = true
   readonly traffic: TrafficTotals = new TrafficTotals()
-  /** The rollouts in which this service replaces an older version, by the older version's id. */
-  successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
+  /** The rollouts in which this service replaces an older version. Only `SuccessionController` changes it. */
+  successions: ReadonlyMap<string, SuccessionView> = NO_ENTRIES
   #requested = 0
   /** Only `updateQueueOrder` changes it. */
   queueOrder: QueueOrder = IN_ORDER

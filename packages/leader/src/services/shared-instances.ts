@@ -7,37 +7,31 @@ import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import type { ManagedService } from './managed-service.ts'
 import type { TrackedInstance } from './tracked-instance.ts'
 
-/** Tells one service's slot ledger which instances may get requests, and with how many slots. */
-export class SharedInstances {
-  /** What the ledger's instances were derived from. Each change of an instance gives a new `Expired`. */
-  #expired: Expired | undefined
-  #key = ''
-
-  /** Passes the healthy instances to the slot ledger if they have changed. */
-  update(service: ManagedService, expired: Expired, nowMs: Millis): void {
-    const { definition, loads, sick, lost, ledger, slotsEach } = service
-    const full = findFullInstances(definition.effective, loads)
-    const slotsInAll = service.learner?.slots ?? Number.POSITIVE_INFINITY
-    const key = `${full.join()} ${sick.key} ${slotsInAll} ${slotsEach}`
-    if (this.#expired === expired && this.#key === key && lost.isEmpty) return
-    this.#key = key
-    this.#expired = expired
-    const shared = lost.choose(listServing(service), slotsEach, loads, nowMs)
-    const rowOf = (record: TrackedInstance, index: number): LedgerInstance => {
-      const { instanceId, hostContact } = record.reported
-      const treatment = sick.treatmentOf(instanceId)
-      return ledgerInstanceOf(record, {
-        slots: slotsOfInstance(slotsInAll, index, shared.length, slotsEach),
-        // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
-        expired: expired.ids.has(instanceId) || hostContact !== undefined || treatment === 'last-choice',
-        isTested: treatment === 'test',
-        isFresh: service.isFresh(instanceId),
-        isSessionsOnly: service.removals.has(instanceId) || full.includes(instanceId) || treatment === 'rest',
-        known: ledger.find(instanceId),
-      })
-    }
-    ledger.setInstances(shared.map(rowOf))
+/** Tells one service's slot ledger which instances may get requests, and with how many slots, if that has changed. */
+export function shareInstances(service: ManagedService, expired: Expired, nowMs: Millis): void {
+  const { definition, loads, sick, lost, ledger, slotsEach } = service
+  const full = findFullInstances(definition.effective, loads)
+  const slotsInAll = service.learner?.slots ?? Number.POSITIVE_INFINITY
+  const key = `${full.join()} ${sick.key} ${slotsInAll} ${slotsEach}`
+  const { sharedFrom } = service
+  // Each change of an instance gives a new `Expired`.
+  if (sharedFrom?.expired === expired && sharedFrom.key === key && lost.isEmpty) return
+  service.sharedFrom = { expired, key }
+  const shared = lost.choose(listServing(service), slotsEach, loads, nowMs)
+  const rowOf = (record: TrackedInstance, index: number): LedgerInstance => {
+    const { instanceId, hostContact } = record.reported
+    const treatment = sick.treatmentOf(instanceId)
+    return ledgerInstanceOf(record, {
+      slots: slotsOfInstance(slotsInAll, index, shared.length, slotsEach),
+      // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
+      expired: expired.ids.has(instanceId) || hostContact !== undefined || treatment === 'last-choice',
+      isTested: treatment === 'test',
+      isFresh: service.isFresh(instanceId),
+      isSessionsOnly: service.removals.has(instanceId) || full.includes(instanceId) || treatment === 'rest',
+      known: ledger.find(instanceId),
+    })
   }
+  ledger.setInstances(shared.map(rowOf))
 }
 
 /** Lists the healthy instances that stay, or that still serve their sessions. */

@@ -1,8 +1,11 @@
-import type { Clocks, Millis } from '@waiter/base'
+import type { Clocks, InstanceId, Millis } from '@waiter/base'
+import type { ServiceSummary } from '@waiter/protocol'
 import type { DeploymentErrorConfig } from '@waiter/scaling'
+import type { ServiceDefinition } from '@waiter/services'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
-import type { ManagedService } from './managed-service.ts'
-import { summarizeService } from './summarize-service.ts'
+import type { LostInstances } from './lost-instances.ts'
+import type { ServiceObstacles } from './service-obstacles.ts'
+import type { Subscribers } from './subscribers.ts'
 import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
 import type { TrackedInstance } from './tracked-instance.ts'
 
@@ -12,9 +15,22 @@ interface Broken {
   readonly sinceMs: Millis
 }
 
+/** What the watch reads of its service. */
+interface WatchedService {
+  readonly definition: ServiceDefinition
+  readonly instances: ReadonlyMap<InstanceId, TrackedInstance>
+  readonly requested: number
+  readonly healthyCount: number
+  readonly obstacles: ServiceObstacles
+  readonly lost: LostInstances
+  readonly subscribers: Subscribers
+  readonly revision: number
+  staying(): readonly TrackedInstance[]
+}
+
 /** Follows whether one service's instances start, and says when routers must be told of a change. */
 export class StartWatch {
-  readonly #service: ManagedService
+  readonly #service: WatchedService
   /** The wall-clock time at which the service began starting or last lost a healthy instance; 0 if scaled to zero. */
   startingSinceMs: Millis = 0
   /** True once the current series of failed starts has been logged. */
@@ -26,7 +42,7 @@ export class StartWatch {
   #reviewedRevision = -1
   #nextPublishMs: Millis = Number.POSITIVE_INFINITY
 
-  constructor(service: ManagedService) {
+  constructor(service: WatchedService) {
     this.#service = service
   }
 
@@ -77,9 +93,10 @@ export class StartWatch {
 
   /**
    * Diagnoses why instances fail to start.
+   * @param summarize is called after a new diagnosis, because the summary includes it
    * @returns how urgently routers must be sent the service's updated state and instance counts (its summary)
    */
-  review(config: DeploymentErrorConfig, routers: number, nowMs: Millis): Urgency {
+  review(config: DeploymentErrorConfig, routers: number, nowMs: Millis, summarize: () => ServiceSummary): Urgency {
     const service = this.#service
     const { obstacles, lost, revision } = service
     // No other host can replace an instance that has a data directory. So once such instances have stopped answering
@@ -102,7 +119,7 @@ export class StartWatch {
     })
     const { nextMs } = this.#diagnosis
     const audience = { routers, subscribers: service.subscribers.size }
-    const { urgency, postponedUntilMs } = this.#throttle.offer(summarizeService(service), audience, nowMs)
+    const { urgency, postponedUntilMs } = this.#throttle.offer(summarize(), audience, nowMs)
     this.#nextPublishMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
     return urgency
   }

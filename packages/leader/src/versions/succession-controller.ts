@@ -1,4 +1,4 @@
-import { type Millis, momentOf, withEntry, withoutEntry } from '@waiter/base'
+import { type Millis, momentOf, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
 import type { SuccessionRequest } from '@waiter/protocol'
 import { mayGoBack } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -20,6 +20,8 @@ export class SuccessionController {
   readonly #state: LeaderState
   readonly #migrations: Migrations
   readonly #knowledge: TokenKnowledge
+  /** Only services that have a succession have an entry. */
+  readonly #successions = new WeakMap<ManagedService, ReadonlyMap<string, Succession>>()
 
   constructor(state: LeaderState, knowledge: TokenKnowledge, migrations: Migrations) {
     this.#state = state
@@ -36,7 +38,7 @@ export class SuccessionController {
   want(request: SuccessionRequest, successor: ManagedService): number {
     const { log, clock } = this.#state
     const { predecessorId, token } = request
-    const known = successor.successions.get(keyOf(request))
+    const known = this.#of(successor).get(keyOf(request))
     if (known !== undefined && known.request.version === request.version) {
       known.restart(clock.nowMs())
       this.#announce(successor)
@@ -70,13 +72,13 @@ export class SuccessionController {
   /** Makes the service's successions show exactly the withdrawals that the rollout records have for it. */
   showWithdrawals(service: ManagedService): void {
     const withdrawals = this.#knowledge.withdrawalsOf(service)
-    for (const [key, { request, isWithdrawn }] of service.successions) {
+    for (const [key, { request, isWithdrawn }] of this.#of(service)) {
       const withdrawal = withdrawals.find(({ token }) => token === request.token)
       const isRight = withdrawal === undefined ? !isWithdrawn : isWithdrawn && withdrawal.version === request.version
       if (!isRight) this.#remove(service, key)
     }
     for (const { token, version, predecessorId, reason } of withdrawals) {
-      if ([...service.successions.values()].some(({ request }) => request.token === token)) continue
+      if ([...this.#of(service).values()].some(({ request }) => request.token === token)) continue
       const { definition } = service
       const request = { definition, sourceTokens: [], predecessorId, share: 1, withdrawIfBad: true, token, version }
       const succession = this.#create(request, service)
@@ -90,7 +92,7 @@ export class SuccessionController {
     const settings = this.#state.settings.succession
     let size = 0
     let nextMs = Number.POSITIVE_INFINITY
-    for (const [key, succession] of service.successions) {
+    for (const [key, succession] of this.#of(service)) {
       if (succession.isWithdrawn) continue
       const keptUntilMs = this.#keepsUntilMs(succession, nowMs)
       if (nowMs < keptUntilMs) {
@@ -136,16 +138,27 @@ export class SuccessionController {
     return succession
   }
 
+  #of(service: ManagedService): ReadonlyMap<string, Succession> {
+    return this.#successions.get(service) ?? NO_ENTRIES
+  }
+
+  /** Keeps a service's successions, and shows them to the other parts. */
+  #set(service: ManagedService, successions: ReadonlyMap<string, Succession>): void {
+    if (successions.size === 0) this.#successions.delete(service)
+    else this.#successions.set(service, successions)
+    service.successions = successions
+  }
+
   #add(succession: Succession): void {
     const { successor, request } = succession
-    successor.successions = withEntry(successor.successions, keyOf(request), succession)
-    if (successor.successions.size > SUCCESSIONS_MAX)
-      successor.successions = withoutEntry(successor.successions, successor.successions.keys().next().value ?? '')
+    this.#set(successor, withEntry(this.#of(successor), keyOf(request), succession))
+    if (this.#of(successor).size > SUCCESSIONS_MAX)
+      this.#set(successor, withoutEntry(this.#of(successor), this.#of(successor).keys().next().value ?? ''))
     this.#announce(successor)
   }
 
   #remove(service: ManagedService, key: string): void {
-    service.successions = withoutEntry(service.successions, key)
+    this.#set(service, withoutEntry(this.#of(service), key))
     this.#state.publish(service)
   }
 
