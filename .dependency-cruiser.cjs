@@ -1,5 +1,5 @@
 // The layer table of docs/internals/architecture.md, as rules. `npm run layers` also fails when nothing was cruised.
-const { ABOVE_BOTH, APPLICATION_PARTS, CROSSINGS } = require('./scripts/lib/halves.cjs')
+const { ABOVE_BOTH, APPLICATION_PARTS } = require('./scripts/lib/halves.cjs')
 
 const below = paths => `^packages/(${paths.join('|')})`
 const PURE = 'base|services|status|applications|slots|scaling|raft-ts|gossip'
@@ -98,6 +98,7 @@ const FLOORS = {
   slots: ['borrowing|ledger|sessions', 'reservation', 'balancing|queue', 'rendezvous|slot'],
   schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
   leader: [
+    'applications',
     'leader',
     'tasks',
     'routers|versions|scheduler|scaling|secrets|status',
@@ -182,7 +183,7 @@ module.exports = {
     {
       name: 'the-core-imports-no-application-part',
       severity: 'error',
-      from: { path: '^packages/[^/]+/src/', pathNot: below([...APPLICATION_PARTS, ...ABOVE_BOTH, ...CROSSINGS]) },
+      from: { path: '^packages/[^/]+/src/', pathNot: below([...APPLICATION_PARTS, ...ABOVE_BOTH]) },
       to: { path: below(APPLICATION_PARTS) },
     },
     ...noFolderImportsUpwards,
@@ -299,7 +300,7 @@ module.exports = {
     },
     {
       name: 'no-cycles-of-types',
-      comment: 'Give a shared type a file of its own. The places that are left out still have such cycles.',
+      comment: 'Give a shared type a file of its own. Only the proxy, Raft and the linked lists of the queue have cycles.',
       severity: 'error',
       from: {
         path: '^packages/[^/]+/src/',

@@ -3,6 +3,7 @@ import { silentLogger } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import { HistoryDirectory } from '@waiter/cluster'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
+import { LEADER_APPLICATIONS } from '@waiter/leader/applications'
 import {
   CoordinatorServiceService,
   createNodeAuth,
@@ -95,6 +96,7 @@ function openHistory({ path, peers }: HistoryPlaces): HistoryHosts {
 }
 
 const leader: Leader = new MeasuredLeader({
+  applications: LEADER_APPLICATIONS,
   leaderId: 'leader',
   term: 1,
   scheduler,

@@ -9,6 +9,7 @@ const APPLICATION_PARTS = [
   'drivers/src/applications/',
   'drivers/src/kubernetes/tasks/',
   'drivers/src/tasks/',
+  'leader/src/applications.ts',
   'leader/src/schedules/',
   'leader/src/secrets/',
   'leader/src/steps/',
@@ -20,7 +21,4 @@ const APPLICATION_PARTS = [
 /** These packages put the halves together, or offer both to users. All other source files are the core. */
 const ABOVE_BOTH = ['api/', 'cli/', 'server/', 'testkit/']
 
-/** These files of the core still import an application part. Give such a file a port, and add none. */
-const CROSSINGS = ['leader/src/leader/service-lifecycle.ts', 'leader/src/versions/service-versions.ts']
-
-module.exports = { ABOVE_BOTH, APPLICATION_PARTS, CROSSINGS }
+module.exports = { ABOVE_BOTH, APPLICATION_PARTS }

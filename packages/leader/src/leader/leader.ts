@@ -32,6 +32,7 @@ import type { LeaderOptions } from '../state/leader-options.ts'
 import { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession, SessionStream } from '../state/router-session.ts'
 import type { StatusReporter } from '../status/status-reporter.ts'
+import type { LeaderApplications, Tasks } from './applications-port.ts'
 import { RouterReports } from './router-reports.ts'
 import { SchedulerFeed } from './scheduler-feed.ts'
 import { ServiceLifecycle } from './service-lifecycle.ts'
@@ -64,7 +65,7 @@ export class Leader {
   /** Resolves when the scheduler has listed the running services. */
   readonly listed: Promise<void>
 
-  constructor(options: LeaderOptions) {
+  constructor(options: LeaderOptions & { readonly applications: LeaderApplications }) {
     const findToken = (name: string) => this.tokens.findLive(name)
     this.#history = options.history && new History({ ...options, hosts: options.history, findToken })
     const state = new LeaderState(
@@ -77,7 +78,7 @@ export class Leader {
     this.#questions = new RouterQuestions(options.clock)
     this.#subscriptions = new Subscriptions(state)
     this.#routers = new RouterLifecycle(state, this.#subscriptions, this.#questions)
-    this.#lifecycle = new ServiceLifecycle(state, this.#subscriptions, this.#routers)
+    this.#lifecycle = new ServiceLifecycle(state, this.#subscriptions, this.#routers, options.applications)
     this.#reports = new RouterReports(this.#state, this.#subscriptions, this.#lifecycle.reviewer)
     this.#instances = new InstanceCommands(state)
     this.#feed = new SchedulerFeed(state, this.#lifecycle)
@@ -188,7 +189,7 @@ export class Leader {
     return this.#lifecycle.tokens
   }
 
-  get tasks(): ServiceLifecycle['tasks'] {
+  get tasks(): Tasks {
     return this.#lifecycle.tasks
   }
 

@@ -14,8 +14,9 @@ import { InstanceLocks } from '../locks/instance-locks.ts'
 import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import { Autoscaler } from '../scaling/autoscaler.ts'
+import { Shares } from '../scaling/shares.ts'
+import { StandbyKeeper } from '../scaling/standby-keeper.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
-import { SecretsKeeper } from '../secrets/secrets-keeper.ts'
 import { isDormant } from '../services/is-dormant.ts'
 import { ManagedService } from '../services/managed-service.ts'
 import type { Migrations } from '../services/migrations.ts'
@@ -23,9 +24,8 @@ import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
 import { StatusReporter } from '../status/status-reporter.ts'
 import { StayKeeper } from '../stay/stay-keeper.ts'
-import { ReleaseSteps } from '../steps/release-steps.ts'
-import { LeaderTasks } from '../tasks/leader-tasks.ts'
 import { ServiceVersions } from '../versions/service-versions.ts'
+import type { ApplicationParts, LeaderApplications, Tasks } from './applications-port.ts'
 import { InstanceCounters } from './instance-counters.ts'
 import { ServiceReviewer } from './service-reviewer.ts'
 
@@ -34,7 +34,7 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly reviewer: ServiceReviewer
   readonly autoscaler: Autoscaler
   readonly status: StatusReporter
-  readonly tasks: LeaderTasks
+  readonly tasks: Tasks
   readonly counters: InstanceCounters = new InstanceCounters({
     findService: id => this.#state.services.get(id),
     findWrittenAt: token => this.#versions.findLive(token)?.['last-update-time'],
@@ -45,9 +45,8 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly #overrides: StoreMirror<OverridesRecord>
   readonly #versions: ServiceVersions
   readonly #locks: InstanceLocks
-  readonly #steps: ReleaseSteps
+  readonly #applications: ApplicationParts
   readonly #busy: BusyInstances
-  readonly #secrets: SecretsKeeper
   /**
    * Requests to start a service that arrived before the scheduler first listed the running services. They are handled
    * after that listing.
@@ -63,7 +62,12 @@ export class ServiceLifecycle implements ServiceCommands {
   #isListed = false
   #restored = Promise.resolve()
 
-  constructor(state: LeaderState, subscriptions: Subscriptions, routers: RouterLifecycle) {
+  constructor(
+    state: LeaderState,
+    subscriptions: Subscriptions,
+    routers: RouterLifecycle,
+    applications: LeaderApplications,
+  ) {
     this.#state = state
     this.#subscriptions = subscriptions
     this.#routers = routers
@@ -76,22 +80,24 @@ export class ServiceLifecycle implements ServiceCommands {
     })
     // Versions and release steps need each other, so the steps are looked up at each call.
     const migrations: Migrations = {
-      hasMigrated: service => this.#steps.hasMigrated(service),
-      mayRunReleaseLine: service => this.#steps.mayRunReleaseLine(service),
+      hasMigrated: service => this.#applications.migrations.hasMigrated(service),
+      mayRunReleaseLine: service => this.#applications.migrations.mayRunReleaseLine(service),
     }
-    this.#versions = new ServiceVersions(state, this, this.#overrides, migrations)
+    this.#versions = new ServiceVersions(state, this, this.#overrides, migrations, applications.openSchedules)
     this.#locks = new InstanceLocks(state, this.#versions)
     this.status = new StatusReporter(state, this.#versions)
-    this.#secrets = new SecretsKeeper(state)
-    this.#steps = new ReleaseSteps(state, this.#versions, this.#secrets, request => this.tasks.start(request))
+    const standby = new StandbyKeeper(state)
+    const shares = new Shares(state, standby)
+    this.#applications = applications.openParts(state, { versions: this.#versions, locks: this.#locks, shares })
     this.#versions.onTokenChange = token => {
       this.#locks.tokenChanged(token)
-      this.#steps.tokenChanged(token)
+      this.#applications.tokenChanged(token)
     }
     this.#versions.onAbsent = (serviceId, tokens) => this.#locks.noteAbsent(serviceId, tokens)
     const stays = new StayKeeper(state)
-    this.autoscaler = new Autoscaler(state, [this.#locks, this.#steps], stays, migrations)
-    this.tasks = new LeaderTasks(state, this.#locks, this.autoscaler.shares, this.#versions)
+    const gates = [this.#locks, ...this.#applications.gates]
+    this.autoscaler = new Autoscaler(state, { gates, stays, standby, shares, migrations })
+    this.tasks = this.#applications.tasks
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,
       autoscaler: this.autoscaler,
@@ -118,16 +124,13 @@ export class ServiceLifecycle implements ServiceCommands {
   async run(): Promise<void> {
     const loaded = Promise.all([
       this.#versions.tokensLoaded,
-      this.#steps.ready,
-      this.tasks.loaded,
+      this.#applications.loaded,
       this.listed.then(() => this.#restored),
     ])
     const watching = Promise.all([
       this.#locks.run(loaded),
-      this.#steps.run(Promise.all([loaded, this.#secrets.ready])),
       this.#overrides.run(),
-      this.#secrets.run(),
-      this.tasks.run(),
+      this.#applications.run(loaded),
       this.#versions.run(),
     ])
     // Recompute all definitions, because a service may still use overrides that were deleted while no node led.
@@ -141,9 +144,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#overrides.stop()
     this.#versions.stop()
     this.#locks.stop()
-    this.#steps.stop()
-    this.#secrets.stop()
-    this.tasks.stop()
+    this.#applications.stop()
     this.status.stop()
   }
 
@@ -359,8 +360,7 @@ export class ServiceLifecycle implements ServiceCommands {
   review(service: ManagedService, nowMs: Millis): Millis {
     service.reviewsLoadAbove = -1
     this.#busy.review(service, nowMs)
-    this.#secrets.review(service)
-    this.#steps.review(service)
+    this.#applications.review(service)
     const nextMs = Math.min(
       this.#versions.review(service, nowMs),
       this.#locks.review(service, nowMs),

@@ -25,9 +25,9 @@ import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { Probes } from './probes.ts'
 import { RuleFacts } from './rule-facts.ts'
 import { carryOut } from './scale-actions.ts'
-import { Shares } from './shares.ts'
+import type { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
-import { StandbyKeeper } from './standby-keeper.ts'
+import type { StandbyKeeper } from './standby-keeper.ts'
 import { StoredLevels } from './stored-levels.ts'
 
 /**
@@ -45,6 +45,14 @@ interface Draft {
   readonly from: number
 }
 
+export interface AutoscalerParts {
+  readonly gates: readonly StartGate[]
+  readonly stays: StayKeeper
+  readonly standby: StandbyKeeper
+  readonly shares: Shares
+  readonly migrations: Migrations
+}
+
 /** Collects the bounds for each service, lets `resolveBounds` decide the number of instances, and applies the result. */
 export class Autoscaler {
   readonly standby: StandbyKeeper
@@ -56,19 +64,19 @@ export class Autoscaler {
   readonly #stays: StayKeeper
   readonly #policies: PolicyRunner
   readonly #probes: Probes
-  readonly shares: Shares
+  readonly #shares: Shares
   readonly #limit: InstanceLimit
 
-  constructor(state: LeaderState, gates: readonly StartGate[], stays: StayKeeper, migrations: Migrations) {
+  constructor(state: LeaderState, { gates, stays, standby, shares, migrations }: AutoscalerParts) {
     this.#state = state
     this.#migrations = migrations
     this.#gates = gates.toSorted((a, b) => rankOf(b.rule) - rankOf(a.rule))
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
     this.#probes = new Probes(state)
-    this.standby = new StandbyKeeper(state)
+    this.standby = standby
     this.levels = new StoredLevels(state)
-    this.shares = new Shares(state, this.standby)
+    this.#shares = shares
     this.#limit = new InstanceLimit(state)
   }
 
@@ -93,7 +101,7 @@ export class Autoscaler {
     this.#limit.refuseOversize(service)
     this.standby.adopt(service)
     if (service.lastDecision === undefined) service.isInUse = service.requested > 0 && service.standby === undefined
-    this.#report(service, this.shares.adopt(service, service.standby === undefined ? service.requested : 0))
+    this.#report(service, this.#shares.adopt(service, service.standby === undefined ? service.requested : 0))
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
 
@@ -110,7 +118,7 @@ export class Autoscaler {
 
   forget(service: ManagedService): void {
     this.standby.forget(service)
-    this.shares.forget(service)
+    this.#shares.forget(service)
     this.levels.forget(service)
     this.#probes.abort(service)
   }
@@ -205,8 +213,8 @@ export class Autoscaler {
       if (held !== undefined) bounds.push(boundOf(gate.rule, held))
     }
 
-    this.shares.claim(service, from, countBelow('share', draft), isReplacing)
-    const cut = this.shares.findCut(service)
+    this.#shares.claim(service, from, countBelow('share', draft), isReplacing)
+    const cut = this.#shares.findCut(service)
     if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))
     // A service of deleted tokens keeps what it has and wants no more, so it lacks nothing.
     this.#report(service, service.hasOnlyDeletedTokens ? null : (cut?.shortage ?? limit?.shortage ?? null))

@@ -1,7 +1,8 @@
 import type { SchedulePlan } from '@waiter/applications/schedule'
 import { type LeaderWriter, type Millis, SetClock, type WorkQueue } from '@waiter/base'
-import { type CallOrder, type ScheduleRecord, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import { type CallOrder, type ScheduleRecord, STORE_PREFIXES } from '@waiter/services'
 import type { LeaderState } from '../state/leader-state.ts'
+import type { ScheduledTokens, Schedules } from '../state/schedules-port.ts'
 
 /** Timers ignore a step of the wall clock, so that clock is read this often while any token has a schedule. */
 const CLOCK_CHECK_MS = 5_000
@@ -11,21 +12,13 @@ const ORDER_TIMEOUT_MS = 5_000
 /** How many tokens are reconciled at a time. Many schedules name the same minute, so owners take turns. */
 const TOKENS_AT_ONCE = 16
 
-export interface TokenSchedulesParts {
-  readonly findLive: (name: string) => TokenRecord | undefined
-  /** Takes the instances that a token's windows keep: 0 between windows, and undefined if it has none. */
-  readonly keepInstances: (name: string, count: number | undefined) => void
-  /** Returns true while the token's single instance is to be replaced after a call. Further calls would prolong that. */
-  readonly awaitsCall: (name: string) => boolean
-}
-
 /**
  * Carries out the schedules of tokens. `planSchedule` decides. This class stores each plan in the name of the leader's
  * term, and only then orders a router to make a call.
  */
-export class TokenSchedules {
+export class TokenSchedules implements Schedules {
   readonly #state: LeaderState
-  readonly #parts: TokenSchedulesParts
+  readonly #parts: ScheduledTokens
   readonly #writer: LeaderWriter
   /** The tokens that have a schedule, or may still have its record. */
   readonly #known = new Set<string>()
@@ -34,7 +27,7 @@ export class TokenSchedules {
   #isWatchingClock = false
   #orders = 0
 
-  constructor(state: LeaderState, parts: TokenSchedulesParts) {
+  constructor(state: LeaderState, parts: ScheduledTokens) {
     this.#state = state
     this.#parts = parts
     this.#writer = state.openWriter(STORE_PREFIXES.schedules, 'token')

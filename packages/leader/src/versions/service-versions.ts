@@ -13,10 +13,10 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
-import { TokenSchedules } from '../schedules/token-schedules.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Migrations } from '../services/migrations.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import type { OpenSchedules, Schedules } from '../state/schedules-port.ts'
 import { AlwaysOnServices } from './always-on-services.ts'
 import { DeletedServices } from './deleted-services.ts'
 import { deleteUnlessServing, hasOnlyDeletedTokens } from './deleted-tokens.ts'
@@ -58,7 +58,7 @@ export class ServiceVersions {
   readonly #statusPages: StatusPages
   readonly #superseded: SupersededVersions
   readonly #alwaysOn: AlwaysOnServices
-  readonly #schedules: TokenSchedules
+  readonly #schedules: Schedules
   /** Resolves when the stored records of all services have been read once. */
   readonly #restored = Promise.withResolvers<void>()
   /** The write that has recorded the end of each service. */
@@ -70,6 +70,7 @@ export class ServiceVersions {
     commands: ServiceCommands,
     overrides: StoreMirror<OverridesRecord>,
     migrations: Migrations,
+    openSchedules: OpenSchedules,
   ) {
     this.#state = state
     this.#commands = commands
@@ -103,7 +104,7 @@ export class ServiceVersions {
       servicesOf: name => this.#tracker.servicesOf(name),
       setHeld: (name, root) => this.#alwaysOn.setHeld(name, root),
     })
-    this.#schedules = new TokenSchedules(state, {
+    this.#schedules = openSchedules(state, {
       findLive: name => this.#knowledge.findLive(name),
       keepInstances: (name, count) => this.#alwaysOn.setScheduled(name, count),
       awaitsCall: name => [...this.#tracker.servicesOf(name)].some(({ needs }) => needs.jobWait?.kind === 'call'),

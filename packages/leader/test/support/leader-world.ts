@@ -6,6 +6,7 @@ import { createServicesConfig, type ServiceDefinition, type ServiceDescription }
 import { createMemoryStore, storeUnavailable } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
+import { LEADER_APPLICATIONS } from '../../src/applications.ts'
 import { Leader } from '../../src/leader/leader.ts'
 import type { LeaderSettings } from '../../src/state/leader-settings.ts'
 import { FakeScheduler } from './fake-scheduler.ts'
@@ -48,6 +49,7 @@ export class LeaderWorld {
   async start(settings: Partial<LeaderSettings> = {}): Promise<void> {
     const term = ++this.#term
     this.leader = new Leader({
+      applications: LEADER_APPLICATIONS,
       leaderId: 'node-1',
       term,
       scheduler: this.scheduler,

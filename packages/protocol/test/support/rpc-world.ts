@@ -2,6 +2,7 @@ import { type Metadata, status } from '@grpc/grpc-js'
 import { type Logger, silentLogger } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
+import { LEADER_APPLICATIONS } from '@waiter/leader/applications'
 import { createServicesConfig, type ServiceDefinition } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { createRecorder, type Recorder } from '@waiter/testkit'
@@ -38,6 +39,7 @@ export async function startLeader(options: {
   const store = options.store ?? createMemoryStore()
   const log = options.log ?? silentLogger
   const leader = new Leader({
+    applications: LEADER_APPLICATIONS,
     callInstance: async () => ({ kind: 'refused' }),
     leaderId: `leader-${options.term}`,
     term: options.term,

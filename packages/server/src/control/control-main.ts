@@ -19,6 +19,7 @@ import type { Releases } from '@waiter/cluster/releases'
 import { FileWatch, KeepStep } from '@waiter/drivers/host-applications'
 import { readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
+import { LEADER_APPLICATIONS } from '@waiter/leader/applications'
 import {
   type ClusterCalls,
   ClusterServiceService,
@@ -404,6 +405,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     throw error
   })
   const leader = new Leader({
+    applications: LEADER_APPLICATIONS,
     leaderId: nodeId,
     term,
     host: message.host,

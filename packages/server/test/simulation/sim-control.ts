@@ -1,6 +1,7 @@
 import type { Logger, ServiceId, Term } from '@waiter/base'
 import { type LeaderSession, Leadership } from '@waiter/cluster'
 import { createCoordinatorHandlers, Leader, type LeaderSettings } from '@waiter/leader'
+import { LEADER_APPLICATIONS } from '@waiter/leader/applications'
 import { type ClusterNode, createClusterHandlers, notLeader } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { serveUnary } from './sim-clients.ts'
@@ -140,6 +141,7 @@ export class SimControl {
     const access = { process, canCommit: () => this.reachesQuorum }
     const isDeposed = (): boolean => !(this.raft.leads && this.raft.term === term)
     const leader = new Leader({
+      applications: LEADER_APPLICATIONS,
       callInstance: async () => ({ kind: 'refused' }),
       ...parts,
       leaderId: this.name,

@@ -1,0 +1,35 @@
+import type { ApplicationParts, CoreParts, LeaderApplications } from './leader/applications-port.ts'
+import { TokenSchedules } from './schedules/token-schedules.ts'
+import { SecretsKeeper } from './secrets/secrets-keeper.ts'
+import type { LeaderState } from './state/leader-state.ts'
+import { ReleaseSteps } from './steps/release-steps.ts'
+import { LeaderTasks } from './tasks/leader-tasks.ts'
+
+/** What `waiter deploy` adds to the leader: schedules, secrets, release steps and tasks. */
+export const LEADER_APPLICATIONS: LeaderApplications = {
+  openSchedules: (state, tokens) => new TokenSchedules(state, tokens),
+  openParts,
+}
+
+function openParts(state: LeaderState, { versions, locks, shares }: CoreParts): ApplicationParts {
+  const secrets = new SecretsKeeper(state)
+  const tasks = new LeaderTasks(state, locks, shares, versions)
+  const steps = new ReleaseSteps(state, versions, secrets, request => tasks.start(request))
+  return {
+    gates: [steps],
+    migrations: steps,
+    tasks,
+    loaded: Promise.all([steps.ready, tasks.loaded]),
+    run: known => Promise.all([steps.run(Promise.all([known, secrets.ready])), secrets.run(), tasks.run()]),
+    stop: () => {
+      steps.stop()
+      secrets.stop()
+      tasks.stop()
+    },
+    tokenChanged: token => steps.tokenChanged(token),
+    review: service => {
+      secrets.review(service)
+      steps.review(service)
+    },
+  }
+}
