@@ -301,7 +301,8 @@ module.exports = {
     },
     {
       name: 'no-cycles-of-types',
-      comment: 'Give a shared type a file of its own. Only the proxy, Raft and the linked lists of the queue have cycles.',
+      comment:
+        'Give a shared type a file of its own. Only the proxy, Raft and the linked lists of the queue have cycles.',
       severity: 'error',
       from: {
         path: '^packages/[^/]+/src/',
