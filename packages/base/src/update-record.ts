@@ -30,8 +30,8 @@ export async function updateRecord(
   options: RecordUpdate,
 ): Promise<{ readonly text: Text; readonly isWritten: boolean }> {
   const { store, key, update, attemptsMax = ATTEMPTS_MAX, busy, needsNewVersion, onWritten } = options
-  let entry = await store.get(key)
   for (let conflicts = 0; conflicts < attemptsMax; conflicts++) {
+    const entry = await store.get(key)
     const text = await update(entry?.value, conflicts)
     const mustWrite = text !== entry?.value || (needsNewVersion && conflicts === 0)
     if (!mustWrite) return { text, isWritten: false }
@@ -40,10 +40,9 @@ export async function updateRecord(
       onWritten?.(text, outcome.version)
       return { text, isWritten: true }
     }
-    entry = outcome.current
   }
   if (busy !== 'give-up') throw busy()
-  return { text: entry?.value, isWritten: false }
+  return { text: (await store.get(key))?.value, isWritten: false }
 }
 
 /** Creates the usual error for a record that others keep changing: a 503 that invites another try. */
