@@ -84,6 +84,8 @@ export {
 export {
   DATA_FOLDER,
   type DataRecord,
+  DOTLESS_FOLDER,
+  DOTLESS_MARK,
   dataKeyOf,
   dataPathOf,
   isVolumeClaimName,
@@ -265,8 +267,8 @@ export {
 } from './model/parameters.ts'
 export { PLATFORM_KINDS, type PlatformKind } from './model/platform-kinds.ts'
 export {
-  previousOf,
   type PreviousToken,
+  previousOf,
   type ServiceMapping,
   type SourceToken,
   type TokenError,

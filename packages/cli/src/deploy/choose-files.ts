@@ -1,6 +1,7 @@
 import { type Dirent, existsSync, readdirSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { UPLOAD_LIMITS } from '@waiter/releases'
+import { DOTLESS_FOLDER, DOTLESS_MARK } from '@waiter/services'
 import { APP_FILES } from '../documents/app-file.ts'
 import type { DockerIgnore } from './docker-ignore.ts'
 import { listTracked, readExcludes } from './git-excludes.ts'
@@ -96,6 +97,7 @@ class Walk {
   /** Returns true for a directory whose entries must be visited. */
   visit(entry: Dirent, path: string, rules: IgnoreRules): boolean {
     const isDirectory = entry.isDirectory()
+    if (entry.name === DOTLESS_FOLDER && existsSync(join(this.#folder, path, DOTLESS_MARK))) return false
     if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || this.#isIgnored(path, isDirectory ? '/' : '', rules)) {
       if (!isDirectory && ENV_FILE.test(entry.name)) this.#envFiles.push(path)
       return false

@@ -4,8 +4,8 @@ import { dataUnavailable, schedulerError } from '@waiter/schedulers'
 import {
   DATA_PROBLEMS,
   type DataClaim,
-  dataClaimOf,
   type DataRecord,
+  dataClaimOf,
   findDataProblem,
   type ServiceDefinition,
 } from '@waiter/services'
@@ -35,6 +35,8 @@ export interface HostDataOptions {
   readonly hostId: string
   /** The absolute path of the folder that contains this host's data directories. */
   readonly folder: string
+  /** Returns the path by which a process reaches a directory. Default: the same path. */
+  readonly show?: (path: string) => string
   readonly records: DataRecords
   readonly clock: Clock
   readonly log: Logger
@@ -78,7 +80,7 @@ export class HostData {
     if (claim === undefined) throw notAssigned(definition.id)
     const record = this.#requireOwn(await this.#read(claim), claim)
     const provided = await this.#provide(record, claim, definition, account)
-    const path = provided.dataDirectory
+    const path = this.#options.show?.(provided.dataDirectory) ?? provided.dataDirectory
     const { env, image } = definition.effective
     // An earlier step may have added to a value, such as PATH.
     const own = Object.entries(env).map(([name, value]) => [name, start.earlier?.environment?.[name] ?? value])

@@ -35,12 +35,16 @@ export function becomeUser(start: Start, identity: UserIdentity | null): Start {
   if (identity === null) return start
   const { uid, gid, groups } = identity
   if (groups === undefined) return { ...start, uid, gid }
-  const environment: Record<string, string> = {}
-  for (const [name, value] of Object.entries(start.environment)) {
-    environment[PLAIN.test(name) ? name : VEIL + name] = value
-  }
+  const environment = veil(start.environment)
   const args = ['--reuid', String(uid), '--regid', String(gid), '--groups', groups.ids.join(','), '--']
   return { program: groups.setpriv, args: [...args, start.program, ...start.args], environment }
+}
+
+/** Renames the variables that could affect a program, until Bash runs {@link UNVEIL}. */
+export function veil(environment: Start['environment']): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(environment).map(([name, value]) => [PLAIN.test(name) ? name : VEIL + name, value]),
+  )
 }
 
 /** Makes this process run as the user for good. A null identity leaves it unchanged. */

@@ -4,6 +4,8 @@ import { replaceFile } from '@waiter/base/node'
 import type { UserIdentity } from './accounts.ts'
 import { UNVEIL } from './become-user.ts'
 import type { Cgroup } from './cgroup.ts'
+import { DotlessFolder } from './dotless/dotless-folder.ts'
+import type { PrivateMount } from './dotless/private-mount.ts'
 import { findBarrier } from './sandboxes.ts'
 import type { Child } from './spawn/spawn-shell.ts'
 import type { Spawner } from './spawn/spawner.ts'
@@ -29,6 +31,9 @@ export interface ShellStart {
   /** The directory for the files `stdout` and `stderr`. */
   readonly directory: string
   readonly workingDirectory: string
+  readonly mount?: PrivateMount | undefined
+  /** A line that is printed to stderr before the command runs. */
+  readonly notice?: string | undefined
   readonly environment: Readonly<Record<string, string>>
   readonly identity: UserIdentity | null
   readonly cgroup: Cgroup | null
@@ -45,10 +50,12 @@ export interface ShellStart {
 export class InstanceShell {
   readonly #options: InstanceShellOptions
   readonly #prelude: string
+  readonly #dotless: DotlessFolder
   #hasOtherUsers = false
 
   constructor(options: InstanceShellOptions) {
     this.#options = options
+    this.#dotless = new DotlessFolder(options.dataDir, options.log)
     this.#prelude = join(options.dataDir, 'prelude.sh')
     replaceFile(this.#prelude, renderPrelude(options.openFiles), {
       mode: PRELUDE_MODE,
@@ -66,9 +73,11 @@ export class InstanceShell {
       command,
       directory,
       workingDirectory,
+      mount: start.mount,
       environment: {
         ...chooseNpmShell(environment, this.#options.shell),
         ...environment,
+        ...this.#dotless.showVariables(environment, workingDirectory),
         ...describePrelude(start),
       },
       identity,
@@ -102,11 +111,12 @@ function chooseNpmShell(environment: ShellStart['environment'], shell: string): 
 }
 
 /** Returns the environment variables that configure the Bash prelude. The prelude unsets them. */
-function describePrelude({ environment, cgroup, serviceCgroups = [] }: ShellStart): Record<string, string> {
+function describePrelude({ environment, cgroup, notice, serviceCgroups = [] }: ShellStart): Record<string, string> {
   const shares = cgroup?.version === 1 ? serviceCgroups : []
   const ownFile = environment['BASH_ENV']
   return {
     BASH_ENV: '/dev/fd/3',
+    ...(notice === undefined ? {} : { WAITER_NOTICE: notice }),
     ...(ownFile === undefined ? {} : { WAITER_BASH_ENV: ownFile }),
     ...(cgroup === null ? {} : cgroup.version === 1 ? { WAITER_CGROUP: cgroup.tasks } : { WAITER_GATE: '4' }),
     ...Object.fromEntries(shares.map((path, at) => [`WAITER_CGROUP_${at}`, join(path, 'tasks')])),
@@ -118,7 +128,8 @@ function renderPrelude(openFiles: number | null): string {
 exec 3<&-
 ${UNVEIL}for WAITER_NAME in "\${!WAITER_CGROUP@}"; do echo 0 >"\${!WAITER_NAME}"; unset "$WAITER_NAME"; done 2>/dev/null
 if [ -n "$WAITER_GATE" ]; then read -r -u 4 _; exec 4<&-; fi
-${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_NAME WAITER_GATE
+if [ -n "$WAITER_NOTICE" ]; then echo "$WAITER_NOTICE" >&2; fi
+${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_NAME WAITER_GATE WAITER_NOTICE
 if [ -n "$WAITER_BASH_ENV" ]; then
   export BASH_ENV="$WAITER_BASH_ENV"
   unset WAITER_BASH_ENV

@@ -150,10 +150,10 @@ async function startShell(
   const { context, options, definition } = launch
   const { directory } = allocation
   const tree = { pid: null, startTicks: null, sandbox: directory, cgroup, known: new Set<string>() }
-  const { environment: added, workingDirectory = directory } = launch.additions
+  const { environment: added, workingDirectory = directory, mount, notice } = launch.additions
   const environment = computeEnvironment(options, definition, allocation, added)
   const child = await context.shell
-    .start({ command: definition.effective.cmd, directory, workingDirectory, environment, ...placing })
+    .start({ command: definition.effective.cmd, directory, workingDirectory, mount, notice, environment, ...placing })
     .catch(async cause => {
       await endLaunch(context, tree)
       throw cause

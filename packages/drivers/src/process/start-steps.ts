@@ -1,6 +1,7 @@
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { UserIdentity } from './accounts.ts'
+import type { PrivateMount } from './dotless/private-mount.ts'
 
 /** The service whose instances are about to start. */
 export interface PendingStart {
@@ -24,6 +25,10 @@ export interface StartAdditions {
    * gets it as a read-only mount.
    */
   readonly workingDirectory?: string
+  /** The mount that shows a process its working directory at another path. */
+  readonly mount?: PrivateMount
+  /** A line with which the stderr of a process instance begins. */
+  readonly notice?: string
   /** The path of the service's data directory, which a container gets as a mount. */
   readonly dataDirectory?: string
   /** True if any user of a container can write to `dataDirectory`, so that the container keeps its image's `USER`. */

@@ -16,8 +16,8 @@ import {
 } from '@waiter/cluster'
 import { DataRecords, HostData, TemporaryFileRecords } from '@waiter/cluster/data'
 import type { Releases } from '@waiter/cluster/releases'
-import { FileWatch, KeepStep } from '@waiter/drivers/host-applications'
-import { readMachineSize } from '@waiter/drivers/process'
+import { DotlessStep, FileWatch, KeepStep } from '@waiter/drivers/host-applications'
+import { DotlessFolder, readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import { LEADER_APPLICATIONS } from '@waiter/leader/applications'
 import {
@@ -125,10 +125,18 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const capacity = readMachineSize()
   const dataRecords = new DataRecords(store, log)
   const folder = join(dirname(message.schedulerDirectory), DATA_FOLDER)
-  const hostData = new HostData({ hostId, folder, records: dataRecords, clock: epochClock, log })
+  const dotless = new DotlessFolder(message.schedulerDirectory, log)
+  const show = (path: string) => dotless.show(path)
+  const hostData = new HostData({ hostId, folder, show, records: dataRecords, clock: epochClock, log })
   const peek = (key: string) => member.store.peek(key)
   const fileRecords = new TemporaryFileRecords(store, peek, log)
-  const runner = openHostRunner(message, releases.store, { store: member.store, peek }, log)
+  const runner = openHostRunner(
+    message,
+    releases.store,
+    { store: member.store, peek },
+    () => member.listReleases(),
+    log,
+  )
   const secrets = new SecretsReader({
     store,
     peek,
@@ -150,7 +158,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const keepSteps = containers === undefined ? [keepStep] : [keepStep, containers.keepStep]
   const diskParts = { store: member.store, peek, releases, runner, dataRecords, notes: fileRecords, containers, log }
   const disk = openHostDisk(message, diskParts)
-  const dataSteps = [hostData, ...disk.startSteps, ...keepSteps]
+  const dataSteps = [hostData, ...disk.startSteps, ...keepSteps, new DotlessStep(runner.host, dotless)]
   const startSteps = [...(containers?.startSteps ?? []), runner.startStep, ...dataSteps, secrets.startStep]
   const observer = new FileWatch({
     host: runner.host,

@@ -3,7 +3,13 @@ import type { Logger } from '@waiter/base'
 import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/host-applications'
 import type { HostReleases, ReleaseRecord } from '@waiter/releases'
 import { schedulerError } from '@waiter/schedulers'
-import { CONFIG_TOKEN_VARIABLE, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
+import {
+  CONFIG_TOKEN_VARIABLE,
+  findMemberLacking,
+  type MemberRelease,
+  type ServiceDefinition,
+  STORE_PREFIXES,
+} from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import { openSecretSealer } from '../secret-sealer.ts'
 import { createFindIdentity } from './open-host-scheduler.ts'
@@ -14,6 +20,7 @@ export function openHostRunner(
   message: ControlStart,
   releases: HostReleases,
   records: StoreWithCopy,
+  listMembers: () => readonly MemberRelease[],
   log: Logger,
 ): ReleaseRunner {
   const settings = message.settings['scheduler-config'].process
@@ -27,6 +34,7 @@ export function openHostRunner(
     },
     findStepFiles: definition => readStepFiles(records, definition, message.host.hostId),
     isStepRunning: async definition => findUnfinishedRun((await readSteps(records, definition))?.record) !== undefined,
+    hasEarlierHosts: () => findMemberLacking(listMembers(), '0.5.0') !== undefined,
     secretSealer: openSecretSealer(message),
     findIdentity: createFindIdentity(message),
     buildMsMax: settings['build-timeout-secs'] * 1000,

@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { closeSync, constants, fchownSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import type { UserIdentity } from '../accounts.ts'
-import { becomeUser } from '../become-user.ts'
 import { moveToCgroup } from '../cgroup.ts'
+import { type PrivateMount, placeCommand } from '../dotless/private-mount.ts'
 import { readStat } from '../process-table.ts'
 
 /** The files in the working directory that an instance writes to. */
@@ -21,6 +21,7 @@ export interface ShellSpawn {
   readonly directory: string
   /** The directory in which the shell starts. Default: `directory`. */
   readonly workingDirectory?: string
+  readonly mount?: PrivateMount | undefined
   readonly environment: Readonly<Record<string, string>>
   readonly identity: UserIdentity | null
   /** The path of the Bash prelude, which is passed to the shell as file descriptor 3. */
@@ -82,9 +83,9 @@ function spawnWithFiles(wanted: ShellSpawn): ChildProcess {
     for (const name of OUTPUT_NAMES) files.push(openOutput(directory, name, identity))
     files.push(openSync(wanted.prelude, 'r'))
     const bash = { program: wanted.shell, args: ['-c', wanted.command], environment: wanted.environment }
-    const { program, args, environment, ...ids } = becomeUser(bash, identity)
+    const { program, args, environment, ...ids } = placeCommand(bash, identity, wanted.mount)
     return spawn(program, args, {
-      cwd: wanted.workingDirectory ?? directory,
+      cwd: wanted.mount === undefined ? (wanted.workingDirectory ?? directory) : '/',
       detached: true, // its own session and group: signals reach all of it, and it outlives Waiter
       env: environment,
       stdio: ['ignore', ...files, ...(wanted.gatedCgroup === null ? [] : ['pipe' as const])],

@@ -5,6 +5,9 @@ import { STORE_PREFIXES } from '../../store-keys.ts'
 
 /** The folder in Waiter's own data directory that contains the data directories of tokens. */
 export const DATA_FOLDER = 'app-data'
+/** The folder beside `.waiter` that gives applications paths without dots, and the file that marks it as Waiter's. */
+export const DOTLESS_FOLDER = 'waiter-run'
+export const DOTLESS_MARK = '.made-by-waiter'
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,80}$/
 const TOKEN_PART_CHARS_MAX = 48

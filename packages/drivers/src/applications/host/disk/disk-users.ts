@@ -1,7 +1,8 @@
 import { lstat, readdir, stat } from 'node:fs/promises'
-import { join } from 'node:path'
-import { DATA_FOLDER } from '@waiter/services'
+import { basename, join } from 'node:path'
+import { DATA_FOLDER, DOTLESS_FOLDER } from '@waiter/services'
 import { type DiskUser, sumDiskUsers } from '@waiter/services/data'
+import { DEFAULT_DATA_DIR } from '../../../process/dotless/dotless-folder.ts'
 import { measureTrees } from '../../../process/ended/measure-trees.ts'
 
 /** A file or directory, and whose it is. */
@@ -33,6 +34,9 @@ export async function listHostPlaces(root: string, tokens: ReadonlyMap<string, s
     ...Object.entries(HOST_PLACES).map(([path, kind]) => ({ kind, path: join(root, path) })),
     ...(await list(DATA_FOLDER, name => ({ kind: 'data-directory', name: tokens.get(name) ?? name }))),
     ...(await list('scheduler/releases', name => ({ kind: name === 'caches' ? 'build-caches' : 'releases' }))),
+    ...(basename(root) === DEFAULT_DATA_DIR
+      ? await list(`../${DOTLESS_FOLDER}/releases`, () => ({ kind: 'releases' }))
+      : []),
   ]
 }
 

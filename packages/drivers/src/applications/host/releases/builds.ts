@@ -209,8 +209,8 @@ export class Builds {
     const name = nameDirectory(nameTenant(order.token, order.user), inputsHash)
     const release = await releases.findBuilt(inputsHash, order.owner)
     const path = release && (await this.#host.findRecord(release))?.build?.path
-    const isUsable = root !== undefined || path === undefined || path === directories.pathOf(name)
-    return isUsable ? { inputsHash, name, release } : await this.#findEarlier(order, directories.root)
+    const isUsable = root !== undefined || path === undefined || path === directories.folders.choose(name, path)
+    return isUsable ? { inputsHash, name, release } : await this.#findEarlier(order, directories.folders.list()[0])
   }
 
   async #build(
@@ -222,10 +222,10 @@ export class Builds {
     const { directories, releases, hostId, architecture, log } = this.#host
     const { token, source, user } = order
     const { identity, claim } = held
-    const directory = directories.pathOf(held.name)
     log.info({ token, source, user }, 'starting a build')
     progress.start(hostId)
     await directories.unpack(held, await releases.get(source, signal), user, signal)
+    const directory = directories.pathOf(held.name)
     const onOutput = (text: string): void => progress.print(text)
     const archive = join(claim.path, 'result.tar.gz')
     const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: { [INPUTS_FILE]: inputsHash } } as const

@@ -6,11 +6,13 @@ import { replaceFile, withReserve } from '@waiter/base/node'
 import { type LocalRelease, limitsOf, type ReleaseId } from '@waiter/releases'
 import type { UserIdentity } from '../../../process/accounts.ts'
 import { DiskGuard } from '../../../process/disk-guard.ts'
+import { DotlessFolder } from '../../../process/dotless/dotless-folder.ts'
 import { Lanes } from '../../../process/lanes.ts'
 import { readBootId } from '../../../process/process-table.ts'
 import { makePassable, parseJson, START_FILE } from '../../../process/state-files.ts'
 import { runArchiveJob } from './archive-worker.ts'
 import { type Claim, Claims } from './claims.ts'
+import { ReleaseFolders } from './release-folders.ts'
 
 /** How long a directory is kept after its last start, if no service of this host uses it. It can be unpacked again. */
 export const UNUSED_DIRECTORY_KEPT_MS: number = 24 * 3_600_000
@@ -42,13 +44,14 @@ export interface HeldDirectory {
  * The directories in which releases run on this host. All its control processes share them.
  *
  * ```
- * <dataDir>/releases/NAME/          the files; only the service's user can enter it
+ * <dataDir>/releases/NAME/          the files, or a link to them (`ReleaseFolders`); only the service's user can enter it
  * <dataDir>/releases/ready/NAME     marks that directory as complete
  * <dataDir>/releases/claims/…/      locks and temporary files (`Claims`)
  * ```
  */
 export class ReleaseDirectories {
   readonly root: string
+  readonly folders: ReleaseFolders
   readonly claims: Claims
   readonly disk: DiskGuard
   readonly #instancesDir: string
@@ -58,9 +61,16 @@ export class ReleaseDirectories {
   readonly #wallMs: () => number
 
   /** @param dataDir the directory of the host's scheduler */
-  constructor(dataDir: string, log: Logger, wallMs: () => number, measureDisk?: MeasureDisk) {
+  constructor(
+    dataDir: string,
+    log: Logger,
+    wallMs: () => number,
+    measureDisk?: MeasureDisk,
+    hasEarlierHosts: () => boolean = () => false,
+  ) {
     makePassable(join(dataDir, 'releases'))
     this.root = realpathSync(join(dataDir, 'releases'))
+    this.folders = new ReleaseFolders(this.root, new DotlessFolder(dataDir, log), hasEarlierHosts)
     this.claims = new Claims(this.root, log)
     this.disk = new DiskGuard(this.root, measureDisk)
     this.#instancesDir = join(dataDir, 'instances')
@@ -70,7 +80,7 @@ export class ReleaseDirectories {
   }
 
   pathOf(name: string): string {
-    return join(this.root, name)
+    return this.folders.find(name)
   }
 
   /** Lists the names of a tenant's complete directories. */
@@ -146,7 +156,9 @@ export class ReleaseDirectories {
       await this.disk.watch(signal, signal => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
     })
     this.discard(name, claim)
-    renameSync(directory, this.pathOf(name))
+    this.folders.mendLinks(name)
+    renameSync(directory, this.folders.choose(name, release.record.build?.path))
+    this.folders.mendLinks(name)
   }
 
   /** Moves a directory among the claim's temporary files, which are removed when the claim ends. */
@@ -167,11 +179,14 @@ export class ReleaseDirectories {
       const marker = this.#readMarker(name)
       return marker === undefined || this.#isUnused(marker) || (await isDeleted(marker.release))
     }
-    for (const name of new Set([...readdirSync(this.root), ...readdirSync(this.#markersDir)])) {
+    for (const name of new Set([...this.folders.listNames(), ...readdirSync(this.#markersDir)])) {
       await nextTurn()
       if (!DIRECTORY_NAME.test(name) || !(await isGarbage(name))) continue
       // Check again under the claim, because another process may have completed or used the directory meanwhile.
-      await this.claims.holdIfFree(name, async claim => (await isGarbage(name)) && this.discard(name, claim))
+      await this.claims.holdIfFree(name, async claim => {
+        if (await isGarbage(name)) this.discard(name, claim)
+        this.folders.mendLinks(name)
+      })
     }
   }
 

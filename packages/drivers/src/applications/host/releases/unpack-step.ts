@@ -95,7 +95,10 @@ export class UnpackStep implements StartStep {
     if (record === undefined) throw releaseNotFound(id)
     const { architecture, directories } = this.#host
     const name = nameReleaseDirectory(tenant, id, record.build)
-    const misfit = explainMisfit(id, record.build, { architecture, path: directories.pathOf(name) })
+    const misfit = explainMisfit(id, record.build, {
+      architecture,
+      path: directories.folders.choose(name, record.build?.path),
+    })
     if (misfit !== undefined) throw new WaiterError(misfit, { code: 'WTR_UNFIT_HOST', status: 503 })
     return name
   }

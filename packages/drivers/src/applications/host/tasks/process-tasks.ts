@@ -6,6 +6,8 @@ import type { UserIdentity } from '../../../process/accounts.ts'
 import { Cgroup } from '../../../process/cgroup.ts'
 import { type Cgroups, openSharedCgroups } from '../../../process/cgroups.ts'
 import { endTree } from '../../../process/clean-up.ts'
+import { DotlessFolder } from '../../../process/dotless/dotless-folder.ts'
+import type { PrivateMount } from '../../../process/dotless/private-mount.ts'
 import { Members } from '../../../process/members.ts'
 import { removeTree } from '../../../process/remove-tree.ts'
 import { makePassable } from '../../../process/state-files.ts'
@@ -17,6 +19,7 @@ export interface ProcessCommand {
   readonly command: string
   /** By default, the command runs in its HOME. */
   readonly directory: string | undefined
+  readonly mount?: PrivateMount | undefined
   /** Whether no one else works in the directory, so that a daemon in it belongs to this command. */
   readonly ownsDirectory?: boolean
   /** The variables besides HOME and those that every instance inherits. */
@@ -72,6 +75,7 @@ export class ProcessTasks implements TaskDriver {
       this.describeCommand(id, {
         command: order.command,
         directory: additions.workingDirectory,
+        mount: additions.mount,
         environment: { HOST: '127.0.0.1', ...environment },
         user: order.definition.effective['run-as-user'],
         identity,
@@ -93,12 +97,15 @@ export class ProcessTasks implements TaskDriver {
     const shares = cgroups?.services?.provide({ name: `task-${id}`, user, identity, weight }) ?? []
     // Bash would run the file in BASH_ENV before the limits are in place.
     const { BASH_ENV: _, ...own } = environment
+    const directory = command.directory ?? sandbox
+    const variables = { ...starterEnvironment, HOME: sandbox, ...own, WAITER_SANDBOX: sandbox }
+    const shown = new DotlessFolder(this.#dataDir, this.#host.log).showVariables(variables, directory)
     return {
       ...command,
       shell,
       openFiles,
-      directory: command.directory ?? sandbox,
-      environment: { ...starterEnvironment, HOME: sandbox, ...own, WAITER_SANDBOX: sandbox },
+      directory,
+      environment: { ...variables, ...shown },
       sandbox,
       cgroup: cgroups?.create(id, memMb, identity, shares[0]).path ?? null,
       shares,

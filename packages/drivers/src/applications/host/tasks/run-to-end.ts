@@ -4,9 +4,10 @@ import type { Readable, Writable } from 'node:stream'
 import { silentLogger } from '@waiter/base'
 import { systemClock as clock } from '@waiter/base/node'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { becomeUser, UNVEIL } from '../../../process/become-user.ts'
+import { UNVEIL } from '../../../process/become-user.ts'
 import { type Cgroup, moveToCgroup } from '../../../process/cgroup.ts'
 import { endTree } from '../../../process/clean-up.ts'
+import { placeCommand } from '../../../process/dotless/private-mount.ts'
 import { Members } from '../../../process/members.ts'
 import { MemoryUse } from '../../../process/memory-use.ts'
 import { readStat } from '../../../process/process-table.ts'
@@ -47,8 +48,8 @@ export async function runToEnd(run: Command): Promise<Outcome> {
   try {
     if (run.signal.aborted) return { kind: 'aborted' }
     const args = ['--norc', '-c', renderWrapper(run), shell, run.command]
-    const { program, uid, gid, ...start } = becomeUser({ program: shell, args, environment }, run.identity)
-    const options = { cwd: directory, detached: true, env: start.environment, uid, gid }
+    const { program, uid, gid, ...start } = placeCommand({ program: shell, args, environment }, run.identity, run.mount)
+    const options = { cwd: run.mount === undefined ? directory : '/', detached: true, env: start.environment, uid, gid }
     child = spawn(program, start.args, { ...options, stdio: ['pipe', ...outputs, 'pipe'] })
     if (child.pid === undefined) throw (await once(child, 'error'))[0]
     tree = { ...tree, pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0 }
