@@ -37,6 +37,7 @@ t.test('an upgrade keeps the configuration and the release that runs', async t =
   const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/')])
   t.strictSame(stdout.match(/(?<=remove \/opt\/waiter\/releases\/).*/g), ['1-aaaaaaaa', '3-cccccccc.new'])
   t.notMatch(stdout, '/etc/waiter/')
+  t.match(stdout, 'write /etc/needrestart/conf.d/waiter.conf')
 })
 
 t.test('a command that runs from its sources does not install an older build', async t => {

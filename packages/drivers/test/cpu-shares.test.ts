@@ -40,7 +40,7 @@ t.test(
     t.strictSame(provided, cgroups.list())
     const user = relative(folder, dirname(provided[0]!))
     const want = {
-      'cgroup.subtree_control': '+cpu +pids',
+      'cgroup.subtree_control': '+cpu +memory +pids',
       'all/cpu.weight': '50',
       'all/cgroup.subtree_control': '+cpu +memory +pids',
       [`${user}/pids.max`]: '99',

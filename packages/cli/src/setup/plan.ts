@@ -20,6 +20,7 @@ const MANAGED_FILES = {
   'sysusers.conf': '/etc/sysusers.d/waiter.conf',
   'tmpfiles.conf': '/etc/tmpfiles.d/waiter.conf',
   'sysctl.conf': SYSCTL,
+  'needrestart.conf': '/etc/needrestart/conf.d/waiter.conf',
   'waiter.service': `${UNITS}/waiter.service`,
   [INSTANCES_UNIT]: `${UNITS}/${INSTANCES_UNIT}`,
   'waiter-backup.service': `${UNITS}/waiter-backup.service`,

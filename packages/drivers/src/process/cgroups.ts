@@ -26,7 +26,6 @@ export class Cgroups {
     this.version = place.version
     this.#folder = place.folder
     this.#prefix = `${CGROUP_PREFIX}${nameOwner(dataDir)}-`
-    if (place.version === 2) this.#enableMemory()
     this.create(`trial-${process.pid}`, 1, null).remove()
   }
 
@@ -60,6 +59,7 @@ export class Cgroups {
 
   /** @param service the path of the service's cgroup, if it has one */
   create(name: string, limitMb: number, owner: UserIdentity | null, service?: string): Cgroup {
+    if (this.version === 2) this.#enableMemory()
     return Cgroup.create(
       join(this.version === 2 && service !== undefined ? service : this.#folder, this.#prefix + name),
       this.version,
@@ -74,6 +74,7 @@ export class Cgroups {
     return parents.flatMap(listFolders).filter(path => basename(path).startsWith(this.#prefix))
   }
 
+  /** The place loses its controllers whenever systemd restarts its unit. */
   #enableMemory(): void {
     const file = join(this.#folder, 'cgroup.subtree_control')
     if (!readFileSync(file, 'latin1').split(/\s+/).includes('memory')) writeFileSync(file, '+memory')

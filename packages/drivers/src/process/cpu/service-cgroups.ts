@@ -147,7 +147,8 @@ export class ServiceCgroups {
     mkdirSync(folder, { recursive: true })
     if (this.#version === 2) {
       const pids = pidsMax === undefined ? '' : ' +pids'
-      enable(dirname(root), `+cpu${pids}`)
+      // After systemd has restarted the unit, its cgroup is a new one without controllers.
+      enable(dirname(root), `+cpu +memory${pids}`)
       enable(root, `+cpu +memory${pids}`)
       enable(ofUser, '+cpu +memory')
       enable(folder, '+memory')
