@@ -197,7 +197,7 @@ function addCluster(program: Command, add: AddCommand): void {
     },
     cluster,
   )
-    .option('-f, --force', 'replace all tokens of the cluster; later changes are lost')
+    .option('-f, --force', "replace all tokens, or with --token another owner's; later changes are lost")
     .option('--token <name>', 'replace only this token, with its secrets')
     .option('--releases <dir>', 'the code that the file lacks (default: releases beside the file)')
   add(

@@ -58,3 +58,29 @@ t.test('waiter cluster restore --token says that the object of a token must be a
   t.match(await restore('slow.default'), { code: 0, stdout: /belongs to the WaiterToken default\/slow.*kubectl apply/ })
   t.match(await restore('shop'), { code: 0, stdout: /is as it was at 2026/ })
 })
+
+t.test('waiter cluster restore --token asks before it replaces the token of another owner', async t => {
+  const entry = renderSnapshotEntry({ key: `${STORE_PREFIXES.tokens}shop`, value: JSON.stringify({ owner: 'alice' }) })
+  const header = { cluster: 'waiter', release: '0.4.0', created: '2026-01-01T00:00:00.000Z', entries: 1 }
+  const backup = Buffer.concat(await Array.fromAsync(frameSnapshot(header, [Buffer.from(entry)])))
+  for (const [owner, flags, terminal, code, stderr] of [
+    ['alice', [], {}, 0, /^$/],
+    ['bob', [], { stdin: 'y' }, 1, /now belongs to bob.*add --force/],
+    ['bob', ['--force'], {}, 0, /^$/],
+    ['bob', [], { columns: 80, stdin: 'n' }, 1, /Replace it\?/],
+    ['bob', [], { columns: 80, stdin: 'y' }, 0, /Replace it\?/],
+  ] as const) {
+    let isRestored = false
+    const command = await mockApi(t, (request, response) => {
+      isRestored ||= request.method === 'POST'
+      const body = request.method === 'POST' ? { written: 1, removed: 0, pieces: 1 } : { owner }
+      request.resume().on('end', () => response.setHeader('etag', 'E-1').end(JSON.stringify(body)))
+    })
+    const file = join(command.directory, command.file('backup', backup))
+    t.match(await command.runHere(['cluster', 'restore', file, '--token', 'shop', ...flags], terminal), {
+      code,
+      stderr,
+    })
+    t.equal(isRestored, code === 0)
+  }
+})

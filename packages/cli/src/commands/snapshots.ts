@@ -3,16 +3,18 @@ import { describeUnreadable } from '@waiter/applications'
 import { countOf, WaiterError } from '@waiter/base'
 import { FileReplacement } from '@waiter/base/node'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
-import { describeObject, describeObstacle } from '@waiter/services'
+import { describeObject, describeObstacle, objectOfToken, type TokenRecord } from '@waiter/services'
 import { SnapshotReader } from '@waiter/store/port'
 import { type CommandContext, onlyCluster } from '../context.ts'
 import { withRetries } from '../deploy/retry.ts'
-import { type Backup, checkBackup, findSavedObject, noteReleases, readPart } from '../documents/backup-file.ts'
+import { type Backup, checkBackup, findSavedToken, noteReleases, readPart } from '../documents/backup-file.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { numberOf } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { BACKUP_MODE, restoreArchives, saveArchives, writing } from './backup-releases.ts'
+import { confirmEach } from './confirm.ts'
 
 /**
  * A restore often follows the replacement of all control nodes. Each router then needs time to find the new ones, as DNS
@@ -69,7 +71,14 @@ export async function restoreSnapshot(
     return await api.restoreSnapshot({ bytes: snapshot.bytes, open: () => readPart(snapshot) }, force, token)
   }
   const isUnavailable = (error: unknown) => error instanceof WaiterError && error.status === SERVICE_UNAVAILABLE
-  const restored = await withRetries(text => context.io.err(text), restore, isUnavailable, RESTORE_ATTEMPTS_MAX)
+  const patiently = <Result>(call: () => Promise<Result>): Promise<Result> =>
+    withRetries(text => context.io.err(text), call, isUnavailable, RESTORE_ATTEMPTS_MAX)
+  const saved = token === undefined ? undefined : await findSavedToken(backup, token)
+  if (token !== undefined && saved !== undefined && !force) {
+    const owner = (await patiently(() => api.readToken(token)))?.body['owner']
+    if (typeof owner === 'string' && owner !== saved.owner) await confirmTakeover(context.io, token, owner, saved)
+  }
+  const restored = await patiently(restore)
   const removed = numberOf(restored, 'removed')
   const pieces = numberOf(restored, 'pieces')
   const how = pieces > 1 ? ` (in ${pieces} pieces: it was too large to take effect all at once)` : ''
@@ -77,7 +86,7 @@ export async function restoreSnapshot(
     token === undefined
       ? `${numberOf(restored, 'written')} entries of cluster ${header.cluster} as of ${header.created} are in ` +
         `${labelOf(api.cluster)}${removed === 0 ? '' : `; ${removed} others were removed`}${how}.`
-      : `The token ${token} in ${labelOf(api.cluster)} ${await describeRestoredToken(backup, token)} No other token was changed.`
+      : `The token ${token} in ${labelOf(api.cluster)} ${describeRestoredToken(backup, token, saved)} No other token was changed.`
   context.io.out(printable(result))
   if (uploaded.size > 0) context.io.out(printable(`Restored the code of ${countOf(uploaded.size, 'release')}.`))
   const tokens = restored['tokens-without-release']
@@ -89,8 +98,19 @@ export async function restoreSnapshot(
   return EXIT.ok
 }
 
-async function describeRestoredToken(backup: Backup, token: string): Promise<string> {
-  const object = await findSavedObject(backup, token)
+/** All teams share the names of tokens, so the name may belong to another application by now. */
+async function confirmTakeover(io: Io, token: string, owner: string, saved: TokenRecord): Promise<void> {
+  const danger = printable(
+    `The token ${token} now belongs to ${owner}, and the one in the backup to ${saved.owner}. ` +
+      `The restore would replace the token of ${owner}, and delete its secrets.`,
+  )
+  if (!io.isInteractive) throw cliError('notDone', `${danger} Nothing was changed. To do it anyway, add --force.`)
+  const confirmed = await confirmEach(io, [token], () => `${danger} Replace it?`)
+  if (confirmed?.length !== 1) throw cliError('notDone', 'Nothing was changed.')
+}
+
+function describeRestoredToken(backup: Backup, token: string, saved: TokenRecord | undefined): string {
+  const object = objectOfToken(token, saved)
   return object === undefined
     ? `is as it was at ${backup.header.created}.`
     : `belongs to the ${describeObject(object)}, so Waiter changes or deletes it again to match that object. ` +

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import { createReadStream, type ReadStream } from 'node:fs'
 import { WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, toReleaseId } from '@waiter/releases'
-import { type ObjectName, objectOfToken, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { type SnapshotEntry, type SnapshotHeader, SnapshotReader } from '@waiter/store/port'
 
 const PIECE_BYTES = 256 * 1024
@@ -69,12 +69,12 @@ export async function checkBackup(path: string): Promise<Backup> {
   }
 }
 
-/** Returns the Kubernetes object that managed a token when the backup was taken, if there was one. */
-export async function findSavedObject({ snapshot }: Backup, token: string): Promise<ObjectName | undefined> {
+/** Returns a token as it was when the backup was taken. */
+export async function findSavedToken({ snapshot }: Backup, token: string): Promise<TokenRecord | undefined> {
   const reader = new SnapshotReader()
   for await (const piece of readPart(snapshot)) {
     const entry = reader.push(piece).find(({ key }) => key === STORE_PREFIXES.tokens + token)
-    if (entry !== undefined) return objectOfToken(token, JSON.parse(entry.value) as TokenRecord)
+    if (entry !== undefined) return JSON.parse(entry.value) as TokenRecord
   }
   return undefined
 }
