@@ -13,7 +13,7 @@ export function listWakeWarnings(
     const record = tokens.find(name)?.record
     return record?.deleted === true ? undefined : record
   }
-  return warnOfWakes(token, { findLive, isFailing, config: options.services })
+  return warnOfWakes(token, { findLive, isFailing, config: options.services, entitlements: options.entitlements })
 }
 
 /** Adds those warnings to the reason of each row, and names the listed tokens that fail. */

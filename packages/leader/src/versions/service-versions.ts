@@ -3,6 +3,7 @@ import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { Superseded } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
+  createSimpleEntitlements,
   type Descriptor,
   findWithdrawal,
   type OverridesRecord,
@@ -100,6 +101,7 @@ export class ServiceVersions {
       this.#alwaysOn.start(),
     )
     this.holds = new TokenHolds({
+      entitlements: state.options.entitlements ?? createSimpleEntitlements(),
       findLive: name => this.#knowledge.findLive(name),
       servicesOf: name => this.#tracker.servicesOf(name),
       setHeld: (name, root) => this.#alwaysOn.setHeld(name, root),

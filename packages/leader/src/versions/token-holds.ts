@@ -1,7 +1,8 @@
-import { findHeldTokens, type HeldTokens, type TokenRecord } from '@waiter/services'
+import { type Entitlements, findHeldTokens, type HeldTokens, type TokenRecord } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 
 export interface TokenHoldsParts {
+  readonly entitlements: Entitlements
   readonly findLive: (name: string) => TokenRecord | undefined
   readonly servicesOf: (name: string) => Iterable<ManagedService>
   /** Takes one of the roots that hold a token, or undefined if none does. */
@@ -45,11 +46,11 @@ export class TokenHolds {
   }
 
   #refresh(root: string): void {
-    const { findLive, servicesOf, setHeld } = this.#parts
+    const { findLive, servicesOf, setHeld, entitlements } = this.#parts
     const isRoot = [...servicesOf(root)].some(one => this.#rootMakers.has(one)) && findLive(root)?.wakes !== undefined
     const before = this.#roots.get(root)
     if (!isRoot && before === undefined) return
-    const after = isRoot ? findHeldTokens(root, findLive) : undefined
+    const after = isRoot ? findHeldTokens(root, findLive, entitlements) : undefined
     if (after === undefined) this.#roots.delete(root)
     else this.#roots.set(root, after)
     const names = new Set(namesOf(after))

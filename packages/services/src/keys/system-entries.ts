@@ -22,6 +22,11 @@ export interface TokenSystemMetadata {
    * its owner. The API neither shows nor accepts it.
    */
   readonly 'secrets-id'?: string
+  /**
+   * Whether the owner or an administrator has agreed to `wakes`. It is absent if the history shows that they have. The API
+   * neither shows nor accepts it.
+   */
+  readonly 'wakes-confirmed'?: boolean
 }
 
 export interface SystemEntry extends BaseEntry {
@@ -46,5 +51,11 @@ export const SYSTEM_ENTRIES: Readonly<Record<keyof TokenSystemMetadata | 'previo
     since: FEATURES_SINCE.secrets,
     isHidden: true,
     about: "The id of the token's secrets.",
+  },
+  'wakes-confirmed': {
+    since: '0.5.0',
+    isHidden: true,
+    mayBeIgnored: 'any',
+    about: 'Whether the owner or an administrator has agreed to `wakes`.',
   },
 }

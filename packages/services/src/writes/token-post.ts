@@ -1,4 +1,5 @@
 import { err, type Millis, ok, type Result } from '@waiter/base'
+import { isWakesConfirmed, markWakes } from '../access/confirmed-wakes.ts'
 import type { Entitlements } from '../access/entitlements.ts'
 import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
@@ -129,9 +130,9 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
   const hostWarnings = isDeletion ? ok([]) : checkHostOwnership({ ...input, live, edited, owner, isAdminMode })
   if (!hostWarnings.ok) return hostWarnings
   const cluster = chooseCluster(input)
-  if (!isAdminMode && !input.isRetry && live !== undefined && live.cluster === cluster && isSame(live, edited)) {
-    return ok(describe('no-op', live, input))
-  }
+  const wakes = judgeWakes(input, live, owner)
+  const mustWrite = isAdminMode || input.isRetry || wakes === 'confirmed-now'
+  if (!mustWrite && live?.cluster === cluster && isSame(live, edited)) return ok(describe('no-op', live, input))
   const history = chooseHistory(input, system.value.previous)
   const record = {
     ...written,
@@ -146,7 +147,21 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
     ...system.value,
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
-  return ok(describe(live === undefined ? 'created' : 'updated', record, input, hostWarnings.value))
+  // A copy confirms nothing. Its own history decides.
+  const marked = isCopy(input.body, isAdminMode)
+    ? record
+    : markWakes(record, wakes !== 'unconfirmed', input.entitlements)
+  return ok(describe(live === undefined ? 'created' : 'updated', marked, input, hostWarnings.value))
+}
+
+/** Says whether the token's `wakes` counts after this write (rule Z12). */
+function judgeWakes(
+  { requester, entitlements, isRetry, objectUid }: TokenPostInput,
+  live: TokenRecord | undefined,
+  owner: string,
+): 'confirmed' | 'confirmed-now' | 'unconfirmed' {
+  if (objectUid !== undefined || (live?.owner === owner && isWakesConfirmed(live, entitlements))) return 'confirmed'
+  return !isRetry && entitlements.mayManageToken(requester, owner) ? 'confirmed-now' : 'unconfirmed'
 }
 
 /**

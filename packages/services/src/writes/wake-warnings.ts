@@ -1,3 +1,5 @@
+import { quoteWord } from '@waiter/base'
+import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { TokenRecord } from '../model/token.ts'
 import { pickParameters } from '../request/discover-service.ts'
@@ -18,17 +20,25 @@ export interface WakeLookup {
   /** Absent if the state of services is unknown. */
   readonly isFailing?: ((name: string) => boolean) | undefined
   readonly config: ServicesConfig
+  readonly entitlements: Entitlements
 }
 
 /** Returns a sentence for each reason why tokens that a root lists do not wake with it. */
-export function warnOfWakes(root: string, { findLive, isFailing, config }: WakeLookup): readonly string[] {
+export function warnOfWakes(
+  root: string,
+  { findLive, isFailing, config, entitlements }: WakeLookup,
+): readonly string[] {
   if (findLive(root)?.wakes === undefined) return []
-  const { held, skipped } = findHeldTokens(root, findLive)
+  const { held, skipped, unconfirmed } = findHeldTokens(root, findLive, entitlements)
   const isIncomplete = (name: string): boolean =>
     findUnattendedProblems('wakes', pickParameters(findLive(name)!), config).length > 0
   const left = [...skipped, ...[...held].filter(isIncomplete).map(name => [name, 'incomplete'] as const)]
   const failing = [...held].filter(name => isFailing?.(name))
+  const askToConfirm = (name: string): string =>
+    `The list in wakes of ${name} comes from a former owner, so it wakes nothing. The owner can confirm it with ` +
+    `\`waiter update ${quoteWord(name)} --wakes ${quoteWord(findLive(name)!.wakes!.join(','))}\`.`
   return [
+    ...unconfirmed.slice(0, NAMES_SHOWN_MAX).map(askToConfirm),
     ...(failing.length === 0
       ? []
       : [`It wakes ${list(failing)}, which ${failing.length === 1 ? 'is' : 'are'} failing.`]),
