@@ -236,7 +236,8 @@ t.test('status and deployments', async t => {
 t.test('data directories', async t => {
   await check(t, post('/token?token=kept', helloService('kept', { 'data-directory': true })))
   await waiter.request({ headers: { 'x-waiter-token': 'kept' } })
-  await check(t, { method: 'POST', path: '/temporary-files?token=kept' })
+  await check(t, { method: 'POST', path: '/temporary-files?token=kept&end-choice=true' })
+  await check(t, { path: '/hidden-files?token=kept' })
   await check(t, { method: 'DELETE', path: '/token?token=kept' })
   await check(t, { method: 'DELETE', path: '/temporary-files?token=kept' })
   for (const method of ['GET', 'POST']) await check(t, { method, path: '/cluster/disks' })

@@ -101,7 +101,7 @@ t.test('with single-instance, requests wait for a command, unless it runs beside
   const explain = async () => /waiter run must end first/.exec((await a.request({ path: '/explain?name=solo' })).text)
   await eventually(async () => (await explain()) ?? undefined, 'the request to wait')
   child.stdin.end()
-  t.match(await ended, { code: 0 })
+  t.match(await ended, { code: 0, printed: /solo has single-instance, so it answers no requests/ })
   t.equal((await answer).status, 200)
 })
 
@@ -131,4 +131,29 @@ t.test('a running command is listed, and can be stopped', async t => {
   const [id] = await eventually(() => listIds().then(ids => (ids.length === 1 ? ids : undefined)), 'one command')
   t.match(await cli.runHere(['tasks', 'stop', id!]), { code: 0, stdout: /Stopping the command of shop/ })
   t.match(await ended, { code: 143, printed: /stopped, because .+ asked for that/ })
+})
+
+t.test('a detached command outlives its client, and its output and result can be read again', async t => {
+  const line = 'cat; echo begun; until [ -e $WAITER_DATA/go ]; do sleep 0.1; done; echo done; exit 5'
+  const started = await cli.run(['run', 'shop', '--detach', '--', line])
+  t.match(started, { code: 0, stdout: /^run-\S+\n$/, stderr: /waiter tasks output run-/ })
+  const id = started.stdout.trim()
+  const reader = talkTo(process.execPath, [BIN, '--url', a.url, 'tasks', 'output', id.split('.')[0]!])
+  await reader.until(/begun/)
+  reader.child.kill('SIGHUP')
+  await reader.ended
+  const other = await cli.runHere(['run', 'shop', '--detach', '--', 'touch $WAITER_DATA/go; sleep 50'])
+  for (const time of ['first', 'second'])
+    t.strictSame(await cli.runHere(['tasks', 'output', id]), { code: 5, stdout: 'begun\ndone\n', stderr: '' }, time)
+  t.match(await cli.runHere(['tasks', 'stop', other.stdout.trim()]), { code: 0 })
+  t.match(await cli.runHere(['tasks', 'output', other.stdout.trim()]), { code: 143 })
+  t.match(await cli.runHere(['tasks', 'output', 'run-0']), { code: 1, stderr: /there is no command run-0/ })
+})
+
+t.test('a command says when it gets an earlier version', async t => {
+  await postToken(a, 'aged', helloService('aged', { 'min-instances': 1, env: { V: 'old' } }))
+  await call('aged')
+  await postToken(a, 'aged', helloService('aged', { cmd: 'sleep 50', env: { V: 'new' } }))
+  t.match(await cli.run(['run', 'aged', '--', 'echo $V']), { stdout: /old/, stderr: /earlier version.*--latest/ })
+  t.strictSame(await cli.run(['run', 'aged', '--latest', '--', 'echo $V']), { code: 0, stdout: 'new\n', stderr: '' })
 })

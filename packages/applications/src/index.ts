@@ -4,14 +4,16 @@ export { type Dockerfile, DOCKERFILE_CHARS_MAX, readDockerfile } from './builds/
 export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
 export type { BaseImage } from './builds/dockerfile/scope.ts'
 export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
-export { chooseCopy, type Copy } from './data/choose-copy.ts'
+export { type ChoiceOutcome, chooseCopy, explainMissedChoice, type Copy } from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export {
   addPlaces,
   describeTemporaryFiles,
   NEWEST_COPY,
   NO_COPY,
+  noteTaken,
   recentPlacesOf,
+  type TakenCopy,
   temporaryFilesKeyOf,
   type TemporaryFilesRecord,
   type Tenant,
@@ -67,5 +69,5 @@ export {
 } from './secrets/change-secrets.ts'
 export { describeUnreadable, openSecrets, renewSecrets } from './secrets/sealed-secrets.ts'
 export { addSecretsId, secretsIdOf } from './secrets/token-with-secrets.ts'
-export { planRun, refuseRun, type RunPlan } from './tasks/plan-run.ts'
+export { planRun, refuseRun, warnOfRun, type RunPlan } from './tasks/plan-run.ts'
 export { isTaskOver, reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX, TASK_WAIT_MS_MAX } from './tasks/task-rules.ts'

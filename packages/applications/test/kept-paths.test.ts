@@ -1,4 +1,4 @@
-import { chooseCopy, isGeneratedAsset, placeBesideCode, placeInImage } from '@waiter/applications'
+import { chooseCopy, explainMissedChoice, isGeneratedAsset, placeBesideCode, placeInImage } from '@waiter/applications'
 import { createServicesConfig, findKey } from '@waiter/services'
 import { expandDataVariable } from '@waiter/services/data'
 import t from 'tap'
@@ -62,6 +62,17 @@ t.test('Waiter never guesses among several copies, and waits for the instance of
   for (const chosen of [[], ['mistyped']]) t.match(decide(two, chosen), /choose .* new \(1 file, 2 bytes, .*\), old \(/)
   t.match(decide([], ['newest'], ['b']), /one on the host b/)
   t.match(decide([copy('only', 1, true)]), /only after the instance .* has stopped/)
+})
+
+t.test('a choice fails if another copy was taken, but may be repeated', async t => {
+  const taken = [{ path: 'data', copy: 'new', newest: true }]
+  const explain = (word: string, outcome = {}) =>
+    explainMissedChoice('shop', [word], { used: false, taken, ...outcome })
+  t.strictSame([explain('new'), explain('newest')], [undefined, undefined])
+  for (const word of ['old', 'none']) t.match(explain(word), /data has begun with the copy new.*data recover shop$/)
+  t.match(explain('mistyped', { used: true }), /--from mistyped has no effect/)
+  t.equal(explain('old', { used: true, taken: [] }), undefined, 'a host of 0.4.0 has used the choice')
+  t.match(explain('old', { taken: [] }), /has done so already/)
 })
 
 t.test('the suggested path has no code in it', async t => {

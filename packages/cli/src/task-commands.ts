@@ -19,6 +19,12 @@ export function addTaskCommands(program: Command, add: AddCommand): readonly Com
       tasks,
     ).alias('ls'),
   )
+  add(
+    'output <id>',
+    'print the output of a detached command, wait for its end, and exit with its code',
+    async (context, id) => (await import('./run/run-task.ts')).showOutput(context, id),
+    tasks,
+  )
   add('stop <id>', 'stop one; it counts as failed', async (context, id) => (await load()).stopTask(context, id), tasks)
   return tasks.commands
 }

@@ -1,3 +1,4 @@
+import { WaiterError } from '@waiter/base'
 import t from 'tap'
 import { nameTemporaryFiles } from '../src/deploy/temporary-files.ts'
 
@@ -26,4 +27,12 @@ t.test('only the files of a container must be kept before the deployment', async
     await nameTemporaryFiles({ api, token: 'shop', tell: (text: string) => void told.push(text), stored } as never, {})
     t.equal(told.at(-1), expected)
   }
+})
+
+t.test('a refusal does not pass for an absence of files', async t => {
+  const told: string[] = []
+  const api = { call: () => Promise.reject(new WaiterError('Not you.', { code: 'WTR_FORBIDDEN', status: 403 })) }
+  const target = { api, token: 'shop', tell: (text: string) => void told.push(text), stored: { version: '1' } }
+  await nameTemporaryFiles(target as never, {})
+  t.match(told.join('\n'), /could not check.*Not you/)
 })

@@ -15,6 +15,7 @@ export { CONTEXT_DOCKERFILE, listContextPaths, writeBuildContext } from './build
 export { isSignatureOf, readSignature } from './download.ts'
 export type { ArchiveContent } from './entry-rules.ts'
 export { archiveTooLarge, invalidArchive, releaseNotFound, releaseUnavailable } from './errors.ts'
+export { type FileHashes, hashFiles } from './hash-files.ts'
 export type { HostReleases, LocalRelease } from './host-releases.ts'
 export { type ArchiveLimits, BUILD_LIMITS, UPLOAD_LIMITS } from './limits.ts'
 export { type ArchiveFacts, listFiles, type PackOptions, packFiles, repackFiles } from './pack-files.ts'

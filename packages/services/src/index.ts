@@ -108,6 +108,7 @@ export {
 export { STEP_STATES, type StepRun } from './carried/step-run.ts'
 export {
   type KeptFiles,
+  isFollowed,
   placeOnPlatform,
   platformOfPlace,
   type RunningTask,

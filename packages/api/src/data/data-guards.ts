@@ -1,9 +1,24 @@
 // The checks and notices that other endpoints need because of data directories.
 
 import { WaiterError } from '@waiter/base'
-import { describeKeptData, findDataProblem, type JsonObject, listed, type TokenRecord } from '@waiter/services'
+import {
+  describeKeptData,
+  findDataProblem,
+  type JsonObject,
+  listed,
+  mayOperate,
+  type PrivateIdentity,
+  type TokenRecord,
+} from '@waiter/services'
 import { type ApiCall, type ApiParts, mayManage, userOf } from '../api-context.ts'
 import { listDataRecords, readCreatedData } from './read-data-records.ts'
+
+/** An editor may know of the directory of the token's present owner, but not of those of earlier owners. */
+export function maySeeData(call: ApiCall, parts: ApiParts, { token, owner }: PrivateIdentity): boolean {
+  if (mayManage(call, parts, owner)) return true
+  const live = parts.tokens.find(token)?.record
+  return live?.owner === owner && mayOperate(call.env.requester, live, parts.options.entitlements)
+}
 
 /**
  * Refuses a token whose instances could not get its existing directory. The leader and the host check this again at
@@ -22,7 +37,7 @@ export async function requireSameDataUser(
   const owner = body['owner'] ?? (stored === undefined || stored.deleted === true ? userOf(call) : stored.owner)
   const named = body['run-as-user'] ?? '*'
   const user = named === '*' ? parts.options.services.oneUser : named
-  if (typeof owner !== 'string' || typeof user !== 'string' || !mayManage(call, parts, owner)) return
+  if (typeof owner !== 'string' || typeof user !== 'string' || !maySeeData(call, parts, { token, owner })) return
   const record = await readCreatedData(parts.options.store, { token, owner })
   const problem = record && findDataProblem(record, { user })
   if (problem === undefined) return

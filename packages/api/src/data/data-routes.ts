@@ -15,6 +15,7 @@ import { type ApiCall, type ApiParts, clusterOf, mayManage, requireAdministrator
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
 import { temporaryFilesSchema } from '../schemas/status.ts'
+import { maySeeData } from './data-guards.ts'
 import { listDataRecords, type StoredDataRecord } from './read-data-records.ts'
 
 const PATH = '/data-directories'
@@ -37,14 +38,15 @@ const directorySchema = z.strictObject({
 })
 type Directory = z.infer<typeof directorySchema>
 
-/** Registers `/data-directories` and `/temporary-files`. The handlers change only records; hosts and the leader act on those. */
+/** Registers the routes about a token's data and files. They change only records; hosts and the leader act on those. */
 export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
       method: 'get',
       path: PATH,
       summary: 'List data directories, including those of deleted tokens',
-      description: 'Users see their own directories, and administrators see all.',
+      description:
+        'Users see their own directories and those of the tokens that they edit, and administrators see all.',
       tag: 'tokens',
       access: 'user',
       query: { token: text('Only the directories of this token.') },
@@ -98,20 +100,44 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Look for files that the instances of a token would lose',
       description: 'The hosts look at the running instances. The answer includes what they have noticed before.',
       tag: 'tokens',
-      access: 'hand-over',
+      access: 'change-token',
       query: {
         token: text('The token.'),
         from: text(
           'Chooses the copies with which new paths in `keep` begin: their names, `newest` or `none`, separated by commas.',
         ),
+        'end-choice': flag('Forgets the last `from`, and says in `choice` which copies were taken.'),
       },
       answers: { 200: { description: 'The notice is null if there are no such files.', json: temporaryFilesSchema } },
     },
-    async ({ call, query: { token, from } }) => {
+    async ({ call, query: { token, from, 'end-choice': endsChoice } }) => {
       if (!token) throw badRequest('The query parameter token must name a token')
       if (from !== undefined && !COPIES.test(from)) throw badRequest('from must name copies, or be newest or none.')
-      const { lookForFiles } = await import('./temporary-files.ts')
-      return call.json(await lookForFiles(call, parts, token, from?.split(',')))
+      const { endChoice, lookForFiles } = await import('./temporary-files.ts')
+      const choice = endsChoice ? await endChoice(call, parts, token) : undefined
+      return call.json({ ...(await lookForFiles(call, parts, token, from?.split(','))), choice })
+    },
+  )
+  addHiddenFilesRoute(endpoints, parts)
+}
+
+function addHiddenFilesRoute(endpoints: Endpoints, parts: ApiParts): void {
+  const readers: string[] = []
+  const json = z.strictObject({ files: z.record(z.string(), z.string()), complete: z.boolean() })
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/hidden-files',
+      summary: "List the uploaded files that a token's kept paths hide",
+      tag: 'tokens',
+      access: 'change-token',
+      query: { token: text('The token.') },
+      answers: { 200: { description: 'The SHA-256 of each file. A very long list is not `complete`.', json } },
+    },
+    async ({ call, query: { token } }) => {
+      if (!token) throw badRequest('The query parameter token must name a token')
+      const { hashHiddenFiles } = await import('./hidden-files.ts')
+      return call.json(await hashHiddenFiles(call, parts, token, readers))
     },
   )
 }
@@ -176,12 +202,14 @@ async function listVisible(
   token: string | undefined,
 ): Promise<readonly StoredDataRecord[]> {
   const all = await listDataRecords(parts.options.store)
-  return all.filter(({ record }) => (!token || record.token === token) && mayManage(call, parts, record.owner))
+  return all.filter(({ record }) => (!token || record.token === token) && maySeeData(call, parts, record))
 }
 
 async function findOne(call: ApiCall, parts: ApiParts, { token, owner }: Target): Promise<StoredDataRecord> {
   if (!token) throw badRequest('The query parameter token must name a token')
-  const found = (await listVisible(call, parts, token)).filter(({ record }) => !owner || record.owner === owner)
+  const found = (await listVisible(call, parts, token)).filter(
+    ({ record }) => (!owner || record.owner === owner) && mayManage(call, parts, record.owner),
+  )
   const [only] = found
   const meant = owner || parts.tokens.find(token)?.record.owner
   if (only === undefined && meant !== undefined && !mayManage(call, parts, meant))

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
+  type ChoiceOutcome,
   describeTemporaryFiles,
   recentPlacesOf,
   temporaryFilesKeyOf,
@@ -9,10 +10,18 @@ import {
   type Tenant,
 } from '@waiter/applications'
 import { recordBusy, updateRecord, WaiterError } from '@waiter/base'
-import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import {
+  findMemberLacking,
+  findRemotePlace,
+  isPermitted,
+  mayOperate,
+  roleTowardsToken,
+  STORE_PREFIXES,
+  type TokenRecord,
+} from '@waiter/services'
 import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { StatusRow } from '@waiter/status'
-import { type ApiCall, type ApiParts, mayLookInside, mayManage, userOf } from '../api-context.ts'
+import { type ApiCall, type ApiParts, mayLookInside, userOf } from '../api-context.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 
 /** The overview must answer also while the store has no leader. */
@@ -60,11 +69,7 @@ export async function lookForFiles(
   token: string,
   chosen: readonly string[] | undefined,
 ): Promise<{ readonly notice: TemporaryFilesNotice | null; readonly unchecked: number }> {
-  const { record } = await parts.tokenService.read(token)
-  if (record === undefined || record.deleted === true)
-    throw new WaiterError(`There is no token ${token}.`, { code: 'WTR_NO_SUCH_TOKEN', status: 404, details: { token } })
-  if (!mayManage(call, parts, record.owner))
-    throw new WaiterError(`Only its owner may ask for the files of ${token}`, { code: 'WTR_FORBIDDEN', status: 403 })
+  const record = await readOwnToken(call, parts, token)
   const tenant = findTenant(call, parts, token, record)
   if (tenant === undefined) return { notice: null, unchecked: 0 }
   if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen }))
@@ -83,6 +88,28 @@ export async function lookForFiles(
   }
 }
 
+/** Forgets a choice among copies, and says what has become of it. Other platforms have no copies to choose from. */
+export async function endChoice(call: ApiCall, parts: ApiParts, token: string): Promise<ChoiceOutcome | undefined> {
+  const record = await readOwnToken(call, parts, token)
+  const tenant = findTenant(call, parts, token, record)
+  if (tenant === undefined || findRemotePlace(record, parts.options.services) !== undefined) return undefined
+  const entry = await parts.options.store.get(temporaryFilesKeyOf(tenant))
+  const { chosen, taken = [] } = JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord
+  if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen: undefined }))
+  return { used: chosen === undefined, taken }
+}
+
+/** Reads a token for somebody who asks for its files. */
+export async function readOwnToken(call: ApiCall, parts: ApiParts, token: string): Promise<TokenRecord> {
+  const { record } = await parts.tokenService.read(token)
+  if (record === undefined || record.deleted === true)
+    throw new WaiterError(`There is no token ${token}.`, { code: 'WTR_NO_SUCH_TOKEN', status: 404, details: { token } })
+  if (isPermitted('change-token', roleTowardsToken(call.env.requester, record, parts.options.entitlements)))
+    return record
+  const message = `Only its owner, its editor and administrators may ask for the files of ${token}`
+  throw new WaiterError(message, { code: 'WTR_FORBIDDEN', status: 403 })
+}
+
 /** Returns 0 unless the hosts can answer. Other platforms and earlier releases do not look at files. */
 async function countInstancesToAsk(parts: ApiParts, token: string): Promise<number> {
   const [overview, view] = await Promise.all([parts.overview(), parts.options.cluster?.members()])
@@ -97,7 +124,8 @@ async function countInstancesToAsk(parts: ApiParts, token: string): Promise<numb
 function findTenant(call: ApiCall, parts: ApiParts, token: string, record: TokenRecord): Tenant | undefined {
   const named = record['run-as-user'] ?? '*'
   const user = named === '*' ? (parts.options.services.oneUser ?? userOf(call)) : named
-  return mayLookInside(call, parts, { ...record, 'run-as-user': user }) ? { token, user } : undefined
+  const isInsider = mayLookInside(call, parts, { ...record, 'run-as-user': user })
+  return isInsider || mayOperate(call.env.requester, record, parts.options.entitlements) ? { token, user } : undefined
 }
 
 async function update(

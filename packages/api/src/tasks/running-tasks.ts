@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import { type RunningTask, STORE_PREFIXES, type StoredTask } from '@waiter/services'
+import { mayOperate, type RunningTask, STORE_PREFIXES, type StoredTask } from '@waiter/services'
 import { type ApiCall, type ApiParts, mayManage } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 
@@ -10,7 +10,10 @@ interface Listing {
   readonly silentHosts: readonly string[]
 }
 
-/** Lists the builds and tasks that the requester has started, or whose user the requester may manage. */
+/**
+ * Lists the builds and tasks that the requester has started, or whose user the requester may manage. An editor also gets
+ * the token's release steps.
+ */
 export async function listRunning(call: ApiCall, parts: ApiParts): Promise<Listing> {
   const [{ builds, silentHosts }, entries] = await Promise.all([
     clusterOf(parts).builds.list(),
@@ -22,15 +25,18 @@ export async function listRunning(call: ApiCall, parts: ApiParts): Promise<Listi
     const kind = client === undefined ? 'release-step' : 'command'
     return { id, kind, state: 'running', token, user, client, host, sinceMs }
   })
-  const isVisible = ({ user, client }: RunningTask): boolean =>
-    client === call.env.requester || mayManage(call, parts, user)
+  const isVisible = ({ kind, token, user, client }: RunningTask): boolean => {
+    if (client === call.env.requester || mayManage(call, parts, user)) return true
+    const live = kind === 'release-step' ? parts.tokens.find(token)?.record : undefined
+    return live?.['run-as-user'] === user && mayOperate(call.env.requester, live, parts.options.entitlements)
+  }
   return { tasks: [...builds, ...tasks].filter(isVisible).sort((a, b) => a.sinceMs - b.sinceMs), silentHosts }
 }
 
 /** Begins to stop a build or task that the requester can list. */
 export async function stopRunning(call: ApiCall, parts: ApiParts, id: string): Promise<RunningTask> {
   const { tasks, silentHosts } = await listRunning(call, parts)
-  const task = tasks.find(one => one.id === id)
+  const task = tasks.find(one => id === one.id || id === `${one.id}.${one.host}`)
   if (task === undefined) {
     const doubt = silentHosts.length === 0 ? '' : ` The builds of these hosts are unknown: ${silentHosts.join(', ')}.`
     const message = `No build or task that you may stop has this id. It may have ended.${doubt}`
@@ -39,8 +45,8 @@ export async function stopRunning(call: ApiCall, parts: ApiParts, id: string): P
   const { requester } = call.env
   const cluster = clusterOf(parts)
   const runner = task.kind === 'build' ? cluster.builds : cluster.tasks
-  await runner.stop({ id, place: task.host }, `${requester} asked for that`)
-  parts.options.log.info({ task: id, token: task.token, user: requester }, 'a user stops a build or task')
+  await runner.stop({ id: task.id, place: task.host }, `${requester} asked for that`)
+  parts.options.log.info({ task: task.id, token: task.token, user: requester }, 'a user stops a build or task')
   return task
 }
 

@@ -33,6 +33,7 @@ const startRequest = placeRequest.extend({
     .max(TASK_MS_MAX / 1_000)
     .default(TASK_SECS_DEFAULT),
   beside: z.boolean().optional().describe('Run beside the instance of a `single-instance` token.'),
+  detach: z.boolean().optional().describe('Run without input and without a reader. Its output can be read later.'),
   terminal: size.extend({ type: z.string().regex(/^[\w.+-]{1,64}$/, 'type must be a value for TERM.') }).optional(),
 })
 
@@ -53,6 +54,7 @@ const reportSchema = z.strictObject({
   waiting: z.string().nullable().describe('Why a task that is `preparing` cannot begin yet, if that is known.'),
   output: z.array(z.strictObject({ stream: z.enum(['stdout', 'stderr']), base64: z.string() })),
   next: z.int().describe('The `from` of the next call.'),
+  skipped: z.int().optional().describe('The number of bytes before `output` that are no longer kept.'),
   end: z
     .strictObject({
       cause: z.enum(['exited', 'not-started', 'time-limit', 'memory-limit', 'stopped']),
@@ -138,21 +140,19 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: {
         200: {
           description: 'Unless `waiting` is null, it says why the task waits. Repeat the call then, every second.',
-          json: z.strictObject({ waiting: z.string().nullable() }),
+          json: z.strictObject({ waiting: z.string().nullable(), warnings: z.array(z.string()).optional() }),
         },
       },
     },
-    async ({ call, body, param }) => {
-      const waiting = await (await open(call)).start(parseName(param('id')), body)
-      return call.json({ waiting: waiting ?? null })
-    },
+    async ({ call, body, param }) => call.json(await (await open(call)).start(parseName(param('id')), body)),
   )
   endpoints.add(
     {
       method: 'get',
       path: '/tasks/:id',
       summary: 'Read the output and the state of your task',
-      description: 'The output before `from` is discarded. A task is stopped after a minute without a call.',
+      description:
+        'Unless the task is detached, the output before `from` is discarded, and the task is stopped after a minute without a call.',
       tag: 'tokens',
       access: 'user',
       isChange: true,

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { planRun, type RunPlan, refuseRun } from '@waiter/applications'
+import { planRun, type RunPlan, refuseRun, warnOfRun } from '@waiter/applications'
 import type { TaskInput, TaskOrder, TaskReceipt, TaskRef } from '@waiter/services'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
@@ -15,6 +15,7 @@ interface StartRequest {
   readonly command: string
   readonly 'timeout-secs': number
   readonly beside?: boolean | undefined
+  readonly detach?: boolean | undefined
   readonly terminal?: NonNullable<TaskOrder['client']>['terminal']
 }
 
@@ -34,25 +35,28 @@ export class TokenTasks {
     return { id: `run-${randomBytes(16).toString('hex')}`, place: await leaderOf(this.#parts).placeTask(definition) }
   }
 
-  /** @returns why the task waits */
-  async start(task: TaskRef, request: StartRequest): Promise<string | undefined> {
-    const { token, command, terminal } = request
-    const { definition, prelude, isSingleInstance } = await this.#plan(request)
-    const client = { user: this.#requester, ...(terminal && { terminal }) }
+  async start(task: TaskRef, request: StartRequest): Promise<{ waiting: string | null; warnings?: readonly string[] }> {
+    const { token, command, terminal, detach } = request
+    if (detach && terminal) throw badRequest('A detached command has no terminal. Leave out detach or terminal.')
+    const plan = await this.#plan(request)
+    if (detach) await requireFeature(this.#parts, token, 'detach')
+    const { definition, prelude, isSingleInstance } = plan
+    const client = { user: this.#requester, ...(terminal && { terminal }), ...(detach && { isDetached: true }) }
     const order = { definition, command: prelude + command, timeMsMax: request['timeout-secs'] * 1_000, client }
     const isExclusive = isSingleInstance && request.beside !== true
     const waiting = await leaderOf(this.#parts).startTask({ task, order, token, isExclusive })
     const fields = { token, user: this.#requester, task: task.id, command: command.slice(0, LOGGED_CHARS_MAX) }
     if (waiting === undefined) this.#parts.options.log.info(fields, 'a user runs a command')
-    return waiting
+    const warnings = warnOfRun(token, plan, isExclusive)
+    return { waiting: waiting ?? null, ...(warnings.length > 0 && { warnings }) }
   }
 
   async read(task: TaskRef, from: number, waitMs: number): Promise<object> {
-    const { state, output, next } = await this.#hosts.read(task, { from, waitMs, user: this.#requester })
+    const { state, output, next, skipped } = await this.#hosts.read(task, { from, waitMs, user: this.#requester })
     const end =
       state.kind === 'ended' ? { cause: state.cause, 'exit-code': state.exitCode, message: state.message } : null
     const waiting = (state.kind === 'preparing' && state.why) || null
-    return { state: state.kind, waiting, output, next, end }
+    return { state: state.kind, waiting, output, next, end, ...(skipped > 0 && { skipped }) }
   }
 
   async send(task: TaskRef, input: TaskInput): Promise<TaskReceipt> {

@@ -1,6 +1,6 @@
 import { countOf, quoteWord } from '@waiter/base'
 import type { DataProblem } from '@waiter/services'
-import { NEWEST_COPY, NO_COPY } from './temporary-files.ts'
+import { NEWEST_COPY, NO_COPY, type TakenCopy } from './temporary-files.ts'
 
 const COPIES_SHOWN_MAX = 8
 
@@ -27,19 +27,24 @@ export interface CopyChoice<One extends Copy> {
 }
 
 export type CopyDecision<One extends Copy> =
-  | { readonly kind: 'start'; readonly copy: One | undefined }
+  | { readonly kind: 'start'; readonly copy: One | undefined; readonly taken: TakenCopy }
   | { readonly kind: 'wait'; readonly problem: DataProblem }
 
 /** Decides with which files a kept path begins. Waiter never guesses among several copies. */
 export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecision<One> {
   const { token, path, otherHosts, chosen } = input
   const copies = input.copies.toSorted((a, b) => b.changedAt.localeCompare(a.changedAt))
+  const startWith = (copy: One | undefined): CopyDecision<One> => ({
+    kind: 'start',
+    copy,
+    taken: { path, copy: copy?.id ?? NO_COPY, newest: copy === copies[0] },
+  })
   const named = copies.find(({ id }) => chosen.includes(id))
-  if (named === undefined && chosen.includes(NO_COPY)) return { kind: 'start', copy: undefined }
+  if (named === undefined && chosen.includes(NO_COPY)) return startWith(undefined)
   const isClear = otherHosts.length === 0 && copies.length <= 1
   const copy = named ?? (isClear || chosen.includes(NEWEST_COPY) ? copies[0] : undefined)
   if (copy === undefined && !isClear) return { kind: 'wait', problem: askForChoice({ ...input, copies }) }
-  if (copy?.isInUse !== true) return { kind: 'start', copy }
+  if (copy?.isInUse !== true) return startWith(copy)
   const message = `Waiter copies ${path} of ${token} to the data directory only after the instance that writes there has stopped.`
   const advice = `Let the old version stop first: waiter update ${quoteWord(token)} --single-instance true`
   return { kind: 'wait', problem: { code: 'data-unavailable', message, advice } }
@@ -58,4 +63,32 @@ function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): Da
     message: `No instance of ${token} starts until you choose the copy of ${path} to keep: ${listed.join(', ')}.`,
     advice: `Run: waiter data keep ${quoteWord(token)} --from ${words}.`,
   }
+}
+
+/** What has become of a user's choice, once the token has started. */
+export interface ChoiceOutcome {
+  /** False if no first copy was made since the choice. */
+  readonly used: boolean
+  /** Hosts of 0.4.0 do not record what they take. */
+  readonly taken: readonly TakenCopy[]
+}
+
+/** Says why kept paths have not begun with the chosen copies. A choice that repeats the earlier one is not a mistake. */
+export function explainMissedChoice(
+  token: string,
+  chosen: readonly string[],
+  { used, taken }: ChoiceOutcome,
+): string | undefined {
+  const names = chosen.filter(word => word !== NEWEST_COPY && word !== NO_COPY)
+  const missed = names.filter(name => !taken.some(({ copy }) => copy === name))
+  const fitsWord = ({ copy, newest }: TakenCopy): boolean => (chosen.includes(NO_COPY) ? copy === NO_COPY : newest)
+  const fits = names.length > 0 ? missed.length === 0 : used || taken.every(fitsWord)
+  if (taken.length === 0 ? used : fits) return undefined
+  const begun = taken.map(
+    ({ path, copy }) => `${path} has begun with ${copy === NO_COPY ? 'no copy' : `the copy ${copy}`}`,
+  )
+  return (
+    `--from ${(missed.length > 0 ? missed : chosen).join(', ')} has no effect, because Waiter copies each path only once, ` +
+    `and ${begun.join(', and ') || 'has done so already'}. To list other copies and bring one back: waiter data recover ${quoteWord(token)}`
+  )
 }

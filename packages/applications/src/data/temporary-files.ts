@@ -38,6 +38,22 @@ export interface TemporaryFilesRecord extends Tenant {
   readonly look?: { readonly id: string; readonly instances: Readonly<Record<string, number>> }
   /** The copies that the user has chosen for the next first copy. */
   readonly chosen?: readonly string[] | undefined
+  readonly taken?: readonly TakenCopy[]
+}
+
+/** The copy with which a kept path has begun. */
+export interface TakenCopy {
+  readonly path: string
+  /** Its name, or `none`. */
+  readonly copy: string
+  /** Whether the word `newest` would have had the same result. */
+  readonly newest: boolean
+}
+
+/** Records first copies. The user's choice ends with them, because it must not decide about a path that is added later. */
+export function noteTaken(record: TemporaryFilesRecord, taken: readonly TakenCopy[]): TemporaryFilesRecord {
+  const others = (record.taken ?? []).filter(({ path }) => !taken.some(one => one.path === path))
+  return { ...record, chosen: undefined, taken: [...taken, ...others].slice(0, KEPT_PATHS_MAX) }
 }
 
 export function temporaryFilesKeyOf({ token, user }: Tenant): string {

@@ -28,6 +28,8 @@ export interface RunPlan {
   /** What goes before the user's command. */
   readonly prelude: string
   readonly isSingleInstance: boolean
+  /** Whether the latest version differs from the chosen one. */
+  readonly isEarlier: boolean
 }
 
 /** Returns an error unless the requester may run commands of this token (rule TA1). */
@@ -59,9 +61,20 @@ export function planRun(latest: TokenRecord, wanted: PreviousToken, context: Run
   const { release, image, 'run-as-user': user } = definition.effective
   if (user !== latest['run-as-user'] && !entitlements.mayRunAs(requester, user))
     return err(tokenError(403, `You may not run commands as ${user}.`, { token }))
+  const newest = resolveVersion(latest, context)
   return ok({
     definition,
+    isEarlier: !newest.ok || newest.value.definition.id !== definition.id,
     prelude: release !== undefined && image !== BUILT_IMAGE ? FIND_TOOLS : '',
     isSingleInstance: isSingleInstance(latest) || isSingleInstance(definition.core),
   })
+}
+
+/** Says what a user may not expect of a command. */
+export function warnOfRun(token: string, { definition, isEarlier }: RunPlan, isExclusive: boolean): readonly string[] {
+  const earlier =
+    `The command gets the code and settings of an earlier version of ${token} (${definition.effective.version}), ` +
+    'which still gets the requests. For the latest version, add --latest.'
+  const down = `${token} has single-instance, so it answers no requests until the command has ended. --beside would avoid that.`
+  return [...(isEarlier ? [earlier] : []), ...(isExclusive ? [down] : [])]
 }

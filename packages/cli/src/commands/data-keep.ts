@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { explainMissedChoice } from '@waiter/applications'
 import { liesIn } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import { cliError } from '../errors.ts'
+import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { chooseTarget } from '../lookup/find.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
@@ -29,7 +30,8 @@ export async function keepPaths(
   if (stored === undefined) throw cliError('notFound', printable(`there is no token ${token}`))
   const before = withoutSystemKeys(stored.body as JsonObject)
   const kept = Array.isArray(before['keep']) ? before['keep'].map(String) : []
-  const added = given.map(path => path.replace(/^\.\//, '')).filter(path => !kept.some(one => liesIn(path, one)))
+  const named = given.map(path => path.replace(/^\.\//, ''))
+  const added = named.filter(path => !kept.some(one => liesIn(path, one)))
   if (kept.length + added.length === 0)
     throw cliError('usage', 'name the paths to keep, such as HOME or uploads. waiter status suggests some')
   const tell = progressOf(io, token)
@@ -47,7 +49,24 @@ export async function keepPaths(
       tell('Add the paths to keep in waiter-app.yaml too, or the next deployment removes them.')
   }
   if (from !== undefined) await awaitNextTry(api, token)
-  return await waitIfWanted(io, { api, token, etag }, { wait: true })
+  const code = await waitIfWanted(io, { api, token, etag }, { wait: true })
+  if (from !== undefined && code === EXIT.ok) await requireTaken(api, token, named.length > 0 ? named : kept, from)
+  return code
+}
+
+/** Only the host knows whether a path still needs its first copy, so this is checked after the start. */
+async function requireTaken(
+  api: WaiterApi,
+  token: string,
+  paths: readonly string[],
+  from: readonly string[],
+): Promise<void> {
+  const { choice } = await ask(api, 'POST /temporary-files', { token, 'end-choice': 'true' })
+  if (choice === undefined) return
+  const taken = choice.taken.filter(one => choice.used || paths.some(path => liesIn(path, one.path)))
+  const chosen = from.flatMap(words => words.split(','))
+  const missed = explainMissedChoice(token, chosen, { ...choice, taken })
+  if (missed !== undefined) throw cliError('notDone', printable(missed))
 }
 
 /** A token that has waited for the choice counts as failed until its host has tried again, and has made the copy. */

@@ -16,6 +16,7 @@ import { listImageHints } from './deploy-image.ts'
 import { makeReleaseOrFallBack, settlePlan } from './fall-back.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
+import { nameHiddenFiles } from './hidden-files.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
 import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
@@ -73,6 +74,8 @@ export async function deployFolder(
   const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, description)
   if (warning !== undefined) target.tell(warning)
   const prepare = async (): Promise<NewVersion> => {
+    const hidden = await nameHiddenFiles(target, description)
+    if (hidden.length > 0) report['hidden-files'] = hidden
     const [made, used] = await makeReleaseOrFallBack(target)
     target = used
     reportPlan(report, target.plan)

@@ -2,7 +2,7 @@ import { describeTemporaryFiles } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
-import { ask } from '../status/status-api.ts'
+import { ask, isUnknownCall } from '../status/status-api.ts'
 import type { Target } from './target.ts'
 
 /**
@@ -15,10 +15,13 @@ export async function nameTemporaryFiles(
   description: JsonObject,
 ): Promise<TemporaryFilesNotice | undefined> {
   if (Object.keys(stored).length === 0) return undefined
-  const answer = await ask(api, 'POST /temporary-files', { token }).catch(error =>
-    error instanceof WaiterError ? undefined : Promise.reject(error),
-  )
   const keep = keepOf(description)
+  const answer = await ask(api, 'POST /temporary-files', { token }).catch(error => {
+    if (!(error instanceof WaiterError)) throw error
+    if (!isUnknownCall(error) && keep?.length !== 0)
+      tell(`Waiter could not check for files that this deployment would lose: ${error.message}`)
+    return undefined
+  })
   const notice = describeTemporaryFiles(token, answer?.notice?.places ?? [], keep)
   if (notice === undefined) {
     if ((answer?.unchecked ?? 0) > 0 && keep?.length !== 0)
@@ -34,6 +37,6 @@ export async function nameTemporaryFiles(
   return notice
 }
 
-function keepOf({ keep }: JsonObject): readonly string[] | undefined {
+export function keepOf({ keep }: JsonObject): readonly string[] | undefined {
   return Array.isArray(keep) ? keep.map(String) : undefined
 }

@@ -1,10 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { quoteWord } from '@waiter/base'
-import type { CommandContext } from '../context.ts'
-import { cliError } from '../errors.ts'
+import { formatBytes, quoteWord } from '@waiter/base'
+import { type CommandContext, onlyCluster } from '../context.ts'
+import { cliError, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { chooseToken } from '../lookup/choose-token.ts'
 import { findToken } from '../lookup/find.ts'
+import { printable } from '../output/printable.ts'
+import { ask } from '../status/status-api.ts'
 import { attach, readTerminalSize } from './attach.ts'
 import { TaskClient, type TaskPage } from './task-client.ts'
 
@@ -14,6 +16,7 @@ const EXIT_UNKNOWN = 125
 
 export interface RunOptions {
   readonly beside?: boolean
+  readonly detach?: boolean
   readonly latest?: boolean
   readonly timeout?: number
   readonly terminal?: boolean
@@ -34,18 +37,53 @@ export async function runTask(
   const { named, command } = splitWords(words, commandLength)
   const token = await chooseToken(context, named)
   const { api } = await findToken(context, token)
-  const { beside, latest, timeout } = options
-  const hasTerminal = options.terminal !== false && io.isInteractive && io.columns !== undefined
+  const { beside, detach, latest, timeout } = options
+  const hasTerminal = !detach && options.terminal !== false && io.isInteractive && io.columns !== undefined
   const type = /^[\w.+-]{1,64}$/.exec(io.environment['TERM'] ?? '')?.[0] ?? 'xterm'
   const task = await TaskClient.open(api, { token, latest })
   const terminal = hasTerminal ? { ...readTerminalSize(), type } : undefined
-  const start = () => startTask(io, task, { token, latest, command, beside, terminal, 'timeout-secs': timeout })
+  const start = () => startTask(io, task, { token, latest, command, beside, detach, terminal, 'timeout-secs': timeout })
   await start()
-  const detach = attach(task, hasTerminal)
+  if (detach) return await leaveRunning(io, task, start)
+  const release = attach(task, hasTerminal)
   const { end } = await passOutput(io, task, start).finally(() => {
     task.close()
-    detach()
+    release()
   })
+  return reportEnd(io, end)
+}
+
+/** `waiter tasks output ID`: follows a detached command, and returns its exit code. Ctrl-C leaves the command running. */
+export async function showOutput(context: CommandContext, id: string): Promise<number> {
+  const { io } = context
+  const api = onlyCluster(context)
+  const refuse = (): never => {
+    const advice = 'Give the whole id that waiter run --detach has printed. Results are kept for up to a week.'
+    throw cliError('notFound', printable(`there is no command ${id}. ${advice}`))
+  }
+  // The list shows an id without its host.
+  const findHost = async () =>
+    (await ask(api, 'GET /tasks', {})).tasks.find(one => one.id === id && one.kind === 'command')?.host
+  const name = id.includes('.') ? id : `${id}.${(await findHost()) ?? refuse()}`
+  return reportEnd(io, (await passOutput(io, new TaskClient(api, name), refuse)).end)
+}
+
+/** Waits until the command has begun, because until then a restart of its host would forget it. */
+async function leaveRunning(io: Io, task: TaskClient, start: () => Promise<void>): Promise<number> {
+  io.out(printable(task.id))
+  for (let said: string | null = null; ; await pause(START_RETRY_MS)) {
+    const { state, waiting, end } = await task.read(0, 0)
+    if (state === 'lost' || end?.cause === 'not-started') return reportEnd(io, end)
+    if (state === 'running' || state === 'ended') break
+    if (state === 'unknown') await start()
+    if (waiting && waiting !== said) io.err(`waiter: Waiting. ${waiting}`)
+    said = waiting
+  }
+  io.err(`waiter: The command has begun. For its output and result: waiter tasks output ${quoteWord(task.id)}`)
+  return EXIT.ok
+}
+
+function reportEnd(io: Io, end: TaskPage['end']): number {
   if (end === null) io.err('waiter: Its host has not seen the end of the command, so it may or may not have finished.')
   else if (end.cause !== 'exited') io.err(`waiter: ${end.message}`)
   return end?.['exit-code'] ?? EXIT_UNKNOWN
@@ -61,11 +99,12 @@ function splitWords(words: readonly string[], commandLength = 0): { named: strin
 }
 
 async function startTask(io: Io, task: TaskClient, request: object): Promise<void> {
-  for (let said: string | undefined; ; await pause(START_RETRY_MS)) {
-    const waiting = await task.start(request)
+  for (let said: readonly string[] = []; ; await pause(START_RETRY_MS)) {
+    const { waiting, warnings = [] } = await task.start(request)
+    const lines = waiting === null ? warnings : [...warnings, `Waiting. ${waiting}`]
+    for (const line of lines) if (!said.includes(line)) io.err(`waiter: ${line}`)
     if (waiting === null) return
-    if (waiting !== said) io.err(`waiter: Waiting. ${waiting}`)
-    said = waiting
+    said = lines
   }
 }
 
@@ -76,6 +115,7 @@ async function passOutput(io: Io, task: TaskClient, start: () => Promise<void>):
     const page = await task.read(from)
     if (page.waiting && page.waiting !== said) io.err(`waiter: Waiting. ${page.waiting}`)
     said = page.waiting
+    if (page.skipped) io.err(`waiter: ${formatBytes(page.skipped)} of earlier output are no longer kept.`)
     for (const { stream, base64 } of page.output) {
       const bytes = Buffer.from(base64, 'base64')
       if (stream === 'stdout') await io.outBytes(bytes)

@@ -16,6 +16,7 @@ export interface TaskPage {
   readonly waiting: string | null
   readonly output: readonly TaskOutput[]
   readonly next: number
+  readonly skipped?: number
   readonly end: (Pick<TaskEnd, 'cause' | 'message'> & { readonly 'exit-code': number }) | null
 }
 
@@ -27,11 +28,13 @@ interface Input {
 
 /** The calls about one task. They outlast a change of leader and the restart of a router. */
 export class TaskClient {
+  readonly id: string
   readonly #api: WaiterApi
   readonly #path: string
   readonly #ended = new AbortController()
 
-  private constructor(api: WaiterApi, id: string) {
+  constructor(api: WaiterApi, id: string) {
+    this.id = id
     this.#api = api
     this.#path = `/tasks/${encodeURIComponent(id)}`
   }
@@ -53,14 +56,13 @@ export class TaskClient {
     this.#ended.abort()
   }
 
-  /** @returns why the task waits, or null if it has started */
-  async start(body: object): Promise<string | null> {
-    const request = { method: 'PUT', path: this.#path, body: JSON.stringify(body) } as const
-    return (await this.#repeat<{ waiting: string | null }>(request)).waiting
+  /** `waiting` says why the task waits, and is null if it has started */
+  start(body: object): Promise<{ readonly waiting: string | null; readonly warnings?: readonly string[] }> {
+    return this.#repeat({ method: 'PUT', path: this.#path, body: JSON.stringify(body) })
   }
 
-  read(from: number): Promise<TaskPage> {
-    return this.#repeat({ method: 'GET', path: `${this.#path}?from=${from}&wait-ms=${WAIT_MS}` })
+  read(from: number, waitMs: number = WAIT_MS): Promise<TaskPage> {
+    return this.#repeat({ method: 'GET', path: `${this.#path}?from=${from}&wait-ms=${waitMs}` })
   }
 
   /** @returns how many bytes of input the task has */

@@ -1,3 +1,4 @@
+import type { ChoiceOutcome } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { DiskReport, TemporaryFilesNotice } from '@waiter/services/data'
 import type {
@@ -92,7 +93,12 @@ interface Answers {
   'GET /data-directories': readonly DataDirectory[]
   'POST /data-directories': DataDirectory
   'DELETE /data-directories': DataDirectory
-  'POST /temporary-files': { readonly notice: TemporaryFilesNotice | null; readonly unchecked: number }
+  'POST /temporary-files': {
+    readonly notice: TemporaryFilesNotice | null
+    readonly unchecked: number
+    readonly choice?: ChoiceOutcome
+  }
+  'GET /hidden-files': { readonly files: Readonly<Record<string, string>>; readonly complete: boolean }
   'GET /tasks': { readonly tasks: readonly ListedTask[]; readonly 'silent-hosts': readonly string[] }
   'DELETE /tasks': ListedTask
   'GET /overview': Overview
@@ -139,12 +145,19 @@ export async function ask<Call extends keyof Answers>(
   try {
     return (await api.call({ method, path: `${path}?${search}`, ...limit, ...body })) as Answers[Call]
   } catch (error) {
-    if (!(error instanceof WaiterError && error.status === 404 && saysUnknownPath(error.message))) throw error
+    if (!isUnknownCall(error)) throw error
     throw cliError(
       'refused',
       `${labelOf(api.cluster)} runs an earlier release, which lacks ${path}. Upgrade it, or name an upgraded router with --url.`,
+      error,
     )
   }
+}
+
+/** Checks whether a call has failed because the router runs a release that lacks it. */
+export function isUnknownCall(error: unknown): boolean {
+  if (!(error instanceof WaiterError)) return false
+  return (error.status === 404 && saysUnknownPath(error.message)) || isUnknownCall(error.cause)
 }
 
 /** Checks for a transient error, such as a router restart or a leader election. */

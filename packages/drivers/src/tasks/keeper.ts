@@ -140,7 +140,8 @@ export class TaskKeeper<Launch> implements TaskKeeping {
   }
 
   async #read({ from, waitMs, user }: TaskQuery): Promise<TaskReport> {
-    if (user !== undefined || this.#plan.follower === 'starter') {
+    const { follower } = this.#plan
+    if (follower === 'starter' || (follower === 'user' && user !== undefined)) {
       this.#noteClient()
       this.#log.dropBefore(from)
       if (!this.#log.isFull) this.#resume()

@@ -74,8 +74,9 @@ function describeStart({ obstacles: { lockWait, preparation }, loads, starts }: 
   return {
     kind: 'single-instance',
     text: `The token allows only one instance at a time. ${describeObstacle(lockWait)}`,
-    advice:
-      'An instance ends when its requests have, so shorten those, stream-close-secs or termination-grace-period-secs.',
+    advice: lockWait.awaitsTask
+      ? 'waiter tasks list shows the task, and waiter tasks stop ends it. A command with --beside leaves the instance running.'
+      : 'An instance ends when its requests have, so shorten those, stream-close-secs or termination-grace-period-secs.',
   }
 }
 

@@ -49,7 +49,14 @@ export interface RunningTask extends Omit<StoredTask, 'place'> {
 /** The user who follows a task. The task waits until its output is read, and is stopped when the client has gone. */
 interface TaskClient {
   readonly user: string
+  /** The task runs as if it had no client, and this user may read the end of its output later. */
+  readonly isDetached?: boolean
   readonly terminal?: TerminalSize & { readonly type: string }
+}
+
+/** Whether a client gives the task its input, and takes its output. */
+export function isFollowed({ client }: Pick<TaskOrder, 'client'>): boolean {
+  return client !== undefined && client.isDetached !== true
 }
 
 export interface TerminalSize {

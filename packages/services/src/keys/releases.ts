@@ -6,6 +6,7 @@ export type WaiterRelease = (typeof WAITER_RELEASES)[number]
 export const FEATURES_SINCE = {
   'build-secrets': '0.4.0',
   deployments: '0.4.0',
+  detach: '0.5.0',
   'for-owner': '0.4.0',
   objects: '0.3.0',
   release: '0.3.0',

@@ -148,6 +148,14 @@ const CASES: Readonly<Record<string, (world: World) => Promise<void>>> = {
     assert.ok(skipped > 0 && stdout.endsWith('end\n'))
     assert.equal(stdout.length + skipped, FLOOD_BYTES + 'end\n'.length)
   },
+  'a detached task waits for neither input nor a reader, and only its user reads it': async world => {
+    const { tasks, task, start } = world
+    await start(`cat; ${FLOOD}; echo end; exit 4`, { client: { user, isDetached: true } })
+    while (!isTaskOver((await tasks.read(task, { from: Number.MAX_SAFE_INTEGER, waitMs: 5_000 })).state));
+    const seen = await followTask(tasks, task, { user })
+    assert.deepEqual([seen.stdout.slice(-'end\n'.length), endOf(seen)], ['end\n', ['exited', 4]])
+    await assert.rejects(followTask(tasks, task, { user: 'bob' }), { code: 'WTR_NO_SUCH_TASK' })
+  },
   'another user can neither read a task nor write to it': async ({ tasks, task, start }) => {
     await start('echo ready; cat', { client: { user } })
     await followTask(tasks, task, READY)

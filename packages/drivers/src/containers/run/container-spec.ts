@@ -1,5 +1,5 @@
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
-import { containerPortsOf, type ServiceDefinition, type TaskOrder } from '@waiter/services'
+import { containerPortsOf, isFollowed, type ServiceDefinition, type TaskOrder } from '@waiter/services'
 import { CONTAINER_DATA_PATH } from '@waiter/services/data'
 import type { EngineFacts } from './engine-facts.ts'
 
@@ -73,16 +73,12 @@ export function createContainerSpec(input: ContainerSpecInput): object {
 }
 
 /** Creates that body for a task. Its keeper attaches to the streams, so the engine keeps no copy of the output. */
-export function createTaskSpec(
-  input: CommonInput,
-  id: string,
-  { command, client }: TaskOrder,
-  network?: string,
-): object {
+export function createTaskSpec(input: CommonInput, id: string, order: TaskOrder, network?: string): object {
+  const { command, client } = order
   // The init process then sends signals to the whole process group, as Waiter does for a process.
   const environment = { ...input.environment, TINI_KILL_PROCESS_GROUP: '1' }
   const common = renderCommon({ ...input, environment }, command, { 'waiter.task': id })
-  const hasInput = client !== undefined
+  const hasInput = isFollowed(order)
   return {
     ...common,
     Tty: client?.terminal !== undefined,

@@ -173,7 +173,8 @@ export class PodTasks implements TaskRunner {
     const object = createTaskPod(podOrder, options)
     await claims.ensure(order.definition)
     const files = hasFiles ? 'wanted' : undefined
-    await save({ user: order.client?.user, atMs: clock.wallMs(), pod, memMb: effective.mem, files })
+    const { user, isDetached } = order.client ?? {}
+    await save({ user, isDetached, atMs: clock.wallMs(), pod, memMb: effective.mem, files })
     if (secrets !== undefined)
       await new ServiceSecrets(api).write({ ...place, labels: { [LABELS.task]: id } }, { values: secrets })
     const create = (body: object): Promise<unknown> =>

@@ -13,7 +13,7 @@ import { findContainerEnd, hasKeeperEnded, judgeStart } from './judge-task-pod.t
 import { callPodKeeper, greetPodKeeper } from './keeper-client.ts'
 import { hasFilesToTake, type PodTask, type PodTaskRecords } from './task-records.ts'
 
-/** How long the outcome of a task is kept, and for how many tasks without a client. */
+/** How long the outcome of a task is kept, and for how many tasks of each kind that no client follows. */
 const KEPT_MS = { withClient: 10 * 60_000, alone: 7 * 24 * 3_600_000 }
 export const POD_OUTCOMES_MAX = 256
 /** How long a pod whose command has succeeded waits to hand over its files. */
@@ -140,7 +140,7 @@ export class TaskFollower {
       if (hasFilesToTake(task) && ageMs < FILES_MS_MAX) return FILES_MS_MAX - ageMs
       if (task.pod !== undefined)
         return await this.remove(task).then(() => save({ ...task, pod: undefined }).then(() => 0))
-      const isKeptLong = task.user === undefined && !this.#listSurplus().includes(id)
+      const isKeptLong = (task.user === undefined || task.isDetached) && !this.#listSurplus().includes(id)
       const leftMs = (isKeptLong ? KEPT_MS.alone : KEPT_MS.withClient) - ageMs
       return leftMs > 0 ? leftMs : await save(undefined).then(() => undefined)
     })
@@ -160,11 +160,10 @@ export class TaskFollower {
   }
 
   #listSurplus(): readonly string[] {
-    const kept = [...this.#options.records.all].filter(([, { user, end }]) => user === undefined && end !== undefined)
-    return kept
-      .sort(([, a], [, b]) => b.atMs - a.atMs)
-      .slice(POD_OUTCOMES_MAX)
-      .map(([id]) => id)
+    const ended = [...this.#options.records.all].filter(([, { end }]) => end !== undefined)
+    ended.sort(([, a], [, b]) => b.atMs - a.atMs)
+    const kinds = [ended.filter(([, task]) => task.user === undefined), ended.filter(([, task]) => task.isDetached)]
+    return kinds.flatMap(tasks => tasks.slice(POD_OUTCOMES_MAX)).map(([id]) => id)
   }
 
   #readPod({ pod }: PodTask): Promise<Pod | undefined> {

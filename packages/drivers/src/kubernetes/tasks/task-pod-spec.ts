@@ -1,6 +1,6 @@
 import { TASK_MS_MAX } from '@waiter/applications'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
-import { APP_CONTAINER, type ServiceDefinition, type TaskOrder } from '@waiter/services'
+import { APP_CONTAINER, isFollowed, type ServiceDefinition, type TaskOrder } from '@waiter/services'
 import type { ObjectName } from '../api/paths.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
 import { pinImages } from '../spec/pinned-images.ts'
@@ -103,13 +103,13 @@ function createCommandContainer(app: Container, order: TaskPodOrder): object {
 }
 
 function createKeeperContainer(order: TaskPodOrder, options: ReplicaSetSpecOptions): object {
-  const { definition, pod, timeMsMax, client, hasFiles, program } = order
+  const { definition, pod, timeMsMax, hasFiles, program } = order
   const plan: PodKeeperPlan = {
     authorizationHash: hashCredential(authorizationOf(pod.key)),
     launch: null,
     timeMsMax,
     graceMs: computeStopGraceMs(definition.effective),
-    follower: client === undefined ? 'nobody' : 'user',
+    follower: isFollowed(order) ? 'user' : 'nobody',
   }
   return {
     ...createOwnContainer(definition.effective, KEEPER_REQUESTS, KEEPER_MEM_MB),

@@ -14,6 +14,8 @@ const PIECE_BYTES = 32
 export interface PodTask {
   /** The user who follows the task. */
   readonly user?: string | undefined
+  /** Whether that user reads the output later instead. */
+  readonly isDetached?: boolean | undefined
   /** By the wall clock: when the task was started or, once it has one, when it got its `end`. */
   readonly atMs: Millis
   /** Absent once the pod is deleted. `key` opens its keeper. */

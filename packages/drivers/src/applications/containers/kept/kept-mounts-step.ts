@@ -3,7 +3,7 @@ import { createReadStream, existsSync } from 'node:fs'
 import { chmod, lstat, mkdir, readdir, realpath, rename } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { Readable } from 'node:stream'
-import { chooseCopy, listLastingVolumes, type Tenant } from '@waiter/applications'
+import { chooseCopy, listLastingVolumes, noteTaken, type TakenCopy, type Tenant } from '@waiter/applications'
 import { BoundedMap } from '@waiter/base'
 import { readFirstName, renderDirectoryEntry } from '@waiter/releases'
 import { dataUnavailable } from '@waiter/schedulers'
@@ -82,9 +82,10 @@ export class KeptMountsStep implements StartStep {
       await this.#attempts.run(id, 'keep the files that keep names', signal =>
         host.directories.claims.hold(`kept-${nameTenant(tenant.token, tenant.user)}`, signal, async claim => {
           await requireNoOverlap(folder, tenant.token, listUnfilled())
+          const taken: TakenCopy[] = []
           for (const path of listUnfilled())
-            await this.#fill({ tenant, image, folder, path, hasImageUser, scratch: claim.path, signal })
-          await notes.update(tenant, record => ({ ...record, chosen: undefined }))
+            taken.push(await this.#fill({ tenant, image, folder, path, hasImageUser, scratch: claim.path, signal }))
+          await notes.update(tenant, record => noteTaken(record, taken))
         }),
       )
     const keptMounts = paths.map(target => ({ source: join(folder, nameKept(target), basename(target)), target }))
@@ -105,10 +106,10 @@ export class KeptMountsStep implements StartStep {
     }
   }
 
-  async #fill(filling: Filling): Promise<void> {
+  async #fill(filling: Filling): Promise<TakenCopy> {
     const { tenant, folder, path } = filling
     const { host, files } = this.#parts
-    const archive = await this.#chooseArchive(filling)
+    const { archive, taken } = await this.#chooseArchive(filling)
     for (const name of await readdir(folder)) if (name.startsWith(DRAFT)) removeTree(join(folder, name), host.log)
     const draft = join(folder, DRAFT + randomUUID())
     await mkdir(draft)
@@ -118,10 +119,11 @@ export class KeptMountsStep implements StartStep {
     await flushTree(folder)
     await files.removeCopies(tenant, path)
     host.log.info({ token: tenant.token, path, archive }, 'began to keep a path in a data directory')
+    return taken
   }
 
   /** A container that has not ended counts as a copy, because its files are saved when it stops. */
-  async #chooseArchive({ tenant, path }: Filling): Promise<string | undefined> {
+  async #chooseArchive({ tenant, path }: Filling): Promise<{ archive: string | undefined; taken: TakenCopy }> {
     const { files, notes, dataDir, host } = this.#parts
     const { chosen = [], places = [] } = (await notes.read(tenant)) ?? {}
     const isRunning = (await readInstances({ dataDir, tokenOf: notes.tokenOf }, tenant)).some(
@@ -134,7 +136,7 @@ export class KeptMountsStep implements StartStep {
     ]
     const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts: isRunning ? [] : otherHosts, chosen })
     if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
-    return decision.copy?.archive
+    return { archive: decision.copy?.archive, taken: decision.taken }
   }
 
   async #copy(filling: Filling, draft: string, archive: string | undefined): Promise<void> {

@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { chooseCopy, type Tenant } from '@waiter/applications'
+import { chooseCopy, noteTaken, type TakenCopy, type Tenant } from '@waiter/applications'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
 import { KEPT_FOLDER, KEPT_HOME, liesIn, overlaps } from '@waiter/services/data'
@@ -20,6 +20,8 @@ import type { KeepJob } from './keep-worker-main.ts'
 import { isFilled, isLinked, isLinkReplaced, type KeepOrder, locateKept } from './kept-files.ts'
 
 const WORKER = fileURLToPath(new URL('keep-worker-main.ts', import.meta.url))
+
+type Fill = KeepOrder & { readonly taken: TakenCopy }
 
 /** A start of a process with `keep`. */
 interface Keeping {
@@ -85,20 +87,20 @@ export class KeepStep implements StartStep {
         await runWorker({ identity, orders: [...fills, ...this.#planLinks(keeping)] }, claim, signal)
         if (fills.length === 0) return
         this.#host.log.info({ token: tenant.token, copies: fills }, 'began to keep paths in a data directory')
-        // The choice must not decide about a path that is added later.
-        await this.#notes.update(tenant, record => ({ ...record, chosen: undefined }))
+        const taken = fills.map(fill => fill.taken)
+        await this.#notes.update(tenant, record => noteTaken(record, taken))
       }),
     )
   }
 
-  async #planFills(keeping: Keeping, paths: readonly string[]): Promise<readonly KeepOrder[]> {
+  async #planFills(keeping: Keeping, paths: readonly string[]): Promise<readonly Fill[]> {
     if (paths.length === 0) return []
     const { tenant, dataDirectory, release } = keeping
     const { directories, hostId } = this.#host
     await requireNoOverlap(join(dataDirectory, KEPT_FOLDER), tenant.token, paths)
     const { places = [], chosen = [] } = (await this.#notes.read(tenant)) ?? {}
     const sources = { dataDir: this.#dataDir, directories, tokenOf: this.#notes.tokenOf }
-    const orders: KeepOrder[] = []
+    const orders: Fill[] = []
     for (const path of paths) {
       const elsewhere = places.filter(one => one.host !== hostId && one.path !== null && liesIn(one.path, path))
       const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
@@ -107,7 +109,7 @@ export class KeepStep implements StartStep {
       if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
       const isRefused = path === KEPT_HOME || copies.some(({ directory }) => directory === release)
       const from = decision.copy?.directory ?? (isRefused ? undefined : release)
-      orders.push({ kind: 'fill', dataDirectory, path, from })
+      orders.push({ kind: 'fill', dataDirectory, path, from, taken: decision.taken })
     }
     return orders
   }

@@ -26,6 +26,8 @@ import type { TaskClaim, TaskRecords } from './task-records.ts'
 export const TASKS_RUNNING_MAX = 64
 /** How long the outcome of a task is kept. The output of one with a client is nobody else's concern, so it goes soon. */
 const KEPT_MS = { withClient: 5 * 60_000, alone: 7 * 24 * 3_600_000 }
+/** So many detached commands of one user are kept as long as a task without a client. */
+export const DETACHED_KEPT_MAX = 32
 const RECORDS_MAX = 2_000
 /** How long a keeper that lives but does not answer is called. */
 const KEEPER_PATIENCE_MS = 8_000
@@ -178,6 +180,7 @@ export class HostTaskRunner implements HostTasks {
       driver: driverOf(definition),
       owner: ownerOf(definition),
       user: client?.user,
+      isDetached: client?.isDetached,
       timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
       graceMs: computeStopGraceMs(definition.effective),
       describe,
@@ -221,10 +224,13 @@ export class HostTaskRunner implements HostTasks {
   async #sweep(): Promise<void> {
     const newestFirst = this.#records.list().toSorted((a, b) => b.changedAtMs - a.changedAtMs)
     if (newestFirst.length > 0) this.#sweepAfter(KEPT_MS.withClient)
+    const detached = new Map<string | undefined, number>()
     for (const [rank, { id, changedAtMs }] of newestFirst.entries()) {
       const claim = TASK_ID.test(id) ? this.#records.readClaim(id) : undefined
       const isAlone = claim !== undefined && claim.user === undefined && !claim.hasLifeline
-      const keptMs = isAlone ? KEPT_MS.alone : KEPT_MS.withClient
+      if (claim?.isDetached) detached.set(claim.user, (detached.get(claim.user) ?? 0) + 1)
+      const isAwaited = claim?.isDetached === true && detached.get(claim.user)! <= DETACHED_KEPT_MAX
+      const keptMs = isAlone || isAwaited ? KEPT_MS.alone : KEPT_MS.withClient
       const isOld = this.#options.host.clock.wallMs() - changedAtMs > keptMs || rank >= RECORDS_MAX
       if (claim !== undefined && !this.#records.isFinished(id)) await this.#keepers.settle(id, claim)
       else if (isOld) this.#records.remove(id)

@@ -1,7 +1,7 @@
 import { chownSync, mkdirSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { TerminalSize } from '@waiter/services'
+import { isFollowed, type TerminalSize } from '@waiter/services'
 import type { UserIdentity } from '../../../process/accounts.ts'
 import { Cgroup } from '../../../process/cgroup.ts'
 import { type Cgroups, openSharedCgroups } from '../../../process/cgroups.ts'
@@ -80,7 +80,7 @@ export class ProcessTasks implements TaskDriver {
         user: order.definition.effective['run-as-user'],
         identity,
         memMb: order.definition.effective.mem,
-        hasInput: order.client !== undefined,
+        hasInput: isFollowed(order),
         terminal: order.client?.terminal,
       })
   }

@@ -31,6 +31,7 @@ export interface ReadyTask extends Pick<KeeperPlan<object>, 'timeMsMax' | 'grace
   readonly owner: string
   /** The user who follows the task. */
   readonly user?: string | undefined
+  readonly isDetached?: boolean | undefined
   /** If set, this process follows the task. The task is stopped when the signal aborts, or when this process dies. */
   readonly lifeline?: AbortSignal
   /** Returns the JSON that the keeper's `RunTask` gets. The keeper answers no call until it has that. */
@@ -55,7 +56,7 @@ export class TaskKeepers {
 
   /** The keeper does nothing until it has its plan, which it gets only if this process is the first to claim the id. */
   async launch(task: ReadyTask): Promise<void> {
-    const { id, driver, owner, user, lifeline } = task
+    const { id, driver, owner, user, isDetached, lifeline } = task
     const args = [this.#options[driver]!.program, this.records.folder, id]
     const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] }
     const stdio = ['pipe', 'ignore', 'ignore', lifeline === undefined ? 'ignore' : 'pipe'] as const
@@ -70,7 +71,7 @@ export class TaskKeepers {
     let plan: KeeperPlan<object> | undefined
     try {
       const keeper = { pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0, bootId: this.#bootId }
-      if (this.records.claim(id, { keeper, driver, owner, user, hasLifeline: lifeline !== undefined }))
+      if (this.records.claim(id, { keeper, driver, owner, user, isDetached, hasLifeline: lifeline !== undefined }))
         plan = await this.#plan(task)
     } finally {
       child.stdin!.end(plan && JSON.stringify(plan))
@@ -110,9 +111,10 @@ export class TaskKeepers {
     this.#options.host.log.warn({ task: id }, 'a task has ended without an outcome')
   }
 
-  async #plan({ id, driver, user, lifeline, timeMsMax, graceMs, describe }: ReadyTask): Promise<KeeperPlan<object>> {
+  async #plan(task: ReadyTask): Promise<KeeperPlan<object>> {
+    const { id, driver, user, isDetached, lifeline, timeMsMax, graceMs, describe } = task
     try {
-      const follower = lifeline !== undefined ? 'starter' : user !== undefined ? 'user' : 'nobody'
+      const follower = lifeline !== undefined ? 'starter' : user !== undefined && !isDetached ? 'user' : 'nobody'
       return { launch: await describe(), timeMsMax, graceMs, follower }
     } catch (cause) {
       this.records.finish(id, { state: TASK_ENDS.notStarted((cause as Error).message) })

@@ -30,6 +30,8 @@ export interface TaskClaim {
   readonly owner?: string
   /** The user who follows the task. */
   readonly user?: string | undefined
+  /** Whether that user reads the output later instead. */
+  readonly isDetached?: boolean | undefined
   /** Whether the process that has started the task follows it. */
   readonly hasLifeline?: boolean
 }
