@@ -20,6 +20,7 @@ export {
 } from './data/temporary-files.ts'
 export {
   isGeneratedAsset,
+  suggestKeptPaths,
   listLastingVolumes,
   placeBesideCode,
   placeInImage,

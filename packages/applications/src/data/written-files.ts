@@ -1,6 +1,6 @@
 // Decides which of the files that an application has written are worth keeping, and which entry of `keep` keeps them.
 import type { Millis } from '@waiter/base'
-import { isCacheDirectory, isScratchFile, withoutSlash, type WrittenPlace } from '@waiter/services/data'
+import { isKeepable, judgeByName, KEPT_PATHS_MAX, withoutSlash, type WrittenPlace } from '@waiter/services/data'
 
 /** The directories of an image in which only the system and its packages write. */
 const SYSTEM = /^\/(?:dev|proc|sys|run|etc|usr|bin|sbin|lib|waiter|var\/(?:run|lock|spool|lib\/(?:nginx|apt|dpkg)))\//
@@ -21,7 +21,7 @@ export function isGeneratedAsset(path: string, changedAtMs: Millis, healthyAtMs:
 /** Returns those of an image's `VOLUME`s that are not for caches, logs or sockets. */
 export function listLastingVolumes(volumes: readonly string[]): readonly string[] {
   const paths = [...new Set(volumes.map(withoutSlash))]
-  return paths.filter(path => !RUNTIME.test(path) && !isCacheDirectory(nameOf(path)))
+  return paths.filter(path => !RUNTIME.test(path) && judgeByName(`${nameOf(path)}/`) === 'data')
 }
 
 /**
@@ -33,7 +33,27 @@ export function listLastingVolumes(volumes: readonly string[]): readonly string[
 export function placeBesideCode(written: readonly string[], others: readonly string[]): readonly WrittenPlace[] {
   const withCode = new Set(others.filter(file => CODE.test(nameOf(file))).flatMap(listParents))
   // SQLite keeps its write-ahead log beside the database, wherever that is.
-  return group(written, file => listParents(file).find(parent => !withCode.has(parent)) ?? file.replace(/-wal$/, ''))
+  return group(
+    written,
+    file => listParents(file).find(parent => !withCode.has(parent)) ?? file.replace(/-(?:wal|journal)$/, ''),
+  )
+}
+
+/**
+ * Chooses the entries of `keep` for files that are brought back. If the `code` that was around them is unknown, any
+ * directory may have some, so only the databases are kept.
+ */
+export function suggestKeptPaths(files: {
+  readonly databases: readonly string[]
+  readonly data: readonly string[]
+  readonly code: readonly string[] | undefined
+}): readonly string[] {
+  const { databases, data, code } = files
+  const paths =
+    code === undefined
+      ? databases.filter(path => !/-(?:wal|journal)$/.test(path))
+      : placeBesideCode([...databases, ...data], code).flatMap(({ path }) => path ?? [])
+  return paths.filter(path => isKeepable(path) && !CODE.test(nameOf(path))).slice(0, KEPT_PATHS_MAX)
 }
 
 /** A path that differs between a container and its image. */
@@ -47,8 +67,8 @@ export function placeInImage(changes: readonly ChangedPath[], workingDirectory: 
   const parents = new Set(changes.flatMap(({ path }) => listParents(path)))
   const added = new Set(changes.filter(({ isAdded }) => isAdded).map(({ path }) => path))
   const isData = (path: string): boolean =>
-    !parents.has(path) && !SYSTEM.test(`${path}/`) && !path.split('/').some(isCacheDirectory)
-  const files = changes.map(({ path }) => path).filter(path => isData(path) && !isScratchFile(nameOf(path)))
+    !parents.has(path) && !SYSTEM.test(`${path}/`) && judgeByName(`${path}/`) === 'data'
+  const files = changes.map(({ path }) => path).filter(path => isData(path) && judgeByName(path) === 'data')
   return group(files, file => {
     const path = listParents(file).find(parent => added.has(parent)) ?? listParents(file).at(-1)
     return path === undefined || `${workingDirectory}/`.startsWith(`${path}/`) ? null : path

@@ -8,7 +8,7 @@ import { measureTrees } from './measure-trees.ts'
 
 const BLOCK_BYTES = 512
 /** The output files of an instance, with their rotated copies. */
-const OUTPUT_FILES: readonly string[] = OUTPUT_NAMES.flatMap(name => [
+export const OUTPUT_FILES: readonly string[] = OUTPUT_NAMES.flatMap(name => [
   name,
   ...Array.from({ length: LOG_COPIES_KEPT }, (_, index) => `${name}.${index + 1}`),
 ])

@@ -22,4 +22,13 @@ export {
   sumDiskUsers,
 } from './disks.ts'
 export type { TemporaryFilesNotice, WrittenPlace } from './temporary-files.ts'
-export { isCacheDirectory, isScratchFile } from './scratch-files.ts'
+export { DATABASE_HEAD_BYTES, isDatabaseHead, isWaiterFile, judgeByName } from './scratch-files.ts'
+export {
+  ASIDE_KEPT_MS,
+  type AsideContent,
+  type AsideEntry,
+  type AsideWriter,
+  type HostAsideCalls,
+  type RecoveryOrder,
+  type RecoveryState,
+} from './set-aside.ts'

@@ -1,19 +1,35 @@
+// These lists decide only whether Waiter warns, and what goes first when space is short.
+
+/** Directories for temporary files, in which some applications have their database nevertheless. */
+const TEMPORARY: ReadonlySet<string> = new Set(['.cache', 'cache', 'caches', '.tmp', 'tmp', 'temp', 'log', 'logs'])
 /** Directories that tools and frameworks fill by themselves, and can fill again. */
-const CACHES: ReadonlySet<string> = new Set([
-  ...['.cache', 'cache', 'caches', '.tmp', 'tmp', 'temp', 'log', 'logs', '.git'],
+const TOOLS: ReadonlySet<string> = new Set([
   ...['node_modules', '.npm', '.pnpm-store', 'pnpm', '.yarn', '.bun', '.node-gyp', 'configstore', 'nextjs-nodejs'],
-  ...['.next', '.nuxt', '.svelte-kit', '.astro', '.vite', '.turbo', '.parcel-cache'],
+  ...['.next', '.nuxt', '.svelte-kit', '.astro', '.vite', '.turbo', '.parcel-cache', '.git'],
   ...['__pycache__', '.venv', 'venv', 'site-packages', 'staticfiles', '.matplotlib', '.gunicorn', '.streamlit'],
   ...['.cargo', '.rustup', '.gradle', '.m2', '.bundle', '.gem', '.dotnet', '.java', '.pki', 'telemetry'],
 ])
 const SCRATCH_FILE =
   /\.(?:log(?:\.\d+)?|pid|lock|sock|tmp|pyc|tsbuildinfo)$|-(?:shm|journal)$|^(?:core|nohup\.out|\.\w+_history)$/
+const WAITER_FILE = /^(?:\.waiter|\.release-(?:done|lock)(?:\/|$))/
+/** The signatures of SQLite, Redis, H2, DuckDB, bbolt and LMDB. */
+const DATABASE_HEAD = /^(?:SQLite format 3|REDIS\d{4}|H:2,|.{8}DUCK|.{16}(?:\xed\xda\f\xed|\xde\xc0\xef\xbe))/s
+export const DATABASE_HEAD_BYTES = 20
 
-/** Returns true for a directory whose content is not looked at. Waiter's own begin with `.waiter`. */
-export function isCacheDirectory(name: string): boolean {
-  return CACHES.has(name.toLowerCase()) || name.startsWith('.waiter')
+/** @param head the first bytes of a file, read as Latin-1 */
+export function isDatabaseHead(head: string): boolean {
+  return DATABASE_HEAD.test(head)
 }
 
-export function isScratchFile(name: string): boolean {
-  return SCRATCH_FILE.test(name) || name.startsWith('.waiter')
+/** Returns true for a file that Waiter itself writes. @param path is relative to the code or to HOME */
+export function isWaiterFile(path: string): boolean {
+  return WAITER_FILE.test(path)
+}
+
+/** Guesses what a file is. A `scratch` file is data if it has the content of a database. End a directory with `/`. */
+export function judgeByName(path: string): 'data' | 'scratch' | 'tool' {
+  const names = path.split('/')
+  const parents = names.slice(0, -1).map(name => name.toLowerCase())
+  if (names.some(isWaiterFile) || parents.some(name => TOOLS.has(name))) return 'tool'
+  return parents.some(name => TEMPORARY.has(name)) || SCRATCH_FILE.test(names.at(-1) ?? '') ? 'scratch' : 'data'
 }

@@ -41,7 +41,7 @@ export async function freeReleases(
       const outcome = await directories.claims.holdIfFree(name, async claim => {
         const isHeld = await isNeeded(name)
         const isUsedSince = directories.findMarker(name)?.usedAtMs !== ofTenant[place]?.usedAtMs
-        if (!isHeld && !isUsedSince && place >= LAST_USED_KEPT) directories.discard(name, claim)
+        if (!isHeld && !isUsedSince && place >= LAST_USED_KEPT) await directories.discard(name, claim)
         return isHeld
       })
       if (outcome?.result !== false) held.push(release)

@@ -193,7 +193,7 @@ export class Builds {
         try {
           return { kind: 'built', release: await this.#build(order, build, held, inputsHash), cached: false }
         } catch (error) {
-          directories.discard(name, claim)
+          await directories.discard(name, claim, true)
           throw error
         } finally {
           this.#host.sweep()

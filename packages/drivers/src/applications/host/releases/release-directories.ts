@@ -1,4 +1,14 @@
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, renameSync, rmSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger, MeasureDisk, ServiceId } from '@waiter/base'
@@ -10,6 +20,8 @@ import { DotlessFolder } from '../../../process/dotless/dotless-folder.ts'
 import { Lanes } from '../../../process/lanes.ts'
 import { readBootId } from '../../../process/process-table.ts'
 import { makePassable, parseJson, START_FILE } from '../../../process/state-files.ts'
+import type { Origin } from '../aside/aside-records.ts'
+import { SetAside } from '../aside/set-aside.ts'
 import { runArchiveJob } from './archive-worker.ts'
 import { type Claim, Claims } from './claims.ts'
 import { ReleaseFolders } from './release-folders.ts'
@@ -54,6 +66,7 @@ export class ReleaseDirectories {
   readonly folders: ReleaseFolders
   readonly claims: Claims
   readonly disk: DiskGuard
+  readonly aside: SetAside
   readonly #instancesDir: string
   readonly #markersDir: string
   readonly #bootId = readBootId()
@@ -76,6 +89,7 @@ export class ReleaseDirectories {
     this.#instancesDir = join(dataDir, 'instances')
     this.#markersDir = join(this.root, 'ready')
     this.#wallMs = wallMs
+    this.aside = new SetAside(dataDir, wallMs)
     mkdirSync(this.#markersDir, { recursive: true, mode: 0o700 })
   }
 
@@ -155,14 +169,34 @@ export class ReleaseDirectories {
       await this.disk.requireRoom(release.record)
       await this.disk.watch(signal, signal => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
     })
-    this.discard(name, claim)
+    await this.discard(name, claim)
     this.folders.mendLinks(name)
     renameSync(directory, this.folders.choose(name, release.record.build?.path))
     this.folders.mendLinks(name)
   }
 
-  /** Moves a directory among the claim's temporary files, which are removed when the claim ends. */
-  discard(name: string, claim: Claim): void {
+  /** Says what the marker knows about the writers of a directory, even if the host has restarted since. */
+  originOf(name: string): Origin {
+    const marker = this.#readAnyMarker(name)
+    const fromMs = statSync(this.pathOf(name), { throwIfNoEntry: false })?.birthtimeMs ?? 0
+    const own = marker?.completedAtMs ? { fromMs, toMs: marker.completedAtMs } : undefined
+    return {
+      place: 'code',
+      tenant: name.split('-')[0],
+      release: marker?.release,
+      service: marker?.services.at(-1),
+      own,
+    }
+  }
+
+  /**
+   * Sets a directory aside. What is left of it goes among the claim's temporary files, which end with the claim.
+   *
+   * @param isFailedBuild says that no application has run in the directory, unless it has a marker
+   */
+  async discard(name: string, claim: Claim, isFailedBuild = false): Promise<void> {
+    const origin = this.originOf(name)
+    await this.aside.take(this.pathOf(name), isFailedBuild && origin.release === undefined ? undefined : origin)
     rmSync(join(this.#markersDir, name), { force: true })
     const path = this.pathOf(name)
     if (!existsSync(path)) return
@@ -184,7 +218,7 @@ export class ReleaseDirectories {
       if (!DIRECTORY_NAME.test(name) || !(await isGarbage(name))) continue
       // Check again under the claim, because another process may have completed or used the directory meanwhile.
       await this.claims.holdIfFree(name, async claim => {
-        if (await isGarbage(name)) this.discard(name, claim)
+        if (await isGarbage(name)) await this.discard(name, claim)
         this.folders.mendLinks(name)
       })
     }
@@ -200,9 +234,13 @@ export class ReleaseDirectories {
   }
 
   #readMarker(name: string): Marker | undefined {
+    const marker = this.#readAnyMarker(name)
+    return marker?.bootId === this.#bootId ? marker : undefined
+  }
+
+  #readAnyMarker(name: string): Marker | undefined {
     try {
-      const marker = parseJson(readFileSync(join(this.#markersDir, name), 'utf8')) as Marker | undefined
-      return marker?.bootId === this.#bootId ? marker : undefined
+      return parseJson(readFileSync(join(this.#markersDir, name), 'utf8')) as Marker | undefined
     } catch (cause) {
       // Any other error, such as too many open files, must not make a directory in use look incomplete.
       if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined

@@ -1,0 +1,122 @@
+// Finds out which files in a directory a process has written.
+import type { Stats } from 'node:fs'
+import { lstat, unlink } from 'node:fs/promises'
+import { isGeneratedAsset, suggestKeptPaths } from '@waiter/applications'
+import { type AsideContent, isWaiterFile, judgeByName, KEPT_HOME } from '@waiter/services/data'
+import { isDatabase, type WalkedEntry, walkTree } from '../../../process/ended/walk-tree.ts'
+import type { Origin } from './aside-records.ts'
+
+/** The limits on one survey. What lies beyond them stays, and counts as data. */
+const ENTRIES_MAX = 500_000
+const DEPTH_MAX = 100
+const EXAMPLES_MAX = 20
+const BLOCK_BYTES = 512
+/** What was in a release before a link to a kept path took its place. */
+const DISPLACED = /^\.waiter-kept\/([^/]+)%%before(?=\/|$)/
+
+export interface WrittenFile {
+  /** The path below the directory. */
+  readonly path: string
+  readonly bytes: number
+  readonly changedAtMs: number
+  readonly kind: 'database' | 'data' | 'scratch' | 'link'
+}
+
+export interface Survey {
+  readonly written: readonly WrittenFile[]
+  /** The files of the release and of Waiter. */
+  readonly others: readonly string[]
+  readonly isComplete: boolean
+}
+
+export async function survey(directory: string, origin: Origin): Promise<Survey> {
+  const written: WrittenFile[] = []
+  const others: string[] = []
+  let [left, hasGaps] = [ENTRIES_MAX, false]
+  const isReadable = await walkTree(directory, async entry => {
+    const { names, kind, at } = entry
+    const path = names.join('/')
+    if (origin.except?.includes(path)) return undefined
+    if (left-- <= 0) return 'leave'
+    // A name that is not UTF-8 cannot be opened by its text.
+    hasGaps ||= names.length >= DEPTH_MAX || kind.name.includes('\uFFFD')
+    if (kind.isDirectory()) return names.length < DEPTH_MAX ? 'enter' : undefined
+    const stats = await lstat(at).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
+    if (stats === undefined) return undefined
+    const bytes = Math.min(stats.size, Math.max(1, stats.blocks) * BLOCK_BYTES)
+    if (!(await isWritten(entry, stats, origin))) others.push(path)
+    else written.push({ path, bytes, changedAtMs: stats.mtimeMs, kind: await judge(entry, stats, origin) })
+    return undefined
+  })
+  return { written, others, isComplete: isReadable && !hasGaps && left >= 0 }
+}
+
+/** Links alone are not worth an entry, because Waiter's links to kept paths are among them. */
+export function isEmpty({ written, isComplete }: Survey): boolean {
+  return isComplete && written.every(({ kind }) => kind === 'link')
+}
+
+export function isData({ kind }: WrittenFile): boolean {
+  return kind === 'data' || kind === 'database'
+}
+
+/** Returns the path at which the application knew a file. */
+export function knownPathOf(path: string): string {
+  return path.replace(DISPLACED, (_, name: string) => name.replaceAll('%', '/'))
+}
+
+export function summarize({ written, others, isComplete }: Survey, { place, own }: Origin): AsideContent {
+  const pathsOf = (kind: WrittenFile['kind']): string[] =>
+    written.flatMap(file => (file.kind === kind ? knownPathOf(file.path) : [])).sort()
+  const [databases, data, scratch] = [pathsOf('database'), pathsOf('data'), pathsOf('scratch')]
+  const sum = (files: readonly WrittenFile[]): number => files.reduce((total, { bytes }) => total + bytes, 0)
+  const examples = [...databases, ...data, ...scratch].slice(0, EXAMPLES_MAX)
+  return {
+    files: databases.length + data.length + scratch.length,
+    bytes: sum(written),
+    scratchBytes: sum(written.filter(({ kind }) => kind === 'scratch')),
+    hasData: !isComplete || written.some(isData),
+    changedAtMs: Math.floor(written.reduce((latest, { changedAtMs }) => Math.max(latest, changedAtMs), 0)),
+    examples: examples.map(path => (place === 'home' ? `~/${path}` : path)),
+    keep: place === 'home' ? [KEPT_HOME] : suggestKeptPaths({ databases, data, code: own && others }),
+  }
+}
+
+/** Removes some files of a survey. A file that cannot be removed stays. */
+export async function prune(directory: string, paths: readonly string[]): Promise<void> {
+  const left = new Set(paths)
+  await walkTree(directory, async ({ names, kind, at }) => {
+    if (left.size === 0) return 'leave'
+    if (kind.isDirectory()) return names.length < DEPTH_MAX ? 'enter' : undefined
+    if (left.delete(names.join('/'))) await unlink(at).catch(() => undefined)
+    return undefined
+  })
+}
+
+async function isWritten({ names, at }: WalkedEntry, stats: Stats, { own }: Origin): Promise<boolean> {
+  const path = names.join('/')
+  if (isWaiterFile(knownPathOf(path)) || !(stats.isFile() || stats.isSymbolicLink())) return false
+  if (own === undefined) return true
+  // Waiter's own rename has changed the ctime.
+  if (DISPLACED.exec(path)?.[0] === path) return stats.mtimeMs > own.toMs
+  // A file that is older than the release has come with a directory that was moved in.
+  if (stats.ctimeMs > own.toMs || stats.ctimeMs < own.fromMs) return true
+  // A write-ahead log is useless without its database, whose size is a multiple of a block.
+  const log = stats.size % BLOCK_BYTES === 0 ? await lstat(`${at}-wal`).catch(() => undefined) : undefined
+  return log !== undefined && log.ctimeMs > own.toMs
+}
+
+async function judge({ names, at }: WalkedEntry, stats: Stats, origin: Origin): Promise<WrittenFile['kind']> {
+  if (stats.isSymbolicLink()) return 'link'
+  const path = knownPathOf(names.join('/'))
+  const byName = judgeByName(path)
+  if (byName !== 'tool' && (await isDatabase(at))) return 'database'
+  if (byName !== 'data') return 'scratch'
+  const { own, startedAtMs = 0, healthyAtMs = 0 } = origin
+  if (own === undefined) return 'data'
+  // In a directory that was restored from a backup, every file has a new ctime.
+  const changedAtMs = own.fromMs > own.toMs ? stats.mtimeMs : stats.ctimeMs
+  const isMovedIn = stats.ctimeMs < own.fromMs && own.fromMs <= own.toMs
+  const isMadeAgain = changedAtMs <= Math.max(own.toMs, startedAtMs) || isGeneratedAsset(path, changedAtMs, healthyAtMs)
+  return isMadeAgain && !isMovedIn ? 'scratch' : 'data'
+}

@@ -1,0 +1,68 @@
+// The files that a host has set aside instead of deleting them.
+import type { Millis } from '@waiter/base'
+
+/** How long files stay after they were set aside. */
+export const ASIDE_KEPT_MS: number = 7 * 86_400_000
+
+/** Who has written some files. A directory of Waiter 0.4.0 tells only a part of this. */
+export interface AsideWriter {
+  readonly token?: string | undefined
+  /** The owner of the token when the process started. */
+  readonly owner?: string | undefined
+  readonly user?: string | undefined
+  readonly service?: string | undefined
+  readonly version?: string | undefined
+  readonly release?: string | undefined
+  /** When the first process started there, not counting a release step. */
+  readonly startedAtMs?: Millis | undefined
+  /** When an instance last became healthy there. */
+  readonly healthyAtMs?: Millis | undefined
+}
+
+export interface AsideContent {
+  readonly files: number
+  readonly bytes: number
+  /** The part of `bytes` that looks like caches, logs and temporary files. */
+  readonly scratchBytes: number
+  readonly hasData: boolean
+  readonly changedAtMs: Millis
+  /** Some of the files, with databases first. Those in the home directory begin with `~/`. */
+  readonly examples: readonly string[]
+  /** The entries of `keep` that would keep the data. */
+  readonly keep: readonly string[]
+}
+
+export interface AsideEntry extends AsideWriter {
+  readonly id: string
+  readonly place: 'code' | 'home'
+  /** `in-place` means that the host has not removed the directory yet. */
+  readonly state: 'in-place' | 'set-aside' | 'dropped'
+  readonly setAsideAtMs?: Millis | undefined
+  readonly content: AsideContent
+}
+
+/** Asks a host to put the files that it has received in their places, before the token's next instance starts. */
+export interface RecoveryOrder {
+  readonly transfer: string
+  readonly token: string
+  readonly owner: string
+  readonly place: 'code' | 'home'
+}
+
+export type RecoveryState =
+  | { readonly state: 'waiting' }
+  | { readonly state: 'done'; readonly files: number; readonly replaced: number; readonly skipped: readonly string[] }
+  | { readonly state: 'failed'; readonly message: string }
+
+/** The caller checks the rights. Archives travel in pieces, which are encoded in base64. */
+export interface HostAsideCalls {
+  /** @param users the users that the token has run as, by which directories of Waiter 0.4.0 are found */
+  listAside(token: string, users: readonly string[]): Promise<readonly AsideEntry[]>
+  /** Begins a tar archive of an entry, or of some paths in it. @returns the name of the transfer */
+  packAside(id: string, paths: readonly string[]): Promise<string>
+  /** Returns the next piece, which is empty at the end. */
+  readAside(transfer: string, offset: number): Promise<string>
+  receiveAside(transfer: string, offset: number, piece: string): Promise<void>
+  orderRecovery(order: RecoveryOrder): Promise<void>
+  findRecovery(token: string, owner: string, transfer: string): Promise<RecoveryState>
+}
