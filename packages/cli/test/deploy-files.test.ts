@@ -169,3 +169,8 @@ t.test('node_modules is uploaded only if nothing is installed on the server', as
     t.equal(folder.has('node_modules/a/index.js'), isUploaded)
   }
 })
+
+t.test('waiter-run is left out if Waiter has made it', async t => {
+  const folder = createFolder(t, empty('waiter-run/.made-by-waiter', 'waiter-run/releases/a', 'own/waiter-run/b'))
+  t.strictSame(chooseFiles(folder, []).paths, ['own', 'own/waiter-run', 'own/waiter-run/b'])
+})
