@@ -1,8 +1,10 @@
 import type {
   BuildResult,
   KeptFiles,
+  NotedTask,
   PodBuildOrder,
   ServiceDefinition,
+  StopLimit,
   TaskCode,
   TaskInput,
   TaskOrder,
@@ -10,6 +12,7 @@ import type {
   TaskReceipt,
   TaskRef,
   TaskReport,
+  TaskRoom,
 } from '@waiter/services'
 import { schedulerError } from './errors.ts'
 
@@ -26,7 +29,7 @@ export interface TaskRunner {
   /**
    * Chooses a place that can run a task of this service. The service need not exist.
    *
-   * @param avoided places that must not be chosen
+   * @param avoided places that must not be chosen. If there are any, no full place is chosen either.
    * @throws WaiterError `WTR_NO_TASKS` if the service's platform has no tasks
    */
   place(definition: ServiceDefinition, avoided?: readonly string[]): Promise<string>
@@ -41,15 +44,23 @@ export interface TaskRunner {
    *
    * @param why completes the sentence "The task was stopped, because"
    */
-  stop(task: TaskRef, why: string): Promise<void>
+  stop(task: TaskRef, why: string, limit?: StopLimit): Promise<void>
   /** Stores the directory of an ended task's code as a release, if it has changed since it was unpacked or built. */
   keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles>
+  /**
+   * Asks each host what it runs, now and whenever it connects. A host is asked again if `adopt` rejects.
+   *
+   * @returns a promise that resolves when the reachable hosts have had their time to answer
+   */
+  survey?(adopt: (task: NotedTask) => Promise<void>): Promise<void>
 }
 
 /** The tasks of Waiter's own hosts, among which the fleet chooses. */
-export interface HostTasks extends Omit<TaskRunner, 'place'> {
+export interface HostTasks extends Omit<TaskRunner, 'place' | 'survey'> {
   /** @throws WaiterError if the host `place` cannot run a task of this service */
-  check(place: string, definition: ServiceDefinition): Promise<void>
+  check(place: string, definition: ServiceDefinition): Promise<TaskRoom>
+  /** Lists the tasks with a note that are not over. */
+  list(place: string): Promise<readonly NotedTask[]>
 }
 
 /** A build that clients follow. */

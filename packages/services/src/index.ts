@@ -112,6 +112,8 @@ export {
   placeOnPlatform,
   platformOfPlace,
   type RunningTask,
+  type NotedTask,
+  type StopLimit,
   type StoredTask,
   TASK_SIGNALS,
   type TaskCode,
@@ -124,6 +126,7 @@ export {
   type TaskRef,
   type TaskReport,
   type TaskRequest,
+  type TaskRoom,
   type TaskState,
   type TerminalSize,
 } from './carried/task.ts'

@@ -52,7 +52,7 @@ const KINDS = {
     writers: ['leader'],
     restore: 'replace',
   },
-  /** Token name → `StepRecord`. Routers only apply a retry. */
+  /** Token name → `StepRecord`. Routers only apply a retry. A restore keeps a run that is unfinished. */
   releaseSteps: {
     prefix: 'release-steps/',
     content: 'which release steps have run, and their results',

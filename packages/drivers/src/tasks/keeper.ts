@@ -98,8 +98,14 @@ export class TaskKeeper<Launch> implements TaskKeeping {
     this.#noteClient()
     const state = (await runTask(launch, this)) ?? (this.stop.reason as TaskEnd)
     cancelLimit()
+    try {
+      store({ state, log: this.#log.copy() })
+    } catch {
+      // The disk has no room for the output, so the client reads it from here.
+      await this.untilRead()
+      store({ state, log: { start: this.#log.end, output: [] } })
+    }
     this.#cancelSilence?.()
-    store({ state, log: this.#log.copy() })
     this.#state = state
     this.#controls.resolve(undefined)
     this.#news.resolve()

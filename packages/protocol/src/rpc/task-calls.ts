@@ -2,7 +2,9 @@ import { WaiterError } from '@waiter/base'
 import { platformOfPlace } from '@waiter/services'
 import type {
   KeptFiles,
+  NotedTask,
   ServiceDefinition,
+  StopLimit,
   TaskCode,
   TaskInput,
   TaskOrder,
@@ -10,6 +12,7 @@ import type {
   TaskReceipt,
   TaskRef,
   TaskReport,
+  TaskRoom,
 } from '@waiter/services'
 import {
   type CallTaskResponse,
@@ -25,7 +28,7 @@ import type { RpcService } from './rpc-server.ts'
 
 /** The time for a call, besides the time that it asks the host to wait. */
 const CALL_MS_MAX = 10_000
-const METHODS = ['check', 'start', 'read', 'send', 'stop', 'keepFiles'] as const
+const METHODS = ['check', 'list', 'start', 'read', 'send', 'stop', 'keepFiles'] as const
 
 type Method = (typeof METHODS)[number]
 
@@ -77,8 +80,12 @@ export class TaskClients {
     this.#listControls = listControls
   }
 
-  async check(place: string, definition: ServiceDefinition): Promise<void> {
-    await this.#call(place, 'check', [place, definition])
+  check(place: string, definition: ServiceDefinition): Promise<TaskRoom> {
+    return this.#call(place, 'check', [place, definition])
+  }
+
+  list(place: string): Promise<readonly NotedTask[]> {
+    return this.#call(place, 'list', [place])
   }
 
   async start(task: TaskRef, order: TaskOrder): Promise<void> {
@@ -93,8 +100,8 @@ export class TaskClients {
     return this.#call(task.place, 'send', [task, input])
   }
 
-  async stop(task: TaskRef, why: string): Promise<void> {
-    await this.#call(task.place, 'stop', [task, why])
+  async stop(task: TaskRef, why: string, limit?: StopLimit): Promise<void> {
+    await this.#call(task.place, 'stop', [task, why, limit])
   }
 
   keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles> {

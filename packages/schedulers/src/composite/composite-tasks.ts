@@ -30,8 +30,9 @@ export function joinTasks(
     start: async (task, order) => await (await runnerAt(task)).start(task, order),
     read: async (task, query) => await (await runnerAt(task)).read(task, query),
     send: async (task, input) => await (await runnerAt(task)).send(task, input),
-    stop: async (task, why) => await (await runnerAt(task)).stop(task, why),
+    stop: async (task, why, limit) => await (await runnerAt(task)).stop(task, why, limit),
     keepFiles: async (task, code) => await (await runnerAt(task)).keepFiles(task, code),
+    survey: async adopt => await hosts?.survey?.(adopt),
   }
 }
 

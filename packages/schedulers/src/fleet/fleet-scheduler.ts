@@ -34,6 +34,7 @@ import { type FleetHost, HostFollower, type HostReport } from './host-follower.t
 import { judgeDraining } from './judge-draining.ts'
 import { countMissing, Placement } from './placement.ts'
 import { isRefusing, ServiceMover } from './service-mover.ts'
+import { TaskSurvey } from './task-survey.ts'
 
 /** A new leader waits this long for the listings of all hosts. Then it proceeds without the missing ones. */
 const FIRST_WORD_MS_MAX = 1_000
@@ -78,6 +79,7 @@ export class FleetScheduler implements Scheduler {
   readonly #placement: Placement
   readonly #limit: FleetLimit
   readonly #mover: ServiceMover
+  readonly #survey: TaskSurvey | undefined
   readonly #dataReconciler: DataReconciler | undefined
   /** Serializes the calls that change a service's count. */
   readonly #turns = new Map<ServiceId, Promise<void>>()
@@ -109,7 +111,9 @@ export class FleetScheduler implements Scheduler {
       log: this.#log,
     }
     this.#placement = new Placement(shared)
-    this.tasks = options.hostTasks && createFleetTasks(options.hostTasks, this.#placement, data, this.#ready.promise)
+    const { hostTasks } = options
+    this.#survey = hostTasks && new TaskSurvey(hostTasks, shared)
+    this.tasks = hostTasks && createFleetTasks(hostTasks, this.#placement, data, this.#survey!, this.#ready.promise)
     const parts: FleetLimitOptions = {
       ...shared,
       view: this.#view,
@@ -312,6 +316,7 @@ export class FleetScheduler implements Scheduler {
     this.#limit.stop()
     this.#mover.stop()
     this.#dataReconciler?.stop()
+    this.#survey?.stop()
     for (const follower of this.#followers.values()) follower.stop()
     this.#reports.close()
     this.#view.close()
@@ -390,6 +395,7 @@ export class FleetScheduler implements Scheduler {
       if (newest !== undefined && JSON.stringify(newest) !== JSON.stringify(service?.definition))
         this.#settle(follower, 'update', async fence => await host.scheduler.update(newest, fence))
     }
+    this.#survey?.ask(host.hostId)
     this.#dataReconciler?.noteListing(follower)
     this.#engines.review()
     if (this.#isReady) this.#view.publishListing()

@@ -53,13 +53,19 @@ export class Placement {
   }
 
   /** Chooses the host of a new data directory. An earlier choice stays, unless that host is unavailable or has failed. */
-  chooseDataHost(definition: ServiceDefinition, planned: string | undefined): string {
+  chooseDataHost(definition: ServiceDefinition, planned: string | undefined, full: readonly string[] = []): string {
     const followers = this.#available(definition)
     const earlier = followers.find(({ host }) => host.hostId === planned)
     const isKept = earlier !== undefined && !this.#isAvoided(definition.id, earlier)
-    const chosen = isKept ? earlier : this.#choose(followers, definition, 1)[0]?.follower
+    const roomy = followers.filter(({ host }) => !full.includes(host.hostId))
+    const chosen = isKept ? earlier : this.#choose(roomy.length > 0 ? roomy : followers, definition, 1)[0]?.follower
     if (chosen === undefined) throw noHost()
     return chosen.host.hostId
+  }
+
+  /** Lists the hosts among which `chooseDataHost` chooses. */
+  listAvailable(definition: ServiceDefinition): readonly string[] {
+    return this.#available(definition).map(({ host }) => host.hostId)
   }
 
   /** Lists the hosts that may run a task of a service, the best one first. */

@@ -5,7 +5,7 @@ import type { TaskCode, TaskRef } from './task.ts'
  * - `running`: the task is stored, and may have begun.
  * - `unreachable`: the same, but its host does not answer.
  * - `unknown`: it may have begun, no longer runs, and nobody has seen its end. Or it has `unkeptFiles`.
- * - `dismissed`: it has not succeeded, and may run again. A user has asked for that, or it has never begun.
+ * - `dismissed`: it does not count, and may run again. A user has asked for that, or it has never begun.
  */
 export const STEP_STATES = ['running', 'unreachable', 'succeeded', 'failed', 'unknown', 'dismissed'] as const
 export type StepState = (typeof STEP_STATES)[number]
@@ -31,6 +31,15 @@ export interface StepRun {
   readonly places?: readonly { readonly place: string; readonly files?: string | undefined }[] | undefined
   /** Present if what the step writes beside the code is kept. */
   readonly code?: TaskCode | undefined
+  /** The places that the run has left before its command began, because they were full. */
+  readonly fullPlaces?: readonly string[] | undefined
+  /**
+   * The `created-at` of the data directory for which the run counts, or null if its service had none. It is absent until
+   * the directory exists, and in the records of 0.4.0.
+   */
+  readonly directory?: Millis | null | undefined
+  /** True if the step has succeeded before, so that a line in `cmd` may have left its mark. */
+  readonly isRepeated?: true | undefined
   readonly state: StepState
   /** Why the run waits to begin, or has not succeeded, as a sentence. */
   readonly reason?: string | undefined

@@ -15,7 +15,18 @@ export interface TaskOrder {
   readonly timeMsMax: number
   /** Without a client, the task has no input, and only the end of a long output is kept. */
   readonly client?: TaskClient
+  /** What a leader without records needs to take the task over. The host stores it, so it must contain no secret. */
+  readonly note?: string
 }
+
+/** A task that a host prepares or runs, with the `note` of its order. */
+export interface NotedTask {
+  readonly id: string
+  readonly note: string
+}
+
+/** The answer of a host that can run a task. Hosts of 0.4.0 answer null. */
+export type TaskRoom = { readonly isFull: boolean } | null
 
 /** Asks the leader to start a task of a token. */
 export interface TaskRequest {
@@ -85,12 +96,20 @@ export interface TaskEnd {
 export type TaskState =
   /** The place has no record of the id. Unless it has lost its disk, or a week has passed, the command has not begun. */
   | { readonly kind: 'unknown' }
-  /** The place is fetching the code or the image. If Waiter restarts there, the task is `unknown` again. */
-  | { readonly kind: 'preparing'; readonly why?: string | undefined }
+  /**
+   * The place is fetching the code or the image, or waits for room if it `isFull`. If Waiter restarts there, the task is
+   * `unknown` again.
+   */
+  | { readonly kind: 'preparing'; readonly why?: string | undefined; readonly isFull?: true }
   | { readonly kind: 'running' }
   | TaskEnd
   /** The command may have begun, and no longer runs. Nobody has seen its end, as after a power loss. */
   | { readonly kind: 'lost' }
+
+/** Spares a command that has begun meanwhile. Only a place that has reported `isFull` is sure to know this limit. */
+export interface StopLimit {
+  readonly unlessBegun: true
+}
 
 export interface TaskOutput {
   readonly stream: 'stdout' | 'stderr'

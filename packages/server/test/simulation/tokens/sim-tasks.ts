@@ -31,6 +31,7 @@ export function connectTasks(world: TokenWorld, process: SimProcess): HostTasks 
     })
   return {
     check: (place, definition) => send(place, tasks => tasks.check(place, definition)),
+    list: place => send(place, tasks => tasks.list(place)),
     start: (task, order) => send(task.place, tasks => tasks.start(task, order)),
     read: async (task, query) => {
       const report = await send(task.place, tasks => tasks.read(task, query))

@@ -2,7 +2,17 @@ import { isTaskOver, reportTaskState, TASK_ENDS } from '@waiter/applications'
 import type { Clock } from '@waiter/base'
 import { type HostTasks, schedulerError, type TaskRunner } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import type { KeptFiles, TaskOrder, TaskQuery, TaskReceipt, TaskRef, TaskReport, TaskState } from '@waiter/services'
+import type {
+  KeptFiles,
+  NotedTask,
+  TaskOrder,
+  TaskQuery,
+  TaskReceipt,
+  TaskRef,
+  TaskReport,
+  TaskRoom,
+  TaskState,
+} from '@waiter/services'
 
 interface MemoryTask {
   /** Undefined if the task was stopped before it began. */
@@ -40,8 +50,18 @@ export class MemoryTasks implements TaskRunner, HostTasks {
     return this.#place
   }
 
-  async check(): Promise<void> {
-    // Any service can have tasks here.
+  async check(): Promise<TaskRoom> {
+    return { isFull: false }
+  }
+
+  async list(): Promise<readonly NotedTask[]> {
+    return [...this.all].flatMap(([id, { order, state }]) =>
+      order?.note === undefined || isTaskOver(state) ? [] : [{ id, note: order.note }],
+    )
+  }
+
+  async survey(adopt: (task: NotedTask) => Promise<void>): Promise<void> {
+    await Promise.all((await this.list()).map(adopt))
   }
 
   async start({ id }: TaskRef, order: TaskOrder): Promise<void> {

@@ -1,11 +1,15 @@
+import { statfs } from 'node:fs/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX } from '@waiter/applications'
-import { type CancelTimer, OwnerShares, WaiterError } from '@waiter/base'
+import { type CancelTimer, findLack, OwnerShares, WaiterError } from '@waiter/base'
+import { isDiskFull } from '@waiter/base/node'
 import { type HostTasks, schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs, waitAtMost } from '@waiter/schedulers/driver'
 import type {
   KeptFiles,
+  NotedTask,
   ServiceDefinition,
+  StopLimit,
   TaskCode,
   TaskInput,
   TaskOrder,
@@ -13,6 +17,7 @@ import type {
   TaskReceipt,
   TaskRef,
   TaskReport,
+  TaskRoom,
 } from '@waiter/services'
 import { assertRunnable } from '../../../process/assert-runnable.ts'
 import { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from '../../../process/start-steps.ts'
@@ -33,6 +38,8 @@ const RECORDS_MAX = 2_000
 const KEEPER_PATIENCE_MS = 8_000
 /** How often, and for how long, the start steps of a release step are repeated after an error that may pass. */
 const PREPARATIONS = { everyMs: 1_000, forMs: 30_000 }
+/** How long a task waits for room on the disk. It is in a hurry if a user waits, or if a single instance has stopped for it. */
+const ROOM_MS_MAX = { hurried: 60_000, other: 600_000 }
 /** How long a host that stops waits for its tasks to end. Their keepers end them without it, too. */
 const CLOSE_MS_MAX = 5_000
 
@@ -44,6 +51,12 @@ export interface HostTaskOptions extends KeeperOptions {
   environmentFor(definition: ServiceDefinition): Readonly<Record<string, string>>
 }
 
+interface Preparing extends Pick<TaskClaim, 'owner' | 'user' | 'note'> {
+  readonly done: Promise<void>
+  /** Says what the disk lacks, once the task has had to wait for room. */
+  shortage?: string
+}
+
 /**
  * Runs the tasks of services on this host. It runs a task's start steps, and leaves the rest to a keeper. So every control
  * process of the host can answer for every task.
@@ -52,7 +65,7 @@ export class HostTaskRunner implements HostTasks {
   readonly #options: HostTaskOptions
   readonly #records: TaskRecords
   readonly #keepers: TaskKeepers
-  readonly #preparing = new Map<string, Pick<TaskClaim, 'owner' | 'user'> & { readonly done: Promise<void> }>()
+  readonly #preparing = new Map<string, Preparing>()
   #cancelSweep: CancelTimer | undefined
   #isClosed = false
 
@@ -63,13 +76,20 @@ export class HostTaskRunner implements HostTasks {
     this.#sweepAfter(0)
   }
 
-  async check(_place: string, definition: ServiceDefinition): Promise<void> {
+  async check(_place: string, definition: ServiceDefinition): Promise<TaskRoom> {
     const { host, containers, allowsCommands } = this.#options
     assertRunnable(definition, { openContainers: containers ?? null, allowsCommands })
     this.#requireRoom(ownerOf(definition))
     await this.#options[driverOf(definition)]?.check?.()
     if (definition.effective.image === undefined) await host.findIdentity(definition.effective['run-as-user'])
     for (const step of this.#stepsOf(definition)) await step.checkHost?.(definition)
+    return { isFull: findLack(await statfs(this.#options.dataDir)) !== null }
+  }
+
+  async list(): Promise<readonly NotedTask[]> {
+    const claimed = this.#listRunning().map(id => [id, this.#records.readClaim(id)] as const)
+    const tasks = new Map<string, Pick<TaskClaim, 'note'> | undefined>([...this.#preparing, ...claimed])
+    return [...tasks].flatMap(([id, task]) => (task?.note === undefined ? [] : [{ id, note: task.note }]))
   }
 
   async start({ id }: TaskRef, order: TaskOrder): Promise<void> {
@@ -79,7 +99,7 @@ export class HostTaskRunner implements HostTasks {
     const done = this.#begin(id, order)
       .catch(err => this.#options.host.log.error({ err, task: id }, 'cannot store a task'))
       .finally(() => this.#preparing.delete(id))
-    this.#preparing.set(id, { owner, user: order.client?.user, done })
+    this.#preparing.set(id, { owner, user: order.client?.user, note: order.note, done })
     this.#sweepAfter(KEPT_MS.withClient)
   }
 
@@ -88,7 +108,8 @@ export class HostTaskRunner implements HostTasks {
     if (preparing !== undefined && this.#findClaim(id, query.user) === undefined) {
       requireUser(id, preparing, query.user)
       await waitAtMost(this.#options.host.clock, query.waitMs, preparing.done)
-      if (this.#preparing.has(id)) return reportTaskState({ kind: 'preparing' }, query)
+      const wait = preparing.shortage === undefined ? {} : ({ why: preparing.shortage, isFull: true } as const)
+      if (this.#preparing.has(id)) return reportTaskState({ kind: 'preparing', ...wait }, query)
       return await this.read({ id, place: '' }, { ...query, waitMs: 0 })
     }
     if (this.#findClaim(id, query.user) === undefined) return reportTaskState({ kind: 'unknown' }, query)
@@ -106,10 +127,10 @@ export class HostTaskRunner implements HostTasks {
     return { taken: 0 }
   }
 
-  async stop({ id }: TaskRef, why: string): Promise<void> {
+  async stop({ id }: TaskRef, why: string, limit?: StopLimit): Promise<void> {
     const user = this.#preparing.get(id)?.user
     if (this.#findClaim(id) === undefined && this.#records.claim(id, { user }, { state: TASK_ENDS.barred(why) })) return
-    await this.#keepers.call(id, { kind: 'stop', why })
+    if (!limit?.unlessBegun) await this.#keepers.call(id, { kind: 'stop', why })
   }
 
   keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles> {
@@ -131,14 +152,35 @@ export class HostTaskRunner implements HostTasks {
   async #begin(id: string, order: TaskOrder): Promise<void> {
     const { definition, client } = order
     try {
-      const start = await this.#prepare(id, order)
-      const describe = await this.#options[driverOf(definition)]!.prepare(start)
-      if (!this.#isClosed) await this.#launch(start, describe)
+      await this.#withRoom(id, order, async () => {
+        const start = await this.#prepare(id, order)
+        const describe = await this.#options[driverOf(definition)]!.prepare(start)
+        if (!this.#isClosed) await this.#launch(start, describe)
+      })
     } catch (cause) {
       // The steps fail when this process stops. The task is then unknown again, and another process may start it.
       if (this.#isClosed) return
       this.#options.host.log.warn({ err: cause, task: id, serviceId: definition.id }, 'cannot start a task')
       this.#records.claim(id, { user: client?.user }, { state: TASK_ENDS.notStarted((cause as Error).message) })
+    }
+  }
+
+  /** Repeats an attempt to begin a task while the disk is too full for it. */
+  async #withRoom(id: string, { definition, client }: TaskOrder, attempt: () => Promise<void>): Promise<void> {
+    const { clock, hostId } = this.#options.host
+    const isHurried = client !== undefined || definition.core['single-instance'] === true
+    const untilMs = clock.nowMs() + (isHurried ? ROOM_MS_MAX.hurried : ROOM_MS_MAX.other)
+    for (;;) {
+      try {
+        return await attempt()
+      } catch (error) {
+        const isExplained = error instanceof WaiterError && error.code === 'WTR_NO_SPACE'
+        if (!(isExplained || isDiskFull(error)) || clock.nowMs() >= untilMs) throw error
+        // The first text stays, because the leader stores each new one.
+        this.#preparing.get(id)!.shortage ??= isExplained ? error.message : `The disk of the host ${hostId} is full.`
+        await pause(PREPARATIONS.everyMs)
+        if (this.#isClosed || this.#findClaim(id) !== undefined) throw error
+      }
     }
   }
 
@@ -174,13 +216,14 @@ export class HostTaskRunner implements HostTasks {
   }
 
   #launch(start: TaskStart, describe: () => Promise<object>): Promise<void> {
-    const { definition, timeMsMax, client } = start.order
+    const { definition, timeMsMax, client, note } = start.order
     return this.#keepers.launch({
       id: start.id,
       driver: driverOf(definition),
       owner: ownerOf(definition),
       user: client?.user,
       isDetached: client?.isDetached,
+      note,
       timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
       graceMs: computeStopGraceMs(definition.effective),
       describe,

@@ -1,7 +1,8 @@
 import { Socket } from 'node:net'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { TASK_ENDS } from '@waiter/applications'
-import { systemClock } from '@waiter/base/node'
+import { openReserve, systemClock } from '@waiter/base/node'
 import { parseJson } from '../../../process/state-files.ts'
 import { type KeeperCall, type KeeperPlan, type RunTask, TaskKeeper } from '../../../tasks/keeper.ts'
 import { answerStarter, LIFELINE_FD, listenAsKeeper } from './keeper-link.ts'
@@ -13,6 +14,8 @@ import { TaskRecords } from './task-records.ts'
  */
 export async function keepTask<Launch>(run: RunTask<Launch>): Promise<void> {
   const [folder = '', id = ''] = process.argv.slice(2)
+  // The folder is in the scheduler's directory, which is in Waiter's data directory.
+  openReserve(join(folder, '..', '..'))
   const records = new TaskRecords(folder)
   const plan = parseJson(await text(process.stdin)) as KeeperPlan<Launch> | undefined
   if (plan === undefined) {

@@ -32,6 +32,7 @@ export interface ReadyTask extends Pick<KeeperPlan<object>, 'timeMsMax' | 'grace
   /** The user who follows the task. */
   readonly user?: string | undefined
   readonly isDetached?: boolean | undefined
+  readonly note?: TaskClaim['note']
   /** If set, this process follows the task. The task is stopped when the signal aborts, or when this process dies. */
   readonly lifeline?: AbortSignal
   /** Returns the JSON that the keeper's `RunTask` gets. The keeper answers no call until it has that. */
@@ -56,7 +57,7 @@ export class TaskKeepers {
 
   /** The keeper does nothing until it has its plan, which it gets only if this process is the first to claim the id. */
   async launch(task: ReadyTask): Promise<void> {
-    const { id, driver, owner, user, isDetached, lifeline } = task
+    const { id, driver, owner, user, isDetached, note, lifeline } = task
     const args = [this.#options[driver]!.program, this.records.folder, id]
     const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] }
     const stdio = ['pipe', 'ignore', 'ignore', lifeline === undefined ? 'ignore' : 'pipe'] as const
@@ -71,7 +72,9 @@ export class TaskKeepers {
     let plan: KeeperPlan<object> | undefined
     try {
       const keeper = { pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0, bootId: this.#bootId }
-      if (this.records.claim(id, { keeper, driver, owner, user, isDetached, hasLifeline: lifeline !== undefined }))
+      if (
+        this.records.claim(id, { keeper, driver, owner, user, isDetached, note, hasLifeline: lifeline !== undefined })
+      )
         plan = await this.#plan(task)
     } finally {
       child.stdin!.end(plan && JSON.stringify(plan))

@@ -10,13 +10,16 @@ import {
   renameSync,
   rmSync,
   statSync,
+  writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { replaceFile } from '@waiter/base/node'
+import { isDiskFull, replaceFile, withReserve } from '@waiter/base/node'
 import type { TaskResult } from '../../../tasks/keeper.ts'
 
 const DURABLE = { mode: 0o600, isDurable: true } as const
-const [CLAIM, RESULT] = ['task.json', 'result.json']
+const [CLAIM, RESULT, SPARE] = ['task.json', 'result.json', 'spare']
+/** An outcome without output fits into one block of a disk. */
+const SPARE_BYTES = 4_096
 
 /** The name of the keeper's socket in the directory of a task. */
 export const KEEPER_SOCKET = 'keeper'
@@ -34,6 +37,8 @@ export interface TaskClaim {
   readonly isDetached?: boolean | undefined
   /** Whether the process that has started the task follows it. */
   readonly hasLifeline?: boolean
+  /** See `TaskOrder`. */
+  readonly note?: string | undefined
 }
 
 /**
@@ -42,6 +47,7 @@ export interface TaskClaim {
  * ```
  * <folder>/ID/task.json      the claim; whoever creates the directory may run the command
  * <folder>/ID/keeper         the keeper's socket
+ * <folder>/ID/spare          holds the room for an outcome, in case the disk fills up
  * <folder>/ID/result.json    the outcome and the last output
  * ```
  */
@@ -66,11 +72,16 @@ export class TaskRecords {
 
   /** Stores a task durably. Returns false if the id is taken. */
   claim(id: string, claim: TaskClaim, result?: TaskResult): boolean {
+    return withReserve('half', () => this.#claim(id, claim, result))
+  }
+
+  #claim(id: string, claim: TaskClaim, result: TaskResult | undefined): boolean {
     mkdirSync(this.folder, { recursive: true, mode: 0o700 })
     const draft = mkdtempSync(join(this.folder, '.draft-'))
     try {
       replaceFile(join(draft, CLAIM), JSON.stringify(claim), DURABLE)
       if (result !== undefined) replaceFile(join(draft, RESULT), JSON.stringify(result), DURABLE)
+      else writeFileSync(join(draft, SPARE), Buffer.alloc(SPARE_BYTES, ' '), { mode: DURABLE.mode })
       renameSync(draft, this.pathOf(id))
     } catch (cause) {
       rmSync(draft, { recursive: true, force: true })
@@ -86,8 +97,22 @@ export class TaskRecords {
     return true
   }
 
+  /** Stores an outcome. Without output, that needs no free space. */
   finish(id: string, result: TaskResult): void {
-    replaceFile(join(this.pathOf(id), RESULT), JSON.stringify(result), DURABLE)
+    const [path, spare] = [join(this.pathOf(id), RESULT), join(this.pathOf(id), SPARE)]
+    const text = JSON.stringify(result)
+    try {
+      replaceFile(path, text, { ...DURABLE, reserve: 'half' })
+      rmSync(spare, { force: true })
+    } catch (error) {
+      if (!isDiskFull(error) || Buffer.byteLength(text) > SPARE_BYTES) throw error
+      const padded = Buffer.alloc(SPARE_BYTES, ' ')
+      padded.write(text)
+      // A file system that copies on write needs room even for this, and a task of 0.4.0 has no spare file.
+      const options = { flag: existsSync(spare) ? 'r+' : 'w', mode: DURABLE.mode, flush: true }
+      withReserve('all', () => writeFileSync(spare, padded, options))
+      renameSync(spare, path)
+    }
   }
 
   isFinished(id: string): boolean {
