@@ -42,7 +42,13 @@ export {
   writeDeployment,
   writeRollback,
 } from './deployments/deployment-queue.ts'
-export { decideStep, explainStep, type StepDecision, type StepObstacle } from './release-step/decide-step.ts'
+export {
+  decideStep,
+  explainStep,
+  putStepFirst,
+  type StepDecision,
+  type StepObstacle,
+} from './release-step/decide-step.ts'
 export {
   embedReleaseLine,
   listStepKeys,
@@ -51,13 +57,17 @@ export {
   type ReleaseStep,
   releaseStepOf,
 } from './release-step/release-step.ts'
+export { bindToDirectories, identifyDirectory, viewFromDirectory } from './release-step/step-directory.ts'
 export {
   addStepRun,
+  adoptStepRun,
   changeStepRun,
   findStepFiles,
   findStepRun,
   findStepSuccess,
   findUnfinishedRun,
+  repeatStep,
+  restoreStepRecord,
   retryStep,
   type StepRecord,
 } from './release-step/step-record.ts'

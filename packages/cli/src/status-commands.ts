@@ -41,7 +41,8 @@ export function addStatusCommands(add: AddCommand): void {
   withFormats(addAction('history', 'list the versions of a token, and what became of them'))
   const rollback = addAction('rollback', 'go back to the last good version, and print the keys that change')
   withFormats(withWait(rollback.option('--to <version>', 'to this version or etag of waiter history')))
-  withWait(addAction('retry', 'try a withdrawn version again'))
+  const retry = addAction('retry', 'try a withdrawn version again')
+  withWait(retry.option('--release-step', 'stop the version, and run its release step again even if it has succeeded'))
   addWait(addAction('restart', 'replace the instances of a token'), 'wait until new instances have replaced all')
   addAction('unlock', 'confirm that the single instance of a token on an unreachable host has ended')
 }

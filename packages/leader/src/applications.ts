@@ -13,8 +13,8 @@ export const LEADER_APPLICATIONS: LeaderApplications = {
 
 function openParts(state: LeaderState, { versions, locks, shares }: CoreParts): ApplicationParts {
   const secrets = new SecretsKeeper(state)
-  const tasks = new LeaderTasks(state, locks, shares, versions)
-  const steps = new ReleaseSteps(state, versions, secrets, request => tasks.start(request))
+  const tasks: LeaderTasks = new LeaderTasks(state, locks, shares, versions, (token, run) => steps.adopt(token, run))
+  const steps = new ReleaseSteps(state, versions, secrets, (request, run) => tasks.start(request, run))
   return {
     gates: [steps],
     migrations: steps,

@@ -31,7 +31,7 @@ import {
   type VersionWritten,
 } from '@waiter/status'
 import { findGoneReleases, RELEASE_GONE, requireUsableRelease } from '../releases/release-access.ts'
-import { allowStepAgain, readStepOutput, readStepRun, reportSteps } from '../status/release-steps.ts'
+import { allowStepAgain, type RetryWishes, readStepOutput, readStepRun, reportSteps } from '../status/release-steps.ts'
 import { type StatusParts, TokenInspector } from '../status/token-inspector.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { StoredQueue } from './stored-queue.ts'
@@ -84,7 +84,7 @@ export class Deployments {
     // Without the service, only the stored reason of a withdrawal knows the symptom.
     const symptom = deployment.state === 'blocked' ? null : service?.symptom
     const elsewhere = describeTrafficElsewhere(standing, details)
-    const steps = await reportSteps(this.#parts, token, record)
+    const steps = await reportSteps(this.#parts, token, record, deployment)
     const otherPort = service?.otherPort === undefined ? {} : { 'other-port': service.otherPort }
     const starter = owner === undefined ? {} : { 'started-for': owner }
     const notes = { ...doubt, ...otherPort, ...starter, ...(elsewhere.length > 0 && { elsewhere }) }
@@ -132,17 +132,19 @@ export class Deployments {
   }
 
   /** Gives a withdrawn version or a failed release step another try, with new instances. */
-  async retry(isChecked: boolean): Promise<VersionWritten> {
+  async retry(wishes: RetryWishes = {}): Promise<VersionWritten> {
     const { token, requester } = this.#call
     const record = await this.#readToChange()
     const { latest } = (await this.#inspector.inspect(token, record, requester)).standing
     const isWithdrawn = latest.withdrawal !== undefined
-    if (!(await allowStepAgain(this.#parts, token, record, isWithdrawn, isChecked)) && !isWithdrawn)
-      throw this.#refusal(
-        409,
-        `The latest version of ${token} is not withdrawn. To replace its instances: waiter restart ${quoteWord(token)}`,
-      )
-    return await this.#tryAgain(record, latest.service)
+    if ((await allowStepAgain(this.#parts, token, record, isWithdrawn, wishes)) || isWithdrawn)
+      return await this.#tryAgain(record, latest.service)
+    const hasRun = (await readStepRun(this.#parts, token, record))?.state === 'succeeded'
+    const again = hasRun ? ' Its release step has succeeded, and runs again only with --release-step.' : ''
+    throw this.#refusal(
+      409,
+      `The latest version of ${token} is not withdrawn.${again} To replace its instances: waiter restart ${quoteWord(token)}`,
+    )
   }
 
   async #tryAgain(record: TokenRecord, service: ServiceStatus | undefined): Promise<VersionWritten> {

@@ -174,10 +174,17 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       path: '/token-retry',
       summary: 'Try the withdrawn version or the failed release step of a token again',
-      query: { ...common.query, 'unknown-step': flag('Also retry a release step whose state is `unknown`.') },
+      query: {
+        ...common.query,
+        'unknown-step': flag('Also retry a release step whose state is `unknown`.'),
+        'release-step': flag('Run the release step again, even if it has succeeded.'),
+      },
       answers: written,
     },
-    async ({ call, query }) => call.json(await (await open(call, query.token)).retry(query['unknown-step'])),
+    async ({ call, query }) => {
+      const wishes = { isChecked: query['unknown-step'], repeatsStep: query['release-step'] }
+      return call.json(await (await open(call, query.token)).retry(wishes))
+    },
   )
   endpoints.add(
     {

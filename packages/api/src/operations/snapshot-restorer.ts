@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
+import { restoreStepRecord } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
 import {
@@ -44,10 +45,12 @@ export interface SnapshotRestorerOptions {
   readonly isPartial?: boolean
 }
 
-/** The metadata of an existing store entry, without its value. */
+/** The metadata of an existing store entry. */
 interface Present {
   readonly version: Version
   readonly digest: string
+  /** The value, if it is a record of release steps. */
+  readonly steps: string | undefined
 }
 
 /**
@@ -80,8 +83,8 @@ export class SnapshotRestorer {
     const shared = await store.describeShared?.()
     const isLost = (shared?.lost ?? 0) > 0
     let present = await this.#readPresent()
-    // The leader of an empty cluster may already have ordered a certificate for the API.
-    const written = new Map([...present].filter(([key]) => !belongsToAcme(key)))
+    // The leader of an empty cluster may already have ordered a certificate for the API, or found a running step.
+    const written = new Map([...present].filter(([key]) => !belongsToAcme(key) && !isOfSteps(key)))
     // Restoring into a non-empty cluster needs `force`, with one exception. If Redis has lost its data, the cluster
     // serves tokens from its local copy, and a snapshot that contains all of that copy may be restored without `force`.
     if (written.size > 0 && !force && !(isLost && (await containsAll(entries, written))))
@@ -92,16 +95,19 @@ export class SnapshotRestorer {
       await store.recoverShared?.('write-back')
       present = await this.#readPresent()
     }
-    for await (const { key, value } of entries) {
+    for await (const { key, value: saved } of entries) {
       const there = present.get(key)
-      const isWanted = there === undefined || (force && !isOnlyAdded(key) && there.digest !== digestOf(value))
+      const value = chooseValue(saved, there) ?? saved
+      const mayReplace = (force && !isOnlyAdded(key)) || isOfSteps(key)
+      const isWanted = there === undefined || (mayReplace && there.digest !== digestOf(value))
       if (isWanted) await this.#change({ key, value, expected: there?.version ?? 0 })
     }
     let removed = 0
-    for (const [key, { version }] of force ? present : []) {
+    for (const [key, there] of force ? present : []) {
       if (keys.has(key) || isOnlyAdded(key)) continue
-      removed += 1
-      await this.#change({ key, value: undefined, expected: version })
+      const value = chooseValue(undefined, there)
+      if (value === undefined) removed += 1
+      await this.#change({ key, value, expected: there.version })
     }
     await this.#flush()
     // Mark the tokens now in Redis as authoritative only with `force`, because other clusters that share this Redis
@@ -114,7 +120,7 @@ export class SnapshotRestorer {
     const { store, isKept } = this.#options
     const present = new Map<string, Present>()
     for await (const { key, value, version } of store.list(''))
-      if (isKept(key)) present.set(key, { version, digest: digestOf(value) })
+      if (isKept(key)) present.set(key, { version, digest: digestOf(value), steps: isOfSteps(key) ? value : undefined })
     return present
   }
 
@@ -177,6 +183,16 @@ export class SnapshotRestorer {
       }
     }
   }
+}
+
+/** Returns the value that a key has after the restore. */
+function chooseValue(saved: string | undefined, there: Present | undefined): string | undefined {
+  if (there?.steps === undefined) return saved
+  return JSON.stringify(restoreStepRecord(saved && JSON.parse(saved), JSON.parse(there.steps)))
+}
+
+function isOfSteps(key: string): boolean {
+  return key.startsWith(STORE_PREFIXES.releaseSteps)
 }
 
 function isOnlyAdded(key: string): boolean {

@@ -70,7 +70,7 @@ export class SecretsRollout {
     const isRetry = latest.withdrawal !== undefined || isFailing
     if (obstacle !== undefined || !(isRetry || (isFirst && isRunning))) return undefined
     // The first secret makes a new service, which has no failures yet.
-    if (!isFirst && latest.withdrawal !== undefined) await deployments.retry(false)
+    if (!isFirst && latest.withdrawal !== undefined) await deployments.retry()
     else if (!isFirst && service !== undefined) await this.#inspector.link.deleteService(service.id)
     if (isFirst) await this.#startCopiedFallback()
     await deployments.deploy()

@@ -1,4 +1,12 @@
-import { findStepRun, findUnfinishedRun, releaseStepOf, retryStep, type StepRecord } from '@waiter/applications'
+import {
+  findStepRun,
+  findUnfinishedRun,
+  putStepFirst,
+  releaseStepOf,
+  repeatStep,
+  retryStep,
+  type StepRecord,
+} from '@waiter/applications'
 import { recordBusy, updateRecord } from '@waiter/base'
 import { type StepRun, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/status'
@@ -17,18 +25,21 @@ export async function readStepRun(
   return key === undefined ? undefined : findStepRun(await readRecord(parts, token), key)
 }
 
-/** Returns what the report of a deployment says about release steps. */
+/** Returns what the report of a deployment says about release steps. A failure names an interrupted step first. */
 export async function reportSteps(
   parts: StatusParts,
   token: string,
   latest: TokenRecord,
-): Promise<Pick<DeploymentReport, 'release-step' | 'is-step-running'>> {
+  deployment: Pick<DeploymentReport, 'state' | 'reason'>,
+): Promise<Pick<DeploymentReport, 'reason' | 'release-step' | 'is-step-running'>> {
   const key = releaseStepOf(latest)?.key
-  if (key === undefined) return {}
+  if (key === undefined) return { reason: deployment.reason }
   const record = await readRecord(parts, token)
   const run = findStepRun(record, key)
   const isRunning = findUnfinishedRun(record)?.state === 'running'
-  return { ...(run && { 'release-step': reportStep(run) }), ...(isRunning && { 'is-step-running': true }) }
+  const hasFailed = deployment.state === 'failed' || deployment.state === 'withdrawn'
+  const reason = hasFailed && run !== undefined ? putStepFirst(run, token, deployment.reason) : deployment.reason
+  return { reason, ...(run && { 'release-step': reportStep(run) }), ...(isRunning && { 'is-step-running': true }) }
 }
 
 function reportStep({ task, state, etag, version, reason }: StepRun): StepReport {
@@ -52,20 +63,30 @@ export async function readStepOutput(
   }
 }
 
+/** What a user has asked of a retry. */
+export interface RetryWishes {
+  /** Whether a step with an unknown result may run again. */
+  readonly isChecked?: boolean
+  /** Whether a step that has succeeded runs again. */
+  readonly repeatsStep?: boolean
+}
+
 /** Lets the step of a token's latest version run again. @returns false if no run stands in its way */
 export async function allowStepAgain(
   parts: StatusParts,
   token: string,
   latest: TokenRecord,
   isWithdrawn: boolean,
-  isChecked: boolean,
+  { isChecked = false, repeatsStep = false }: RetryWishes,
 ): Promise<boolean> {
   let isAllowed = false
   await updateRecord({
     store: parts.options.store,
     key: STORE_PREFIXES.releaseSteps + token,
     update: stored => {
-      const retried = retryStep(stored && JSON.parse(stored), releaseStepOf(latest)?.key, isWithdrawn, isChecked)
+      const [record, key] = [stored && JSON.parse(stored), releaseStepOf(latest)?.key]
+      const repeated = repeatsStep ? repeatStep(record, key) : undefined
+      const retried = repeated ?? retryStep(record, key, isWithdrawn, isChecked)
       isAllowed = retried !== undefined
       return isAllowed ? JSON.stringify(retried) : stored
     },

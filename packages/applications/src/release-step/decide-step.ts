@@ -111,3 +111,16 @@ export function explainStep(decision: StepDecision, token: string, serviceId: Se
     advice: `Check its effects. To run it again: ${retry}`,
   }
 }
+
+/** Begins the reason why a deployment has failed with its interrupted step, which may have left the data half changed. */
+export function putStepFirst(run: StepRun, token: string, reason: string): string {
+  const hasBegun = run.state === 'running' && run.reason === undefined
+  if (!hasBegun && run.state !== 'unreachable' && run.state !== 'unknown') return reason
+  const { message, advice } = hasBegun
+    ? {
+        message: `Its release step has not ended on the host ${run.task.place}, so the data may be half migrated.`,
+        advice: 'Check the effects of the step before you roll back.',
+      }
+    : explainStep({ kind: 'refuse', run }, token, run.serviceId)!
+  return reason.includes(message) ? reason : `${message} ${reason} ${advice}`
+}

@@ -83,3 +83,36 @@ export function retryStep(
   const state = newest.key === key ? 'dismissed' : 'unknown'
   return { runs: runs.with(0, { ...newest, state, reason: 'Its host did not answer.' }) }
 }
+
+/** Lets a step that has succeeded run again. Returns undefined if it has not succeeded. */
+export function repeatStep(record: StepRecord | undefined, key: string | undefined): StepRecord | undefined {
+  const isDone = (run: StepRun): boolean => run.key === key && run.state === 'succeeded'
+  if (!record?.runs.some(isDone)) return undefined
+  return { runs: record.runs.map(run => (isDone(run) ? { ...run, state: 'dismissed', isRepeated: true } : run)) }
+}
+
+/** Adds an unfinished run that a record does not know (rule RS11). Only one run can be followed, so it displaces another. */
+export function adoptStepRun(record: StepRecord | undefined, run: StepRun): StepRecord {
+  if (record?.runs.some(({ task }) => task.id === run.task.id)) return record
+  const reason = 'Its record was restored from an earlier time.'
+  const displaced = findUnfinishedRun(record)
+  const others = (record?.runs ?? [])
+    .filter(({ serviceId }) => serviceId !== run.serviceId)
+    .map((one): StepRun => (one === displaced ? { ...one, state: 'unknown', reason } : one))
+  return { runs: [run, ...others].slice(0, STEP_RUNS_MAX) }
+}
+
+/**
+ * Returns what a restore stores in place of the `present` record (rule RS11). A restore changes neither what runs on a
+ * host nor a data directory, so the present knowledge of those stays.
+ */
+export function restoreStepRecord(saved: StepRecord | undefined, present: StepRecord): StepRecord | undefined {
+  const unfinished = findUnfinishedRun(present)
+  const update = (run: StepRun): StepRun => {
+    const now = present.runs.find(one => one !== unfinished && one.serviceId === run.serviceId)
+    const hasNewDirectory = now?.state === 'succeeded' && now.directory !== run.directory
+    return now !== undefined && (run === findUnfinishedRun(saved) || hasNewDirectory) ? now : run
+  }
+  const restored = saved && { runs: saved.runs.filter(({ task }) => task.id !== unfinished?.task.id).map(update) }
+  return unfinished === undefined ? restored : adoptStepRun(restored, unfinished)
+}

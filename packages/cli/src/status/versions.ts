@@ -102,9 +102,14 @@ async function readChanges(
 }
 
 /** `waiter retry`: deploys a token version again that Waiter has withdrawn (taken out of service) because it failed. */
-export async function retry(context: CommandContext, token: string, options: WaitOptions): Promise<number> {
+export async function retry(
+  context: CommandContext,
+  token: string,
+  options: WaitOptions & { readonly releaseStep?: boolean },
+): Promise<number> {
   const { api } = await findToken(context, token)
-  const { etag, version } = await ask(api, 'POST /token-retry', { token, 'unknown-step': 'true' })
+  const step = options.releaseStep ? { 'release-step': 'true' } : {}
+  const { etag, version } = await ask(api, 'POST /token-retry', { token, 'unknown-step': 'true', ...step })
   context.io.out(printable(`Successfully wrote version ${version} of ${token} again.`))
   return await waitIfWanted(context.io, { api, token, etag }, options)
 }

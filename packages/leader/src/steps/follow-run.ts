@@ -1,4 +1,4 @@
-import { TASK_MS_MAX } from '@waiter/applications'
+import { TASK_ENDS, TASK_MS_MAX } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { TaskRunner } from '@waiter/schedulers'
 import type { KeptFiles, ServiceDefinition, StepRun, TaskRef } from '@waiter/services'
@@ -6,6 +6,9 @@ import type { KeptFiles, ServiceDefinition, StepRun, TaskRef } from '@waiter/ser
 const READ_WAIT_MS = 10_000
 /** The errors after which the same files can be stored later. */
 const NO_ROOM: readonly string[] = ['WTR_RELEASE_QUOTA', 'WTR_NO_SPACE']
+/** Why a task is stopped so that it can move. The host stores this with the end, so any leader completes the move. */
+const HOST_FULL = 'its host is full'
+const MOVED_ON = 'its token has moved on'
 
 export interface FollowedRun {
   readonly run: StepRun
@@ -41,9 +44,11 @@ async function readRun(followed: FollowedRun): Promise<Partial<StepRun>> {
   const state = first.kind !== 'unknown' && run.state === 'running' ? await read(READ_WAIT_MS) : first
   if (state.kind === 'unknown') return await startRun(followed)
   if (state.kind === 'lost') return { state: 'unknown', reason: `The host ${run.task.place} has not seen its end.` }
+  if (state.kind === 'preparing' && state.isFull) await leaveFullPlace(followed)
   if (state.kind === 'preparing') return { state: 'running', reason: state.why }
   if (state.kind !== 'ended') return { state: 'running' }
   if (state.exitCode === 0) return await completeRun(followed)
+  if (state.message === TASK_ENDS.barred(HOST_FULL).message) return await moveRun(followed)
   const isDropped = state.cause === 'not-started' && followed.findWanted() === undefined
   return { state: isDropped ? 'dismissed' : 'failed', reason: state.message }
 }
@@ -53,15 +58,38 @@ async function startRun({ run, tasks, wallMs, findWanted, start }: FollowedRun):
   if (wallMs > run.atMs + TASK_MS_MAX) return { state: 'unknown', reason: 'Its host has no record of it any more.' }
   const definition = findWanted()
   if (definition !== undefined) return { state: 'running', reason: await start(definition) }
-  await tasks.stop(run.task, 'its token has moved on')
+  await tasks.stop(run.task, MOVED_ON)
   return { state: 'running' }
 }
 
+/** Bars a task that waits for room, if another place has some, or if nobody needs the step any more. */
+async function leaveFullPlace(followed: FollowedRun): Promise<void> {
+  const { run, tasks, findWanted } = followed
+  const isWanted = findWanted() !== undefined
+  if (isWanted && (await findOtherPlace(followed)) === undefined) return
+  await tasks.stop(run.task, isWanted ? HOST_FULL : MOVED_ON, { unlessBegun: true })
+}
+
+/** Gives a run a new task. If the other place has filled up meanwhile, the run waits where it was. */
+async function moveRun(followed: FollowedRun): Promise<Partial<StepRun>> {
+  const { run, wallMs, nameTask } = followed
+  const task = nameTask((await findOtherPlace(followed)) ?? run.task.place)
+  return { state: 'running', task, atMs: wallMs, fullPlaces: [...new Set(run.fullPlaces).add(run.task.place)] }
+}
+
+/** Finds a place with room at which the run has not been yet. */
+async function findOtherPlace({ run, tasks, findWanted }: FollowedRun): Promise<string | undefined> {
+  const definition = findWanted()
+  const avoided = [...(run.places ?? []).map(({ place }) => place), ...(run.fullPlaces ?? []), run.task.place]
+  return definition && (await tasks.place(definition, avoided).catch(() => undefined))
+}
+
 /** Keeps the files of a step whose command has succeeded, and goes on to the next host if it runs on each. */
-async function completeRun({ run, tasks, wallMs, findWanted, nameTask }: FollowedRun): Promise<Partial<StepRun>> {
+async function completeRun(followed: FollowedRun): Promise<Partial<StepRun>> {
+  const { run, tasks, wallMs, nameTask } = followed
   const kept = await keepFiles(tasks, run)
   if (kept.kind === 'packing') return { state: 'running' }
-  const files = kept.kind === 'kept' ? kept.release : undefined
+  const files = kept.kind === 'kept' ? kept.release : run.files
   if (run.places === undefined) {
     if (kept.kind !== 'refused') return { state: 'succeeded', files }
     // Not `failed`, because a deployment or a changed secret would then run the command again.
@@ -70,8 +98,7 @@ async function completeRun({ run, tasks, wallMs, findWanted, nameTask }: Followe
   }
   // A host whose files are not kept runs the line again when it lacks them.
   const places = [...run.places, { place: run.task.place, files }]
-  const [definition, avoided] = [findWanted(), places.map(({ place }) => place)]
-  const next = definition && (await tasks.place(definition, avoided).catch(() => undefined))
+  const next = await findOtherPlace(followed)
   if (next === undefined) return { state: 'succeeded', places }
   return { state: 'running', places, task: nameTask(next), atMs: wallMs }
 }

@@ -1,5 +1,6 @@
 import {
   addStepRun,
+  adoptStepRun,
   decideStep,
   explainStep,
   findStepSuccess,
@@ -29,6 +30,7 @@ import type { Migrations } from '../services/migrations.ts'
 import type { Preparation } from '../services/service-obstacles.ts'
 import type { StartGate, StartLimit } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { StepDirectories } from './step-directories.ts'
 import { StepRuns, type StepRunsOptions } from './step-runs.ts'
 import { StepStore } from './step-store.ts'
 
@@ -62,6 +64,7 @@ export class ReleaseSteps implements StartGate, Migrations {
   readonly #tokens: StepTokens
   readonly #secrets: StepSecrets
   readonly #store: StepStore
+  readonly #directories: StepDirectories
   readonly #runs: StepRuns
   readonly #steps = new WeakMap<ManagedService, ReleaseStep | undefined>()
   /** The services whose last scaling decision asked for an instance that their locks allow. */
@@ -82,6 +85,10 @@ export class ReleaseSteps implements StartGate, Migrations {
     this.#tokens = tokens
     this.#secrets = secrets
     this.#store = new StepStore(state, token => this.#recordChanged(token))
+    this.#directories = new StepDirectories(state, {
+      servicesOf: token => tokens.servicesOf(token),
+      onChange: token => this.#recordChanged(token),
+    })
     this.#runs = new StepRuns(state, {
       store: this.#store,
       startTask,
@@ -92,8 +99,8 @@ export class ReleaseSteps implements StartGate, Migrations {
   }
 
   /** Resolves when the stored records have been loaded. */
-  get ready(): Promise<void> {
-    return this.#store.mirror.ready
+  get ready(): Promise<unknown> {
+    return Promise.all([this.#store.mirror.ready, this.#directories.mirror.ready])
   }
 
   /** Watches the records until `stop`. @param loaded resolves when records, tokens, secrets and services are known */
@@ -101,16 +108,22 @@ export class ReleaseSteps implements StartGate, Migrations {
     void loaded.then(() => {
       this.#isReady = true
       for (const [token] of this.#store.mirror.entries()) {
-        this.#runs.mark(token)
+        this.#recordChanged(token)
         this.tokenChanged(token)
       }
       for (const service of this.#state.services.values()) if (this.#wanting.has(service)) this.#state.touch(service)
     })
-    await this.#store.mirror.run()
+    await Promise.all([this.#store.mirror.run(), this.#directories.mirror.run()])
   }
 
   stop(): void {
     this.#store.mirror.stop()
+    this.#directories.mirror.stop()
+  }
+
+  /** Stores a run that only its host knew. */
+  adopt(token: string, run: StepRun): Promise<void> {
+    return this.#store.update(token, record => adoptStepRun(record, run))
   }
 
   /** Forgets the finished runs of a deleted token, so that a new token of its name runs its steps. */
@@ -219,7 +232,7 @@ export class ReleaseSteps implements StartGate, Migrations {
     const secretsRevision = this.#secrets.revisionOf(service)
     const isSingle = isSingleInstance(service.definition.core)
     return decideStep({
-      record,
+      record: this.#directories.view(record, service),
       serviceId: service.id,
       user: service.definition.effective['run-as-user'],
       step,
@@ -283,6 +296,9 @@ export class ReleaseSteps implements StartGate, Migrations {
     const latest = this.#tokens.findLive(token)!
     // A container cannot write beside its code.
     const keepsFiles = release !== undefined && image === undefined
+    const earlier = this.#store
+      .find(token)
+      ?.runs.find(run => run.key === key && (run.state === 'succeeded' || run.isRepeated))
     return {
       key,
       serviceId: service.id,
@@ -296,6 +312,10 @@ export class ReleaseSteps implements StartGate, Migrations {
       atMs: this.#state.clock.wallMs(),
       places: isOnEachHost ? [] : undefined,
       code: keepsFiles ? { token, owner: latest.owner, user, release } : undefined,
+      // A repeated command may find the files of its earlier run, and write nothing.
+      files: earlier?.code?.user === user ? earlier.files : undefined,
+      isRepeated: earlier && true,
+      directory: core['data-directory'] === true ? undefined : null,
       state: 'running',
     }
   }
@@ -318,6 +338,8 @@ export class ReleaseSteps implements StartGate, Migrations {
   #recordChanged(token: string): void {
     if (!this.#isReady) return
     this.#runs.mark(token)
+    const bind = (record: StepRecord | undefined) => this.#directories.bind(record, token, this.#tokens.findLive(token))
+    if (bind(this.#store.find(token)) !== undefined) void this.#store.update(token, record => bind(record) ?? record)
     for (const service of this.#tokens.servicesOf(token)) this.#state.touch(service)
   }
 

@@ -1,4 +1,4 @@
-import { changeStepRun, findUnfinishedRun, releaseStepOf } from '@waiter/applications'
+import { changeStepRun, findUnfinishedRun, RELEASE_LINE_MARK, releaseStepOf } from '@waiter/applications'
 import { type BackoffLimits, type Millis, md5, WaiterError, type WorkQueue } from '@waiter/base'
 import {
   RELEASE_STEP_SECS_MAX,
@@ -21,7 +21,7 @@ export interface StepRunsOptions {
   /** Returns the service that should get the requests of a token. */
   findServing(token: string): ServiceDefinition | undefined
   /** Starts a task within its user's quota. @returns why it must wait */
-  startTask(request: TaskRequest): Promise<string | undefined>
+  startTask(request: TaskRequest, run: StepRun): Promise<string | undefined>
   onEnd(token: string, run: StepRun): void
 }
 
@@ -79,10 +79,11 @@ export class StepRuns {
       return serving?.id === run.serviceId ? serving : undefined
     }
     const start = (definition: ServiceDefinition): Promise<string | undefined> => {
-      const { command } = releaseStepOf(definition.core)!
+      const step = releaseStepOf(definition.core)!
+      const command = run.isRepeated && step.isOnEachHost ? `rm -f ${RELEASE_LINE_MARK}; ${step.command}` : step.command
       const order = { definition, command, timeMsMax: RELEASE_STEP_SECS_MAX * 1_000 }
       // An exclusive run needs no lock of its own: its record keeps all instances from starting.
-      return this.#options.startTask({ task: run.task, order, token, isExclusive: false })
+      return this.#options.startTask({ task: run.task, order, token, isExclusive: false }, run)
     }
     try {
       const changes = await followRun({

@@ -1,11 +1,13 @@
 import { isTaskOver, refuseRun } from '@waiter/applications'
-import { type LeaderWriter, type Millis, OwnerShares, WaiterError, type WorkQueue } from '@waiter/base'
+import { BoundedMap, type LeaderWriter, type Millis, OwnerShares, WaiterError, type WorkQueue } from '@waiter/base'
 import type { Resources } from '@waiter/scaling'
 import { noTasks, type TaskRunner } from '@waiter/schedulers'
 import {
   createSimpleEntitlements,
+  type NotedTask,
   type ServiceDefinition,
   STORE_PREFIXES,
+  type StepRun,
   type StoredTask,
   type TaskRequest,
   type TaskState,
@@ -34,7 +36,18 @@ interface TaskRecord extends StoredTask {
   readonly isExclusive: boolean
   /** By the wall clock. */
   readonly limitAtMs: Millis
+  /** True if only its host knew the task. Its token may then be missing until the store is restored. */
+  readonly isAdopted?: true
 }
+
+/** The `note` of a task's order. */
+interface TaskNote {
+  readonly record: TaskRecord
+  readonly step?: StepRun | undefined
+}
+
+/** Stores the run of a release step that only its host knew. */
+type AdoptStep = (token: string, run: StepRun) => Promise<void>
 
 interface TaskTokens {
   readonly tokensLoaded: Promise<void>
@@ -60,13 +73,15 @@ export class LeaderTasks {
   readonly #shares: Shares
   readonly #tokens: TaskTokens
   readonly #tasks = new Map<string, KnownTask>()
+  /** The tasks that have ended lately. A host's list may be older than their end. */
+  readonly #ended = new BoundedMap<string, true>(TASKS_MAX)
   readonly #mirror: StoreMirror<TaskRecord>
   readonly #writer: LeaderWriter
   readonly #following: WorkQueue
   /** Resolves when the tasks of earlier leaders hold their locks. */
   readonly loaded: Promise<void>
 
-  constructor(state: LeaderState, locks: InstanceLocks, shares: Shares, tokens: TaskTokens) {
+  constructor(state: LeaderState, locks: InstanceLocks, shares: Shares, tokens: TaskTokens, adoptStep: AdoptStep) {
     const { options, log } = state
     const prefix = STORE_PREFIXES.tasks
     this.#state = state
@@ -78,9 +93,10 @@ export class LeaderTasks {
     const onError = (err: unknown, task: string): void => log.debug({ err, task }, 'cannot follow a task; retrying')
     this.#following = state.openQueue({ work: id => this.#follow(id), atOnce: TASKS_MAX, retry: { ...RETRY, onError } })
     // Only the leader writes the records, so the first listing is all that it needs.
-    this.loaded = this.#mirror.ready.then(() => {
+    this.loaded = this.#mirror.ready.then(async () => {
       this.#mirror.stop()
       for (const [id, record] of this.#mirror.entries()) this.#add(id, record, Promise.resolve())
+      await state.scheduler.tasks?.survey?.(task => this.#adopt(task, adoptStep))
     })
   }
 
@@ -99,9 +115,10 @@ export class LeaderTasks {
   /**
    * Starts a task, unless it has started before. While it has to wait, call this again every second.
    *
+   * @param step the run, if the task is a release step
    * @returns a sentence that says why the task waits, or undefined
    */
-  async start(request: TaskRequest): Promise<string | undefined> {
+  async start(request: TaskRequest, step?: StepRun): Promise<string | undefined> {
     const { task, order, token } = request
     const { clock, log } = this.#state
     await this.loaded
@@ -115,7 +132,14 @@ export class LeaderTasks {
     await known.stored
     const lockWait = known.record.isExclusive ? this.#locks.explainHold(token) : undefined
     if (lockWait !== undefined) return lockWait
-    await this.#runner.start(task, order)
+    try {
+      const note: TaskNote = { record: known.record, step }
+      await this.#runner.start(task, { ...order, note: JSON.stringify(note) })
+    } catch (error) {
+      // The host runs as many tasks as it may.
+      if (error instanceof WaiterError && error.code === 'WTR_START_FAILED') return error.message
+      throw error
+    }
     this.#following.mark(task.id)
     if (!known.isStarted) log.info({ ...fieldsOf(task.id, record), serviceId: order.definition.id }, 'started a task')
     known.isStarted = true
@@ -152,6 +176,18 @@ export class LeaderTasks {
     const stored = this.#writer.put(id, JSON.stringify(record))
     this.#add(id, record, stored)
     return undefined
+  }
+
+  /** Takes over a task of which the store has no record. That record comes last, so a later leader repeats the rest. */
+  async #adopt({ id, note }: NotedTask, adoptStep: AdoptStep): Promise<void> {
+    const isKnown = (): boolean => this.#tasks.has(id) || this.#ended.has(id)
+    if (isKnown()) return
+    const { record, step } = JSON.parse(note) as TaskNote
+    if (step !== undefined) await adoptStep(record.token, step)
+    if (isKnown()) return
+    const adopted: TaskRecord = { ...record, isAdopted: true }
+    this.#add(id, adopted, this.#writer.put(id, JSON.stringify(adopted)))
+    this.#state.log.warn(fieldsOf(id, record), 'found a running task that the store did not know')
   }
 
   #add(id: string, record: TaskRecord, stored: Promise<void>): void {
@@ -192,11 +228,11 @@ export class LeaderTasks {
   }
 
   /** Says why the user who has started a task may not keep it. */
-  async #explainRevocation({ token, client, access }: TaskRecord): Promise<string | undefined> {
+  async #explainRevocation({ token, client, access, isAdopted }: TaskRecord): Promise<string | undefined> {
     if (client === undefined) return undefined
     await this.#tokens.tokensLoaded
     const latest = this.#tokens.findLive(token)
-    if (latest === undefined) return 'its token was deleted'
+    if (latest === undefined) return isAdopted ? undefined : 'its token was deleted'
     // The router that has admitted the task may know other administrators, so only a change of the token counts.
     if (accessOf(latest) === access) return undefined
     const { services: config, entitlements = createSimpleEntitlements() } = this.#state.options
@@ -209,6 +245,7 @@ export class LeaderTasks {
     const record = this.#tasks.get(id)?.record
     if (record === undefined || this.#state.isStopped) return
     this.#tasks.delete(id)
+    this.#ended.setNewest(id, true)
     void this.#writer.put(id, undefined)
     this.#shares.release(record)
     if (record.isExclusive) this.#locks.hold(record.token, undefined)
@@ -231,6 +268,6 @@ function conflicts(a: TaskRecord, b: TaskRecord): boolean {
   return a.token === b.token && (a.isExclusive || b.isExclusive) && !isBeside(a) && !isBeside(b)
 }
 
-function fieldsOf(task: string, { token, place, client }: TaskRecord): object {
+function fieldsOf(task: string, { token, place, client }: TaskRecord): Record<string, unknown> {
   return { task, token, host: place, user: client }
 }

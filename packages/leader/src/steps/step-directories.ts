@@ -1,0 +1,71 @@
+import {
+  bindToDirectories,
+  identifyDirectory,
+  releaseStepOf,
+  type StepRecord,
+  viewFromDirectory,
+} from '@waiter/applications'
+import type { Millis } from '@waiter/base'
+import {
+  dataClaimOf,
+  dataKeyOf,
+  type DataRecord,
+  type PrivateIdentity,
+  parseDataRecord,
+  STORE_PREFIXES,
+  type TokenRecord,
+} from '@waiter/services'
+import { StoreMirror } from '@waiter/store/port'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+const PREFIX = STORE_PREFIXES.dataDirectories
+
+interface StepDirectoriesOptions {
+  servicesOf(token: string): Iterable<ManagedService>
+  onChange(token: string): void
+}
+
+/** Follows the data directories, because the success of a release step counts only for one of them. */
+export class StepDirectories {
+  readonly mirror: StoreMirror<DataRecord>
+  readonly #state: LeaderState
+
+  constructor(state: LeaderState, options: StepDirectoriesOptions) {
+    this.#state = state
+    const onChange = (_name: string, before: DataRecord | undefined, after: DataRecord | undefined): void => {
+      const { token, owner } = (after ?? before)!
+      const former = identifyDirectory(before)
+      if (former === identifyDirectory(after)) return
+      if (former !== undefined) for (const service of options.servicesOf(token)) this.#evict(service, owner)
+      options.onChange(token)
+    }
+    const { store } = state.options
+    this.mirror = new StoreMirror({ store, prefix: PREFIX, parse: parseDataRecord, onChange, log: state.log })
+  }
+
+  /** See `viewFromDirectory`. */
+  view(record: StepRecord | undefined, { definition }: ManagedService): StepRecord | undefined {
+    const claim = record && dataClaimOf(definition)
+    return claim === undefined ? record : viewFromDirectory(record, definition.core, this.#find(claim))
+  }
+
+  /** See `bindToDirectories`. */
+  bind(record: StepRecord | undefined, token: string, latest: TokenRecord | undefined): StepRecord | undefined {
+    return bindToDirectories(record, latest ?? {}, owner => this.#find({ token, owner }))
+  }
+
+  #find(identity: PrivateIdentity): Millis | undefined {
+    return identifyDirectory(this.mirror.find(dataKeyOf(identity).slice(PREFIX.length)))
+  }
+
+  /** A scheduler would start the instances that it was asked for on the next directory, before the step has run there. */
+  #evict(service: ManagedService, owner: string): void {
+    const { definition, deletion } = service
+    if (dataClaimOf(definition)?.owner !== owner || releaseStepOf(definition.core) === undefined) return
+    if (deletion?.isStarted) return
+    const drainUntilMs = this.#state.clock.nowMs()
+    service.deletion = { reason: 'Its data directory was removed.', drainUntilMs, isRevocable: false, isStarted: false }
+    this.#state.touch(service)
+  }
+}
