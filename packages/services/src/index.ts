@@ -145,6 +145,7 @@ export { containerPortsOf } from './description/container-ports.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export {
   computeEffectiveDescription,
+  RELEASE_LINE_FILES,
   inferMetricGroup,
   mergeDefaults,
   type ServiceOverrides,

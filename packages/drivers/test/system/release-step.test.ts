@@ -1,4 +1,13 @@
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { embedReleaseLine } from '@waiter/applications'
 import { silentLogger } from '@waiter/base'
@@ -64,6 +73,8 @@ t.test('an instance that would run its line waits while a step of its token runs
   await t.rejects(startStep.prepare(start), { message: /waits for the token's release step/, retryable: true })
   await t.resolves(startStep.prepare({ ...start, isInstance: false }))
   await t.resolves(startStep.prepare({ ...start, definition: service }))
+  symlinkSync('a', join(workingDirectory!, '.release-done'))
+  await t.rejects(startStep.prepare(start), { retryable: true }, 'a mark that was kept from other code does not count')
   writeFileSync(join(workingDirectory!, '.release-done'), '')
   await t.resolves(startStep.prepare(start))
 })

@@ -52,8 +52,18 @@ export function computeEffectiveDescription(
     'liveness-check-proto':
       merged['liveness-check-proto'] === undefined ? merged['health-check-proto'] : merged['liveness-check-proto'],
     'liveness-check-url': merged['liveness-check-url'] ?? merged['health-check-url'],
+    ...ignoreOwnFiles(merged.keep),
     ...overrides,
   } as EffectiveDescription
+}
+
+/** The files that a `release` line in `cmd` leaves beside the code. Each release needs its own, or its line is skipped. */
+export const RELEASE_LINE_FILES: readonly string[] = ['.release-done', '.release-lock']
+
+/** Release 0.4.0 advised keeping those files. No empty list results, because that has a meaning of its own. */
+function ignoreOwnFiles(keep: readonly string[] = []): { readonly keep?: readonly string[] | undefined } {
+  const others = keep.filter(path => !RELEASE_LINE_FILES.includes(path))
+  return others.length === keep.length ? {} : { keep: others.length > 0 ? others : undefined }
 }
 
 const OTHER_METRIC_GROUP = 'other'

@@ -1,10 +1,10 @@
-import { existsSync } from 'node:fs'
+import { existsSync, lstatSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { RELEASE_LINE_MARK, releaseStepOf } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { BUILT_IMAGE, type ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, RELEASE_LINE_FILES, type ServiceDefinition } from '@waiter/services'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import { FetchAttempts } from './fetch-attempts.ts'
 import { offerNode } from './release-environment.ts'
@@ -66,6 +66,7 @@ export class UnpackStep implements StartStep {
       const wasReady = directories.isReady(held, id, files && definition.id)
       const user = definition.effective['run-as-user']
       if (!wasReady) await directories.unpack(held, await releases.get(id, signal), user, signal)
+      unlinkLineFiles(directories.pathOf(name))
       try {
         directories.markReady(held, id, definition.id)
       } catch (cause) {
@@ -102,6 +103,12 @@ export class UnpackStep implements StartStep {
     if (misfit !== undefined) throw new WaiterError(misfit, { code: 'WTR_UNFIT_HOST', status: 503 })
     return name
   }
+}
+
+/** Removes the links by which 0.4.0 has shared these files between releases. A line that they have skipped then runs. */
+function unlinkLineFiles(directory: string): void {
+  for (const path of RELEASE_LINE_FILES.map(name => join(directory, name)))
+    if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) unlinkSync(path)
 }
 
 /** Reads a release's record before a host accepts a service. Returns undefined also if the store is slow or fails. */
