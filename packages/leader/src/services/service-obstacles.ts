@@ -177,9 +177,9 @@ export class ServiceObstacles {
     if (this.#startTrouble !== null) this.#revision += 1
   }
 
-  /** The scheduler's error, unless others are making room for the service. */
+  /** The scheduler's error, unless others are making room for the service, or the work before a start has failed. */
   get hopelessError(): StartError | null {
-    return this.#roomGiver === null ? this.#startError : null
+    return this.#roomGiver === null && this.#preparation?.refusal === undefined ? this.#startError : null
   }
 
   /** The resources that the platform lacks to start the missing instances. */
@@ -254,6 +254,10 @@ export class ServiceObstacles {
   explainProblem(problem: ServiceProblem, kind: string | undefined): Fault {
     if (problem.key === this.refusal?.key) return faultOfObstacle(inSentences(this.refusal.obstacle))
     const fault = faultOfProblem(problem)
+    if (this.#preparation?.isTrouble) {
+      // Interrupted work comes first, because its effects outlast the problem.
+      return { ...fault, text: `${this.#preparation.obstacle.message} ${fault.text}` }
+    }
     if (kind !== undefined) return { ...fault, kind }
     // The message of an error may end with the advice, which the obstacle keeps apart.
     const reported = this.#startTrouble

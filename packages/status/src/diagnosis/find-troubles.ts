@@ -72,7 +72,7 @@ function explainSupply(
   if (supply.obstacle !== undefined) {
     const finding = explainFault(supply.obstacle, patient)
     const reason = `${text} The cause has passed. ${finding.reason}`
-    return [{ ...finding, reason, isUrgent: hasManyErrors, weight }, ...losses]
+    return [{ ...finding, reason, isUrgent: hasManyErrors, hasPassed: true, weight }, ...losses]
   }
   if (supply.healthy > 0) return [...losses, explainFullInstances(patient, queueing)]
   const [loss, ...others] = losses

@@ -23,6 +23,8 @@ export interface Finding {
 export interface Trouble extends Finding {
   /** True if a person should look at it. */
   readonly isUrgent: boolean
+  /** True if the cause is over, and only its effects still show. */
+  readonly hasPassed?: true
   /** The number of requests that it affects. Troubles of equal urgency are ordered by it. */
   readonly weight: number
 }

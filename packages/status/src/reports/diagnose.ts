@@ -29,7 +29,10 @@ export function diagnose(subject: TokenStanding | ServiceStatus): Diagnosis {
 
 /** @param serving the services that get the requests, beginning with the one whose state is shown */
 function conclude(troubles: readonly Trouble[], calm: string, serving: readonly ServiceStatus[]): Diagnosis {
-  const ordered = troubles.toSorted((a, b) => Number(b.isUrgent) - Number(a.isUrgent))
+  // A cause that has passed must not hide a withdrawal, which lasts.
+  const isWithdrawn = troubles.some(({ cause }) => cause === 'withdrawn')
+  const rank = ({ isUrgent, hasPassed }: Trouble): number => Number(isUrgent && !(hasPassed && isWithdrawn))
+  const ordered = troubles.toSorted((a, b) => rank(b) - rank(a))
   const sum = (key: 'errors' | 'requests'): number => serving.reduce((all, one) => all + (one.recent?.[key] ?? 0), 0)
   return {
     reason: ordered[0]?.reason ?? calm,
