@@ -103,4 +103,7 @@ t.test('an existing token keeps its line in cmd, which runs on each host but not
   rmSync(blog.locked)
   t.match(await blog.deploy('3', { 'release-cmd': 'sh step.sh' }), { code: 0 })
   t.strictSame([blog.runs(), await blog.get()], ['1 1 1 2 3', '3'])
+  t.match(await run(['retry', 'blog']), { code: 1, stderr: /runs again only with --release-step/ })
+  t.match(await run(['retry', 'blog', '--release-step']), { code: 0 })
+  await eventually(async () => ((await blog.get()) === '3' && blog.runs() === '1 1 1 2 3 3') || undefined, 'the step')
 })

@@ -1,13 +1,26 @@
 import t from 'tap'
 import { decideStep, explainStep } from '@waiter/applications'
 import {
+  computeEffectiveDescription,
+  createServicesConfig,
   extendFallback,
   type PreviousToken,
   RELEASE_STEP_SECS_MAX,
   type RolloutRecord,
   type StepRun,
 } from '@waiter/services'
-import { addStepRun, changeStepRun, embedReleaseLine, releaseStepOf, retryStep } from '../src/index.ts'
+import {
+  addStepRun,
+  changeStepRun,
+  bindToDirectories,
+  embedReleaseLine,
+  putStepFirst,
+  releaseStepOf,
+  repeatStep,
+  restoreStepRecord,
+  retryStep,
+  viewFromDirectory,
+} from '../src/index.ts'
 import type { StepInput } from '../src/release-step/decide-step.ts'
 import { findStepFiles, findStepSuccess, STEP_RUNS_MAX } from '../src/release-step/step-record.ts'
 
@@ -151,4 +164,47 @@ t.test('RS9 the fallback period is longer by the time limit of a step, until the
   t.equal(extendFallback(300, latest, { takeover: { atMs: 1, serviceIds: [] } } as unknown as RolloutRecord), 300)
   t.equal(extendFallback(0, latest, undefined), 0)
   t.equal(extendFallback(300, {}, undefined), 300)
+})
+
+t.test('RS6 a user can repeat a step that has succeeded', async t => {
+  t.equal(kindOf(repeatStep({ runs: [run('succeeded')] }, 'code')!.runs), 'run')
+  t.equal(repeatStep({ runs: [run('running'), run('succeeded', OTHER)] }, 'code'), undefined)
+})
+
+t.test('RS7 no token keeps the mark of a line', async t => {
+  const kept = (...keep: string[]) => computeEffectiveDescription({ keep }, createServicesConfig()).keep
+  t.strictSame([kept('.release-done', 'db'), kept('.release-done', '.release-lock'), kept()], [['db'], undefined, []])
+})
+
+t.test('RS10 a success counts for one data directory', async t => {
+  const kindOn = (present: number | undefined, directory: StepRun['directory'], keep: string[] = []) =>
+    kindOf(
+      viewFromDirectory({ runs: [run('succeeded', { directory })] }, { 'data-directory': true, keep }, present)!.runs,
+    )
+  t.strictSame([kindOn(1, 1), kindOn(1, undefined), kindOn(undefined, null, ['db'])], ['pass', 'pass', 'pass'])
+  t.strictSame([kindOn(2, 1), kindOn(undefined, 1, ['db']), kindOn(undefined, null)], ['run', 'run', 'run'])
+  const bound = bindToDirectories({ runs: [run('succeeded')] }, {}, () => 1)
+  t.strictSame([bound?.runs[0]?.directory, bindToDirectories(bound, {}, () => 2)], [1, undefined])
+})
+
+t.test('RS11 a restore keeps what is known of hosts and data directories', async t => {
+  const old = (state: StepRun['state'], directory = 1) =>
+    run(state, { ...OTHER, directory, task: { ...task, id: 'step-old' } })
+  const restore = (saved: StepRun | undefined, ...runs: StepRun[]) =>
+    restoreStepRecord(saved && { runs: [saved] }, { runs })?.runs
+  t.strictSame(restore(old('succeeded'), run('running')), [run('running'), old('succeeded')])
+  t.strictSame(restore(undefined, run('unreachable'), old('succeeded')), [run('unreachable')])
+  t.strictSame(restore(old('running'), run('running'), old('failed')), [run('running'), old('failed')])
+  t.match(restore(old('running'), run('running')), [{ state: 'running' }, { state: 'unknown' }])
+  t.strictSame(restore(old('succeeded'), run('succeeded'), old('succeeded', 2)), [old('succeeded', 2)])
+  t.equal(restore(undefined, run('succeeded')), undefined)
+})
+
+t.test('a deployment that fails during its step says so first, and once', async t => {
+  for (const state of ['running', 'unreachable', 'unknown'] as const) {
+    const reason = putStepFirst(run(state), 'shop', 'The host is away.')
+    t.match(reason, /^Its release step .* The host is away\./)
+    t.equal(putStepFirst(run(state), 'shop', reason), reason)
+  }
+  t.equal(putStepFirst(run('succeeded'), 'shop', 'It crashes.'), 'It crashes.')
 })

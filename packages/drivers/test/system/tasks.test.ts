@@ -5,6 +5,7 @@ import { createServer, type ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { eventually } from '@waiter/testkit'
 import { schedulerError } from '@waiter/schedulers'
 import { createExampleDefinition, followTask, taskContract } from '@waiter/testkit/scheduler-contract'
 import { ContainerTasks } from '@waiter/drivers/container-applications'
@@ -160,4 +161,22 @@ t.test('a command with input inherits no child, which would replace its exit cod
     t.match(ran.state, { exitCode: 0 })
     t.equal(ran.stdout, '')
   }
+})
+
+t.test('a task waits for room on the disk, and its host lists it until it is over', async t => {
+  let isFull = true
+  const prepare = async () => (isFull ? Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' })) : {})
+  const tasks = open({ startSteps: [{ appliesTo: () => true, prepare }] })
+  const task = { id: randomUUID(), place: 'host-a' }
+  const read = async () => (await tasks.read(task, { from: 0, waitMs: 0 })).state
+  await tasks.start(task, { definition, command: 'sleep 60', timeMsMax: 60_000, note: 'mine' })
+  await eventually(async () => 'isFull' in (await read()) || undefined, 'the wait')
+  t.strictSame(await tasks.list(), [{ id: task.id, note: 'mine' }])
+  isFull = false
+  await eventually(async () => (await read()).kind === 'running' || undefined, 'the start')
+  await tasks.stop(task, 'it should move', { unlessBegun: true })
+  t.strictSame(await open().list(), [{ id: task.id, note: 'mine' }])
+  await tasks.stop(task, 'the test is over')
+  t.match((await followTask(tasks, task)).state, { message: /the test is over/ })
+  t.strictSame(await tasks.list(), [])
 })

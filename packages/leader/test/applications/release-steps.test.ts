@@ -1,6 +1,7 @@
 import { embedReleaseLine, retryStep, type StepRecord } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
+import { dataKeyOf } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { beginWithToken, type TokenWorld } from '../support/token-world.ts'
 
@@ -349,4 +350,57 @@ t.test('the old code is not compared with a version whose instances have run the
       !hasLine,
     )
   }
+})
+
+t.test('a leader without records learns from the host that a step runs', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  await deploy('1', SINGLE)
+  await w.reboot(async () => {
+    for (const { key, version } of await Array.fromAsync(w.store.list('')))
+      if (key !== 'tokens/shop') await w.store.compareAndSet(key, version, undefined)
+  })
+  await deploy('2', { 'single-instance': true })
+  t.strictSame([w.versions(), (await Array.fromAsync(w.store.list('tasks/'))).length], [[], 1])
+  await deploy('1', SINGLE)
+  await exit(0)
+  t.strictSame([w.versions(), runs()], [['1'], ['1']])
+})
+
+t.test('a new data directory gets the step again, and a moved one does not', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  const identity = { token: 'shop', owner: 'alice' }
+  const setDirectory = async (changes: object): Promise<void> => {
+    const key = dataKeyOf(identity)
+    const record = { ...identity, state: 'created', host: 'a', name: 'shop-1', 'created-at': 1, ...changes }
+    await w.store.compareAndSet(key, (await w.store.get(key))?.version ?? 0, JSON.stringify(record))
+    await w.pass(6_000, 250)
+    await ask(w)
+  }
+  await deploy('1', { ...SINGLE, 'data-directory': true })
+  await setDirectory({})
+  await exit(0)
+  await setDirectory({ host: 'b' })
+  t.strictSame([w.versions(), runs()], [['1'], ['1']])
+  await setDirectory({ state: 'removing' })
+  await setDirectory({ 'created-at': 2 })
+  t.strictSame([w.versions(), runs()], [[], ['1', '1']])
+  await exit(0)
+  t.strictSame([w.versions(), runs()], [['1'], ['1', '1']])
+})
+
+t.test('a step waits on a full host until another one has room', async t => {
+  const { w, tasks, deploy, exit, runs } = await begin(t)
+  const [start, read] = [tasks.start.bind(tasks), tasks.read.bind(tasks)]
+  const state = { kind: 'preparing', why: 'The disk is full.', isFull: true } as const
+  tasks.start = async (task, order) => (task.place === 'roomy' ? await start(task, order) : undefined)
+  tasks.read = async (task, query) => {
+    const report = await read(task, query)
+    return task.place === 'roomy' || tasks.all.has(task.id) ? report : { ...report, state }
+  }
+  await deploy('1')
+  t.strictSame([runs(), summaryOf(w)?.startProgress], [[], 'Its release step waits. The disk is full.'])
+  tasks.place = async () => 'roomy'
+  await ask(w)
+  await exit(0)
+  t.strictSame([w.versions(), runs()], [['1'], ['1']])
 })

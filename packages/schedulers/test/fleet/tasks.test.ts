@@ -24,3 +24,35 @@ t.test('a task goes to the emptiest host that can run it, and gets the refusal i
   }
   await t.rejects(fleet.tasks!.place(APP), { code: 'WTR_NO_ACCOUNT', message: 'no account on h1' })
 })
+
+t.test('a full host is the last choice for a task, and no choice for one that moves', async t => {
+  const hosts = ['h0', 'h1'].map(id => new MemoryHost(id))
+  const full = new Set(['h0'])
+  const check = async (place: string) => ({ isFull: full.has(place) })
+  const fleet = new FleetScheduler({ hostTasks: Object.assign(hosts[0]!.machine.tasks, { check }) })
+  t.teardown(() => fleet.stop())
+  fleet.setHosts(hosts)
+  t.equal(await fleet.tasks!.place(APP), 'h1')
+  full.add('h1')
+  t.equal(await fleet.tasks!.place(APP), 'h0')
+  await t.rejects(fleet.tasks!.place(APP, ['h0']), { code: 'WTR_NO_HOST' })
+})
+
+t.test('every host is asked what it runs, also one that comes later', async t => {
+  const hosts = ['old', 'h1', 'late'].map(id => new MemoryHost(id))
+  const list = async (id: string) => {
+    if (id === 'old') throw schedulerError('WTR_UNFIT_HOST', 'Upgrade it.')
+    return [{ id, note: '' }]
+  }
+  const fleet = new FleetScheduler({ hostTasks: Object.assign(hosts[0]!.machine.tasks, { list }) })
+  t.teardown(() => fleet.stop())
+  fleet.setHosts(hosts.slice(0, 2))
+  const [found, second] = [[] as string[], Promise.withResolvers<void>()]
+  await fleet.tasks!.survey!(async ({ id }) => {
+    if (found.push(id) === 2) second.resolve()
+  })
+  t.strictSame(found, ['h1'])
+  fleet.setHosts(hosts)
+  await second.promise
+  t.strictSame(found, ['h1', 'late'])
+})

@@ -1,6 +1,7 @@
 import type { TaskOrder } from '@waiter/services'
 import type { Action } from './operator.ts'
 import { type Program, programOf } from './programs.ts'
+import { restoreSteps } from './restore-steps.ts'
 import type { SimInstance } from './sim-instance.ts'
 import type { SimMachine } from './sim-machine.ts'
 import type { TokenLife } from './token-log.ts'
@@ -10,6 +11,8 @@ import type { TokenWorld } from './token-world.ts'
 const STEP_MS_MAX = { short: 3_000, long: 25_000 }
 /** The leader stores a run this long before it begins, at most, unless a fault delays it. */
 const ORDER_MS = 1_000
+/** One in so many steps meets a restore. */
+const RESTORE_EVERY = 3
 
 interface Run {
   readonly program: Program
@@ -60,6 +63,8 @@ export class StepChecks {
     this.#checkAlone(run)
     this.runs.push(run)
     const tookMs = world.random.below(world.happens(200) ? STEP_MS_MAX.long : STEP_MS_MAX.short)
+    if (this.runs.length % RESTORE_EVERY === 0)
+      world.time.after(Math.floor(tookMs / 2), () => void restoreSteps(world, program.token))
     machine.process.clock.schedule(tookMs, () => {
       if (run.state !== 'running') return
       run.state = command === 'fail' || (command === 'flaky' && world.happens(500)) ? 'failed' : 'succeeded'
