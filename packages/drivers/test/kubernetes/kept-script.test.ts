@@ -58,6 +58,16 @@ t.test('a second save keeps what the link had, and the next pod finishes an inte
   t.equal(await run('b', 'cat seed/first'), 'new')
 })
 
+t.test('a directory that replaces its link is merged, and a file in its place deletes nothing', async t => {
+  const { data, run } = begin(t)
+  await run('a', 'mkdir seed/in; printf old | tee seed/in/photo seed/db seed/db-wal')
+  for (const name of ['.b', 'c d'])
+    await run(name, `rm seed; mkdir -p seed/in; printf new | tee 'seed/in/${name}' seed/db`)
+  t.equal(await run('e', 'cd seed; cat in/photo in/.b in/c* db; test ! -e db-wal'), 'oldnewnewnew')
+  for (const pod of ['f', 'g']) await run(pod, 'rm seed; printf file >seed')
+  t.equal(readFileSync(join(data, '.kept.previous/seed/seed~/in/photo'), 'utf8'), 'old')
+})
+
 t.test('a command without such paths is not wrapped, and one without a release starts in HOME', async t => {
   const places = { data: t.testdir(), release: undefined }
   t.equal(wrapForKeptPaths('serve', ['/data'], places), 'serve')

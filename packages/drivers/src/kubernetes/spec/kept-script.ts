@@ -11,7 +11,8 @@ export interface KeptPlaces {
 /**
  * The steps of `kept-files.ts`, with the same layout, for an image that has only a shell. `link` and `save`
  * take a path and its stored name. Each step can be repeated after a crash at any line: a complete copy waits in
- * `.kept.next` until `finish` has moved it. What a link had before it was replaced goes to `.kept.previous`, once.
+ * `.kept.next` until `finish` has merged it into the kept files. `.kept.previous` has one earlier copy of each file that
+ * was overwritten, and no directory is ever deleted.
  */
 const FUNCTIONS = `locate() { place=$release/$1; name=\${1##*/}; holder=$kept/$2; note=$release/../linked-$2; draft=$kept/%%draft; next=$kept.next/$2; }
 is_own() { [ -e "$place" ] && [ ! -L "$place" ]; }
@@ -22,13 +23,30 @@ begin() {
   for end in '' -wal -journal; do [ ! -e "$place$end" ] || cp -RP "$place$end" "$draft/" || return; done
   flush
 }
+exists() { [ -e "$1" ] || [ -L "$1" ]; }
+is_folder() { [ -d "$1" ] && [ ! -L "$1" ]; }
+put_aside() {
+  exists "$holder$1" || return 0
+  aside=$previous$1
+  if is_folder "$holder$1" || is_folder "$aside"; then while exists "$aside"; do aside=$aside~; done
+  elif [ -e "$note.saved" ] && exists "$aside"; then rm -f "$holder$1"; return; fi
+  make_folder "\${aside%/*}" && rm -f "$aside" && mv "$holder$1" "$aside"
+}
+make_folder() { is_folder "$1" || { { [ "$1" = "$kept.previous" ] || make_folder "\${1%/*}"; } && rm -f "$1" && mkdir "$1"; }; }
+merge() {
+  if is_folder "$next$1" && is_folder "$holder$1"; then
+    chmod u+rwx "$next$1" "$holder$1" 2>/dev/null
+    for entry in "$next$1"/* "$next$1"/.[!.]* "$next$1"/..?*; do ! exists "$entry" || merge "$1/\${entry##*/}" || return; done
+    rmdir "$next$1"
+  else
+    for end in -wal -journal; do [ ! -f "$holder$1" ] || [ ! -f "$holder$1$end" ] || put_aside "$1$end" || return; done
+    put_aside "$1" && mv "$next$1" "$holder$1"
+  fi
+}
 finish() {
   [ -d "$next" ] || return 0
-  if [ -d "$holder" ]; then
-    if [ -e "$note.saved" ]; then aside=$draft; else aside=$kept.previous/$2; fi
-    mkdir -p "$kept.previous" && rm -rf "$aside" && mv "$holder" "$aside" || return
-  fi
-  : >"$note.saved" && mv "$next" "$holder" && flush
+  previous=$kept.previous/$2
+  merge '' && : >"$note.saved" && flush
 }
 save() {
   locate "$@"
