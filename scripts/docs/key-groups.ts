@@ -35,7 +35,7 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
   },
   {
     title: 'Data and sessions',
-    names: ['keep', 'single-instance', 'stream-close-secs', 'affinity', 'session-idle-secs'],
+    names: ['keep', 'fixed-directory', 'single-instance', 'stream-close-secs', 'affinity', 'session-idle-secs'],
   },
   {
     title: 'Access',

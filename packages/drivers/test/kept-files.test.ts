@@ -1,12 +1,13 @@
 import fs, { mkdirSync, readdirSync, readFileSync, readlinkSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
-import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
-import t, { type Test } from 'tap'
-import { carryOut, isFilled, isLinked, type KeepOrder, locateKept } from '../src/applications/host/kept/kept-files.ts'
+import t from 'tap'
+import { carryOut as carryOutIn, type KeepOrder } from '../src/applications/host/kept/keep-orders.ts'
+import { isFilled, isLinked, locateKept } from '../src/applications/host/kept/kept-layout.ts'
+import { addLinked, LINKED_RELEASES_MAX, readLinked } from '../src/applications/host/kept/linked-releases.ts'
 import { listFiles } from '../src/process/ended/list-files.ts'
+import { crashAt, forEachCrash } from './support/crashes.ts'
 
-/** The calls by which the orders change the disk. */
-const CHANGES = ['copyFileSync', 'mkdirSync', 'renameSync', 'rmSync', 'symlinkSync', 'writeFileSync'] as const
+const carryOut = (order: KeepOrder & { dataDirectory: string }) => void carryOutIn(order.dataDirectory, order)
 
 function createPlaces(root: string, files: Record<string, string>) {
   for (const name of ['data', 'old', 'new']) mkdirSync(join(root, name), { recursive: true })
@@ -15,38 +16,8 @@ function createPlaces(root: string, files: Record<string, string>) {
     writeFileSync(join(root, path), text)
   }
   const [dataDirectory, from, release] = [join(root, 'data'), join(root, 'old'), join(root, 'new')]
-  const order = (kind: KeepOrder['kind'], path: string): KeepOrder => ({ kind, path, dataDirectory, from, release })
+  const order = (kind: 'fill' | 'link' | 'rescue', path: string) => ({ kind, path, dataDirectory, from, release })
   return { dataDirectory, from, release, order, read: (path: string) => readFileSync(join(root, path), 'utf8') }
-}
-
-/** Runs `work`, and ends it before its change number `count`. Returns true if it had so many. */
-function crashAt(count: number, work: () => void): boolean {
-  const originals = Object.fromEntries(CHANGES.map(name => [name, fs[name] as (...args: unknown[]) => unknown]))
-  let left = count
-  for (const [name, original] of Object.entries(originals)) {
-    const guarded = (...args: unknown[]) => {
-      if (left-- <= 0) throw new Error('crash')
-      return original(...args)
-    }
-    Object.assign(fs, { [name]: guarded })
-  }
-  syncBuiltinESMExports()
-  try {
-    work()
-  } catch (error) {
-    if ((error as Error).message !== 'crash') throw error
-  } finally {
-    Object.assign(fs, originals)
-    syncBuiltinESMExports()
-  }
-  return left < 0
-}
-
-function forEachCrash(t: Test, run: (root: string, count: number) => boolean): void {
-  const root = t.testdir()
-  let count = 0
-  while (count < 100 && run(join(root, String(count)), count)) count++
-  t.ok(count > 5 && count < 100, `${count} crashes`)
 }
 
 t.test('the first copy is complete after a crash at any line, and is never made twice', async t => {
@@ -78,6 +49,49 @@ t.test('a file that has replaced the link is kept, also after a crash at any lin
     t.strictSame([isLinked(release, dataDirectory, 'a.json'), read('new/a.json')], [true, 'second'])
     return hasCrashed
   })
+})
+
+t.test('a directory that has replaced the link is merged, also after a crash at any line', async t => {
+  forEachCrash(t, (root, count) => {
+    const kept = { 'old/up/in/photo': 'photo', 'old/up/db': 'first', 'old/up/db-wal': 'log' }
+    const { order, read, release } = createPlaces(root, {
+      ...kept,
+      'new/tar/in/added': 'added',
+      'new/tar/db': 'second',
+    })
+    for (const kind of ['fill', 'link'] as const) carryOut(order(kind, 'up'))
+    fs.unlinkSync(join(release, 'up'))
+    renameSync(join(release, 'tar'), join(release, 'up'))
+    const orders = [order('rescue', 'up'), order('link', 'up')]
+    const hasCrashed = crashAt(count, () => orders.forEach(carryOut))
+    orders.forEach(carryOut)
+    const paths = [
+      'new/up/in/photo',
+      'new/up/in/added',
+      'new/up/db',
+      'data/.kept.replaced/up/db',
+      'data/.kept.replaced/up/db-wal',
+    ]
+    t.strictSame(
+      [paths.map(read), readdirSync(join(release, 'up'))],
+      [
+        ['photo', 'added', 'second', 'first', 'log'],
+        ['db', 'in'],
+      ],
+    )
+    return hasCrashed
+  })
+})
+
+t.test('the list of linked releases has the first and the latest, and no name of another tenant', async t => {
+  const names = Array.from({ length: 500 }, (_, at) => `aa-${at}`)
+  const listed = addLinked(
+    [],
+    names.map(name => [name, []]),
+  ).map(([name]) => name)
+  t.strictSame(listed, [...names.slice(0, LINKED_RELEASES_MAX / 2), ...names.slice(-LINKED_RELEASES_MAX / 2)])
+  const stored = JSON.stringify([['aa-1', ['up']], ['bb-1', []], ['aa-1/..', []], ['aa-2'], null])
+  t.strictSame(readLinked(t.testdir({ '.kept': { '%%releases': stored } }), 'aa'), [['aa-1', ['up']]])
 })
 
 t.test('neither the copy nor a listing ever follows a link', async t => {

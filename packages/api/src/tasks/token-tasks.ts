@@ -44,7 +44,12 @@ export class TokenTasks {
     const client = { user: this.#requester, ...(terminal && { terminal }), ...(detach && { isDetached: true }) }
     const order = { definition, command: prelude + command, timeMsMax: request['timeout-secs'] * 1_000, client }
     const isExclusive = isSingleInstance && request.beside !== true
-    const waiting = await leaderOf(this.#parts).startTask({ task, order, token, isExclusive })
+    const waiting = await leaderOf(this.#parts).startTask({
+      task,
+      order: { ...order, isExclusive },
+      token,
+      isExclusive,
+    })
     const fields = { token, user: this.#requester, task: task.id, command: command.slice(0, LOGGED_CHARS_MAX) }
     if (waiting === undefined) this.#parts.options.log.info(fields, 'a user runs a command')
     const warnings = warnOfRun(token, plan, isExclusive)

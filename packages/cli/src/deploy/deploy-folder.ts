@@ -14,6 +14,7 @@ import { saveFile } from '../output/save-file.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
 import { makeReleaseOrFallBack, settlePlan } from './fall-back.ts'
+import { withFixedDirectory } from './fixed-directory.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
 import { nameHiddenFiles } from './hidden-files.ts'
@@ -80,12 +81,13 @@ export async function deployFolder(
     target = used
     reportPlan(report, target.plan)
     Object.assign(report, made)
+    const compose = withFixedDirectory(target, body => ({
+      version: shortReleaseId(made.release),
+      ...composeFor(target, body, made.port),
+      release: made.release,
+    }))
     return {
-      compose: withVolumes(target, made.volumes ?? [], body => ({
-        version: shortReleaseId(made.release),
-        ...composeFor(target, body, made.port),
-        release: made.release,
-      })),
+      compose: withVolumes(target, made.volumes ?? [], compose),
       listHints: (body, symptom) =>
         isImage ? listImageHints(body, symptom) : listHints(project, target.plan, body, symptom),
     }

@@ -12,6 +12,8 @@ export interface PendingStart {
   readonly isInstance?: boolean
   /** True if the release step itself starts, so that there are no files of it to look for. */
   readonly isReleaseStep?: boolean
+  /** True for a task for which the token's instance has stopped. */
+  readonly isExclusive?: boolean
   /** The merged result of the steps before this one. */
   readonly earlier?: StartAdditions
 }

@@ -12,6 +12,8 @@ export interface TaskOrder {
   readonly definition: ServiceDefinition
   /** A shell command, which takes the place of `cmd`. */
   readonly command: string
+  /** Repeats `isExclusive` of the request for the host. Release steps, and routers before 0.5.0, omit it. */
+  readonly isExclusive?: boolean
   readonly timeMsMax: number
   /** Without a client, the task has no input, and only the end of a long output is kept. */
   readonly client?: TaskClient

@@ -154,6 +154,12 @@ export const PARAMETER_ENTRIES = {
     check: checkGpus,
     about: '[GPUs](pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
   },
+  'fixed-directory': {
+    since: '0.5.0',
+    isTokenOnly: true,
+    check: booleanValue,
+    about: 'Every release runs in [one directory](kept-paths.md#a-fixed-directory), in which kept paths are no links.',
+  },
   'fixed-port': {
     since: '0.4.0',
     isTokenOnly: true,

@@ -21,6 +21,7 @@ export {
   nameDiskUser,
   sumDiskUsers,
 } from './disks.ts'
+export { admitsFixedDirectory, usesFixedDirectory } from './fixed-directory.ts'
 export type { TemporaryFilesNotice, WrittenPlace } from './temporary-files.ts'
 export { DATABASE_HEAD_BYTES, isDatabaseHead, isWaiterFile, judgeByName } from './scratch-files.ts'
 export {

@@ -17,7 +17,7 @@ import type { PendingStart, StartAdditions, StartStep } from '../../../process/s
 import type { FileNotes } from '../../host/kept/file-notes.ts'
 import { readInstances } from '../../host/kept/find-copies.ts'
 import { flushTree } from '../../host/kept/flush-tree.ts'
-import { requireNoOverlap } from '../../host/kept/keep-step.ts'
+import { requireNoOverlap } from '../../host/kept/plan-fills.ts'
 import { FETCH_MS_MAX, FetchAttempts } from '../../host/releases/fetch-attempts.ts'
 import type { ReleaseHost } from '../../host/releases/release-host.ts'
 import { nameTenant } from '../../host/releases/release-place.ts'
@@ -81,7 +81,7 @@ export class KeptMountsStep implements StartStep {
     if (listUnfilled().length > 0)
       await this.#attempts.run(id, 'keep the files that keep names', signal =>
         host.directories.claims.hold(`kept-${nameTenant(tenant.token, tenant.user)}`, signal, async claim => {
-          await requireNoOverlap(folder, tenant.token, listUnfilled())
+          requireNoOverlap(folder, await readdir(folder), tenant.token, listUnfilled())
           const taken: TakenCopy[] = []
           for (const path of listUnfilled())
             taken.push(await this.#fill({ tenant, image, folder, path, hasImageUser, scratch: claim.path, signal }))

@@ -1,40 +1,27 @@
-import { execFile } from 'node:child_process'
-import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
-import { chooseCopy, noteTaken, type TakenCopy, type Tenant } from '@waiter/applications'
+import { basename, join } from 'node:path'
+import { noteTaken } from '@waiter/applications'
+import { WaiterError } from '@waiter/base'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
-import { KEPT_FOLDER, KEPT_HOME, liesIn, overlaps } from '@waiter/services/data'
-import type { UserIdentity } from '../../../process/accounts.ts'
+import { KEPT_HOME, usesFixedDirectory } from '@waiter/services/data'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
-import { parseJson } from '../../../process/state-files.ts'
-import type { Claim } from '../releases/claims.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
-import { findCopies } from './find-copies.ts'
-import type { KeepJob } from './keep-worker-main.ts'
-import { isFilled, isLinked, isLinkReplaced, type KeepOrder, locateKept } from './kept-files.ts'
+import { type FixedCode, hasFixedCode } from './fixed-state.ts'
+import { hasUnfinishedWork, KeepWork } from './keep-work.ts'
+import type { Keeping } from './keeping.ts'
+import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
+import { planFills } from './plan-fills.ts'
+import { listBesideCode, listLinked, planLinks, planRescues } from './plan-links.ts'
 
-const WORKER = fileURLToPath(new URL('keep-worker-main.ts', import.meta.url))
-
-type Fill = KeepOrder & { readonly taken: TakenCopy }
-
-/** A start of a process with `keep`. */
-interface Keeping {
-  readonly tenant: Tenant
-  readonly identity: UserIdentity | null
-  readonly paths: readonly string[]
-  readonly dataDirectory: string
-  readonly release: string | undefined
-}
+const KEEP_FILES = 'keep the files that keep names'
 
 /**
- * Gives a process its kept paths: its HOME is in the data directory, and its release has links to it. The step follows
- * those that provide the release and the data directory. It starts no process if all is in place.
+ * Gives a process its kept paths: its HOME is in the data directory, its release has links to it, and with
+ * `fixed-directory` it runs there. The step follows those that provide the release and the data directory. It starts no
+ * process if all is in place.
  */
 export class KeepStep implements StartStep {
   readonly #host: ReleaseHost
@@ -54,102 +41,105 @@ export class KeepStep implements StartStep {
     return effective.image === undefined && (effective.keep ?? []).length > 0
   }
 
-  async prepare({ definition, identity, earlier }: PendingStart): Promise<StartAdditions> {
+  async prepare(start: PendingStart): Promise<StartAdditions> {
+    const { definition, identity, earlier, isInstance, isReleaseStep, isExclusive } = start
     const { dataDirectory = '', workingDirectory: release } = earlier ?? {}
-    const keeping = { ...describe(definition), identity, dataDirectory, release }
+    const isAlone = Boolean(definition.effective['single-instance'] && (isInstance || isReleaseStep || isExclusive))
+    const keeping = { ...describe(definition), identity, dataDirectory, release, isAlone }
     const beside = keeping.paths.find(path => path !== KEPT_HOME)
     if (beside !== undefined && release === undefined)
       throw dataUnavailable(DATA_PROBLEMS.noRelease(keeping.tenant.token, beside))
-    await this.#settle(definition, keeping)
-    if (!keeping.paths.includes(KEPT_HOME)) return {}
+    await this.#settle(keeping)
     const home = locateKept(dataDirectory, KEPT_HOME)
+    const environment = keeping.paths.includes(KEPT_HOME) ? { HOME: home } : {}
     // Without a release, a command starts in its HOME.
-    return { environment: { HOME: home }, workingDirectory: release ?? home }
+    if (release === undefined) return { environment, workingDirectory: home }
+    if (beside !== undefined) this.#putSignposts(keeping, release, isInstance === true)
+    // The files of a release step are stored from the release directory, and a step that fails must change no code.
+    const isFixed =
+      usesFixedDirectory(definition.effective) && !isReleaseStep && (await this.#bringCode(keeping, release, start))
+    return { environment, workingDirectory: isFixed ? join(dataDirectory, FIXED_FOLDER) : release }
   }
 
   /** Saves the files that a stopped instance has put in place of links, because a restart of the host clears releases. */
   async rescue(definition: ServiceDefinition, dataDirectory: string | undefined): Promise<void> {
     if (dataDirectory === undefined || !this.appliesTo(definition)) return
     const identity = await this.#host.findIdentity(definition.effective['run-as-user'])
-    const { tenant, paths } = describe(definition)
-    const filled = paths.filter(path => isFilled(dataDirectory, path))
-    await this.#settle(definition, { tenant, paths: filled, identity, dataDirectory, release: undefined })
+    const described = describe(definition)
+    const paths = described.paths.filter(path => isFilled(dataDirectory, path))
+    await this.#settle({ ...described, paths, identity, dataDirectory, release: undefined, isAlone: false })
   }
 
-  async #settle({ id }: ServiceDefinition, keeping: Keeping): Promise<void> {
-    const { tenant, identity, paths, dataDirectory } = keeping
-    const listUnfilled = (): readonly string[] => paths.filter(path => !isFilled(dataDirectory, path))
-    if (listUnfilled().length === 0 && this.#planLinks(keeping).length === 0) return
-    const claimName = `kept-${nameTenant(tenant.token, tenant.user)}`
-    await this.#attempts.run(id, 'keep the files that keep names', signal =>
-      this.#host.directories.claims.hold(claimName, signal, async claim => {
-        const fills = await this.#planFills(keeping, listUnfilled())
-        await runWorker({ identity, orders: [...fills, ...this.#planLinks(keeping)] }, claim, signal)
-        if (fills.length === 0) return
-        this.#host.log.info({ token: tenant.token, copies: fills }, 'began to keep paths in a data directory')
-        const taken = fills.map(fill => fill.taken)
-        await this.#notes.update(tenant, record => noteTaken(record, taken))
+  async #settle(keeping: Keeping): Promise<void> {
+    const { tenant, paths, dataDirectory } = keeping
+    const { directories, hostId, log } = this.#host
+    const unfilled = paths.filter(path => !isFilled(dataDirectory, path))
+    const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [])]
+    if (due.length === 0 && !hasUnfinishedWork(dataDirectory)) return
+    await this.#hold(keeping, KEEP_FILES, async work => {
+      const sources = { dataDir: this.#dataDir, directories, hostId, notes: this.#notes, tokenOf: this.#notes.tokenOf }
+      const survey = unfilled.length === 0 ? undefined : await work.run([{ kind: 'survey', paths: unfilled }])
+      const fills = survey === undefined ? [] : await planFills(sources, keeping, survey)
+      const filled = paths.filter(path => !fills.some(order => order.path === path))
+      // Each one sets aside what it replaces before the next can replace the same file.
+      for (const order of planRescues(directories, { ...keeping, paths: filled })) await work.run([order])
+      await work.run(planLinks(directories, keeping, fills))
+      if (fills.length === 0) return
+      const copies = fills.map(order => ({ ...order, dataDirectory }))
+      log.info({ token: tenant.token, copies }, 'began to keep paths in a data directory')
+      const taken = fills.map(fill => fill.taken)
+      await this.#notes.update(tenant, record => noteTaken(record, taken))
+    })
+  }
+
+  #putSignposts(keeping: Keeping, release: string, isInstance: boolean): void {
+    const { directories } = this.#host
+    const { signposts } = directories
+    const tenant = nameTenant(keeping.tenant.token, keeping.tenant.user)
+    if (isInstance || keeping.isAlone || !signposts.leadsSomewhere(tenant))
+      signposts.point(tenant, release, keeping.dataDirectory)
+    const linked = new Map(listLinked(directories, keeping))
+    for (const name of signposts.listNames(tenant)) if (!linked.has(name)) signposts.remove(name)
+    for (const name of linked.keys()) if (directories.findMarker(name) === undefined) signposts.put(name)
+  }
+
+  /** Returns false for a task that must run in its release directory, because the fixed one keeps other code. */
+  async #bringCode(keeping: Keeping, release: string, { isInstance }: PendingStart): Promise<boolean> {
+    const { definition, dataDirectory, paths, isAlone } = keeping
+    const code: FixedCode = {
+      // The marker also tells the files of a release step from the release without them.
+      release: this.#host.directories.findMarker(basename(release))?.release ?? definition.effective.release!,
+      version: definition.effective.version,
+      paths: listBesideCode(paths),
+    }
+    if (hasFixedCode(dataDirectory, code)) return true
+    if (!isAlone) return false
+    try {
+      await this.#hold(keeping, 'bring the code into the fixed directory', work => work.changeCode(release, code))
+      return true
+    } catch (error) {
+      // The owner needs a task to make room.
+      const isFull = error instanceof WaiterError && error.code === 'WTR_NO_SPACE'
+      if (isInstance || !isFull || hasUnfinishedWork(dataDirectory)) throw error
+      return false
+    }
+  }
+
+  #hold(keeping: Keeping, action: string, use: (work: KeepWork) => Promise<void>): Promise<void> {
+    const { directories } = this.#host
+    const { definition, tenant } = keeping
+    return this.#attempts.run(definition.id, action, signal =>
+      directories.claims.hold(`kept-${nameTenant(tenant.token, tenant.user)}`, signal, async claim => {
+        const work = new KeepWork(this.#host, keeping, claim, signal)
+        await work.finishEarlier()
+        await use(work)
       }),
     )
   }
-
-  async #planFills(keeping: Keeping, paths: readonly string[]): Promise<readonly Fill[]> {
-    if (paths.length === 0) return []
-    const { tenant, dataDirectory, release } = keeping
-    const { directories, hostId } = this.#host
-    await requireNoOverlap(join(dataDirectory, KEPT_FOLDER), tenant.token, paths)
-    const { places = [], chosen = [] } = (await this.#notes.read(tenant)) ?? {}
-    const sources = { dataDir: this.#dataDir, directories, tokenOf: this.#notes.tokenOf }
-    const orders: Fill[] = []
-    for (const path of paths) {
-      const elsewhere = places.filter(one => one.host !== hostId && one.path !== null && liesIn(one.path, path))
-      const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
-      const copies = await findCopies(sources, tenant, path)
-      const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts, chosen })
-      if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
-      const isRefused = path === KEPT_HOME || copies.some(({ directory }) => directory === release)
-      const from = decision.copy?.directory ?? (isRefused ? undefined : release)
-      orders.push({ kind: 'fill', dataDirectory, path, from, taken: decision.taken })
-    }
-    return orders
-  }
-
-  #planLinks({ tenant, paths, dataDirectory, release }: Keeping): readonly KeepOrder[] {
-    const { directories } = this.#host
-    const linked = paths.filter(path => path !== KEPT_HOME)
-    const names = linked.length === 0 ? [] : directories.listOf(nameTenant(tenant.token, tenant.user))
-    return linked.flatMap((path): KeepOrder[] => [
-      ...names
-        .map(name => ({ kind: 'rescue', dataDirectory, path, release: directories.pathOf(name) }) as const)
-        .filter(order => isLinkReplaced(order.release, path)),
-      ...(release === undefined || isLinked(release, dataDirectory, path)
-        ? []
-        : [{ kind: 'link', dataDirectory, path, release } as const]),
-    ])
-  }
 }
 
-/** A path that contains an earlier one, or lies in it, would begin without the files that were kept so far. */
-export async function requireNoOverlap(folder: string, token: string, paths: readonly string[]): Promise<void> {
-  const names = await readdir(folder).catch(error => (error.code === 'ENOENT' ? [] : Promise.reject(error)))
-  for (const name of names as readonly string[]) {
-    const earlier = name.replaceAll('%', '/')
-    const path = paths.find(one => overlaps(one, earlier))
-    if (path !== undefined) throw dataUnavailable(DATA_PROBLEMS.overlap(token, path, earlier, join(folder, name)))
-  }
-}
-
-function describe({ core, effective }: ServiceDefinition): Pick<Keeping, 'tenant' | 'paths'> {
+function describe(definition: ServiceDefinition): Pick<Keeping, 'definition' | 'tenant' | 'paths'> {
+  const { core, effective } = definition
   const token = privateIdentityOf(core)?.token ?? ''
-  return { tenant: { token, user: effective['run-as-user'] }, paths: effective.keep ?? [] }
-}
-
-async function runWorker(job: KeepJob, claim: Claim, signal: AbortSignal): Promise<void> {
-  if (job.orders.length === 0) return
-  const options = { cwd: '/', env: { WAITER_SANDBOX: claim.sandbox }, signal, killSignal: 'SIGKILL' } as const
-  await promisify(execFile)(process.execPath, [WORKER, JSON.stringify(job)], options).catch(error => {
-    signal.throwIfAborted()
-    const failure = parseJson(error.stdout) ?? { message: `its process ended with ${error.signal ?? error.code}` }
-    throw Object.assign(new Error(), failure)
-  })
+  return { definition, tenant: { token, user: effective['run-as-user'] }, paths: effective.keep ?? [] }
 }

@@ -1,13 +1,13 @@
 import {
   chmodSync,
   existsSync,
+  lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   realpathSync,
   renameSync,
   rmSync,
-  statSync,
 } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -22,6 +22,7 @@ import { readBootId } from '../../../process/process-table.ts'
 import { makePassable, parseJson, START_FILE } from '../../../process/state-files.ts'
 import type { Origin } from '../aside/aside-records.ts'
 import { SetAside } from '../aside/set-aside.ts'
+import { Signposts } from '../kept/signposts.ts'
 import { runArchiveJob } from './archive-worker.ts'
 import { type Claim, Claims } from './claims.ts'
 import { ReleaseFolders } from './release-folders.ts'
@@ -64,6 +65,7 @@ export interface HeldDirectory {
 export class ReleaseDirectories {
   readonly root: string
   readonly folders: ReleaseFolders
+  readonly signposts: Signposts
   readonly claims: Claims
   readonly disk: DiskGuard
   readonly aside: SetAside
@@ -84,6 +86,7 @@ export class ReleaseDirectories {
     makePassable(join(dataDir, 'releases'))
     this.root = realpathSync(join(dataDir, 'releases'))
     this.folders = new ReleaseFolders(this.root, new DotlessFolder(dataDir, log), hasEarlierHosts)
+    this.signposts = new Signposts(this.root, () => this.folders.list())
     this.claims = new Claims(this.root, log)
     this.disk = new DiskGuard(this.root, measureDisk)
     this.#instancesDir = join(dataDir, 'instances')
@@ -170,7 +173,7 @@ export class ReleaseDirectories {
       await this.disk.watch(signal, signal => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
     })
     await this.discard(name, claim)
-    this.folders.mendLinks(name)
+    this.signposts.remove(name)
     renameSync(directory, this.folders.choose(name, release.record.build?.path))
     this.folders.mendLinks(name)
   }
@@ -178,7 +181,7 @@ export class ReleaseDirectories {
   /** Says what the marker knows about the writers of a directory, even if the host has restarted since. */
   originOf(name: string): Origin {
     const marker = this.#readAnyMarker(name)
-    const fromMs = statSync(this.pathOf(name), { throwIfNoEntry: false })?.birthtimeMs ?? 0
+    const fromMs = lstatSync(this.pathOf(name), { throwIfNoEntry: false })?.birthtimeMs ?? 0
     const own = marker?.completedAtMs ? { fromMs, toMs: marker.completedAtMs } : undefined
     return {
       place: 'code',
@@ -195,11 +198,19 @@ export class ReleaseDirectories {
    * @param isFailedBuild says that no application has run in the directory, unless it has a marker
    */
   async discard(name: string, claim: Claim, isFailedBuild = false): Promise<void> {
+    const leavesSignpost = this.signposts.isNeededFor(name)
+    this.signposts.remove(name)
+    await this.#remove(name, claim, isFailedBuild)
+    this.folders.mendLinks(name)
+    if (leavesSignpost) this.signposts.put(name)
+  }
+
+  async #remove(name: string, claim: Claim, isFailedBuild: boolean): Promise<void> {
     const origin = this.originOf(name)
     await this.aside.take(this.pathOf(name), isFailedBuild && origin.release === undefined ? undefined : origin)
     rmSync(join(this.#markersDir, name), { force: true })
     const path = this.pathOf(name)
-    if (!existsSync(path)) return
+    if (!lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) return
     chmodSync(path, 0o700) // Moving a directory needs the right to write to it.
     const holder = join(claim.path, 'discarded')
     withReserve('all', () => mkdirSync(holder, { recursive: true, mode: 0o700 }))
@@ -213,13 +224,14 @@ export class ReleaseDirectories {
       const marker = this.#readMarker(name)
       return marker === undefined || this.#isUnused(marker) || (await isDeleted(marker.release))
     }
-    for (const name of new Set([...this.folders.listNames(), ...readdirSync(this.#markersDir)])) {
+    const signposts = this.signposts.sweep(this.#wallMs())
+    const names = this.folders.listNames().filter(name => !signposts.has(name))
+    for (const name of new Set([...names, ...readdirSync(this.#markersDir)])) {
       await nextTurn()
       if (!DIRECTORY_NAME.test(name) || !(await isGarbage(name))) continue
       // Check again under the claim, because another process may have completed or used the directory meanwhile.
       await this.claims.holdIfFree(name, async claim => {
         if (await isGarbage(name)) await this.discard(name, claim)
-        this.folders.mendLinks(name)
       })
     }
   }

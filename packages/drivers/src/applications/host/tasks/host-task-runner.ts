@@ -189,7 +189,12 @@ export class HostTaskRunner implements HostTasks {
     const { definition, client } = order
     assertRunnable(definition, { openContainers: containers ?? null, allowsCommands })
     const identity = await host.findIdentity(definition.effective['run-as-user'])
-    const additions = await this.#runSteps(id, { definition, identity, isReleaseStep: client === undefined })
+    const additions = await this.#runSteps(id, {
+      definition,
+      identity,
+      isReleaseStep: client === undefined,
+      isExclusive: order.isExclusive === true,
+    })
     const environment = {
       ...environmentFor(definition),
       ...additions.environment,

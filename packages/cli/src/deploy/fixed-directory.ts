@@ -1,0 +1,23 @@
+import { findMemberLacking } from '@waiter/services'
+import { admitsFixedDirectory } from '@waiter/services/data'
+import { APP_FILE } from '../documents/app-file.ts'
+import type { Target } from './target.ts'
+import type { Compose } from './write-version.ts'
+
+const KEY = 'fixed-directory'
+const OFFER =
+  "Its kept paths are symbolic links, which tar and rsync do not follow. To make them real on Waiter's own hosts, " +
+  `and to run every release at one path, write in ${APP_FILE}: ${KEY}: true (false ends this hint)`
+
+/** Gives a new token with kept paths a fixed directory, and offers it for another token. */
+export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | 'tell'>, compose: Compose): Compose {
+  let hasTold = false
+  return stored => {
+    const body = compose(stored)
+    if (body[KEY] !== undefined || !admitsFixedDirectory(body) || findMemberLacking(members, '0.5.0')) return body
+    if (Object.keys(stored).length === 0) return members.length === 0 ? body : { ...body, [KEY]: true }
+    if (!hasTold) tell(OFFER)
+    hasTold = true
+    return body
+  }
+}

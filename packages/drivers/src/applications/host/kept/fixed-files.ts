@@ -1,0 +1,123 @@
+/**
+ * Changes the code in a fixed directory, as the service's user. The directory and its kept paths stay where they are.
+ *
+ * All that needs space happens in a draft, whose rename to `NEXT` decides the change. From then on, whichever version
+ * starts next finishes it. The files that are still in `NEXT` say how far it has come.
+ */
+import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { KEPT_FOLDER, liesIn } from '@waiter/services/data'
+import { copyCode, locateCodeFiles, readCodeFiles, removeCode } from './code-files.ts'
+import { CODE_FILE, type FixedCode, NEXT, readFixedCode } from './fixed-state.ts'
+import {
+  DRAFT,
+  FIXED_FOLDER,
+  isInFixed,
+  LEFT_FOLDER,
+  locateHolder,
+  locateInFixed,
+  locateKept,
+  NOTES_FOLDER,
+  REPLACED_FOLDER,
+} from './kept-layout.ts'
+import { lookBelow } from './look-below.ts'
+import { endingsOf, flush, hasPlainParents, look, makeEmpty, makeWritable, merge, move, moveAside } from './trees.ts'
+
+const NEW_CODE = 'code'
+
+/** Copies a release into the draft. The caller must flush the file system before it calls `changeCode`. */
+export function draftCode(release: string, dataDirectory: string, code: FixedCode): void {
+  for (const path of code.paths) requireMovable(dataDirectory, path)
+  const draft = makeEmpty(join(dataDirectory, DRAFT))
+  copyCode(release, join(draft, NEW_CODE), [NOTES_FOLDER, ...withJournals(release, code.paths)], draft)
+  writeFileSync(join(draft, CODE_FILE), JSON.stringify(code))
+}
+
+function requireMovable(dataDirectory: string, path: string): void {
+  const [holder, kept] = [lookBelow(dataDirectory, locateHolder('', path)), locateKept(dataDirectory, path)]
+  if (!holder?.isDirectory() || (look(kept) ?? holder).dev !== lookBelow(dataDirectory, '.')?.dev)
+    throw new Error(`${kept} lies behind a link or a mount, so it cannot move. Set fixed-directory: false`)
+}
+
+export function changeCode(dataDirectory: string): void {
+  renameSync(join(dataDirectory, DRAFT), join(dataDirectory, NEXT))
+  flush(join(dataDirectory, KEPT_FOLDER))
+  repair(dataDirectory)
+}
+
+/** Finishes a change that has begun, and moves into the directory what belongs there. */
+export function repair(dataDirectory: string): void {
+  const [kept, next] = [join(dataDirectory, KEPT_FOLDER), join(dataDirectory, NEXT)]
+  const fixed = join(dataDirectory, FIXED_FOLDER)
+  const coming = readFixedCode(dataDirectory, NEXT)
+  if (look(fixed)?.isDirectory() === false) moveAside(fixed, join(dataDirectory, LEFT_FOLDER, FIXED_FOLDER))
+  mkdirSync(fixed, { recursive: true, mode: 0o700 })
+  if (coming !== undefined) {
+    if (look(locateCodeFiles(next)) !== undefined) {
+      clear(dataDirectory, coming)
+      flush(fixed)
+      renameSync(locateCodeFiles(next), locateCodeFiles(kept))
+    }
+    renameSync(join(next, CODE_FILE), join(kept, CODE_FILE))
+    flush(kept)
+  }
+  if (look(join(next, NEW_CODE)) !== undefined) bring(join(next, NEW_CODE), fixed)
+  for (const path of readFixedCode(dataDirectory)?.paths ?? []) moveIn(dataDirectory, path)
+  for (const directory of [fixed, dataDirectory]) flush(directory)
+  rmSync(next, { recursive: true, force: true })
+}
+
+/** Leaves only the paths that both versions keep. If the release stays, so do the other files that it has written. */
+function clear(dataDirectory: string, coming: FixedCode): void {
+  const [fixed, left] = [join(dataDirectory, FIXED_FOLDER), join(dataDirectory, LEFT_FOLDER)]
+  const { release, paths = [] } = readFixedCode(dataDirectory) ?? {}
+  for (const path of paths) if (!coming.paths.includes(path)) moveOut(dataDirectory, path)
+  removeCode(fixed, readCodeFiles(join(dataDirectory, KEPT_FOLDER)))
+  const staying = withJournals(
+    fixed,
+    coming.paths.filter(path => isInFixed(dataDirectory, path)),
+  )
+  const needed = withJournals(fixed, coming.paths)
+  const visit = (parent: string): void => {
+    makeWritable(join(fixed, parent))
+    for (const name of readdirSync(join(fixed, parent))) {
+      const [path, place] = [join(parent, name), join(fixed, parent, name)]
+      if (staying.includes(path)) continue
+      const isInTheWay = needed.some(one => liesIn(one, path))
+      if (isInTheWay && !needed.includes(path) && look(place)?.isDirectory()) visit(path)
+      else if (isInTheWay || release !== coming.release) moveAside(place, join(left, path))
+    }
+  }
+  visit('')
+}
+
+/** Moves the code in, without replacing anything. */
+function bring(from: string, to: string): void {
+  const present = look(to)
+  if (present === undefined) move(from, to)
+  else if (present.isDirectory() && look(from)?.isDirectory())
+    for (const name of readdirSync(from)) bring(join(from, name), join(to, name))
+}
+
+function moveIn(dataDirectory: string, path: string): void {
+  if (isInFixed(dataDirectory, path)) return
+  const [kept, place] = [locateKept(dataDirectory, path), locateInFixed(dataDirectory, path)]
+  mkdirSync(dirname(place), { recursive: true })
+  merge(kept, place, join(dataDirectory, REPLACED_FOLDER, path))
+  flush(dirname(place))
+  symlinkSync(locateInFixed('../..', path), kept)
+  flush(dirname(kept))
+}
+
+function moveOut(dataDirectory: string, path: string): void {
+  const kept = locateKept(dataDirectory, path)
+  if (isInFixed(dataDirectory, path)) rmSync(kept)
+  if (hasPlainParents(join(dataDirectory, FIXED_FOLDER), path))
+    merge(locateInFixed(dataDirectory, path), kept, join(dataDirectory, REPLACED_FOLDER, path))
+  flush(dirname(kept))
+}
+
+/** Adds the files that SQLite has beside a database. A task may have them open while the code changes. */
+function withJournals(root: string, paths: readonly string[]): readonly string[] {
+  return paths.flatMap(path => ['', '-shm', ...endingsOf(join(root, path))].map(end => path + end))
+}

@@ -1,0 +1,41 @@
+// What a fixed directory contains. Root may call these functions.
+import { join } from 'node:path'
+import { isKeepable, KEPT_FOLDER, KEPT_PATHS_MAX } from '@waiter/services/data'
+import { FIXED_FOLDER, isFilled, isInFixed } from './kept-layout.ts'
+import { lookBelow, readJsonBelow } from './look-below.ts'
+
+export const CODE_FILE = '%%code'
+export const NEXT: string = join(KEPT_FOLDER, '%%next')
+const VERSION_CHARS_MAX = 256
+
+export interface FixedCode {
+  readonly release: string
+  /** The version that has brought the code. */
+  readonly version: string
+  /** The version that had brought the code before. */
+  readonly earlierVersion?: string | undefined
+  /** The kept paths that are real in the directory, sorted and without a slash at the end. */
+  readonly paths: readonly string[]
+}
+
+export function readFixedCode(dataDirectory: string, folder: string = KEPT_FOLDER): FixedCode | undefined {
+  const { release, version, earlierVersion, paths } = Object(readJsonBelow(dataDirectory, join(folder, CODE_FILE)))
+  if (typeof release !== 'string' || typeof version !== 'string' || !Array.isArray(paths)) return undefined
+  // An owner gives a kept path up by moving its folder out of `.kept`.
+  const isKept = (path: unknown): boolean =>
+    typeof path === 'string' && isKeepable(path) && isFilled(dataDirectory, path)
+  const earlier = typeof earlierVersion === 'string' ? earlierVersion.slice(0, VERSION_CHARS_MAX) : undefined
+  return { release, version, earlierVersion: earlier, paths: paths.slice(0, KEPT_PATHS_MAX).filter(isKept) }
+}
+
+export function hasFixedCode(dataDirectory: string, { release, paths }: FixedCode): boolean {
+  const present = readFixedCode(dataDirectory)
+  const isSame = present?.release === release && present.paths.join('\n') === paths.join('\n')
+  return isSame && lookBelow(dataDirectory, FIXED_FOLDER)?.isDirectory() === true
+}
+
+/** Returns true if a change was interrupted, or if something has replaced a link in `.kept`, as an old backup does. */
+export function needsRepair(dataDirectory: string): boolean {
+  const { paths = [] } = readFixedCode(dataDirectory) ?? {}
+  return lookBelow(dataDirectory, NEXT) !== undefined || paths.some(path => !isInFixed(dataDirectory, path))
+}

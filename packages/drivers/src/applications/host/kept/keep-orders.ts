@@ -1,0 +1,62 @@
+// The orders of the worker that runs as the service's user.
+import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
+import { hasWritten, readCodeFiles } from './code-files.ts'
+import { changeCode, draftCode, repair } from './fixed-files.ts'
+import type { FixedCode } from './fixed-state.ts'
+import { fill, link, rescue } from './kept-files.ts'
+import { FIXED_FOLDER } from './kept-layout.ts'
+import { LINKED_FILE, type LinkedReleases } from './linked-releases.ts'
+import { endingsOf, flush, remove } from './trees.ts'
+
+export type KeepOrder =
+  | { readonly kind: 'survey'; readonly paths: readonly string[] }
+  | { readonly kind: 'fill'; readonly path: string; readonly from: string | undefined }
+  | { readonly kind: 'link' | 'rescue'; readonly path: string; readonly release: string; readonly isOptional?: boolean }
+  | { readonly kind: 'note'; readonly releases: LinkedReleases }
+  | { readonly kind: 'draft'; readonly release: string; readonly code: FixedCode }
+  | { readonly kind: 'change' | 'repair' }
+  | { readonly kind: 'drop'; readonly folder: string }
+
+export interface Survey {
+  /** The entries of `.kept`. */
+  readonly names: readonly string[]
+  /** Those of the paths under which something was written in the fixed directory. */
+  readonly written: readonly string[]
+}
+
+export function carryOut(dataDirectory: string, order: KeepOrder): Survey | undefined {
+  if (order.kind === 'survey') return survey(dataDirectory, order.paths)
+  if (order.kind === 'fill') fill(dataDirectory, order.path, order.from)
+  else if (order.kind === 'link') link(order.release, dataDirectory, order.path, order.isOptional)
+  else if (order.kind === 'rescue') rescue(order.release, dataDirectory, order.path)
+  else if (order.kind === 'note') note(dataDirectory, order.releases)
+  else if (order.kind === 'draft') draftCode(order.release, dataDirectory, order.code)
+  else if (order.kind === 'change') changeCode(dataDirectory)
+  else if (order.kind === 'repair') repair(dataDirectory)
+  else if (order.kind === 'drop') remove(join(dataDirectory, order.folder))
+  return undefined
+}
+
+function survey(dataDirectory: string, paths: readonly string[]): Survey {
+  const [kept, fixed] = [join(dataDirectory, KEPT_FOLDER), join(dataDirectory, FIXED_FOLDER)]
+  const names = existsSync(kept) ? readdirSync(kept) : []
+  const code = readCodeFiles(kept)
+  const isWritten = (path: string): boolean =>
+    endingsOf(join(fixed, path)).some(end => hasWritten(fixed, code, path + end))
+  return { names, written: paths.filter(path => isWritten(withoutSlash(path))) }
+}
+
+/** A full disk must not prevent a start for this. The next start writes the list again. */
+function note(dataDirectory: string, releases: LinkedReleases): void {
+  const file = join(dataDirectory, LINKED_FILE)
+  try {
+    mkdirSync(join(dataDirectory, KEPT_FOLDER), { recursive: true, mode: 0o700 })
+    writeFileSync(`${file}.new`, JSON.stringify([...releases]), { flush: true })
+    renameSync(`${file}.new`, file)
+    flush(join(dataDirectory, KEPT_FOLDER))
+  } catch (error) {
+    if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+  }
+}

@@ -1,0 +1,88 @@
+import { basename, join } from 'node:path'
+import { writerOf } from '../aside/aside-records.ts'
+import type { Claim } from '../releases/claims.ts'
+import type { ReleaseHost } from '../releases/release-host.ts'
+import { type FixedCode, hasFixedCode, needsRepair, readFixedCode } from './fixed-state.ts'
+import { flushTree } from './flush-tree.ts'
+import type { KeepOrder, Survey } from './keep-orders.ts'
+import { runKeepWorker } from './keep-worker.ts'
+import type { Keeping } from './keeping.ts'
+import { DRAFT, LEFT_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
+import { lookBelow } from './look-below.ts'
+
+export function hasUnfinishedWork(dataDirectory: string): boolean {
+  return needsRepair(dataDirectory) || listDisplaced(dataDirectory).length > 0
+}
+
+/** Changes a tenant's kept files under its claim, and sets aside whatever the changes displace. */
+export class KeepWork {
+  readonly #host: ReleaseHost
+  readonly #keeping: Keeping
+  readonly #claim: Claim
+  readonly #signal: AbortSignal
+
+  constructor(host: ReleaseHost, keeping: Keeping, claim: Claim, signal: AbortSignal) {
+    this.#host = host
+    this.#keeping = keeping
+    this.#claim = claim
+    this.#signal = signal
+  }
+
+  /** Finishes what a crash has interrupted. */
+  async finishEarlier(): Promise<void> {
+    await this.#setAside([REPLACED_FOLDER])
+    await this.run(needsRepair(this.#keeping.dataDirectory) ? [{ kind: 'repair' }] : [])
+  }
+
+  async run(orders: readonly KeepOrder[]): Promise<Survey | undefined> {
+    const answer = await this.#order(orders)
+    await this.#setAside([REPLACED_FOLDER, LEFT_FOLDER])
+    return answer
+  }
+
+  /** Brings a release into the fixed directory. If it does not fit on the disk, the earlier code stays. */
+  async changeCode(release: string, wanted: FixedCode): Promise<void> {
+    const { dataDirectory, tenant } = this.#keeping
+    if (hasFixedCode(dataDirectory, wanted)) return
+    const { claims, disk } = this.#host.directories
+    const code = { ...wanted, earlierVersion: readFixedCode(dataDirectory)?.version }
+    try {
+      await claims.hold(basename(release), this.#signal, () =>
+        disk.watch(this.#signal, signal => this.#order([{ kind: 'draft', release, code }], signal)),
+      )
+      await flushTree(dataDirectory)
+    } catch (error) {
+      await this.#order([{ kind: 'drop', folder: DRAFT }])
+      throw error
+    }
+    await this.run([{ kind: 'change' }])
+    this.#host.log.info({ token: tenant.token, release: code.release }, 'brought a release into a fixed directory')
+  }
+
+  async #setAside(folders: readonly string[]): Promise<void> {
+    const { definition, dataDirectory } = this.#keeping
+    for (const folder of listDisplaced(dataDirectory).filter(one => folders.includes(one))) {
+      const { token, owner, user } = writerOf(definition)
+      // Any version may have written a kept file.
+      const facts =
+        folder === LEFT_FOLDER ? { version: readFixedCode(dataDirectory)?.earlierVersion } : { isReplaced: true }
+      await this.#host.directories.aside.take(join(dataDirectory, folder), {
+        token,
+        owner,
+        user,
+        place: 'code',
+        ...facts,
+      })
+      if (lookBelow(dataDirectory, folder) !== undefined) await this.#order([{ kind: 'drop', folder }])
+    }
+  }
+
+  #order(orders: readonly KeepOrder[], signal: AbortSignal = this.#signal): Promise<Survey | undefined> {
+    const { identity, dataDirectory } = this.#keeping
+    return runKeepWorker({ identity, dataDirectory, orders }, this.#claim, signal)
+  }
+}
+
+function listDisplaced(dataDirectory: string): readonly string[] {
+  return [REPLACED_FOLDER, LEFT_FOLDER].filter(folder => lookBelow(dataDirectory, folder) !== undefined)
+}

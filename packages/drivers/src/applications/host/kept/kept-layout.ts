@@ -1,0 +1,68 @@
+/**
+ * The places of kept paths, here for `var/db`. No kept path has a stored name with `%%`.
+ *
+ * ```
+ * DATA/.kept/var%db/db         the files, or a relative link to them in the fixed directory
+ * DATA/.kept/%%draft/          an incomplete copy
+ * DATA/.kept/%%releases        the release directories through which the application may have stored a path
+ * DATA/.kept/%%code, %%files   which code the fixed directory has, and the files of that code
+ * DATA/.kept/%%next/           a change of that code which has begun
+ * DATA/.kept.replaced/         kept files that were overwritten, until the host has set them aside
+ * DATA/.kept.left/             what an earlier release wrote in the fixed directory, until then
+ * DATA/waiter-app/             the fixed directory
+ * RELEASE/var/db               a link to DATA/.kept/var%db/db
+ * RELEASE/.waiter-kept/var%db  notes that this link was made
+ * ```
+ */
+import { basename, join } from 'node:path'
+import { KEPT_FOLDER, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
+import { lookBelow, readLinkBelow } from './look-below.ts'
+
+export const FIXED_FOLDER = 'waiter-app'
+export const NOTES_FOLDER = '.waiter-kept'
+/** These two lie directly in the data directory, so that root can rename them without passing a user's link. */
+export const REPLACED_FOLDER = '.kept.replaced'
+export const LEFT_FOLDER = '.kept.left'
+export const DRAFT: string = join(KEPT_FOLDER, '%%draft')
+
+/** Returns a path that leads to a kept path's files. */
+export function locateKept(dataDirectory: string, path: string): string {
+  const holder = locateHolder(dataDirectory, path)
+  return path === KEPT_HOME ? holder : join(holder, basename(path))
+}
+
+/** Returns where the files themselves are. */
+export function locateRealKept(dataDirectory: string, path: string): string {
+  return (isInFixed(dataDirectory, path) ? locateInFixed : locateKept)(dataDirectory, path)
+}
+
+export function locateInFixed(dataDirectory: string, path: string): string {
+  return join(dataDirectory, FIXED_FOLDER, withoutSlash(path))
+}
+
+export function locateHolder(dataDirectory: string, path: string): string {
+  return join(dataDirectory, KEPT_FOLDER, nameKept(path))
+}
+
+export function locateNote(release: string, path: string): string {
+  return join(release, NOTES_FOLDER, nameKept(path))
+}
+
+/** Root may call this function and those below. They answer false if a link is in the way. */
+export function isFilled(dataDirectory: string, path: string): boolean {
+  return lookBelow(dataDirectory, locateHolder('', path)) !== undefined
+}
+
+export function isInFixed(dataDirectory: string, path: string): boolean {
+  return readLinkBelow(dataDirectory, locateKept('', path)) === locateInFixed('../..', path)
+}
+
+export function isLinked(release: string, dataDirectory: string, path: string): boolean {
+  return readLinkBelow(release, withoutSlash(path)) === locateKept(dataDirectory, path)
+}
+
+/** Returns true if the application has put a file or directory of its own in place of the link, as a rename does. */
+export function isLinkReplaced(release: string, path: string): boolean {
+  const isOwn = lookBelow(release, withoutSlash(path))?.isSymbolicLink() === false
+  return isOwn && lookBelow(release, locateNote('', path)) !== undefined
+}

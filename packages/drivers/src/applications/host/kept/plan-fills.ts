@@ -1,0 +1,65 @@
+import { join } from 'node:path'
+import { chooseCopy, type TakenCopy } from '@waiter/applications'
+import { dataUnavailable } from '@waiter/schedulers'
+import { DATA_PROBLEMS } from '@waiter/services'
+import { KEPT_FOLDER, KEPT_HOME, liesIn, nameKept, overlaps, withoutSlash } from '@waiter/services/data'
+import { listFiles } from '../../../process/ended/list-files.ts'
+import type { FileNotes } from './file-notes.ts'
+import { type CopySources, type FoundCopy, findCopies } from './find-copies.ts'
+import type { KeepOrder, Survey } from './keep-orders.ts'
+import type { Keeping } from './keeping.ts'
+import { FIXED_FOLDER } from './kept-layout.ts'
+
+type Fill = Extract<KeepOrder, { kind: 'fill' }> & { readonly taken: TakenCopy }
+
+/** Chooses the first copy of each path that has none. @throws WaiterError if the user must act first */
+export async function planFills(
+  sources: CopySources & { readonly hostId: string; readonly notes: FileNotes },
+  keeping: Keeping,
+  { names, written }: Survey,
+): Promise<readonly Fill[]> {
+  const { tenant, dataDirectory, release } = keeping
+  const paths = keeping.paths.filter(path => !names.includes(nameKept(path)))
+  if (paths.length === 0) return []
+  requireNoOverlap(join(dataDirectory, KEPT_FOLDER), names, tenant.token, paths)
+  const { places = [], chosen = [] } = (await sources.notes.read(tenant)) ?? {}
+  const orders: Fill[] = []
+  for (const path of paths) {
+    const elsewhere = places.filter(one => one.host !== sources.hostId && one.path !== null && liesIn(one.path, path))
+    const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
+    const inFixed = path !== KEPT_HOME && written.includes(path) ? [await describeFixedCopy(keeping, path)] : []
+    const copies = [...(await findCopies(sources, tenant, path)), ...inFixed]
+    const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts, chosen })
+    if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
+    const isRefused = path === KEPT_HOME || copies.some(({ directory }) => directory === release)
+    const from = decision.copy?.directory ?? (isRefused ? undefined : release)
+    orders.push({ kind: 'fill', path, from, taken: decision.taken })
+  }
+  return orders
+}
+
+async function describeFixedCopy({ dataDirectory, isAlone }: Keeping, path: string): Promise<FoundCopy> {
+  const directory = join(dataDirectory, FIXED_FOLDER)
+  const files = await listFiles(directory, withoutSlash(path))
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
+  const changedAt = new Date(files.reduce((latest, file) => Math.max(latest, file.changedAtMs), 0)).toISOString()
+  return { id: 'fixed', directory, files: files.length, bytes, changedAt, isInUse: !isAlone }
+}
+
+/**
+ * A path that contains an earlier one, or lies in it, would begin without the files that were kept so far.
+ *
+ * @param names the entries of the folder
+ */
+export function requireNoOverlap(
+  folder: string,
+  names: readonly string[],
+  token: string,
+  paths: readonly string[],
+): void {
+  for (const name of names) {
+    const earlier = name.replaceAll('%', '/')
+    const path = paths.find(one => overlaps(one, earlier))
+    if (path !== undefined) throw dataUnavailable(DATA_PROBLEMS.overlap(token, path, earlier, join(folder, name)))
+  }
+}

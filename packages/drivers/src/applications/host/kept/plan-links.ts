@@ -1,0 +1,82 @@
+// Finds out what the release directories of a tenant need. It runs as root, and changes nothing.
+import { basename } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { KEPT_HOME, withoutSlash } from '@waiter/services/data'
+import type { ReleaseDirectories } from '../releases/release-directories.ts'
+import { nameTenant } from '../releases/release-place.ts'
+import type { KeepOrder } from './keep-orders.ts'
+import type { Keeping } from './keeping.ts'
+import { isLinked, isLinkReplaced } from './kept-layout.ts'
+import { addLinked, type LinkedReleases, readLinked } from './linked-releases.ts'
+import { lookBelow } from './look-below.ts'
+
+export function listBesideCode(paths: readonly string[]): readonly string[] {
+  return paths
+    .filter(path => path !== KEPT_HOME)
+    .map(withoutSlash)
+    .sort()
+}
+
+/** Lists the replaced links, the oldest first, so that the latest write wins. */
+export function planRescues(directories: ReleaseDirectories, { tenant, paths }: Keeping): readonly KeepOrder[] {
+  const found = directories.listOf(nameTenant(tenant.token, tenant.user)).flatMap(name => {
+    const release = directories.pathOf(name)
+    return (
+      listBesideCode(paths)
+        .filter(path => isLinkReplaced(release, path))
+        .map(path => ({ release, path, atMs: lookBelow(release, path)?.ctimeMs ?? 0 }))
+        // The stored files of a release step may have a replaced link, which was rescued when the step had run.
+        .filter(({ atMs }) => atMs > (directories.findCompletionMs(name) ?? 0))
+    )
+  })
+  return found.sort((a, b) => a.atMs - b.atMs).map(({ release, path }) => ({ kind: 'rescue', release, path }))
+}
+
+/** Returns the list of linked releases as this start leaves it. A release that gives a first copy joins it. */
+export function listLinked(
+  directories: ReleaseDirectories,
+  keeping: Keeping,
+  fills: readonly KeepOrder[] = [],
+): LinkedReleases {
+  const { dataDirectory, release, paths } = keeping
+  const tenant = nameTenant(keeping.tenant.token, keeping.tenant.user)
+  const sources = fills.flatMap(order =>
+    order.kind === 'fill' && order.from !== undefined ? { ...order, name: basename(order.from) } : [],
+  )
+  const pathsOf = (name: string): readonly string[] =>
+    listBesideCode(
+      name === basename(release ?? '') ? paths : sources.flatMap(one => (one.name === name ? one.path : [])),
+    )
+  const present = directories.signposts.listNames(tenant).map(name => [name, pathsOf(name)] as const)
+  return addLinked(readLinked(dataDirectory, tenant), present)
+}
+
+/**
+ * Puts the orders for links around those for first copies. Earlier releases get links too, because the application would
+ * otherwise go on writing to their old files through a stored path.
+ */
+export function planLinks(
+  directories: ReleaseDirectories,
+  keeping: Keeping,
+  fills: readonly KeepOrder[],
+): readonly KeepOrder[] {
+  const { dataDirectory, release: own, isAlone } = keeping
+  const paths = listBesideCode(keeping.paths)
+  if (own === undefined || paths.length === 0) return fills
+  const tenant = nameTenant(keeping.tenant.token, keeping.tenant.user)
+  const releases = listLinked(directories, keeping, fills)
+  const link = (release: string, wanted: readonly string[]): readonly KeepOrder[] =>
+    paths.flatMap(path =>
+      wanted.includes(path) && !isLinked(release, dataDirectory, path) ? { kind: 'link', path, release } : [],
+    )
+  const others = isAlone ? directories.listOf(tenant).filter(name => name !== basename(own)) : []
+  const pathsOf = new Map(releases)
+  return [
+    ...(isDeepStrictEqual(releases, readLinked(dataDirectory, tenant)) ? [] : [{ kind: 'note', releases } as const]),
+    ...fills,
+    ...link(own, paths),
+    ...others
+      .flatMap(name => link(directories.pathOf(name), pathsOf.get(name) ?? []))
+      .map(order => ({ ...order, isOptional: true })),
+  ]
+}

@@ -1,0 +1,135 @@
+// Copies, moves and merges trees of files. Only a process that runs as the service's user may call these functions.
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  copyFileSync,
+  fsyncSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  type Stats,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+
+/** The endings of the files that make up an SQLite database. The database itself comes last. */
+const ENDINGS: readonly string[] = ['-wal', '-journal', '']
+
+/** Copies durably. A link is copied as a link, and sockets, pipes and devices are left out. */
+export function copy(from: string, to: string): void {
+  const stats = look(from)
+  if (stats === undefined || !copyEntry(from, to, stats)) return
+  if (stats.isDirectory()) for (const name of readdirSync(from)) copy(join(from, name), join(to, name))
+  utimesSync(to, stats.atime, stats.mtime)
+  flush(to)
+}
+
+/** Copies an entry without those below it. Returns true if it is a file or a directory. */
+export function copyEntry(from: string, to: string, stats: Stats): boolean {
+  if (stats.isSymbolicLink()) symlinkSync(readlinkSync(from), to)
+  if (stats.isFile()) copyFileSync(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE)
+  if (!stats.isDirectory()) return stats.isFile()
+  mkdirSync(to)
+  // An interrupted draft must be removable.
+  chmodSync(to, stats.mode | 0o700)
+  return true
+}
+
+/**
+ * Moves `from` to `to`. Two directories are merged, and anything else that is in the way goes to `aside`. A database
+ * moves with its journal, because the journal of another one would damage it. A repetition finishes the work.
+ */
+export function merge(from: string, to: string, aside: string): void {
+  const [source, target] = [look(from), look(to)]
+  if (source?.isDirectory() && target?.isDirectory()) {
+    for (const directory of [from, to]) makeWritable(directory)
+    // A database sorts before its journal.
+    for (const name of readdirSync(from).sort()) merge(join(from, name), join(to, name), join(aside, name))
+    flush(to)
+    if (!removeIfEmpty(from)) moveAside(from, aside)
+    return
+  }
+  if (source !== undefined && target !== undefined) for (const end of endingsOf(to)) moveAside(to + end, aside + end)
+  for (const end of endingsOf(from)) {
+    moveAside(to + end, aside + end)
+    move(from + end, to + end)
+  }
+}
+
+/** Lists the endings with which a path exists. Only files have journals, and only files are journals. */
+export function endingsOf(path: string): readonly string[] {
+  if (look(path)?.isDirectory()) return ['']
+  return ENDINGS.filter(end => (end === '' ? look(path) !== undefined : look(path + end)?.isFile()))
+}
+
+/** Moves an entry if it exists. It gets a number if its new name is taken. */
+export function moveAside(from: string, to: string): void {
+  if (look(from) === undefined) return
+  let free = to
+  for (let count = 1; look(free) !== undefined; count++) free = `${to}.${count}`
+  move(from, free)
+}
+
+export function move(from: string, to: string): void {
+  mkdirSync(dirname(to), { recursive: true })
+  makeWritable(from)
+  renameSync(from, to)
+}
+
+/** Moving a directory, or its entries, needs the right to write to it. */
+export function makeWritable(path: string): void {
+  const stats = look(path)
+  if (stats?.isDirectory() && (stats.mode & 0o700) !== 0o700) chmodSync(path, stats.mode | 0o700)
+}
+
+export function removeIfEmpty(directory: string): boolean {
+  const isEmpty = readdirSync(directory).length === 0
+  if (isEmpty) rmdirSync(directory)
+  return isEmpty
+}
+
+/** Removes a tree, even if it has read-only directories. */
+export function remove(path: string): void {
+  makeWritable(path)
+  if (look(path)?.isDirectory())
+    for (const entry of readdirSync(path, { withFileTypes: true }))
+      if (entry.isDirectory()) remove(join(path, entry.name))
+  rmSync(path, { recursive: true, force: true })
+}
+
+export function makeEmpty(directory: string): string {
+  remove(directory)
+  mkdirSync(directory, { recursive: true, mode: 0o700 })
+  return directory
+}
+
+/** Returns true if each parent of the path is a real directory, or is missing. */
+export function hasPlainParents(root: string, path: string): boolean {
+  const parent = dirname(path)
+  return parent === '.' || (hasPlainParents(root, parent) && look(join(root, parent))?.isDirectory() !== false)
+}
+
+export function flush(path: string): void {
+  const file = openSync(path, 'r')
+  try {
+    fsyncSync(file)
+  } finally {
+    closeSync(file)
+  }
+}
+
+export function look(path: string): Stats | undefined {
+  try {
+    return lstatSync(path)
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
+    throw error
+  }
+}

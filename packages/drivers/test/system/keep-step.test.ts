@@ -1,0 +1,111 @@
+import { execFileSync } from 'node:child_process'
+import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { KeepStep } from '../../src/applications/host/kept/keep-step.ts'
+import { StepFiles } from '../../src/applications/host/releases/step-files.ts'
+import { type PendingStart, runStartSteps } from '../../src/process/start-steps.ts'
+import { defineService, FakeReleases, makeDirectory, openHost } from '../support/release-host.ts'
+
+const identity = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : null
+const FIXED = { 'fixed-directory': true }
+const NOTES = { tokenOf: () => 'shop', read: async () => undefined, update: async () => undefined }
+
+const run = (cwd: string, command: string): string =>
+  execFileSync('sh', ['-ec', command], { cwd, encoding: 'utf8', ...identity })
+
+async function begin(t: Test) {
+  const releases = new FakeReleases(t)
+  const [one, two] = [await releases.upload({ code: '1' }), await releases.upload({ code: '2' })]
+  const { runner, dataDir } = openHost(t, releases, { findIdentity: async () => identity })
+  const { directories } = runner.host
+  const dataDirectory = makeDirectory(t)
+  if (identity !== null) chownSync(dataDirectory, identity.uid, identity.gid)
+  const start = async (release: string, keys: object = {}, kind: Partial<PendingStart> = { isInstance: true }) => {
+    const { core, effective, ...rest } = defineService(release)
+    const env = { ...core.env, WAITER_PRIVATE_OWNER: 'ann' }
+    const own = { keep: ['up'], 'single-instance': true, env, ...keys }
+    const definition = { ...rest, core: { ...core, ...own }, effective: { ...effective, ...own } }
+    const data = { appliesTo: () => true, prepare: async () => ({ dataDirectory }) }
+    const steps = [runner.startStep, data, new KeepStep(runner.host, dataDir, NOTES as never)]
+    return (
+      await runStartSteps(
+        steps.filter(step => step.appliesTo(definition)),
+        { definition, identity, ...kind },
+      )
+    ).workingDirectory!
+  }
+  const removeReleases = async (): Promise<void> => {
+    while (directories.listByUse().length > 0) await directories.sweep(async () => true)
+  }
+  const readAside = async (path: string) =>
+    (await directories.aside.records.all()).flatMap(({ id, version }) => {
+      const file = join(directories.aside.pathOf(id), path)
+      return existsSync(file) && !existsSync(join(directories.aside.pathOf(id), 'code'))
+        ? [[readFileSync(file, 'utf8'), version]]
+        : []
+    })
+  return { one, two, start, removeReleases, readAside, dataDirectory, directories, host: runner.host }
+}
+
+t.test('a path through an earlier release leads to the kept files for as long as they exist', async t => {
+  const { one, two, start, removeReleases, directories, dataDirectory } = await begin(t)
+  const first = await start(one, { keep: undefined })
+  run(first, 'mkdir up; printf a >up/db')
+  const append = `printf b >>${first}/up/db; cat up/db`
+  t.equal(run(await start(two), append), 'ab', 'although that release did not keep the path')
+  await removeReleases()
+  t.ok(lstatSync(first).isSymbolicLink())
+  t.equal(run(await start(two), append), 'abb')
+  rmSync(first)
+  t.equal(run(await start(two, FIXED), append), 'abbb', 'a new host learns the path from the data directory')
+  t.equal(run(await start(one), 'cat code up/db'), '1abbb', 'a rollback gets its own code')
+  await removeReleases()
+  t.equal(directories.signposts.sweep(Number.MAX_SAFE_INTEGER).size, 2)
+  rmSync(dataDirectory, { recursive: true })
+  directories.signposts.sweep(Number.MAX_SAFE_INTEGER)
+  t.strictSame(
+    [lstatSync(first, { throwIfNoEntry: false }), readdirSync(join(directories.root, 'current'))],
+    [undefined, []],
+  )
+})
+
+t.test('only a process that runs alone changes the code of a fixed directory', async t => {
+  const { one, two, start, readAside } = await begin(t)
+  const fixed = await start(one, { ...FIXED, version: 'first' })
+  run(fixed, 'test ! -L up; printf a >up/db; mkdir more; printf b >more/db; printf c >other')
+  for (const kind of [{}, { isReleaseStep: true }])
+    t.equal(run(await start(two, FIXED, kind), `cat code up/db ${fixed}/code`), '2a1')
+  t.equal(await start(one, FIXED, {}), fixed)
+  t.equal(await start(two, { ...FIXED, keep: ['up', 'more'] }, { isExclusive: true }), fixed)
+  t.equal(run(fixed, 'test ! -e other; cat code up/db more/db'), '2ab')
+  t.strictSame(await readAside('other'), [['c', 'first']])
+})
+
+t.test('a link that a release step has replaced is rescued once, and what it overwrites is set aside', async t => {
+  const { one, start, host, removeReleases, readAside } = await begin(t)
+  run(
+    await start(one, FIXED, { isReleaseStep: true }),
+    'printf old >up/db; rm up; mkdir up; printf step | tee up/db made',
+  )
+  const [files, code] = [new StepFiles(host), { token: 'shop', owner: 'ann', user: 'ann', release: one }]
+  let release: string | undefined
+  while (release === undefined)
+    ({ release } = (await files.keep({ id: 'step', place: '' }, code)) as { release?: string })
+  t.equal(run(await start(release, FIXED), 'cat made up/db; printf later >up/db'), 'stepstep')
+  t.strictSame(await readAside('up/db'), [['old', undefined]])
+  await removeReleases()
+  t.equal(run(await start(release, FIXED), 'cat up/db'), 'later')
+})
+
+t.test(
+  'a link in place of .kept shows no name that the user cannot read',
+  { skip: identity === null && 'needs root' },
+  async t => {
+    const { one, start, dataDirectory } = await begin(t)
+    const closed = join(makeDirectory(t), 'closed')
+    mkdirSync(join(closed, 'up%invoices'), { recursive: true, mode: 0o700 })
+    symlinkSync(closed, join(dataDirectory, '.kept'))
+    await t.rejects(start(one), /EACCES/)
+  },
+)
