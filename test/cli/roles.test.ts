@@ -1,7 +1,7 @@
 /** Each route has its right, but a command needs several. So this file runs every command once in each role. */
 import { chmodSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { fastKitchenCommand, makeCertificate, request, startWaiter } from '@waiter/testkit'
+import { eventually, fastKitchenCommand, makeCertificate, request, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import type { Io } from '../../packages/cli/src/io.ts'
 import { createProgram } from '../../packages/cli/src/program.ts'
@@ -133,6 +133,20 @@ t.test('a private site answers routers, and not its neighbours', async t => {
   t.equal((await run('owner', 'ping wiki')).code, 0)
 })
 
+t.test('an editor is warned of files that would be lost, and can keep them, but not remove them', async t => {
+  await write('diary', { ...SHOP, cmd: `echo a >>~/diary.db; ${SERVICE.cmd}`, 'min-instances': 1 })
+  await run('owner', 'ping diary')
+  await actAs('editor', waiter).request({ method: 'POST', path: '/temporary-files?token=diary' })
+  const isWarned = async (role: Role) => (await run(role, 'status diary')).stdout.includes('data keep diary HOME')
+  await eventually(async () => (await isWarned('editor')) || undefined, 'the notice')
+  t.notOk(await isWarned('stranger'))
+  t.match(await run('editor', 'data keep diary HOME'), { code: 0 })
+  t.match((await run('editor', 'data list')).stdout, /diary/)
+  t.notMatch((await run('stranger', 'data list')).stdout, /diary/)
+  t.match(await run('editor', 'data remove diary --in-use'), { code: 1, stderr: /Only its owner/ })
+  await run('owner', 'kill diary --force')
+})
+
 /** These commands do not call the API, so a role means nothing to them. */
 const LOCAL =
   'up,supervise,reload,setup,init,import,simulate,logout,completion,version,ensure-ssl,cluster join,cluster logs'
@@ -157,6 +171,7 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['ssh shop true', 'x0000', 'ping shop'],
   ['run shop -- true', 'xx000'],
   ['tasks list', 'x0000'],
+  ['tasks output run-0', 'x1111'],
   ['tasks stop build-000000000000', 'x1111'],
   ['compare one two', 'xx000'],
   ['update shop --metadata.by ROLE', 'xx000'],
@@ -187,7 +202,7 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['data remove shop', 'xxx11'],
   ['deploy site --name wiki --watch-secs 0', 'xx000', 'update wiki --editor editor'],
   ['token-syncer sync-clusters one two', 'x0000'],
-  ['data keep shop HOME', 'xxx00'],
+  ['data keep shop HOME', 'xx000'],
   ['delete shop --force', 'xxx00', 'apply -f shop.json'],
   ['disk', 'xxxx0'],
   ['disk --free', 'xxxx0'],

@@ -38,6 +38,8 @@ function talkTo(program: string, args: readonly string[]) {
   }
 }
 
+const DOWN =
+  'waiter: shop has single-instance, so it answers no requests until the command has ended. --beside would avoid that.\n'
 const begin = (...args: string[]) => talkTo(process.execPath, [BIN, '--url', a.url, 'run', ...args])
 
 t.test('a command gets the code, secrets and data of a token that sleeps', async t => {
@@ -46,7 +48,7 @@ t.test('a command gets the code, secrets and data of a token that sleeps', async
   await cli.runHere(['kill', 'shop', '--force'])
   const line = 'cat built.txt; echo " $API_KEY"; echo oh >&2; cat >$WAITER_DATA/kept.txt; exit 3'
   const ran = await cli.run(['run', 'shop', '--', line], { stdin: 'typed' })
-  t.strictSame(ran, { code: 3, stdout: 'one hidden\n', stderr: 'oh\n' })
+  t.strictSame(ran, { code: 3, stdout: 'one hidden\n', stderr: `${DOWN}oh\n` })
   t.strictSame(
     all.flatMap(waiter => waiter.instanceProcesses()),
     [],
@@ -118,7 +120,7 @@ t.test('a command runs once and goes on if all control processes are killed, and
   await until(/got this/)
   await untilLed(a, term)
   child.kill('SIGINT')
-  t.strictSame(await ended, { code: 7, printed: 'begun\ngot this\n' })
+  t.strictSame(await ended, { code: 7, printed: `${DOWN}begun\ngot this\n` })
 })
 
 t.test('a running command is listed, and can be stopped', async t => {
@@ -142,7 +144,7 @@ t.test('a detached command outlives its client, and its output and result can be
   await reader.until(/begun/)
   reader.child.kill('SIGHUP')
   await reader.ended
-  const other = await cli.runHere(['run', 'shop', '--detach', '--', 'touch $WAITER_DATA/go; sleep 50'])
+  const other = await cli.run(['run', 'shop', '--detach', '--beside', '--', 'touch $WAITER_DATA/go; sleep 50'])
   for (const time of ['first', 'second'])
     t.strictSame(await cli.runHere(['tasks', 'output', id]), { code: 5, stdout: 'begun\ndone\n', stderr: '' }, time)
   t.match(await cli.runHere(['tasks', 'stop', other.stdout.trim()]), { code: 0 })

@@ -67,6 +67,12 @@ export const temporaryFilesSchema: z.ZodType = z.lazy(() =>
   z.strictObject({
     notice: temporaryFiles().nullable(),
     unchecked: z.int().meta({ description: 'The number of instances whose hosts have not answered in time.' }),
+    choice: z
+      .strictObject({
+        used: z.boolean().describe('False if no first copy was made since the choice.'),
+        taken: z.array(z.strictObject({ path: z.string(), copy: z.string(), newest: z.boolean() })),
+      })
+      .optional(),
   }),
 )
 
@@ -102,18 +108,7 @@ const row = () =>
     'last-request': maybeText(),
     schedule: z.array(scheduleEntry()).optional().meta({ description: 'Only for a token with `schedule`.' }),
     standby: z
-      .strictObject({
-        since: z.string(),
-        place: z.string(),
-        mem: z.number(),
-        cpus: z.number().nullable(),
-        choice: z
-          .strictObject({
-            used: z.boolean().describe('False if no first copy was made since the choice.'),
-            taken: z.array(z.strictObject({ path: z.string(), copy: z.string(), newest: z.boolean() })),
-          })
-          .optional(),
-      })
+      .strictObject({ since: z.string(), place: z.string(), mem: z.number(), cpus: z.number().nullable() })
       .optional()
       .meta({ description: 'Only while the instance is on standby: the MiB and the cores that it uses.' }),
     'temporary-files': temporaryFiles()
