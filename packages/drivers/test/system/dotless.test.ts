@@ -47,6 +47,19 @@ t.test('a path without dots leads to the data, also after the folder was removed
   t.equal(readFileSync(join(outer, '.gitignore'), 'utf8'), '*\n')
 })
 
+t.test('a kept HOME has no dot either, and its link does not outlast its data', async t => {
+  const { top, folder, outer } = makeHost(t)
+  for (const name of ['first', 'second']) {
+    const data = join(top, '.waiter/app-data', name)
+    const home = join(data, '.kept/HOME')
+    mkdirSync(home, { recursive: true })
+    t.equal(folder.show(home), join(outer, 'kept', name, 'HOME'))
+    t.equal(realpathSync(folder.show(home)), home)
+    t.strictSame(readdirSync(join(outer, 'kept')), [name])
+    rmSync(data, { recursive: true })
+  }
+})
+
 t.test('another data directory gets no folder', async t => {
   const { top, code, folder } = makeHost(t, 'data')
   t.equal(folder.show(code), code)

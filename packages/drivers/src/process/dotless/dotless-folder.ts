@@ -1,8 +1,9 @@
-import { chmodSync, lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, lstatSync, mkdirSync, readdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { Logger } from '@waiter/base'
 import { withReserve } from '@waiter/base/node'
 import { DATA_FOLDER, DOTLESS_FOLDER, DOTLESS_MARK } from '@waiter/services'
+import { KEPT_FOLDER, KEPT_HOME } from '@waiter/services/data'
 
 export const DEFAULT_DATA_DIR = '.waiter'
 /** The links in the folder, and their targets. They are relative, so that both directories can move together. */
@@ -20,6 +21,9 @@ const NAMES = {
   'scheduler/task-homes': 'tasks',
   'scheduler/releases/caches': 'caches',
 }
+/** The directories in the folder. */
+const DIRECTORIES = ['data', 'kept', 'releases']
+const KEPT_HOME_END = `/${KEPT_FOLDER}/${KEPT_HOME}`
 
 /**
  * The folder beside the default data directory, through which applications get paths without a part that begins with
@@ -28,6 +32,7 @@ const NAMES = {
  * ```
  * waiter-run/releases/NAME/          real directories, because Node resolves links in the path of its code
  * waiter-run/data/                   links into .waiter; for some processes, .waiter is mounted here
+ * waiter-run/kept/NAME               a link to the .kept of a token's data directory, for a kept HOME
  * waiter-run/work, tasks, caches     links to the folders of homes, which lead through data/
  * ```
  */
@@ -49,6 +54,12 @@ export class DotlessFolder {
 
   /** Returns the path that an application gets for a place in the data directory. Other paths are unchanged. */
   show(path: string): string {
+    const data = `${this.source}/${DATA_FOLDER}/`
+    if (path.startsWith(data) && path.endsWith(KEPT_HOME_END)) {
+      const name = encodeURIComponent(path.slice(data.length, -KEPT_HOME_END.length))
+      const isLinked = this.provide() && this.#attempt(folder => linkKept(folder, name))
+      return isLinked ? join(this.path!, 'kept', name, KEPT_HOME) : path
+    }
     for (const [part, name] of Object.entries(NAMES)) {
       const prefix = `${this.source}/${part}/`
       if (path.startsWith(prefix) && this.provide()) return join(this.path!, name, path.slice(prefix.length))
@@ -69,10 +80,14 @@ export class DotlessFolder {
 
   /** Creates what is missing, as after a crash or `git clean`. Returns false if the folder cannot be used. */
   provide(): boolean {
+    return this.#attempt(complete)
+  }
+
+  #attempt(change: (folder: string) => void): boolean {
     const { path } = this
     if (path === undefined) return false
     try {
-      withReserve('half', () => complete(path))
+      withReserve('half', () => change(path))
       return true
     } catch (cause) {
       if (!this.#hasWarned) this.#log.warn({ path, cause: String(cause) }, `cannot use this folder, so ${DOT_ADVICE}`)
@@ -102,12 +117,24 @@ function complete(folder: string): void {
   create(join(folder, DOTLESS_MARK), path => writeFileSync(path, ''))
   for (const name of ['.gitignore', '.waiterignore'])
     if (!lstatSync(join(folder, name), { throwIfNoEntry: false })?.size) writeFileSync(join(folder, name), '*\n')
-  for (const name of ['data', 'releases']) provideDirectory(join(folder, name), 0o711)
+  for (const name of DIRECTORIES) provideDirectory(join(folder, name), 0o711)
   for (const [name, target] of Object.entries(LINKS)) create(join(folder, name), path => symlinkSync(target, path))
   // The umask may have closed them.
   if (uid === 0 && (stats.mode & 0o777) !== 0o755) chmodSync(folder, 0o755)
-  for (const path of [join(folder, 'data'), join(folder, 'releases')])
+  for (const path of DIRECTORIES.map(name => join(folder, name)))
     if ((lstatSync(path).mode & 0o001) === 0) chmodSync(path, 0o711)
+}
+
+/** A new link also clears away those of data directories that are gone. */
+function linkKept(folder: string, name: string): void {
+  const links = join(folder, 'kept')
+  const locate = (link: string): string => join('../data', DATA_FOLDER, decodeURIComponent(link))
+  create(join(links, name), path => {
+    for (const other of readdirSync(links))
+      if (lstatSync(join(links, locate(other)), { throwIfNoEntry: false }) === undefined)
+        rmSync(join(links, other), { force: true })
+    symlinkSync(join(locate(name), KEPT_FOLDER), path)
+  })
 }
 
 function provideDirectory(path: string, mode: number): void {
