@@ -52,6 +52,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_TOKEN_REFUSED: 'Waiter refuses to store the token with this content. The message has the reason.',
     WTR_DATA_IN_USE:
       '409. The [data directory](../guides/data.md) that you want to remove is in use by its token, or the host that you want to remove still has data directories.',
+    WTR_NOT_RECOVERED:
+      '404 or 409. Files that were [set aside](set-aside.md) cannot be found or brought back. The message says why.',
     WTR_NO_SUCH_DATA: '404. The token has no data directory that you may change.',
     WTR_OVERRIDES_REFUSED:
       '400. The service would not be valid with these overrides, which are parameters that you change while it runs.',

@@ -24,6 +24,7 @@ import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
 import { Endpoints } from './contract/endpoint.ts'
 import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
+import { addAsideRoutes } from './data/aside-routes.ts'
 import { addDataRoutes } from './data/data-routes.ts'
 import { addQueueRoutes } from './deployments/queue-routes.ts'
 import { addBasicRoutes } from './general/basic.ts'
@@ -182,6 +183,7 @@ function addEndpoints(
   addEjectRoutes(endpoints, parts)
   addDrainRoutes(endpoints, parts)
   addClusterRoutes(endpoints, parts)
+  addAsideRoutes(endpoints, parts)
   addDiskRoutes(endpoints, parts)
   addPlatformRoutes(endpoints, parts)
   addSnapshotRoutes(endpoints, parts)

@@ -8,7 +8,10 @@ export { type ChoiceOutcome, chooseCopy, explainMissedChoice, type Copy } from '
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export {
   addPlaces,
+  type AsideNote,
+  describeFilesOf,
   describeTemporaryFiles,
+  replaceAsideNotes,
   NEWEST_COPY,
   NO_COPY,
   noteTaken,
@@ -18,6 +21,7 @@ export {
   type TemporaryFilesRecord,
   type Tenant,
 } from './data/temporary-files.ts'
+export { findOwnerAt } from './data/owner-at.ts'
 export {
   isGeneratedAsset,
   suggestKeptPaths,

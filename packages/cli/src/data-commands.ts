@@ -19,6 +19,7 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
     program.command('data').description('list, remove and move the data directories of tokens'),
     ['data list', 'show the host and path of each directory'],
     ['data keep shop HOME uploads', 'keep the files that shop writes there'],
+    ['data recover shop', 'list the files that earlier instances of shop have left'],
     ['data remove shop', 'delete the data of the deleted token shop'],
     ['data assign shop --node b-1', 'use the copy that you have made on the host of b-1'],
   )
@@ -37,6 +38,18 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
       (await import('./commands/data-keep.ts')).keepPaths(context, token, paths, options),
     data,
   ).option('--from <copy>', 'which of several copies to keep: its name, newest or none; may be repeated', collect)
+  withFormats(
+    add(
+      'recover <token> [id]',
+      'list the files that were left behind or set aside, or bring some back',
+      async (context, token, id, options) =>
+        (await import('./commands/data-recover.ts')).recoverFiles(context, token, id, options),
+      data,
+    )
+      .option('--path <path>', 'only this file or directory; may be repeated', collect)
+      .option('--to <file>', 'download the files as a tar archive, and change nothing')
+      .option('-y, --yes', 'do not ask for confirmation on a terminal'),
+  )
   add(
     'remove <token>',
     'delete a data directory with its content',

@@ -1,14 +1,12 @@
-import { WaiterError } from '@waiter/base'
-import { DISK_USER_KINDS, type DiskReport, type HostDiskCalls } from '@waiter/services/data'
+import { DISK_USER_KINDS, type DiskReport } from '@waiter/services/data'
 import { z } from 'zod'
-import { type ApiParts, clusterOf, requireAdministrator } from '../api-context.ts'
+import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
+import { type Hosts, openHosts, problemsSchema } from './ask-hosts.ts'
 
 const PATH = '/cluster/disks'
-const SILENT = 'The host does not answer.'
 
-const problemsSchema = z.array(z.strictObject({ host: z.string(), node: z.string(), message: z.string() }))
 const disksSchema = z.strictObject({
   disks: z.array(
     z.strictObject({
@@ -82,41 +80,6 @@ export function addDiskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       return call.json({ instances: counts.reduce((sum, count) => sum + count, 0), problems: hosts.problems })
     },
   )
-}
-
-/** The hosts for one request. A host that fails is noted in `problems`, and is not asked again. */
-interface Hosts {
-  readonly problems: z.infer<typeof problemsSchema>
-  askAll<Result>(ask: (disk: HostDiskCalls, place: number) => Promise<Result>): Promise<Result[]>
-}
-
-async function openHosts(parts: ApiParts): Promise<Hosts> {
-  const cluster = clusterOf(parts)
-  const { members, hosts } = await cluster.members()
-  const all = Array.from(
-    Map.groupBy(members, ({ hostId }) => hostId),
-    ([host, nodes]) => ({ host, node: nodes[0]?.nodeId ?? '', addresses: nodes.map(({ address }) => address) }),
-  )
-  const isSilent = ({ host }: { host: string }): boolean =>
-    hosts.some(({ hostId, contact }) => hostId === host && contact === 'given-up')
-  const problems = all.filter(isSilent).map(({ host, node }) => ({ host, node, message: SILENT }))
-  return {
-    problems,
-    askAll: async ask => {
-      const left = all.filter(({ host }) => !problems.some(problem => problem.host === host))
-      const asking = left.map(({ host, node, addresses }, place) =>
-        ask(cluster.diskOf(host, addresses), place).then(
-          result => [result],
-          error => {
-            if (!(error instanceof WaiterError)) throw error
-            problems.push({ host, node, message: error.message })
-            return []
-          },
-        ),
-      )
-      return (await Promise.all(asking)).flat()
-    },
-  }
 }
 
 async function measure(hosts: Hosts): Promise<{ disks: DiskReport[]; problems: Hosts['problems'] }> {

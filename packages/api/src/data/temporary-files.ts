@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   type ChoiceOutcome,
+  describeFilesOf,
   describeTemporaryFiles,
   recentPlacesOf,
   temporaryFilesKeyOf,
@@ -38,7 +39,9 @@ export async function readNotices(
   const visible = rows.flatMap(({ name, kind }) => {
     const record = kind === 'token' ? parts.tokens.find(name)?.record : undefined
     const tenant = record && findTenant(call, parts, name, record)
-    return tenant === undefined ? [] : { name, keep: record?.keep, key: temporaryFilesKeyOf(tenant) }
+    return tenant === undefined
+      ? []
+      : { name, keep: record?.keep, owner: record?.owner, key: temporaryFilesKeyOf(tenant) }
   })
   if (visible.length === 0) return new Map()
   const prefix = visible.length === 1 && shared === undefined ? visible[0]!.key : STORE_PREFIXES.temporaryFiles
@@ -50,10 +53,9 @@ export async function readNotices(
   const texts = shared?.temporaryFiles ?? (await read())
   if (shared !== undefined) shared.temporaryFiles = texts
   return new Map(
-    visible.flatMap(({ name, keep, key }) => {
-      const places = recentPlacesOf(JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord, Date.now())
-      const notice = describeTemporaryFiles(name, places, keep)
-      return notice === undefined ? [] : [[name, notice] as const]
+    visible.flatMap(({ key, ...token }) => {
+      const notice = describeFilesOf(token, JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord, Date.now())
+      return notice === undefined ? [] : [[token.name, notice] as const]
     }),
   )
 }

@@ -3,6 +3,7 @@ import { md5, type Millis, quoteWord } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import {
   isKeepable,
+  isWaiterFile,
   KEPT_HOME,
   KEPT_PATHS_MAX,
   liesIn,
@@ -16,6 +17,7 @@ const PLACE_KEPT_MS = 30 * DAY_MS
 const EXAMPLES_MAX = 3
 const FILES_SHOWN_MAX = 5
 const FILE_CHARS_MAX = 120
+const ASIDE_NOTES_MAX = 20
 
 /** The words with which a user chooses among copies without naming one. */
 export const NEWEST_COPY = 'newest'
@@ -26,6 +28,16 @@ interface NoticedPlace extends WrittenPlace {
   readonly 'seen-at': Millis
 }
 
+/** The newest data that a host has set aside, or has dropped. */
+export interface AsideNote {
+  readonly host: string
+  /** The owner of the token when the files were written. */
+  readonly owner: string
+  readonly dropped: boolean
+  readonly files: readonly string[]
+  readonly until: Millis
+}
+
 /** The services of one token that run as one user. They share releases, and may read each other's files. */
 export interface Tenant {
   readonly token: string
@@ -34,6 +46,7 @@ export interface Tenant {
 
 export interface TemporaryFilesRecord extends Tenant {
   readonly places?: readonly NoticedPlace[]
+  readonly aside?: readonly AsideNote[] | undefined
   /** The latest request that hosts look at running instances, and how many each host has looked at since. */
   readonly look?: { readonly id: string; readonly instances: Readonly<Record<string, number>> }
   /** The copies that the user has chosen for the next first copy. */
@@ -90,7 +103,8 @@ export function describeTemporaryFiles(
   keep: readonly string[] | undefined,
 ): TemporaryFilesNotice | undefined {
   const isKept = ({ path }: WrittenPlace): boolean => path !== null && (keep ?? []).some(kept => liesIn(path, kept))
-  const left = keep?.length === 0 ? [] : places.filter(place => !isKept(place))
+  // Hosts of 0.4.0 report the markers of a release line.
+  const left = keep?.length === 0 ? [] : places.filter(place => !isKept(place) && !isWaiterFile(place.path ?? ''))
   if (left.length === 0) return undefined
   const named = [...new Set(left.flatMap(({ path }) => (path !== null && isKeepable(path) ? path : [])))]
   const paths = named.filter(path => !named.some(other => other !== path && liesIn(path, other))).sort()
@@ -107,6 +121,41 @@ export function describeTemporaryFiles(
     message: `The application has written files that are lost ${end}, such as ${files.join(', ')}. ${remedy}`,
     command: paths.length === 0 ? null : `waiter data keep ${[token, ...paths].map(quoteArgument).join(' ')}`,
   }
+}
+
+export function replaceAsideNotes(
+  record: TemporaryFilesRecord,
+  host: string,
+  notes: readonly AsideNote[],
+): TemporaryFilesRecord {
+  const others = record.aside?.filter(note => note.host !== host) ?? []
+  const aside = [...notes.map(note => ({ ...note, files: pickExamples(note.files) })), ...others]
+  return { ...record, aside: aside.length === 0 ? undefined : aside.slice(0, ASIDE_NOTES_MAX) }
+}
+
+/** Describes the files that a token would lose, and those of its present owner that hosts have set aside or dropped. */
+export function describeFilesOf(
+  {
+    name,
+    owner,
+    keep,
+  }: { readonly name: string; readonly owner: string | undefined; readonly keep: readonly string[] | undefined },
+  record: TemporaryFilesRecord,
+  nowMs: Millis,
+): TemporaryFilesNotice | undefined {
+  const notice = describeTemporaryFiles(name, recentPlacesOf(record, nowMs), keep)
+  const notes = record.aside?.filter(note => note.owner === owner && note.until > nowMs) ?? []
+  if (notes.length === 0 || keep?.length === 0) return notice
+  const sentences = Array.from(
+    Map.groupBy(notes, note => note.dropped),
+    ([dropped, some]) => {
+      const files = [...new Set(some.flatMap(note => note.files))].slice(0, FILES_SHOWN_MAX).join(', ')
+      return `Files that the application wrote earlier ${dropped ? 'were dropped for lack of space' : 'are set aside for a week'}, such as ${files}.`
+    },
+  )
+  const [message, command] = [sentences.join(' '), `waiter data recover ${quoteArgument(name)}`]
+  if (notice === undefined) return { places: [], message, command }
+  return { ...notice, message: `${message} The command "${command}" lists them. ${notice.message}` }
 }
 
 function quoteArgument(word: string): string {

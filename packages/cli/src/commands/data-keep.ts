@@ -23,8 +23,20 @@ export async function keepPaths(
   context: CommandContext,
   token: string,
   given: readonly string[],
-  { from }: KeepOptions,
+  options: KeepOptions,
 ): Promise<number> {
+  const { api, paths, code } = await addKeptPaths(context, token, given, options)
+  if (options.from !== undefined && code === EXIT.ok) await requireTaken(api, token, paths, options.from)
+  return code
+}
+
+/** Returns the exit code of the start, and the paths that a choice among copies is meant for. */
+export async function addKeptPaths(
+  context: CommandContext,
+  token: string,
+  given: readonly string[],
+  { from }: KeepOptions,
+): Promise<{ readonly api: WaiterApi; readonly paths: readonly string[]; readonly code: number }> {
   const { io } = context
   const { api, stored } = await chooseTarget(context, token)
   if (stored === undefined) throw cliError('notFound', printable(`there is no token ${token}`))
@@ -50,8 +62,7 @@ export async function keepPaths(
   }
   if (from !== undefined) await awaitNextTry(api, token)
   const code = await waitIfWanted(io, { api, token, etag }, { wait: true })
-  if (from !== undefined && code === EXIT.ok) await requireTaken(api, token, named.length > 0 ? named : kept, from)
-  return code
+  return { api, paths: named.length > 0 ? named : kept, code }
 }
 
 /** Only the host knows whether a path still needs its first copy, so this is checked after the start. */

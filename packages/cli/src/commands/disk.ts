@@ -41,7 +41,7 @@ export async function discardFiles(
   return reportProblems(io, problems)
 }
 
-function reportProblems(io: Io, problems: readonly HostProblem[]): number {
+export function reportProblems(io: Io, problems: readonly HostProblem[]): number {
   for (const { node, message } of problems) io.err(printable(`waiter: ${node}: ${message}`))
   return problems.length === 0 ? EXIT.ok : EXIT.failed
 }

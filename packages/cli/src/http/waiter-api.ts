@@ -96,6 +96,11 @@ export class WaiterApi {
     return await this.#client.send(request)
   }
 
+  /** Passes a response of any size on in pieces. */
+  async download(path: string, take: (piece: Buffer) => Promise<void>): Promise<void> {
+    await this.#expect({ method: 'GET', path, download: take, readTimeoutMs: SNAPSHOT_MS })
+  }
+
   /** Reads the server's effective configuration. */
   async readSettings(): Promise<Json> {
     const request: ApiRequest = { method: 'GET', path: '/settings' }

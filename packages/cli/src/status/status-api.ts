@@ -1,6 +1,6 @@
 import type { ChoiceOutcome } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
-import type { DiskReport, TemporaryFilesNotice } from '@waiter/services/data'
+import type { AsideRow, DiskReport, RecoveryState, TemporaryFilesNotice } from '@waiter/services/data'
 import type {
   CertificateStatus,
   DeploymentReport,
@@ -87,6 +87,8 @@ interface Disks {
 }
 
 interface Answers {
+  'GET /set-aside': { readonly entries: readonly AsideRow[]; readonly problems: readonly HostProblem[] }
+  'GET /set-aside/recovery': RecoveryState
   'GET /cluster/disks': Disks
   'POST /cluster/disks': Disks
   'DELETE /temporary-files': { readonly instances: number; readonly problems: readonly HostProblem[] }
@@ -120,6 +122,7 @@ interface Answers {
 
 /** The API calls that need a longer timeout, because they may first stop instances or walk a disk, which can take up to 300 s. */
 const SLOW_CALLS: readonly (keyof Answers)[] = [
+  'GET /set-aside',
   'GET /cluster/disks',
   'POST /cluster/disks',
   'DELETE /temporary-files',

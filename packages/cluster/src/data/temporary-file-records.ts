@@ -1,4 +1,4 @@
-import { temporaryFilesKeyOf, type TemporaryFilesRecord, type Tenant } from '@waiter/applications'
+import { findOwnerAt, temporaryFilesKeyOf, type TemporaryFilesRecord, type Tenant } from '@waiter/applications'
 import { type Logger, recordBusy, updateRecord } from '@waiter/base'
 import {
   CONFIG_TOKEN_VARIABLE,
@@ -57,6 +57,11 @@ export class TemporaryFileRecords {
   peekKeep(token: string): readonly string[] | undefined {
     const text = this.#peek(STORE_PREFIXES.tokens + token) ?? '{}'
     return (JSON.parse(text) as Partial<TokenRecord>).keep
+  }
+
+  peekOwner(token: string, atMs: number): string | undefined {
+    const text = this.#peek(STORE_PREFIXES.tokens + token)
+    return text === undefined ? undefined : findOwnerAt(JSON.parse(text) as TokenRecord, atMs)
   }
 
   find(tenant: Tenant): TemporaryFilesRecord | undefined {

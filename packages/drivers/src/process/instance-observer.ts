@@ -1,7 +1,14 @@
+import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { Instance } from './instance.ts'
 
 export type ObservedInstance = Pick<Instance, 'record' | 'setup' | 'workload'>
+
+/** What a state file says about an instance. */
+export interface KnownInstance {
+  readonly definition: ServiceDefinition
+  readonly record: InstanceRecord
+}
 
 /** A part of the host that outlives its schedulers, and wants to know their instances. */
 export interface InstanceObserver {
@@ -11,6 +18,10 @@ export interface InstanceObserver {
   forget(instance: ObservedInstance): void
   /** Called when nothing of the instance runs any more. Never rejects. @returns a line for the instance's log */
   finish(instance: ObservedInstance): Promise<string | undefined>
+  /** Called for an instance that has left files, and had ended before the scheduler opened. Never rejects. */
+  recall?(sandbox: string, instance: KnownInstance): Promise<void>
+  /** Called before the files in an instance's directory are removed. They stay if it rejects. */
+  setAside?(sandbox: string, instance: KnownInstance | undefined): Promise<void>
   /** Returns true unless the service has no token, or its token now says that nothing needs keeping. */
   wantsFiles?(definition: ServiceDefinition): boolean
 }

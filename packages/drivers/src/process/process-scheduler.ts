@@ -105,7 +105,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#options = options
     this.#log = options.log
     this.#hub = new EventHub(() => this.#list(), { describeEngine: () => this.#containers?.status })
-    this.#files = new StateFiles(resolve(options.dataDir), options.log)
+    this.#files = new StateFiles(
+      resolve(options.dataDir),
+      options.log,
+      options.observer?.setAside?.bind(options.observer),
+    )
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
     const folder = this.#files.sandboxes.directory
     this.endedFiles = new EndedFiles({ ...options, folder, isClosed: () => !this.#checkOwner() })
@@ -130,7 +134,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#services = services
     this.#context.cgroups?.services?.removeUnused()
     await this.#openOutput(adopted, lost)
-    void this.endedFiles.add(ended)
+    void this.endedFiles.add(ended, true)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const service of services.values())
       for (const instance of service.running.values()) this.#launcher.adopt(service, instance)

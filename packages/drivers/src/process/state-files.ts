@@ -52,6 +52,9 @@ export interface StoredContainer {
   readonly network?: string | undefined
 }
 
+/** Saves the files in an instance's directory before it is removed. */
+type SetHomeAside = (sandbox: string, instance: StoredInstance | undefined) => Promise<void>
+
 /** The stored state of one service. */
 export interface StoredService {
   readonly definition: ServiceDefinition
@@ -77,8 +80,10 @@ export class StateFiles {
   readonly sandboxes: Sandboxes
   readonly #instancesDir: string
   readonly #log: Logger
+  readonly #setAside: SetHomeAside | undefined
 
-  constructor(dataDir: string, log: Logger) {
+  constructor(dataDir: string, log: Logger, setAside?: SetHomeAside) {
+    this.#setAside = setAside
     this.#log = log
     makePassable(join(dataDir, 'instances'))
     makePassable(join(dataDir, 'work'))
@@ -118,18 +123,22 @@ export class StateFiles {
 
   /** Removes an ended instance's working directory and file. After a failure, `removeForgottenDirectories` retries. */
   removeInstance(serviceId: ServiceId, instanceId: InstanceId): void {
+    const stored = this.#setAside && this.#read(this.#fileOf(serviceId, instanceId), parseStoredInstance)
     try {
       rmSync(this.#fileOf(serviceId, instanceId), { force: true })
     } catch (cause) {
       this.#log.warn({ instanceId, cause: String(cause) }, 'cannot remove the state file of an instance')
       return
     }
-    this.removeSandbox(this.sandboxes.find(serviceId, instanceId))
+    this.removeSandbox(this.sandboxes.find(serviceId, instanceId), stored ?? undefined)
     this.sandboxes.forget(instanceId)
   }
 
-  removeSandbox(sandbox: string): void {
-    void removeUsersDirectory(sandbox, this.#log)
+  removeSandbox(sandbox: string, stored?: StoredInstance): void {
+    void Promise.resolve(this.#setAside?.(sandbox, stored)).then(
+      () => removeUsersDirectory(sandbox, this.#log),
+      cause => this.#log.warn({ path: sandbox, cause: String(cause) }, 'cannot set the files of an instance aside'),
+    )
   }
 
   /** Removes the directory of a deleted service if it is empty. */

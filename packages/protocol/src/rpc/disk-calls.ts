@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import type { HostDiskCalls } from '@waiter/services/data'
+import type { HostAsideCalls, HostDiskCalls } from '@waiter/services/data'
 import {
   type CallDiskResponse,
   DiskServiceClient,
@@ -15,15 +15,22 @@ import type { RpcService } from './rpc-server.ts'
 /** Measuring or removing a million files takes minutes. */
 const CALL_MS_MAX = 300_000
 const METHODS = ['measure', 'free', 'collect', 'drop', 'discard'] as const
+const ASIDE_METHODS = ['listAside', 'packAside', 'readAside', 'receiveAside', 'orderRecovery', 'findRecovery'] as const
 
 /** Serves the disk of this host. @param find returns undefined unless this process has the host's scheduler */
-export function serveDisk(hostId: string, find: () => HostDiskCalls | undefined): RpcService {
+export function serveDisk(
+  hostId: string,
+  find: () => (HostDiskCalls & { readonly aside: HostAsideCalls }) | undefined,
+): RpcService {
   const handlers: DiskServiceServer = {
     callDisk: ({ request }, respond) => {
       const carryOut = async (): Promise<unknown> => {
         const disk = request.hostId === hostId ? find() : undefined
         const method = METHODS.find(name => name === request.method)
         if (disk === undefined) throw unreachable()
+        const other = ASIDE_METHODS.find(name => name === request.method)
+        if (other !== undefined)
+          return await Reflect.apply(disk.aside[other], disk.aside, JSON.parse(request.argumentsJson))
         if (method === undefined) throw outdated()
         return await Reflect.apply(disk[method], disk, JSON.parse(request.argumentsJson))
       }
@@ -45,8 +52,11 @@ export class DiskClients {
   }
 
   /** Returns the disk of a host. Each call goes to the first of its control processes that takes it. */
-  of(hostId: string, addresses: readonly string[]): HostDiskCalls {
-    const call = async <Result>(method: (typeof METHODS)[number], ...args: readonly unknown[]): Promise<Result> => {
+  of(hostId: string, addresses: readonly string[]): HostDiskCalls & HostAsideCalls {
+    const call = async <Result>(
+      method: (typeof METHODS | typeof ASIDE_METHODS)[number],
+      ...args: readonly unknown[]
+    ): Promise<Result> => {
       const request = { hostId, method, argumentsJson: JSON.stringify(args) }
       for (const address of addresses) {
         try {
@@ -68,6 +78,12 @@ export class DiskClients {
       collect: held => call('collect', held),
       drop: collected => call('drop', collected),
       discard: name => call('discard', name),
+      listAside: (...args) => call('listAside', ...args),
+      packAside: (...args) => call('packAside', ...args),
+      readAside: (...args) => call('readAside', ...args),
+      receiveAside: (...args) => call('receiveAside', ...args),
+      orderRecovery: (...args) => call('orderRecovery', ...args),
+      findRecovery: (...args) => call('findRecovery', ...args),
     }
   }
 

@@ -16,7 +16,7 @@ import {
 } from '@waiter/cluster'
 import { DataRecords, HostData, TemporaryFileRecords } from '@waiter/cluster/data'
 import type { Releases } from '@waiter/cluster/releases'
-import { DotlessStep, FileWatch, KeepStep } from '@waiter/drivers/host-applications'
+import { DotlessStep, FileWatch, KeepStep, Labeller, RecoveryStep } from '@waiter/drivers/host-applications'
 import { DotlessFolder, readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import { LEADER_APPLICATIONS } from '@waiter/leader/applications'
@@ -158,15 +158,23 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const keepSteps = containers === undefined ? [keepStep] : [keepStep, containers.keepStep]
   const diskParts = { store: member.store, peek, releases, runner, dataRecords, notes: fileRecords, containers, log }
   const disk = openHostDisk(message, diskParts)
-  const dataSteps = [hostData, ...disk.startSteps, ...keepSteps, new DotlessStep(runner.host, dotless)]
-  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, ...dataSteps, secrets.startStep]
+  const dataSteps = [
+    hostData,
+    ...disk.startSteps,
+    ...keepSteps,
+    new RecoveryStep(runner.host),
+    new DotlessStep(runner.host, dotless),
+  ]
+  const labeller = new Labeller(runner.host, fileRecords)
+  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, labeller, ...dataSteps, secrets.startStep]
   const observer = new FileWatch({
     host: runner.host,
     notes: fileRecords,
+    labeller,
     rescue: definition => keepStep.rescue(definition, hostData.find(definition)),
   })
   const hostParts: HostParts = { forwarder, startSteps, observer, containers, disk }
-  const ownTasks = openHostTasks(message, runner.host, hostParts)
+  const ownTasks = openHostTasks(message, runner.host, hostParts, labeller)
   const hostTasks = new TaskClients(auth, () => member.places())
   const keeper = new HostKeeper({
     hostId,

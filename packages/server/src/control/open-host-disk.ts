@@ -3,10 +3,10 @@ import { type Logger, updateRecord } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import type { DataRecords } from '@waiter/cluster/data'
 import type { Releases } from '@waiter/cluster/releases'
-import { DataLimit, type FileNotes, HostDisk, type ReleaseRunner } from '@waiter/drivers/host-applications'
+import { DataLimit, type FileNotes, HostAside, HostDisk, type ReleaseRunner } from '@waiter/drivers/host-applications'
 import type { ProcessScheduler, StartStep } from '@waiter/drivers/process'
 import { DATA_FOLDER, dataClaimOf, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
-import type { FullDiskRecord, HostDiskCalls } from '@waiter/services/data'
+import type { FullDiskRecord } from '@waiter/services/data'
 import type { KeyValueStore } from '@waiter/store'
 import type { ControlStart } from '../process/messages.ts'
 import type { HostContainers } from './open-host-containers.ts'
@@ -29,7 +29,7 @@ export interface DiskDuty {
   readonly startSteps: readonly StartStep[]
   follow(scheduler: ProcessScheduler): void
   /** Returns undefined while this process has no scheduler. */
-  find(): HostDiskCalls | undefined
+  find(): HostDisk | undefined
 }
 
 export function openHostDisk(message: ControlStart, parts: DiskParts): DiskDuty {
@@ -77,7 +77,7 @@ export function openHostDisk(message: ControlStart, parts: DiskParts): DiskDuty 
   return {
     startSteps: limit === undefined ? [] : [limit],
     follow: scheduler => {
-      const disk = new HostDisk(options, scheduler)
+      const disk = new HostDisk(options, scheduler, new HostAside(runner.host, message.schedulerDirectory, notes))
       const release = (): void => {
         if (current === disk) current = undefined
       }

@@ -1,11 +1,22 @@
-import { HostTaskRunner, ProcessTasks, type ReleaseRunner, StepFiles } from '@waiter/drivers/host-applications'
+import {
+  HostTaskRunner,
+  type Labeller,
+  ProcessTasks,
+  type ReleaseRunner,
+  StepFiles,
+} from '@waiter/drivers/host-applications'
 import { computeInstanceEnvironment, containerPortsOf } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
 import type { HostParts } from './open-host-scheduler.ts'
 
 /** Opens the tasks of this host. They get the accounts, limits and start steps of its instances. */
-export function openHostTasks(message: ControlStart, host: ReleaseRunner['host'], parts: HostParts): HostTaskRunner {
+export function openHostTasks(
+  message: ControlStart,
+  host: ReleaseRunner['host'],
+  parts: HostParts,
+  labeller: Labeller,
+): HostTaskRunner {
   const { settings, schedulerDirectory: dataDir } = message
   const passwordFor = createPasswordFor(message.clusterSecrets[0])
   const allowsCommands = settings['scheduler-config'].containers?.['allow-commands'] ?? true
@@ -13,7 +24,7 @@ export function openHostTasks(message: ControlStart, host: ReleaseRunner['host']
     host,
     dataDir,
     startSteps: parts.startSteps,
-    processes: new ProcessTasks(host, dataDir),
+    processes: new ProcessTasks(host, dataDir, labeller),
     containers: parts.containers?.tasks,
     allowsCommands,
     files: new StepFiles(host),

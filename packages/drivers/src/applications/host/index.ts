@@ -1,4 +1,7 @@
 /** These parts build and unpack releases, run tasks, keep files and watch the disk of a host. */
+export { HostAside } from './aside/host-aside.ts'
+export { Labeller } from './aside/labeller.ts'
+export { RecoveryStep } from './aside/recovery-step.ts'
 export { DataLimit } from './disk/data-limit.ts'
 export { HostDisk } from './disk/host-disk.ts'
 export type { FileNotes } from './kept/file-notes.ts'

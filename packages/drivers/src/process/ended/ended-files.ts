@@ -20,6 +20,7 @@ export interface EndedInstance {
 /** The files of an ended instance, apart from its output. */
 export interface EndedHome extends Leftover {
   readonly definition: ServiceDefinition
+  readonly record: InstanceRecord
   readonly sandbox: string
   /** True if users are told to keep some of the files. Only `discard` removes them then. */
   readonly hasData: boolean
@@ -30,13 +31,13 @@ export interface EndedFilesOptions {
   readonly folder: string
   readonly log: Logger
   isClosed(): boolean
-  /** Knows whether the owner of a service with `keep: []` has since taken that back, as to keep these very files. */
-  readonly observer?: Pick<InstanceObserver, 'wantsFiles'> | null
+  readonly observer?: Pick<InstanceObserver, 'recall' | 'setAside' | 'wantsFiles'> | null
   readonly measureDisk?: MeasureDisk
 }
 
 /**
- * Keeps the files of ended instances from piling up. Their output stays, and so does every directory with files that
+ * Keeps the files of ended instances from piling up, by having them set aside.
+ * Their output stays, and so does every directory with files that
  * `FileWatch` would report, because `waiter data keep` may still copy it. One thing is done at a time.
  */
 export class EndedFiles {
@@ -50,11 +51,12 @@ export class EndedFiles {
   }
 
   /** Takes note of ended instances, and removes what is beyond the limits then. */
-  add(instances: readonly EndedInstance[]): Promise<void> {
+  add(instances: readonly EndedInstance[], areRecalled = false): Promise<void> {
     return this.#enqueue(async () => {
       const before = this.#homes.size
       for (const instance of instances)
-        if (!this.#options.isClosed()) await this.#examine(instance).catch(error => this.#warn(error, instance.sandbox))
+        if (!this.#options.isClosed())
+          await this.#examine(instance, areRecalled).catch(error => this.#warn(error, instance.sandbox))
       if (this.#homes.size > before) await this.#trim()
     })
   }
@@ -74,7 +76,7 @@ export class EndedFiles {
     let homes: readonly EndedHome[] = []
     await this.#enqueue(() => {
       homes = this.list().filter(({ definition }) => isMeant(definition))
-      return this.#remove(homes)
+      return this.#remove(homes, null)
     })
     return homes.length
   }
@@ -84,17 +86,28 @@ export class EndedFiles {
     return this.#work
   }
 
-  async #examine({ definition, record, sandbox, isLost = false }: EndedInstance): Promise<void> {
+  async #examine({ definition, record, sandbox, isLost = false }: EndedInstance, isRecalled: boolean): Promise<void> {
     const { image, keep, 'run-as-user': owner } = definition.effective
     // The directory of a container has only its output.
     if (image !== undefined || !(await hasOtherFiles(sandbox))) return
+    if (isRecalled) await this.#options.observer?.recall?.(sandbox, { definition, record })
     const hasData = (isLost || record.healthyAtMs !== null) && (await mayHaveFile(sandbox, isOwnFile))
     const mayGo = !hasData || keep?.length === 0
     const bytes = mayGo ? ((await measureOtherFiles(sandbox)) ?? Number.POSITIVE_INFINITY) : 0
     const endedAtMs = record.endedAtMs ?? record.startedAtMs
-    this.#homes.set(sandbox, { definition, sandbox, serviceId: record.serviceId, owner, endedAtMs, bytes, hasData })
+    this.#homes.set(sandbox, {
+      definition,
+      record,
+      sandbox,
+      serviceId: record.serviceId,
+      owner,
+      endedAtMs,
+      bytes,
+      hasData,
+    })
   }
 
+  /** The owner of a service with `keep: []` may since have taken that back, as to keep these very files. */
   #isData({ hasData, definition }: EndedHome): boolean {
     return (
       hasData && (definition.effective.keep?.length !== 0 || this.#options.observer?.wantsFiles?.(definition) === true)
@@ -107,11 +120,13 @@ export class EndedFiles {
     await this.#remove(chooseRemoved(leftovers, await measureDisk(folder)))
   }
 
-  async #remove(homes: readonly EndedHome[]): Promise<void> {
-    for (const { sandbox } of homes) {
+  async #remove(homes: readonly EndedHome[], observer = this.#options.observer): Promise<void> {
+    for (const { sandbox, ...instance } of homes) {
       if (this.#options.isClosed()) return
       this.#homes.delete(sandbox)
-      await removeOtherFiles(sandbox).catch(error => this.#warn(error, sandbox))
+      await Promise.resolve(observer?.setAside?.(sandbox, instance))
+        .then(() => removeOtherFiles(sandbox))
+        .catch(error => this.#warn(error, sandbox))
     }
   }
 

@@ -52,7 +52,7 @@ export interface HostDiskCalls {
   collect(held: readonly string[]): Promise<readonly string[]>
   /** Removes the archives of collected releases. */
   drop(collected: readonly string[]): Promise<void>
-  /** Removes all files of the ended instances of a token or service, except output. @returns how many had files */
+  /** Removes all files of the ended instances of a token or service, except output, and what it has set aside. @returns how many had files */
   discard(name: string): Promise<number>
 }
 

@@ -28,6 +28,7 @@ export {
   ASIDE_KEPT_MS,
   type AsideContent,
   type AsideEntry,
+  type AsideRow,
   type AsideWriter,
   type HostAsideCalls,
   type RecoveryOrder,

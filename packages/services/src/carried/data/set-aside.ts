@@ -13,7 +13,7 @@ export interface AsideWriter {
   readonly service?: string | undefined
   readonly version?: string | undefined
   readonly release?: string | undefined
-  /** When the first process started there, not counting a release step. */
+  /** When the process started. In a release, it is the first start after the release step, or 0 without a step. */
   readonly startedAtMs?: Millis | undefined
   /** When an instance last became healthy there. */
   readonly healthyAtMs?: Millis | undefined
@@ -39,6 +39,20 @@ export interface AsideEntry extends AsideWriter {
   readonly state: 'in-place' | 'set-aside' | 'dropped'
   readonly setAsideAtMs?: Millis | undefined
   readonly content: AsideContent
+}
+
+/** An entry as the API shows it. */
+export interface AsideRow
+  extends Pick<AsideEntry, 'id' | 'place' | 'state'>,
+    Pick<AsideContent, 'files' | 'bytes' | 'examples' | 'keep'> {
+  readonly host: string
+  readonly node: string
+  readonly owner: string | null
+  readonly version: string | null
+  readonly release: string | null
+  readonly 'service-id': string | null
+  readonly 'written-at': string
+  readonly 'expires-at': string | null
 }
 
 /** Asks a host to put the files that it has received in their places, before the token's next instance starts. */

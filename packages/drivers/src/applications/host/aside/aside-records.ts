@@ -80,7 +80,11 @@ export class RecordFolder<Value> {
   }
 
   write(name: string, value: Value, isDurable = true): void {
-    replaceFile(this.#fileOf(name), JSON.stringify(value), { mode: 0o600, isDurable, reserve: 'half' })
+    replaceFile(this.#fileOf(name), JSON.stringify(value), {
+      mode: 0o600,
+      isDurable,
+      reserve: isDurable ? 'all' : 'half',
+    })
   }
 
   remove(name: string): void {

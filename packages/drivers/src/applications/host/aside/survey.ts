@@ -1,4 +1,5 @@
 // Finds out which files in a directory a process has written.
+import { execFile } from 'node:child_process'
 import type { Stats } from 'node:fs'
 import { lstat, unlink } from 'node:fs/promises'
 import { isGeneratedAsset, suggestKeptPaths } from '@waiter/applications'
@@ -10,6 +11,7 @@ import type { Origin } from './aside-records.ts'
 const ENTRIES_MAX = 500_000
 const DEPTH_MAX = 100
 const EXAMPLES_MAX = 20
+const EXAMPLE_CHARS_MAX = 120
 const BLOCK_BYTES = 512
 /** What was in a release before a link to a kept path took its place. */
 const DISPLACED = /^\.waiter-kept\/([^/]+)%%before(?=\/|$)/
@@ -45,7 +47,13 @@ export async function survey(directory: string, origin: Origin): Promise<Survey>
     if (stats === undefined) return undefined
     const bytes = Math.min(stats.size, Math.max(1, stats.blocks) * BLOCK_BYTES)
     if (!(await isWritten(entry, stats, origin))) others.push(path)
-    else written.push({ path, bytes, changedAtMs: stats.mtimeMs, kind: await judge(entry, stats, origin) })
+    else
+      written.push({
+        path,
+        bytes,
+        changedAtMs: Math.min(stats.mtimeMs, stats.ctimeMs),
+        kind: await judge(entry, stats, origin),
+      })
     return undefined
   })
   return { written, others, isComplete: isReadable && !hasGaps && left >= 0 }
@@ -56,7 +64,7 @@ export function isEmpty({ written, isComplete }: Survey): boolean {
   return isComplete && written.every(({ kind }) => kind === 'link')
 }
 
-export function isData({ kind }: WrittenFile): boolean {
+function isData({ kind }: WrittenFile): boolean {
   return kind === 'data' || kind === 'database'
 }
 
@@ -77,13 +85,14 @@ export function summarize({ written, others, isComplete }: Survey, { place, own 
     scratchBytes: sum(written.filter(({ kind }) => kind === 'scratch')),
     hasData: !isComplete || written.some(isData),
     changedAtMs: Math.floor(written.reduce((latest, { changedAtMs }) => Math.max(latest, changedAtMs), 0)),
-    examples: examples.map(path => (place === 'home' ? `~/${path}` : path)),
+    examples: examples.map(path => (place === 'home' ? `~/${path}` : path).slice(0, EXAMPLE_CHARS_MAX)),
     keep: place === 'home' ? [KEPT_HOME] : suggestKeptPaths({ databases, data, code: own && others }),
   }
 }
 
-/** Removes some files of a survey. A file that cannot be removed stays. */
+/** Removes some files of a survey, and the empty directories. A file that cannot be removed stays. */
 export async function prune(directory: string, paths: readonly string[]): Promise<void> {
+  if (paths.length === 0) return
   const left = new Set(paths)
   await walkTree(directory, async ({ names, kind, at }) => {
     if (left.size === 0) return 'leave'
@@ -91,6 +100,8 @@ export async function prune(directory: string, paths: readonly string[]): Promis
     if (left.delete(names.join('/'))) await unlink(at).catch(() => undefined)
     return undefined
   })
+  const args = [directory, '-xdev', '-mindepth', '1', '-type', 'd', '-empty', '-delete']
+  await new Promise(done => execFile('find', args, { env: { PATH: process.env['PATH'] } }, done))
 }
 
 async function isWritten({ names, at }: WalkedEntry, stats: Stats, { own }: Origin): Promise<boolean> {

@@ -4,6 +4,7 @@ import { fillReserve } from '@waiter/base/node'
 import type { ServiceDefinition } from '@waiter/services'
 import type { DiskReport, FullDiskRecord, HostDiskCalls } from '@waiter/services/data'
 import type { ProcessScheduler } from '../../../process/process-scheduler.ts'
+import type { HostAside } from '../aside/host-aside.ts'
 import { type DiskPlace, listHostPlaces, measureUsers } from './disk-users.ts'
 import type { IsInUse } from './free-releases.ts'
 
@@ -43,9 +44,11 @@ export class HostDisk implements HostDiskCalls {
   readonly #scheduler: ProcessScheduler
   readonly collect: HostDiskCalls['collect']
   readonly drop: HostDiskCalls['drop']
+  readonly aside: HostAside
   #reportAtMs = 0
 
-  constructor(options: HostDiskOptions, scheduler: ProcessScheduler) {
+  constructor(options: HostDiskOptions, scheduler: ProcessScheduler, aside: HostAside) {
+    this.aside = aside
     this.#options = options
     this.#scheduler = scheduler
     this.collect = options.collect
@@ -56,6 +59,7 @@ export class HostDisk implements HostDiskCalls {
   async run(): Promise<void> {
     const { clock, log } = this.#options
     const { stopped } = this.#scheduler
+    void this.aside.run(stopped)
     while (!stopped.aborted) {
       await this.#check().catch(error => log.info({ cause: String(error) }, 'cannot check the disk; retrying'))
       await sleep(clock, alignPause(clock, CHECK_EVERY_MS), stopped)
@@ -76,18 +80,20 @@ export class HostDisk implements HostDiskCalls {
     const { stopped, services } = this.#scheduler
     // The services of a stopped scheduler say nothing about those that run. And a marker misses a service that has
     // started while the disk was full, so the release counts too.
-    return await this.#options.freeHost(
+    const held = await this.#options.freeHost(
       (release, ids) =>
         stopped.aborted ||
         ids.some(id => services.has(id)) ||
         [...services.values()].some(({ definition }) => definition.effective.release === release),
     )
+    await this.aside.upkeep.free()
+    return held
   }
 
   async discard(name: string): Promise<number> {
     const isMeant = (definition: ServiceDefinition): boolean => [definition.id, this.#nameOf(definition)].includes(name)
     this.#reportAtMs = 0
-    return await this.#scheduler.endedFiles.discard(isMeant)
+    return (await this.#scheduler.endedFiles.discard(isMeant)) + (await this.aside.upkeep.discard(name))
   }
 
   async #check(): Promise<void> {
@@ -104,6 +110,7 @@ export class HostDisk implements HostDiskCalls {
   async #onFull(): Promise<void> {
     const { hasRecord, publish, clock, log } = this.#options
     await this.#scheduler.endedFiles.free()
+    await this.aside.upkeep.check()
     const [disk, beganMs] = [await this.#describe(), clock.nowMs()]
     if (disk.lacks === null || beganMs < this.#reportAtMs) return
     const store = ({ users, ...rest }: DiskReport): Promise<void> =>
@@ -134,7 +141,7 @@ export class HostDisk implements HostDiskCalls {
       add(hasData ? 'temporary-files' : 'ended-instances', sandbox, definition)
     for (const { running } of services.values())
       for (const { setup } of running.values()) add('running-instances', setup.sandbox, setup.definition)
-    return [...places.values()]
+    return [...places.values(), ...this.aside.listPlaces()]
   }
 
   #nameOf(definition: ServiceDefinition): string {

@@ -3,8 +3,9 @@ import type { InstanceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, type WrittenPlace } from '@waiter/services/data'
 import { listFiles } from '../../../process/ended/list-files.ts'
-import type { InstanceObserver, ObservedInstance } from '../../../process/instance-observer.ts'
+import type { InstanceObserver, KnownInstance, ObservedInstance } from '../../../process/instance-observer.ts'
 import { Lanes } from '../../../process/lanes.ts'
+import type { Labeller } from '../aside/labeller.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
@@ -13,9 +14,14 @@ import { listHome } from './find-copies.ts'
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2
 
+type Writer = Pick<ObservedInstance, 'record'> & {
+  readonly setup: Pick<ObservedInstance['setup'], 'definition' | 'sandbox'>
+}
+
 export interface FileWatchParts {
   readonly host: ReleaseHost
   readonly notes: FileNotes
+  readonly labeller: Labeller
   /** Saves the files that a stopped process has put in place of the links to its kept paths. */
   rescue(definition: ServiceDefinition): Promise<void>
 }
@@ -33,6 +39,23 @@ export class FileWatch implements InstanceObserver {
 
   follow(instance: ObservedInstance): void {
     this.#running.set(instance.record.instanceId, instance)
+    this.#parts.labeller.labelInstance(instance.setup.sandbox, instance.setup.definition, instance.record)
+  }
+
+  /** A Waiter that stops or crashes cannot store what its instances have left, so the next one does. */
+  async recall(sandbox: string, instance: KnownInstance): Promise<void> {
+    const tenant = this.#tenantOf({ record: instance.record, setup: { sandbox, definition: instance.definition } })
+    if (tenant === undefined) return
+    const warn = (error: unknown): undefined => void this.#warn(error, tenant)
+    const places = (await listHomePlaces(sandbox).catch(warn)) ?? []
+    if (places.length > 0) void this.#store(tenant, places).catch(warn)
+  }
+
+  async setAside(sandbox: string, instance: KnownInstance | undefined): Promise<void> {
+    const { host, labeller } = this.#parts
+    // The directory of a container has only Waiter's files.
+    if (instance?.definition.effective.image !== undefined) return
+    await host.directories.aside.take(sandbox, instance && labeller.describeHome(instance.definition, instance.record))
   }
 
   forget({ record }: ObservedInstance): void {
@@ -49,6 +72,7 @@ export class FileWatch implements InstanceObserver {
       await rescue(definition)
       // The instances of a service share their release, so the last one stands for all.
       const isLast = ![...this.#running.values()].some(({ record }) => record.serviceId === definition.id)
+      if (isLast) this.#parts.labeller.noteHealth(definition, instance.record)
       const places = await this.#list(instance, tenant, isLast)
       if (places.length === 0) return undefined
       void this.#store(tenant, places).catch(error => this.#warn(error, tenant))
@@ -71,8 +95,9 @@ export class FileWatch implements InstanceObserver {
   async #answer(tenant: Tenant, id: string): Promise<void> {
     const { host, notes } = this.#parts
     const own = [...this.#running.values()].filter(instance => {
+      if (instance.setup.definition.effective['run-as-user'] !== tenant.user) return false
       const other = this.#tenantOf(instance)
-      return other?.token === tenant.token && other.user === tenant.user
+      return other?.token === tenant.token
     })
     if (own.length === 0) return
     const places: WrittenPlace[] = []
@@ -98,8 +123,7 @@ export class FileWatch implements InstanceObserver {
     const { setup, workload } = instance
     return this.#lanes.run(tenant.user, this.#parts.host.signal, async () => {
       if (workload.listWritten !== undefined) return await workload.listWritten()
-      const inHome = (await listHome(setup.sandbox)).map(({ path }) => `~/${path}`).sort()
-      const home = inHome.length === 0 ? [] : [{ path: KEPT_HOME, files: inHome }]
+      const home = await listHomePlaces(setup.sandbox)
       return withRelease ? [...home, ...(await this.#listBesideCode(instance, tenant))] : home
     })
   }
@@ -122,13 +146,21 @@ export class FileWatch implements InstanceObserver {
   }
 
   /** Returns undefined for an instance that has never served, and for a service that no single token names. */
-  #tenantOf({ setup: { definition }, record }: ObservedInstance): Tenant | undefined {
-    const token = record.healthyAtMs === null ? undefined : this.#parts.notes.tokenOf(definition)
-    return token === undefined ? undefined : { token, user: definition.effective['run-as-user'] }
+  #tenantOf({ setup: { definition, sandbox }, record }: Writer): Tenant | undefined {
+    // The label still knows the token when the record of the service has gone.
+    const token = this.#parts.labeller.labelInstance(sandbox, definition, record)
+    return token === undefined || record.healthyAtMs === null
+      ? undefined
+      : { token, user: definition.effective['run-as-user'] }
   }
 
   #warn(error: unknown, { token }: Tenant): void {
     const { log, signal } = this.#parts.host
     if (!signal.aborted) log.warn({ err: error, token }, 'cannot take note of the files that an instance has written')
   }
+}
+
+async function listHomePlaces(sandbox: string): Promise<readonly WrittenPlace[]> {
+  const files = (await listHome(sandbox)).map(({ path }) => `~/${path}`).sort()
+  return files.length === 0 ? [] : [{ path: KEPT_HOME, files }]
 }

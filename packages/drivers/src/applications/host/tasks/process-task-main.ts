@@ -54,7 +54,7 @@ async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<T
     keeper.flush()
     await Promise.all(pipes.map(pipe => pipe.close()))
     removeProvided(launch.shares)
-    removeTree(sandbox, silentLogger)
+    if (!launch.leavesHome) removeTree(sandbox, silentLogger)
   }
 }
 

@@ -11,6 +11,7 @@ import type { PrivateMount } from '../../../process/dotless/private-mount.ts'
 import { Members } from '../../../process/members.ts'
 import { removeTree } from '../../../process/remove-tree.ts'
 import { makePassable } from '../../../process/state-files.ts'
+import type { Labeller } from '../aside/labeller.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import type { TaskDriver, TaskStart } from './task-driver.ts'
 
@@ -20,6 +21,8 @@ export interface ProcessCommand {
   /** By default, the command runs in its HOME. */
   readonly directory: string | undefined
   readonly mount?: PrivateMount | undefined
+  /** Whether the HOME stays after the task, so that the host can set its files aside. */
+  readonly leavesHome?: boolean | undefined
   /** Whether no one else works in the directory, so that a daemon in it belongs to this command. */
   readonly ownsDirectory?: boolean
   /** The variables besides HOME and those that every instance inherits. */
@@ -42,7 +45,7 @@ export interface ProcessLaunch extends ProcessCommand {
   readonly shell: string
   readonly openFiles: number | null
   readonly directory: string
-  /** The task's HOME, which is removed at its end. */
+  /** The task's HOME. */
   readonly sandbox: string
   readonly cgroup: string | null
   /** The cgroup in which the task gets its share, in each hierarchy. With version 2, it contains `cgroup`. */
@@ -62,10 +65,12 @@ export class ProcessTasks implements TaskDriver {
   readonly program: string = fileURLToPath(new URL('process-task-main.ts', import.meta.url))
   readonly #host: ProcessTaskHost
   readonly #dataDir: string
+  readonly #labeller: Labeller | undefined
   #opened: { readonly homes: string; readonly cgroups: Cgroups | null } | undefined
 
   /** @param dataDir the directory of the host's scheduler */
-  constructor(host: ProcessTaskHost, dataDir: string) {
+  constructor(host: ProcessTaskHost, dataDir: string, labeller?: Labeller) {
+    this.#labeller = labeller
     this.#host = host
     this.#dataDir = dataDir
   }
@@ -74,6 +79,7 @@ export class ProcessTasks implements TaskDriver {
     return async () =>
       this.describeCommand(id, {
         command: order.command,
+        leavesHome: this.#labeller?.labelTask(join(this.#open().homes, id), order.definition),
         directory: additions.workingDirectory,
         mount: additions.mount,
         environment: { HOST: '127.0.0.1', ...environment },
@@ -119,7 +125,7 @@ export class ProcessTasks implements TaskDriver {
     const tree = { pid: null, startTicks: null, sandbox, cgroup: path === undefined ? null : Cgroup.find(path) }
     await endTree({ ...tree, known: new Set() }, new Members(() => null), this.#host.log)
     cgroups?.services?.removeUnused(`task-${id}`)
-    removeTree(sandbox, this.#host.log)
+    if (!this.#labeller?.hasLabel(sandbox)) removeTree(sandbox, this.#host.log)
   }
 
   #open(): { readonly homes: string; readonly cgroups: Cgroups | null } {

@@ -1,0 +1,109 @@
+import { z } from 'zod'
+import type { ApiParts } from '../api-context.ts'
+import { problemsSchema } from '../cluster/ask-hosts.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, text } from '../contract/query.ts'
+
+const PATH = '/set-aside'
+const TOKEN = { token: text('The token, which may be deleted. For a service without a single token, its id.') }
+const ENTRY = {
+  ...TOKEN,
+  id: text('The id of the entry.'),
+  path: text('Only this file or directory. It may be repeated.'),
+}
+
+const entrySchema = z.strictObject({
+  id: z.string(),
+  state: z.enum(['in-place', 'set-aside', 'dropped']),
+  place: z.enum(['code', 'home']),
+  host: z.string(),
+  node: z.string(),
+  owner: z.string().nullable(),
+  version: z.string().nullable(),
+  release: z.string().nullable(),
+  'service-id': z.string().nullable(),
+  'written-at': z.string(),
+  'expires-at': z.string().nullable(),
+  files: z.int(),
+  bytes: z.number(),
+  examples: z.array(z.string()),
+  keep: z.array(z.string()),
+})
+const recoverySchema = z.union([
+  z.strictObject({ state: z.literal('waiting') }),
+  z.strictObject({ state: z.literal('done'), files: z.int(), replaced: z.int(), skipped: z.array(z.string()) }),
+  z.strictObject({ state: z.literal('failed'), message: z.string() }),
+])
+
+const load = () => import('./set-aside.ts')
+
+/** Registers the calls that list the files which hosts have set aside, and bring them back. */
+export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  const common = { tag: 'tokens', access: 'user' } as const
+  endpoints.add(
+    {
+      ...common,
+      method: 'get',
+      path: PATH,
+      summary: "List the files that a token's processes have left behind",
+      description:
+        "An entry is shown to the token's owner at the time of writing, that owner's editor and administrators.",
+      query: TOKEN,
+      answers: {
+        200: {
+          description: 'The entries, newest first, and the hosts that have not answered.',
+          json: z.strictObject({ entries: z.array(entrySchema), problems: problemsSchema }),
+        },
+      },
+    },
+    async ({ call, query }) => call.json(await (await load()).listEntries(call, parts, need(query, 'token'))),
+  )
+  endpoints.add(
+    {
+      ...common,
+      method: 'get',
+      path: `${PATH}/archive`,
+      summary: 'Download the files of such an entry',
+      query: ENTRY,
+      answers: { 200: { description: 'The tar file.', media: ['application/x-tar'] } },
+    },
+    async ({ call, query }) => (await load()).sendEntry(call, parts, need(query, 'token'), need(query, 'id')),
+  )
+  endpoints.add(
+    {
+      ...common,
+      method: 'post',
+      path: `${PATH}/recovery`,
+      summary: "Bring the files of such an entry back at the start of the token's next instance",
+      description:
+        'The token needs `keep` and `single-instance`. The order expires unless an instance starts within 15 minutes.',
+      query: ENTRY,
+      answers: {
+        200: {
+          description: 'The host of the data directory has the files.',
+          json: z.strictObject({ recovery: z.string() }),
+        },
+      },
+    },
+    async ({ call, query }) =>
+      call.json({ recovery: await (await load()).orderRecovery(call, parts, need(query, 'token'), need(query, 'id')) }),
+  )
+  endpoints.add(
+    {
+      ...common,
+      method: 'get',
+      path: `${PATH}/recovery`,
+      summary: 'Whether those files are back',
+      query: { ...TOKEN, recovery: text('The answer to the order.') },
+      answers: { 200: { description: '`skipped` has some of the files whose place was taken.', json: recoverySchema } },
+    },
+    async ({ call, query }) =>
+      call.json(await (await load()).findRecovery(call, parts, need(query, 'token'), need(query, 'recovery'))),
+  )
+}
+
+function need<Name extends string>(query: Readonly<Record<NoInfer<Name>, string | undefined>>, name: Name): string {
+  const value = query[name]
+  if (!value) throw badRequest(`The query parameter ${name} is missing`)
+  return value
+}
