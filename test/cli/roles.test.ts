@@ -197,6 +197,7 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['registry list', 'x0000'],
   ['registry logout registry.test', 'x0000'],
   ['data list', 'x0000'],
+  ['data recover shop', 'x0000'],
   ['data discard shop --yes', 'xxxx0'],
   ['data assign shop --node node-1', 'xxxx1'],
   ['data remove shop', 'xxx11'],

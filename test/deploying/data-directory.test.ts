@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, renameSync } from 'node:fs'
+import { existsSync, renameSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import type { AsideRow } from '@waiter/services/data'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
@@ -35,6 +36,8 @@ const a = await hosts.start('a', [], [], QUICK)
 const cli = createCommandLine(a.url)
 t.teardown(() => cli.remove())
 const run = (line: string) => cli.runHere(line.split(' '))
+const listLeft = async (token: string): Promise<AsideRow[]> =>
+  JSON.parse((await run(`data recover ${token} --json`)).stdout).entries
 
 function write(token: string, version: string, more: object = {}) {
   const keys = { 'data-directory': true, 'single-instance': true, 'permitted-user': '*', version, env: { V: version } }
@@ -147,7 +150,20 @@ t.test('files in HOME and beside the code are named, and kept on request, across
   t.match(await deploy('3'), { code: 0, stderr: /not see your changes to var\/a, var\/b, because/ })
   writeFiles(folder, { 'var/b': '2' })
   t.match(await deploy('3'), { code: 0, stderr: /not see your changes to var\/b, because/ })
+
+  const firstHome = (await listLeft('notes')).find(({ place, bytes }) => place === 'home' && bytes === 2)!
+  t.match(await run(`data recover notes ${firstHome.id}`), { code: 0, stdout: /back 2 files, and set aside 2 files/ })
+  t.equal((await read()).home, 'x', 'the copy that was not chosen comes back')
+  const replaced = (await listLeft('notes')).find(({ place, bytes }) => place === 'home' && bytes === 6)!
+  t.match(await run(`data recover notes ${replaced.id} --json`), { code: 0, stdout: /^{\s+"state": "done"/ })
+  t.equal((await read()).home, 'xxxxx', 'and so does what it has replaced')
+  const late = (await listLeft('notes')).find(({ examples }) => examples.includes('late.db'))!
+  t.match(await run(`data recover notes ${late.id} --path late.db`), { code: 0, stdout: /back 1 file/ })
+  t.equal((await read()).beside, 'xxxxxx', 'other paths stay as they are')
   await run('delete notes --in-use')
+  t.match(await run(`data recover notes ${late.id}`), { code: 1, stderr: /no token notes any more.*--to/ })
+  t.match(await run(`data recover notes ${late.id} --to ${folder}/a.tar`), { code: 0 })
+  t.equal(execFileSync('tar', ['-xOf', `${folder}/a.tar`, './late.db'], { encoding: 'utf8' }), 'x')
 })
 
 t.test('on several hosts, a token stays with its directory', async t => {
@@ -159,11 +175,18 @@ t.test('on several hosts, a token stays with its directory', async t => {
   const copy = (from: string, to: string) =>
     execFileSync('cp', ['-a', '--parents', `app-data/${name}`, hosts.directoryOf(to)], { cwd: hosts.directoryOf(from) })
 
+  t.match(await cli.runHere(['run', 'blog', '--', 'sh', '-c', 'head -c 3000000 /dev/urandom > $HOME/dump']), {
+    code: 0,
+  })
   await run('maintenance start blog moving')
   copy('a', 'c')
   t.match(await run('data assign blog --node c-1'), { code: 0, stdout: /on c-1/ })
   await run('maintenance stop blog')
   t.match(await look('blog'), { count: 1, path: on('c') }, 'it is moved by hand')
+  const [dump] = await listLeft('blog')
+  t.match(dump, { node: 'a-1', state: 'set-aside', examples: ['~/dump'] }, 'the HOME of a task is set aside')
+  t.match(await run(`data recover blog ${dump?.id}`), { code: 0 })
+  t.equal(statSync(join(on('c'), '.kept/HOME/dump')).size, 3_000_000, 'files come back from another host')
   t.match(await run('cluster leave c-1'), { code: 1, stderr: /data directories of: blog/ })
 
   t.equal((await run('cluster transfer-leader b-1')).code, 0)

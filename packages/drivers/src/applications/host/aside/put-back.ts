@@ -3,7 +3,6 @@ import { existsSync, linkSync, mkdirSync, readdirSync, readlinkSync, renameSync,
 import { dirname, join, resolve } from 'node:path'
 import { isWaiterFile, liesIn, type RecoveryState, withoutSlash } from '@waiter/services/data'
 import { copy, look, makeWritable } from '../kept/trees.ts'
-import { knownPathOf } from './survey.ts'
 
 /** The journal of another database would damage the one that comes back. */
 const JOURNALS = ['-wal', '-shm', '-journal']
@@ -31,13 +30,10 @@ interface Move {
 export function putBack(places: PutBackPlaces): RecoveryState {
   const moves: Move[] = []
   const skipped: string[] = []
-  for (const found of listFiles(places.from, '')) {
-    const [path, source] = [knownPathOf(found), join(places.from, found)]
-    const isLink = look(source)?.isSymbolicLink() === true
-    if (isWaiterFile(path) || (isLink && readlinkSync(source).includes('/.kept/'))) continue
+  for (const path of listFiles(places.from, '').filter(one => !isWaiterFile(one))) {
     const target = findTarget(places, path)
     if (target === undefined) skipped.push(path)
-    else moves.push({ path, source, target })
+    else moves.push({ path, source: join(places.from, path), target })
   }
   const inTheWay = new Map(
     moves

@@ -1,9 +1,9 @@
 // Finds out which files in a directory a process has written.
 import { execFile } from 'node:child_process'
 import type { Stats } from 'node:fs'
-import { lstat, unlink } from 'node:fs/promises'
+import { lstat, readlink, unlink } from 'node:fs/promises'
 import { isGeneratedAsset, suggestKeptPaths } from '@waiter/applications'
-import { type AsideContent, isWaiterFile, judgeByName, KEPT_HOME } from '@waiter/services/data'
+import { type AsideContent, isWaiterFile, judgeByName, KEPT_FOLDER, KEPT_HOME } from '@waiter/services/data'
 import { isDatabase, type WalkedEntry, walkTree } from '../../../process/ended/walk-tree.ts'
 import type { Origin } from './aside-records.ts'
 
@@ -14,7 +14,7 @@ const EXAMPLES_MAX = 20
 const EXAMPLE_CHARS_MAX = 120
 const BLOCK_BYTES = 512
 /** What was in a release before a link to a kept path took its place. */
-const DISPLACED = /^\.waiter-kept\/([^/]+)%%before(?=\/|$)/
+const DISPLACED = /^\.waiter-kept\/([^/]+)%%before(?=(?:\.\d+)?(?:\/|$))/
 
 export interface WrittenFile {
   /** The path below the directory. */
@@ -59,7 +59,7 @@ export async function survey(directory: string, origin: Origin): Promise<Survey>
   return { written, others, isComplete: isReadable && !hasGaps && left >= 0 }
 }
 
-/** Links alone are not worth an entry, because Waiter's links to kept paths are among them. */
+/** Links alone are not worth an entry. */
 export function isEmpty({ written, isComplete }: Survey): boolean {
   return isComplete && written.every(({ kind }) => kind === 'link')
 }
@@ -107,6 +107,7 @@ export async function prune(directory: string, paths: readonly string[]): Promis
 async function isWritten({ names, at }: WalkedEntry, stats: Stats, { own }: Origin): Promise<boolean> {
   const path = names.join('/')
   if (isWaiterFile(knownPathOf(path)) || !(stats.isFile() || stats.isSymbolicLink())) return false
+  if (stats.isSymbolicLink() && (await readlink(at).catch(() => '')).includes(`/${KEPT_FOLDER}/`)) return false
   if (own === undefined) return true
   // Waiter's own rename has changed the ctime.
   if (DISPLACED.exec(path)?.[0] === path) return stats.mtimeMs > own.toMs
@@ -124,7 +125,8 @@ async function judge({ names, at }: WalkedEntry, stats: Stats, origin: Origin): 
   if (byName !== 'tool' && (await isDatabase(at))) return 'database'
   if (byName !== 'data') return 'scratch'
   const { own, startedAtMs = 0, healthyAtMs = 0 } = origin
-  if (own === undefined) return 'data'
+  if (origin.place === 'home' || origin.isReplaced) return 'data'
+  if (own === undefined) return isGeneratedAsset(path, 0, 0) ? 'scratch' : 'data'
   // In a directory that was restored from a backup, every file has a new ctime.
   const changedAtMs = own.fromMs > own.toMs ? stats.mtimeMs : stats.ctimeMs
   const isMovedIn = stats.ctimeMs < own.fromMs && own.fromMs <= own.toMs

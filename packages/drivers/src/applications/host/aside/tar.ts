@@ -9,10 +9,19 @@ import type { Survey } from './survey.ts'
 const ERROR_CHARS_MAX = 500
 /** The exit code with which tar says that a file changed while it was read. */
 const CHANGED = 1
+/** Does in tar what `knownPathOf` does. Each repetition restores one slash, of which a kept path has fewer than 50. */
+const TO_KNOWN_PATHS: readonly string[] = [
+  ...Array<string>(50).fill('--transform=s,^([.]/[.]waiter-kept/[^%]+)%([^%]),\\1/\\2,xS'),
+  '--transform=s,^[.]/[.]waiter-kept/([^%]+)%%before,./\\1,xS',
+]
 
 /** Packs the written files of a directory. The stream fails if a file is missing in it. */
-export async function packFiles(directory: string, { written, isComplete }: Survey): Promise<Readable> {
-  const { child, ended } = await startTar(directory, ['-cf', '-', '--sparse', '--null', '-T', '-'])
+export async function packFiles(
+  directory: string,
+  { written, isComplete }: Survey,
+  renames: readonly string[] = TO_KNOWN_PATHS,
+): Promise<Readable> {
+  const { child, ended } = await startTar(directory, ['-cf', '-', ...renames, '--sparse', '--null', '-T', '-'])
   const archive = new PassThrough().on('error', () => undefined).on('close', () => child.kill('SIGKILL'))
   child.stdout.pipe(archive, { end: false })
   child.stdin.end(isComplete ? written.map(({ path }) => `./${path}\0`).join('') : '.\0')
@@ -24,7 +33,7 @@ export async function packFiles(directory: string, { written, isComplete }: Surv
 export async function copyFiles(from: string, found: Survey, to: string): Promise<void> {
   const { uid, gid } = await lstat(from)
   if (process.getuid?.() === 0) await chown(to, uid, gid)
-  const archive = await packFiles(from, found)
+  const archive = await packFiles(from, found, [])
   const { child, ended } = await startTar(to, ['-xf', '-'])
   child.stdout.resume()
   const [broken, failure] = await Promise.all([pipeline(archive, child.stdin).catch((error: Error) => error), ended])
