@@ -1,0 +1,299 @@
+import { execFileSync } from 'node:child_process'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { DeploymentReport, HistoryEntry } from '@waiter/status'
+import { eventually } from '@waiter/testkit'
+import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { describe, Oracle, type Write } from './oracle.ts'
+import { type Action, type HostEvent, SETTINGS, type Step } from './plan.ts'
+import { listOffers, listRemedies } from './recovery.ts'
+import type { Site } from './site.ts'
+
+const APP = readFileSync(join(import.meta.dirname, 'app.pl'), 'utf8')
+const MIGRATE = 'perl app.pl migrate'
+
+/** Does to one token what its plan says, and lets the oracle check each step. */
+export class Owner {
+  readonly site: Site
+  readonly #oracle: Oracle
+  readonly #token: string
+  readonly #snapshot: string
+  /** A migration does not end while this file exists. */
+  readonly #hold: string
+  #codes = 0
+  #writes = 0
+  #lastDeployment = ''
+  #interrupted: Promise<unknown> | undefined
+  #isDiskFull = false
+  #wantsFixedDirectory = false
+
+  readonly #actions: Record<Action, (step: Step) => Promise<unknown>> = {
+    write: step => this.#write(step),
+    'task write': step => this.#writeInTask(step),
+    'tar in': step => this.#unpack(step),
+    'tar out': step => this.#pack(step),
+    deploy: () => this.#deployAndCheck(),
+    rollback: step => this.#rollBack(step),
+    keep: ({ place }) => this.site.waiter(['data', 'keep', this.#token, place]),
+    kill: () => this.#expect(['kill', this.#token, '--force']),
+    snapshot: () => this.#takeSnapshot(),
+    restore: () => this.#restore(),
+    'restore during a migration': () => this.#restoreDuringMigration(),
+    follow: () => this.#followAdvice(),
+    recover: () => this.#recoverAll(),
+  }
+
+  constructor(site: Site) {
+    this.site = site
+    this.#oracle = new Oracle(site)
+    this.#token = site.token
+    this.#snapshot = join(site.directory, 'snapshot')
+    this.#hold = join(site.directory, 'hold')
+  }
+
+  async install(): Promise<void> {
+    const { isNew, keep, migration, hasDefaultDirectory } = this.site.plan
+    this.site.begin('install')
+    this.site.note(JSON.stringify({ isNew, keep, migration, hasDefaultDirectory }))
+    if (!isNew) await this.site.callApi('POST', '/token', '{"cmd": "true"}')
+    this.#oracle.settings = { keep }
+    await this.#deployAndCheck()
+    await this.#takeSnapshot()
+  }
+
+  async take(step: Step): Promise<void> {
+    this.site.begin(step.action)
+    await this.#actions[step.action](step)
+    await this.#check()
+  }
+
+  async prepareFor(event: HostEvent): Promise<void> {
+    if (event === 'new host') await this.finish()
+    this.site.begin(event)
+    if (event === this.site.plan.interruption && event !== 'new host' && event !== 'full disk')
+      await this.#beginMigration()
+  }
+
+  async actOnFullDisk(): Promise<void> {
+    const step = this.site.plan.onFullDisk
+    this.#oracle.hasDiskBeenFull = true
+    this.#isDiskFull = true
+    await this.#actions[step.action](step)
+    this.#isDiskFull = false
+  }
+
+  async resumeAfter(event: HostEvent): Promise<void> {
+    await this.#endMigration()
+    if (event === 'new host') {
+      this.#oracle.expectNewHost()
+      // On a host that has missed the step, instances run a release line themselves. It must be safe to repeat.
+      if (this.site.plan.migration === 'line') this.site.addToJournal('repeatable')
+      await this.site.waiter(['data', 'assign', this.#token, '--node', 'node-1'])
+    }
+    await this.#check()
+  }
+
+  /** Proves that everything comes back which Waiter has only named so far. */
+  async finish(): Promise<void> {
+    this.site.begin('recover')
+    await this.#recoverAll()
+  }
+
+  /** Runs a command that only a full disk may fail. */
+  async #expect(words: readonly string[], input?: Buffer) {
+    const result = await this.site.waiter(words, input)
+    if (result.code !== 0 && !this.#isDiskFull) this.site.fault(`waiter ${words[0]} failed: ${result.stderr.trim()}`)
+    return result
+  }
+
+  #runTask({ coin }: Step, command: string, input?: Buffer) {
+    return this.#expect(['run', this.#token, ...(coin ? ['--beside'] : []), '--', command], input)
+  }
+
+  #makeWrite(wanted: string): Write {
+    const place = wanted === 'WAITER_DATA' && !this.#oracle.keeps(wanted) ? 'uploads' : wanted
+    const text = `w${++this.#writes}x`
+    return { place, path: place === SETTINGS ? place : `${place}/${text}`, text }
+  }
+
+  async #write({ place }: Step): Promise<void> {
+    const write = this.#makeWrite(place)
+    const { text } = await this.site.callApplication('write', [write.path, write.text])
+    this.site.note(`${describe([write])}: ${text}`)
+    if (text === 'written') this.#oracle.acknowledge(write)
+    else if (!this.#isDiskFull) this.site.fault(`The application cannot write to ${place}.`)
+  }
+
+  async #writeInTask(step: Step): Promise<void> {
+    const write = this.#makeWrite(step.place)
+    const { code } = await this.#runTask(step, `perl app.pl write ${write.path} ${write.text}`)
+    if (code === 0) this.#oracle.acknowledge(write)
+  }
+
+  /** The archive has an entry for the directory, so tar replaces a link of that name. */
+  async #unpack(step: Step): Promise<void> {
+    const write = this.#makeWrite(step.place === 'var/db' ? step.place : 'uploads')
+    const folder = join(this.site.directory, write.text)
+    writeFiles(folder, { [write.path]: write.text })
+    const archive = execFileSync('tar', ['-C', folder, '--mtime=2020-01-01', '-c', write.place])
+    if ((await this.#runTask(step, 'tar xf -', archive)).code === 0) this.#oracle.acknowledge(write)
+  }
+
+  async #pack(step: Step): Promise<void> {
+    const wanted = this.#oracle.readable.filter(({ place }) => place !== 'HOME' && place !== 'WAITER_DATA')
+    const places = [...new Set(wanted.map(({ place }) => place))].join(' ')
+    // Without a fixed directory, kept paths are links, and the manual asks for -h.
+    const { stdout } = await this.#runTask(step, `tar c${this.#oracle.isOrdinary ? '' : 'h'}f - code ${places}`)
+    const content = execFileSync('tar', ['-xO'], { input: stdout })
+    const lacking = wanted.filter(({ text }) => !content.includes(text))
+    if (lacking.length > 0) this.site.fault(`The archive lacks files: ${describe(lacking)}`)
+  }
+
+  /** Writes the next code, and returns the command that deploys it. As advised, the file repeats the token's `keep`. */
+  #prepareDeployment(): readonly string[] {
+    const { directory, plan } = this.site
+    const { keep = [] } = this.#oracle.settings
+    writeFiles(join(directory, 'app'), {
+      'app.pl': APP,
+      code: String(++this.#codes),
+      Procfile: `web: exec perl app.pl serve\n${plan.migration === 'line' ? `release: ${MIGRATE}\n` : ''}`,
+      'waiter-app.yaml': {
+        env: { WITNESS: directory },
+        'min-instances': 1,
+        'max-instances': 1,
+        ...(plan.migration === 'key' && { 'release-cmd': MIGRATE }),
+        ...(keep.length > 0 && { keep, 'single-instance': true }),
+        ...(keep.length > 0 && this.#wantsFixedDirectory && { 'fixed-directory': true }),
+      },
+    })
+    return ['deploy', join(directory, 'app'), '--name', this.#token, '--watch-secs', '0']
+  }
+
+  async #deployAndCheck(): Promise<void> {
+    const { code, text } = await this.#expect(this.#prepareDeployment())
+    this.#lastDeployment = text
+    if (code !== 0 || this.#isDiskFull) return
+    await this.#check()
+    if (this.#oracle.code !== String(this.#codes))
+      this.site.fault(`Code ${this.#codes} is deployed, but does not serve.`)
+  }
+
+  /** A token that existed before its first deployment has a first version without code. */
+  async #rollBack({ coin }: Step): Promise<void> {
+    const [, ...earlier] = await this.site.callApi<HistoryEntry[]>('GET', '/token-versions')
+    const target = earlier.filter(({ version }) => version !== null).at(coin ? 0 : -1)
+    if (target !== undefined) await this.#expect(['rollback', this.#token, '--to', target.etag])
+  }
+
+  async #beginMigration(): Promise<void> {
+    if (this.site.plan.migration === 'none') return
+    writeFileSync(this.#hold, '')
+    this.#interrupted = this.site.waiter(this.#prepareDeployment()).catch(error => this.site.fault(error.message))
+    const line = `begin ${this.#codes}`
+    await eventually(() => this.site.readJournal().includes(line) || undefined, `the migration of code ${this.#codes}`)
+    this.site.count('interrupted migrations')
+  }
+
+  /** First asks for an instance for a while, so that one starts beside the migration if Waiter allows that. */
+  async #endMigration(): Promise<void> {
+    if (this.#interrupted === undefined) return
+    await this.site.waiter(['ping', this.#token, '--timeout', '2'])
+    rmSync(this.#hold)
+    await this.#interrupted
+    this.#interrupted = undefined
+  }
+
+  async #takeSnapshot(): Promise<void> {
+    rmSync(this.#snapshot, { force: true })
+    await this.#expect(['cluster', 'snapshot', '--releases', join(this.site.directory, 'releases'), this.#snapshot])
+  }
+
+  async #restore(): Promise<void> {
+    await this.#expect(['cluster', 'restore', '--token', this.#token, this.#snapshot])
+  }
+
+  async #restoreDuringMigration(): Promise<void> {
+    await this.#beginMigration()
+    await this.#restore()
+    await this.#endMigration()
+  }
+
+  async #followAdvice(): Promise<void> {
+    this.#wantsFixedDirectory ||= this.#lastDeployment.includes('fixed-directory: true')
+    await this.site.callApi('POST', '/temporary-files')
+    const { text } = await this.site.waiter(['status', this.#token])
+    const hasDatabase = this.#oracle.readable.some(({ place }) => place === '.tmp')
+    if (hasDatabase && !this.#oracle.keeps('.tmp') && !text.includes('.tmp'))
+      this.site.fault('The status does not warn of the database in .tmp.')
+    for (const command of listRemedies(text)) {
+      await this.#follow(command)
+      await this.#check()
+    }
+  }
+
+  async #follow(command: string): Promise<string> {
+    const words = command.replace('COPY', 'newest').split(' ')
+    this.site.count('followed commands')
+    if (/ \.(release-|waiter)/.test(command)) this.site.fault(`Waiter advises keeping its own files: ${command}`)
+    if (words[0] === 'retry') this.site.addToJournal('retry')
+    if (words[1] === 'recover' && words.length > 3) this.#oracle.expectReplacement()
+    const { code, text } = await this.site.waiter(words)
+    if (code !== 0 && listRemedies(text).length === 0)
+      this.site.fault(`The printed command fails: ${command}: ${text.trim()}`)
+    return text
+  }
+
+  /** Waiter offers a download for files that it cannot put back. Returns the missing writes that the archive has. */
+  async #download(command: string): Promise<readonly Write[]> {
+    const file = join(this.site.directory, 'files.tar')
+    rmSync(file, { force: true })
+    await this.#expect([...command.split(' '), '--to', file])
+    this.site.count('downloads')
+    const content = execFileSync('tar', ['-xOf', file])
+    return [...this.#oracle.missing].filter(({ text }) => content.includes(text))
+  }
+
+  /** Brings one offer after the other back, until the application has read each missing write. */
+  async #recoverAll(): Promise<void> {
+    const oracle = this.#oracle
+    const tried = new Set<string>()
+    for (let unseen = oracle.missing; unseen.size > 0; unseen = unseen.intersection(oracle.missing)) {
+      const paths = Array.from(unseen, ({ path }) => path)
+      const offers = await listOffers(this.site, paths, tried)
+      const offer = offers.find(({ isDropped }) => !isDropped)
+      if (offer === undefined || tried.size > 2 * this.#writes) {
+        const lost = [...unseen].filter(({ path }) => !offers.some(({ isDropped, names }) => isDropped && names(path)))
+        if (lost.length > 0) this.site.fault(`Files were named, but do not come back: ${describe(lost)}`)
+        else this.site.count('drops')
+        return oracle.forget(unseen)
+      }
+      tried.add(offer.command)
+      this.site.count('recoveries')
+      const said = await this.#follow(offer.command)
+      await this.#check()
+      if (said.includes(' --to')) oracle.forget(await this.#download(offer.command))
+    }
+  }
+
+  /** Waits until the latest version serves, follows Waiter's advice if it does not, and then asks the oracle. */
+  async #check(): Promise<void> {
+    const followed = new Set<string>()
+    let said = ''
+    const isServing = async (): Promise<true | undefined> => {
+      const { state, reason, advice, instances } = await this.site.callApi<DeploymentReport>('POST', '/token-deploy')
+      if ((state === 'serving' || state === 'probation') && instances > 0) return true
+      said = `${state}: ${reason} ${advice ?? ''}`
+      // `waiter deploy` prints this command for a withdrawn version.
+      const [remedy] = listRemedies(state === 'withdrawn' ? `${said}\nwaiter retry ${this.#token}` : said)
+      if (remedy === undefined || followed.has(said)) return undefined
+      followed.add(said)
+      this.site.note(said)
+      await this.#follow(remedy)
+      return undefined
+    }
+    await eventually(isServing, 'the latest version', { everyMs: 150 }).catch(error => {
+      throw new Error(`The latest version does not serve. ${said || error.cause}`)
+    })
+    await this.#oracle.check()
+  }
+}

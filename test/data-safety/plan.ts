@@ -1,0 +1,96 @@
+// Turns a seed into what happens. Nothing here depends on which other seeds run.
+import { createPrng, type Prng } from '@waiter/base'
+
+/** So many consecutive seeds have the same host, and can share one Waiter. */
+const SEEDS_PER_HOST = 20
+
+const EVENTS = ['restart', 'crash', 'reboot', 'power loss', 'new host', 'full disk'] as const
+export type HostEvent = (typeof EVENTS)[number]
+
+/** The one place that is a file. Each write renames a new file over it. */
+export const SETTINGS = 'settings.json'
+const KEEPABLE = ['uploads', 'data', 'HOME', 'var/db', '.tmp', SETTINGS]
+const PLACES = [...KEEPABLE, 'uploads', 'data', 'tmp', 'WAITER_DATA']
+
+const WEIGHTS = {
+  write: 4,
+  'task write': 2,
+  'tar in': 2,
+  'tar out': 1,
+  deploy: 4,
+  rollback: 2,
+  keep: 1,
+  kill: 1,
+  snapshot: 1,
+  restore: 1,
+  'restore during a migration': 1,
+  follow: 2,
+  recover: 1,
+} as const
+export type Action = keyof typeof WEIGHTS
+const ACTIONS = Object.entries(WEIGHTS).flatMap(([action, weight]) => Array<Action>(weight).fill(action as Action))
+const ON_FULL_DISK: readonly Action[] = ['write', 'task write', 'tar in', 'deploy', 'rollback', 'keep', 'kill']
+
+export interface Step {
+  readonly action: Action
+  readonly place: string
+  /** Decides between two forms of an action, such as a task with or without `--beside`. */
+  readonly coin: boolean
+}
+
+export interface HostPlan {
+  readonly hasDefaultDirectory: boolean
+  readonly events: readonly HostEvent[]
+}
+
+export interface SeedPlan extends HostPlan {
+  readonly seed: number
+  /** Whether `waiter deploy` creates the token. With kept paths, it then writes `fixed-directory`. */
+  readonly isNew: boolean
+  readonly keep: readonly string[]
+  /** `line` is a Procfile's release line as a part of `cmd`. */
+  readonly migration: 'key' | 'line' | 'none'
+  /** The steps before each event of the host, and after the last one. */
+  readonly rounds: readonly (readonly Step[])[]
+  readonly onFullDisk: Step
+  /** The event that strikes while a migration runs. */
+  readonly interruption: HostEvent
+}
+
+export const hostOf = (seed: number): number => Math.floor(seed / SEEDS_PER_HOST)
+
+export function planHost(host: number): HostPlan {
+  const random = createPrng(~host)
+  const left = [...EVENTS]
+  return {
+    hasDefaultDirectory: host % 2 === 0,
+    events: EVENTS.flatMap(() => left.splice(random.below(left.length), 1)),
+  }
+}
+
+export function planSeed(seed: number): SeedPlan {
+  const random = createPrng(seed)
+  const isNew = seed % 2 === 0
+  const keep = random.below(4) === 0 ? [] : KEEPABLE.filter(path => path === 'uploads' || random.below(2) === 0)
+  const drawStep = (actions: readonly Action[]): Step => {
+    const action = pick(random, actions)
+    return { action, place: pick(random, action === 'keep' ? KEEPABLE : PLACES), coin: random.below(2) === 0 }
+  }
+  const drawRound = (first: Action) => [[first], ACTIONS, ACTIONS].map(drawStep)
+  const host = planHost(hostOf(seed))
+  return {
+    ...host,
+    seed,
+    isNew,
+    keep,
+    migration: pick(random, isNew ? ['key', 'key', 'none'] : ['key', 'line', 'none']),
+    // The manual ends a restore with `waiter status`.
+    rounds: [drawRound('write'), ...host.events.map(event => drawRound(event === 'new host' ? 'follow' : 'write'))],
+    onFullDisk: drawStep(ON_FULL_DISK),
+    interruption: pick(random, EVENTS),
+  }
+}
+
+function pick<const T>(random: Prng, choices: readonly T[]): T {
+  return choices[random.below(choices.length)] as T
+}
