@@ -19,6 +19,7 @@ import {
   BUILDS_RUNNING_MAX,
 } from '../../packages/drivers/src/applications/host/releases/builds.ts'
 import { FETCH_MS_MAX } from '../../packages/drivers/src/applications/host/releases/fetch-attempts.ts'
+import { LINKED_RELEASES_MAX } from '../../packages/drivers/src/applications/host/kept/linked-releases.ts'
 import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/applications/host/releases/release-directories.ts'
 import {
   DOWNLOAD_ATTEMPTS_MAX,
@@ -71,6 +72,12 @@ export const BUILD_SECTION: LimitSection = {
       FIXED,
     ],
     ['time of a [release step](../guides/release-steps.md)', duration(RELEASE_STEP_SECS_MAX * 1000), 'it fails', FIXED],
+    [
+      'releases whose [paths lead to kept files](kept-paths.md#stored-paths)',
+      count(LINKED_RELEASES_MAX),
+      'the first and the latest stay',
+      FIXED,
+    ],
     ['time that an unused release stays unpacked', duration(UNUSED_DIRECTORY_KEPT_MS), 'it may be removed', FIXED],
   ],
 }

@@ -152,6 +152,9 @@ spec:
                   type: integer
                   minimum: 0
                   maximum: 86400
+                fixed-directory:
+                  description: Every release runs in one directory, in which kept paths are no links.
+                  type: boolean
                 forward-authorization:
                   description: "false: the service gets Waiter's credentials instead of the client's. The default is usually true."
                   type: boolean

@@ -3,6 +3,7 @@ import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync,
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { KeepStep } from '../../src/applications/host/kept/keep-step.ts'
+import { listFixed } from '../../src/applications/host/kept/list-fixed.ts'
 import { StepFiles } from '../../src/applications/host/releases/step-files.ts'
 import { type PendingStart, runStartSteps } from '../../src/process/start-steps.ts'
 import { defineService, FakeReleases, makeDirectory, openHost } from '../support/release-host.ts'
@@ -71,9 +72,11 @@ t.test('a path through an earlier release leads to the kept files for as long as
 })
 
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {
-  const { one, two, start, readAside } = await begin(t)
+  const { one, two, start, readAside, dataDirectory } = await begin(t)
   const fixed = await start(one, { ...FIXED, version: 'first' })
   run(fixed, 'test ! -L up; printf a >up/db; mkdir more; printf b >more/db; printf c >other')
+  const unkept = await listFixed(dataDirectory, Number.MAX_SAFE_INTEGER)
+  t.strictSame(unkept.map(({ path }) => path).sort(), ['code', 'more/db', 'other'])
   for (const kind of [{}, { isReleaseStep: true }])
     t.equal(run(await start(two, FIXED, kind), `cat code up/db ${fixed}/code`), '2a1')
   t.equal(await start(one, FIXED, {}), fixed)

@@ -172,6 +172,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     notes: fileRecords,
     labeller,
     rescue: definition => keepStep.rescue(definition, hostData.find(definition)),
+    findDataDirectory: definition => hostData.find(definition),
   })
   const hostParts: HostParts = { forwarder, startSteps, observer, containers, disk }
   const ownTasks = openHostTasks(message, runner.host, hostParts, labeller)

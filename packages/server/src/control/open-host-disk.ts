@@ -43,7 +43,10 @@ export function openHostDisk(message: ControlStart, parts: DiskParts): DiskDuty 
     return record?.host === hostId ? join(root, DATA_FOLDER, record.name) : undefined
   }
   const bytesMax = message.settings['scheduler-config'].process['data-directory-bytes-max']
-  const limit = bytesMax === undefined ? undefined : new DataLimit({ bytesMax, locate, clock: epochClock, log })
+  const limit =
+    bytesMax === undefined
+      ? undefined
+      : new DataLimit({ bytesMax, locate, directories: runner.host.directories, clock: epochClock, log })
   const options: ConstructorParameters<typeof HostDisk>[0] = {
     hostId,
     nodeId: message.nodeId,

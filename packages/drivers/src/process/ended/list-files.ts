@@ -25,6 +25,10 @@ export async function listFiles(root: string, only?: string): Promise<readonly L
   return (await list(root, only)).files
 }
 
+export async function listFilesExcept(root: string, leftOut: readonly string[]): Promise<readonly ListedFile[]> {
+  return (await list(root, undefined, leftOut)).files
+}
+
 /** Returns false only if the listing is complete and has no such file. */
 export async function mayHaveFile(root: string, isMeant: (file: ListedFile) => boolean): Promise<boolean> {
   const { files, hasGaps } = await list(root, undefined)
@@ -36,7 +40,11 @@ export function isOwnFile({ path }: ListedFile): boolean {
   return !OUTPUT_FILES.includes(path)
 }
 
-async function list(root: string, only: string | undefined): Promise<{ files: ListedFile[]; hasGaps: boolean }> {
+async function list(
+  root: string,
+  only: string | undefined,
+  leftOut: readonly string[] = [],
+): Promise<{ files: ListedFile[]; hasGaps: boolean }> {
   const files: ListedFile[] = []
   const left = { data: ENTRIES_MAX, scratch: SCRATCH_ENTRIES_MAX }
   let isTooDeep = false
@@ -44,7 +52,7 @@ async function list(root: string, only: string | undefined): Promise<{ files: Li
     const path = names.join('/')
     const guess = judge(path, kind.isDirectory(), only)
     if (left.data < 0) return 'leave'
-    if (guess === 'tool' || left[guess]-- <= 0) return undefined
+    if (guess === 'tool' || leftOut.includes(path) || left[guess]-- <= 0) return undefined
     if (kind.isDirectory() && names.length < DEPTH_MAX) return 'enter'
     isTooDeep ||= kind.isDirectory() && guess === 'data'
     if (!kind.isFile() || (guess === 'scratch' && !(await isDatabase(at)))) return undefined

@@ -3,9 +3,12 @@ import { alignPause, type Clock, formatBytes, type Logger, sleep } from '@waiter
 import { dataUnavailable } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
+import { usesFixedDirectory } from '@waiter/services/data'
 import { measureTrees } from '../../../process/ended/measure-trees.ts'
 import type { ProcessScheduler } from '../../../process/process-scheduler.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
+import type { ReleaseDirectories } from '../releases/release-directories.ts'
+import { tenantOf } from '../releases/release-place.ts'
 
 /** The directories are measured again after this time, or after so many times as long as the last measurement took. */
 const CHECK_EVERY_MS = 2_000
@@ -15,6 +18,7 @@ export interface DataLimitOptions {
   readonly bytesMax: number
   /** Returns the path of a service's whole data directory, if it has one on this host. */
   locate(definition: ServiceDefinition): string | undefined
+  readonly directories: Pick<ReleaseDirectories, 'findUsedBy' | 'pathOf'>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -57,7 +61,8 @@ export class DataLimit implements StartStep {
     for (const path of this.#tooLarge) if (!existsSync(path)) this.#tooLarge.delete(path)
     const inUse = [...scheduler.services.values()].flatMap(({ definition }) => locate(definition) ?? [])
     for (const [path, bytes] of await measureTrees([...new Set([...inUse, ...this.#tooLarge])], scheduler.stopped)) {
-      if (bytes <= bytesMax) this.#tooLarge.delete(path)
+      if (bytes <= bytesMax || bytes - (await this.#measureCode(scheduler, path)) <= bytesMax)
+        this.#tooLarge.delete(path)
       else if (!this.#tooLarge.has(path)) {
         this.#tooLarge.add(path)
         log.warn({ path, bytes, bytesMax }, 'a data directory is beyond its limit; stopping its instances')
@@ -69,6 +74,20 @@ export class DataLimit implements StartStep {
       if (scheduler.stopped.aborted || !this.#isTooLarge(definition)) continue
       for (const instance of running.values()) void instance.kill(reason, computeStopGraceMs(definition.effective))
     }
+  }
+
+  /** The code in a fixed directory is no data. During a change, the data directory has two releases. */
+  async #measureCode({ services, stopped }: ProcessScheduler, path: string): Promise<number> {
+    const { locate, directories } = this.#options
+    const names = [...services.values()]
+      .filter(({ definition }) => usesFixedDirectory(definition.effective) && locate(definition) === path)
+      .flatMap(({ definition }) => directories.findUsedBy(tenantOf(definition), definition.id) ?? [])
+    const sizes = await measureTrees(
+      Array.from(new Set(names), name => directories.pathOf(name)),
+      stopped,
+    )
+    const [largest = 0, second = 0] = [...sizes.values()].sort((a, b) => b - a)
+    return largest + second
   }
 
   #isTooLarge(definition: ServiceDefinition): boolean {

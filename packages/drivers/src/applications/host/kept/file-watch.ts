@@ -1,7 +1,7 @@
 import { addPlaces, describeTemporaryFiles, isGeneratedAsset, placeBesideCode, type Tenant } from '@waiter/applications'
 import type { InstanceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
-import { KEPT_HOME, type WrittenPlace } from '@waiter/services/data'
+import { KEPT_HOME, usesFixedDirectory, type WrittenPlace } from '@waiter/services/data'
 import { listFiles } from '../../../process/ended/list-files.ts'
 import type { InstanceObserver, KnownInstance, ObservedInstance } from '../../../process/instance-observer.ts'
 import { Lanes } from '../../../process/lanes.ts'
@@ -10,6 +10,7 @@ import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { listHome } from './find-copies.ts'
+import { listFixed } from './list-fixed.ts'
 
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2
@@ -24,6 +25,7 @@ export interface FileWatchParts {
   readonly labeller: Labeller
   /** Saves the files that a stopped process has put in place of the links to its kept paths. */
   rescue(definition: ServiceDefinition): Promise<void>
+  findDataDirectory(definition: ServiceDefinition): string | undefined
 }
 
 /** Notices the files that instances write to temporary places: when one has stopped, and when a deployment asks. */
@@ -135,7 +137,8 @@ export class FileWatch implements InstanceObserver {
     if (effective.release === undefined) return []
     const name = directories.findUsedBy(nameTenant(tenant.token, tenant.user), id)
     if (name === undefined) return []
-    const files = await listFiles(directories.pathOf(name))
+    const data = usesFixedDirectory(effective) ? this.#parts.findDataDirectory(setup.definition) : undefined
+    const files = await (data === undefined ? listFiles(directories.pathOf(name)) : listFixed(data, record.startedAtMs))
     const sinceMs = Math.max(record.startedAtMs + 1, directories.findCompletionMs(name) ?? 0)
     const { written = [], others = [] } = Object.groupBy(files, ({ path, changedAtMs }) => {
       if (changedAtMs <= sinceMs) return 'others'
