@@ -25,6 +25,7 @@ import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
 import { VIEWERS_MAX } from '../../packages/dashboard/src/feed/feed.ts'
+import { OWNER_ENTRIES_MAX } from '../../packages/drivers/src/applications/host/aside/aside-limits.ts'
 import { PULLS_MAX, PULLS_PER_OWNER_MAX } from '../../packages/drivers/src/containers/images/image-puller.ts'
 import { OWNER_BYTES_MAX } from '../../packages/drivers/src/process/ended/ended-file-rules.ts'
 import { SEGMENTS_MAX } from '../../packages/drivers/src/process/output/output-archive.ts'
@@ -294,7 +295,13 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'files of ended instances',
         `${bytes(OWNER_BYTES_MAX)} per owner`,
-        '[the oldest are deleted](disk-space.md#files-of-ended-instances)',
+        '[the oldest are set aside](disk-space.md#files-of-ended-instances)',
+        FIXED,
+      ],
+      [
+        'directories that are set aside',
+        `${OWNER_ENTRIES_MAX} per owner and host`,
+        '[caches go first](set-aside.md#limits)',
         FIXED,
       ],
       ['pulls of images on a host', `${PULLS_MAX}, shared; ${PULLS_PER_OWNER_MAX} per owner`, 'the others wait', FIXED],
