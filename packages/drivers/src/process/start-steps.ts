@@ -57,6 +57,8 @@ export interface StartStep {
   checkHost?(definition: ServiceDefinition): Promise<void>
   /** @throws WaiterError its message is shown as the reason why no instance starts, and the steps are retried */
   prepare(start: PendingStart): Promise<StartAdditions>
+  /** Runs when a user's task has ended, unless the control process that started it has ended first. */
+  afterTask?(definition: ServiceDefinition, additions: StartAdditions): Promise<void>
 }
 
 /** Runs the steps in order and merges their results. A later step overrides an earlier one. */

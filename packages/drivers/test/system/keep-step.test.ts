@@ -83,6 +83,15 @@ t.test('only a process that runs alone changes the code of a fixed directory', a
   t.equal(await start(two, { ...FIXED, keep: ['up', 'more'] }, { isExclusive: true }), fixed)
   t.equal(run(fixed, 'test ! -e other; cat code up/db more/db'), '2ab')
   t.strictSame(await readAside('other'), [['c', 'first']])
+  t.equal(run(await start(two, { ...FIXED, keep: ['up', 'other'] }), 'cat other'), 'c', 'it can be kept afterwards')
+})
+
+t.test('a release that was set aside before anything was kept leads to the kept files, too', async t => {
+  const { one, two, start, removeReleases } = await begin(t)
+  const first = await start(one, { keep: undefined })
+  run(first, 'mkdir up; printf a >up/db')
+  await removeReleases()
+  t.equal(run(await start(two), `printf b >up/db; cat ${first}/up/db`), 'b')
 })
 
 t.test('a link that a release step has replaced is rescued once, and what it overwrites is set aside', async t => {

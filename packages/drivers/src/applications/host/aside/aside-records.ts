@@ -10,6 +10,8 @@ import { parseJson } from '../../../process/state-files.ts'
 export interface Origin extends AsideWriter {
   /** Whether the paths in the directory are relative to the code or to HOME. */
   readonly place: 'code' | 'home'
+  /** The name of the release directory, or of the fixed directory. */
+  readonly name?: string
   /** Stands for the token and its user, if only the name of a release directory tells them. */
   readonly tenant?: string | undefined
   /** A file whose last change was between these times is the release's own. Without them, every file counts. */

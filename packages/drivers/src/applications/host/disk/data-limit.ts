@@ -3,10 +3,12 @@ import { alignPause, type Clock, formatBytes, type Logger, sleep } from '@waiter
 import { dataUnavailable } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
-import { usesFixedDirectory } from '@waiter/services/data'
 import { measureTrees } from '../../../process/ended/measure-trees.ts'
 import type { ProcessScheduler } from '../../../process/process-scheduler.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
+import { readFixedCode } from '../kept/fixed-state.ts'
+import { DRAFT } from '../kept/kept-layout.ts'
+import { lookBelow } from '../kept/look-below.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { tenantOf } from '../releases/release-place.ts'
 
@@ -79,8 +81,9 @@ export class DataLimit implements StartStep {
   /** The code in a fixed directory is no data. During a change, the data directory has two releases. */
   async #measureCode({ services, stopped }: ProcessScheduler, path: string): Promise<number> {
     const { locate, directories } = this.#options
+    if ((readFixedCode(path) ?? lookBelow(path, DRAFT)) === undefined) return 0
     const names = [...services.values()]
-      .filter(({ definition }) => usesFixedDirectory(definition.effective) && locate(definition) === path)
+      .filter(({ definition }) => locate(definition) === path)
       .flatMap(({ definition }) => directories.findUsedBy(tenantOf(definition), definition.id) ?? [])
     const sizes = await measureTrees(
       Array.from(new Set(names), name => directories.pathOf(name)),

@@ -5,6 +5,7 @@ import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, usesFixedDirectory } from '@waiter/services/data'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
+import type { Claim } from '../releases/claims.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
@@ -61,7 +62,11 @@ export class KeepStep implements StartStep {
     return { environment, workingDirectory: isFixed ? join(dataDirectory, FIXED_FOLDER) : release }
   }
 
-  /** Saves the files that a stopped instance has put in place of links, because a restart of the host clears releases. */
+  afterTask(definition: ServiceDefinition, { dataDirectory }: StartAdditions): Promise<void> {
+    return this.rescue(definition, dataDirectory)
+  }
+
+  /** Saves the files that an ended process has put in place of links, because a restart of the host clears releases. */
   async rescue(definition: ServiceDefinition, dataDirectory: string | undefined): Promise<void> {
     if (dataDirectory === undefined || !this.appliesTo(definition)) return
     const identity = await this.#host.findIdentity(definition.effective['run-as-user'])
@@ -76,10 +81,11 @@ export class KeepStep implements StartStep {
     const unfilled = paths.filter(path => !isFilled(dataDirectory, path))
     const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [])]
     if (due.length === 0 && !hasUnfinishedWork(dataDirectory)) return
-    await this.#hold(keeping, KEEP_FILES, async work => {
+    await this.#hold(keeping, KEEP_FILES, async (work, claim) => {
       const sources = { dataDir: this.#dataDir, directories, hostId, notes: this.#notes, tokenOf: this.#notes.tokenOf }
       const survey = unfilled.length === 0 ? undefined : await work.run([{ kind: 'survey', paths: unfilled }])
-      const fills = survey === undefined ? [] : await planFills(sources, keeping, survey)
+      const fills = survey === undefined ? [] : await planFills(sources, keeping, survey, claim)
+      if (fills.some(({ path }) => path !== KEPT_HOME)) await this.#recallReleases(keeping)
       const filled = paths.filter(path => !fills.some(order => order.path === path))
       // Each one sets aside what it replaces before the next can replace the same file.
       for (const order of planRescues(directories, { ...keeping, paths: filled })) await work.run([order])
@@ -90,6 +96,14 @@ export class KeepStep implements StartStep {
       const taken = fills.map(fill => fill.taken)
       await this.#notes.update(tenant, record => noteTaken(record, taken))
     })
+  }
+
+  /** Files that were set aside before the token kept anything may come back, with paths through their release. */
+  async #recallReleases({ tenant }: Keeping): Promise<void> {
+    const { directories } = this.#host
+    const prefix = `${nameTenant(tenant.token, tenant.user)}-`
+    for (const { name } of await directories.aside.records.all())
+      if (name?.startsWith(prefix) && directories.findMarker(name) === undefined) directories.signposts.put(name)
   }
 
   #putSignposts(keeping: Keeping, release: string, isInstance: boolean): void {
@@ -125,14 +139,14 @@ export class KeepStep implements StartStep {
     }
   }
 
-  #hold(keeping: Keeping, action: string, use: (work: KeepWork) => Promise<void>): Promise<void> {
+  #hold(keeping: Keeping, action: string, use: (work: KeepWork, claim: Claim) => Promise<void>): Promise<void> {
     const { directories } = this.#host
     const { definition, tenant } = keeping
     return this.#attempts.run(definition.id, action, signal =>
       directories.claims.hold(`kept-${nameTenant(tenant.token, tenant.user)}`, signal, async claim => {
         const work = new KeepWork(this.#host, keeping, claim, signal)
         await work.finishEarlier()
-        await use(work)
+        await use(work, claim)
       }),
     )
   }

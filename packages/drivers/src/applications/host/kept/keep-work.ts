@@ -7,7 +7,7 @@ import { flushTree } from './flush-tree.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import { runKeepWorker } from './keep-worker.ts'
 import type { Keeping } from './keeping.ts'
-import { DRAFT, LEFT_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
+import { DRAFT, FIXED_FOLDER, LEFT_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
 import { lookBelow } from './look-below.ts'
 
 export function hasUnfinishedWork(dataDirectory: string): boolean {
@@ -65,7 +65,9 @@ export class KeepWork {
       const { token, owner, user } = writerOf(definition)
       // Any version may have written a kept file.
       const facts =
-        folder === LEFT_FOLDER ? { version: readFixedCode(dataDirectory)?.earlierVersion } : { isReplaced: true }
+        folder === LEFT_FOLDER
+          ? { name: FIXED_FOLDER, version: readFixedCode(dataDirectory)?.earlierVersion }
+          : { isReplaced: true }
       await this.#host.directories.aside.take(join(dataDirectory, folder), {
         token,
         owner,

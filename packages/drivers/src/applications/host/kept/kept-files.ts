@@ -13,7 +13,19 @@ import {
   locateRealKept,
   REPLACED_FOLDER,
 } from './kept-layout.ts'
-import { copy, endingsOf, flush, hasPlainParents, look, makeEmpty, merge, move, moveAside, remove } from './trees.ts'
+import {
+  copy,
+  endingsOf,
+  flush,
+  hasPlainParents,
+  look,
+  makeEmpty,
+  merge,
+  move,
+  moveAside,
+  remove,
+  share,
+} from './trees.ts'
 
 /** Makes the first copy, unless there is one. @param from an instance's home directory, or a release */
 export function fill(dataDirectory: string, path: string, from: string | undefined): void {
@@ -59,14 +71,16 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
   if (!isLinkReplaced(release, path)) return
   const [plain, kept] = [withoutSlash(path), locateRealKept(dataDirectory, path)]
   const draft = makeEmpty(join(dataDirectory, DRAFT))
-  copyFromRelease(release, path, draft)
+  const [place, original] = [join(release, plain), `${locateNote(release, path)}%%replaced`]
+  for (const end of endingsOf(place)) share(place + end, join(draft, basename(path) + end))
   merge(join(draft, basename(path)), kept, join(dataDirectory, REPLACED_FOLDER, plain))
   flush(dirname(kept))
   // The original stays until the next time, because a process may still write to it.
-  const [place, original] = [join(release, plain), `${locateNote(release, path)}%%replaced`]
   for (const end of endingsOf(place).toReversed()) {
     remove(original + end)
     move(place + end, original + end)
   }
   link(release, dataDirectory, path)
+  // An instance may have added files meanwhile.
+  share(original, kept)
 }

@@ -2,13 +2,13 @@ import { join } from 'node:path'
 import { chooseCopy, type TakenCopy } from '@waiter/applications'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS } from '@waiter/services'
-import { KEPT_FOLDER, KEPT_HOME, liesIn, nameKept, overlaps, withoutSlash } from '@waiter/services/data'
-import { listFiles } from '../../../process/ended/list-files.ts'
+import { KEPT_FOLDER, KEPT_HOME, liesIn, nameKept, overlaps } from '@waiter/services/data'
+import type { Claim } from '../releases/claims.ts'
 import type { FileNotes } from './file-notes.ts'
-import { type CopySources, type FoundCopy, findCopies } from './find-copies.ts'
+import { type CopySources, findCopies } from './find-copies.ts'
+import { describeFixedCopy, fetchLeftCopy, findLeftCopies } from './fixed-copies.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
-import { FIXED_FOLDER } from './kept-layout.ts'
 
 type Fill = Extract<KeepOrder, { kind: 'fill' }> & { readonly taken: TakenCopy }
 
@@ -17,6 +17,7 @@ export async function planFills(
   sources: CopySources & { readonly hostId: string; readonly notes: FileNotes },
   keeping: Keeping,
   { names, written }: Survey,
+  claim: Claim,
 ): Promise<readonly Fill[]> {
   const { tenant, dataDirectory, release } = keeping
   const paths = keeping.paths.filter(path => !names.includes(nameKept(path)))
@@ -28,22 +29,19 @@ export async function planFills(
     const elsewhere = places.filter(one => one.host !== sources.hostId && one.path !== null && liesIn(one.path, path))
     const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
     const inFixed = path !== KEPT_HOME && written.includes(path) ? [await describeFixedCopy(keeping, path)] : []
-    const copies = [...(await findCopies(sources, tenant, path)), ...inFixed]
+    const left = path === KEPT_HOME ? [] : await findLeftCopies(sources.directories.aside, keeping, path)
+    const copies = [...(await findCopies(sources, tenant, path)), ...inFixed, ...left]
     const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts, chosen })
     if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
     const isRefused = path === KEPT_HOME || copies.some(({ directory }) => directory === release)
-    const from = decision.copy?.directory ?? (isRefused ? undefined : release)
+    const { copy } = decision
+    const from =
+      copy !== undefined && left.includes(copy)
+        ? await fetchLeftCopy(copy, path, claim.makeDirectory(`copy${orders.length}`, keeping.identity))
+        : (copy?.directory ?? (isRefused ? undefined : release))
     orders.push({ kind: 'fill', path, from, taken: decision.taken })
   }
   return orders
-}
-
-async function describeFixedCopy({ dataDirectory, isAlone }: Keeping, path: string): Promise<FoundCopy> {
-  const directory = join(dataDirectory, FIXED_FOLDER)
-  const files = await listFiles(directory, withoutSlash(path))
-  const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
-  const changedAt = new Date(files.reduce((latest, file) => Math.max(latest, file.changedAtMs), 0)).toISOString()
-  return { id: 'fixed', directory, files: files.length, bytes, changedAt, isInUse: !isAlone }
 }
 
 /**

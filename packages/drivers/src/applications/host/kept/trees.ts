@@ -5,6 +5,7 @@ import {
   constants,
   copyFileSync,
   fsyncSync,
+  linkSync,
   lstatSync,
   mkdirSync,
   openSync,
@@ -29,6 +30,26 @@ export function copy(from: string, to: string): void {
   if (stats.isDirectory()) for (const name of readdirSync(from)) copy(join(from, name), join(to, name))
   utimesSync(to, stats.atime, stats.mtime)
   flush(to)
+}
+
+/**
+ * Adds the files that `to` lacks. Where the file system allows it, they are hard links, so that a process which has one
+ * open goes on writing to the kept file.
+ */
+export function share(from: string, to: string): void {
+  const [source, target] = [look(from), look(to)]
+  if (source?.isDirectory() && target?.isDirectory() !== false) {
+    if (target === undefined) copyEntry(from, to, source)
+    for (const name of readdirSync(from)) share(join(from, name), join(to, name))
+    flush(to)
+  } else if (target === undefined) {
+    try {
+      linkSync(from, to)
+    } catch {
+      copy(from, to)
+    }
+    if (look(to)?.isFile()) flush(to)
+  }
 }
 
 /** Copies an entry without those below it. Returns true if it is a file or a directory. */

@@ -185,6 +185,7 @@ export class ReleaseDirectories {
     const own = marker?.completedAtMs ? { fromMs, toMs: marker.completedAtMs } : undefined
     return {
       place: 'code',
+      name,
       tenant: name.split('-')[0],
       release: marker?.release,
       service: marker?.services.at(-1),

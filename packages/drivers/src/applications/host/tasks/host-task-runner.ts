@@ -24,6 +24,7 @@ import { type PendingStart, runStartSteps, type StartAdditions, type StartStep }
 import type { ReleaseHost } from '../releases/release-host.ts'
 import type { StepFiles } from '../releases/step-files.ts'
 import type { TaskStart } from './task-driver.ts'
+import { TaskEndings } from './task-endings.ts'
 import { type KeeperOptions, TaskKeepers } from './task-keepers.ts'
 import type { TaskClaim, TaskRecords } from './task-records.ts'
 
@@ -65,6 +66,7 @@ export class HostTaskRunner implements HostTasks {
   readonly #options: HostTaskOptions
   readonly #records: TaskRecords
   readonly #keepers: TaskKeepers
+  readonly #endings: TaskEndings
   readonly #preparing = new Map<string, Preparing>()
   #cancelSweep: CancelTimer | undefined
   #isClosed = false
@@ -73,6 +75,7 @@ export class HostTaskRunner implements HostTasks {
     this.#options = options
     this.#keepers = new TaskKeepers(options, KEEPER_PATIENCE_MS)
     this.#records = this.#keepers.records
+    this.#endings = new TaskEndings(options.host, id => this.#records.isFinished(id))
     this.#sweepAfter(0)
   }
 
@@ -113,7 +116,9 @@ export class HostTaskRunner implements HostTasks {
       return await this.read({ id, place: '' }, { ...query, waitMs: 0 })
     }
     if (this.#findClaim(id, query.user) === undefined) return reportTaskState({ kind: 'unknown' }, query)
-    return await this.#keepers.read(id, query)
+    const report = await this.#keepers.read(id, query)
+    if (report.state.kind === 'ended') await this.#endings.finish(id)
+    return report
   }
 
   async send({ id }: TaskRef, input: TaskInput): Promise<TaskReceipt> {
@@ -140,6 +145,7 @@ export class HostTaskRunner implements HostTasks {
   /** Starts no more tasks. Those that run go on, unless the whole host stops. */
   async close({ stopsTasks }: { readonly stopsTasks: boolean }): Promise<void> {
     this.#isClosed = true
+    this.#endings.close()
     this.#cancelSweep?.()
     if (!stopsTasks) return
     const stops = this.#listRunning().map(async id => {
@@ -156,6 +162,9 @@ export class HostTaskRunner implements HostTasks {
         const start = await this.#prepare(id, order)
         const describe = await this.#options[driverOf(definition)]!.prepare(start)
         if (!this.#isClosed) await this.#launch(start, describe)
+        const steps = this.#stepsOf(definition).filter(step => step.afterTask !== undefined)
+        if (client !== undefined && steps.length > 0 && !this.#isClosed)
+          this.#endings.follow(id, () => Promise.all(steps.map(step => step.afterTask!(definition, start.additions))))
       })
     } catch (cause) {
       // The steps fail when this process stops. The task is then unknown again, and another process may start it.
