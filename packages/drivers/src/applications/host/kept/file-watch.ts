@@ -138,7 +138,9 @@ export class FileWatch implements InstanceObserver {
     const name = directories.findUsedBy(nameTenant(tenant.token, tenant.user), id)
     if (name === undefined) return []
     const data = usesFixedDirectory(effective) ? this.#parts.findDataDirectory(setup.definition) : undefined
-    const files = await (data === undefined ? listFiles(directories.pathOf(name)) : listFixed(data, record.startedAtMs))
+    // Code that a virtual environment names still runs from the release directory.
+    const inFixed = data === undefined ? [] : await listFixed(data, record.startedAtMs)
+    const files = [...(await listFiles(directories.pathOf(name))), ...inFixed]
     const sinceMs = Math.max(record.startedAtMs + 1, directories.findCompletionMs(name) ?? 0)
     const { written = [], others = [] } = Object.groupBy(files, ({ path, changedAtMs }) => {
       if (changedAtMs <= sinceMs) return 'others'
