@@ -159,6 +159,7 @@ export class Owner {
       Procfile: `web: exec perl app.pl serve\n${plan.migration === 'line' ? `release: ${MIGRATE}\n` : ''}`,
       'waiter-app.yaml': {
         env: { WITNESS: directory },
+        'withdraw-bad-versions': plan.withdraws,
         'min-instances': 1,
         'max-instances': 1,
         ...(plan.migration === 'key' && { 'release-cmd': MIGRATE }),
@@ -280,11 +281,13 @@ export class Owner {
     const followed = new Set<string>()
     let said = ''
     const isServing = async (): Promise<true | undefined> => {
-      const { state, reason, advice, instances } = await this.site.callApi<DeploymentReport>('POST', '/token-deploy')
+      const report = await this.site.callApi<DeploymentReport>('POST', '/token-deploy')
+      const { state, reason, advice, instances } = report
       if ((state === 'serving' || state === 'probation') && instances > 0) return true
       said = `${state}: ${reason} ${advice ?? ''}`
-      // `waiter deploy` prints this command for a withdrawn version.
-      const [remedy] = listRemedies(state === 'withdrawn' ? `${said}\nwaiter retry ${this.#token}` : said)
+      // `waiter deploy` prints this command in these two cases.
+      const needsRetry = state === 'withdrawn' || report['release-step']?.state === 'failed'
+      const [remedy] = listRemedies(needsRetry ? `${said}\nwaiter retry ${this.#token}` : said)
       if (remedy === undefined || followed.has(said)) return undefined
       followed.add(said)
       this.site.note(said)

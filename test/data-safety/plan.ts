@@ -47,6 +47,8 @@ export interface SeedPlan extends HostPlan {
   readonly seed: number
   /** Whether `waiter deploy` creates the token. With kept paths, it then writes `fixed-directory`. */
   readonly isNew: boolean
+  /** Whether Waiter withdraws bad versions. Commands then watch each new one for some seconds. */
+  readonly withdraws: boolean
   readonly keep: readonly string[]
   /** `line` is a Procfile's release line as a part of `cmd`. */
   readonly migration: 'key' | 'line' | 'none'
@@ -82,6 +84,7 @@ export function planSeed(seed: number): SeedPlan {
     ...host,
     seed,
     isNew,
+    withdraws: seed % 3 === 1,
     keep,
     migration: pick(random, isNew ? ['key', 'key', 'none'] : ['key', 'line', 'none']),
     // The manual ends a restore with `waiter status`.
