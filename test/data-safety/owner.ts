@@ -257,11 +257,16 @@ export class Owner {
   /** Brings one offer after the other back, until the application has read each missing write. */
   async #recoverAll(): Promise<void> {
     const oracle = this.#oracle
+    const seen: string[] = []
     const tried = new Set<string>()
     for (let unseen = oracle.missing; unseen.size > 0; unseen = unseen.intersection(oracle.missing)) {
       const paths = Array.from(unseen, ({ path }) => path)
       const offers = await listOffers(this.site, paths, tried)
-      const offer = offers.find(({ isDropped }) => !isDropped)
+      // Each recovery may add an offer with what it has replaced, so those that were seen first come first.
+      seen.push(...offers.map(({ command }) => command))
+      const [offer] = offers
+        .filter(({ isDropped }) => !isDropped)
+        .sort((a, b) => seen.indexOf(a.command) - seen.indexOf(b.command))
       if (offer === undefined || tried.size > 2 * this.#writes) {
         const lost = [...unseen].filter(({ path }) => !offers.some(({ isDropped, names }) => isDropped && names(path)))
         if (lost.length > 0) this.site.fault(`Files were named, but do not come back: ${describe(lost)}`)
