@@ -138,6 +138,7 @@ t.test('files in HOME and beside the code are named, and kept on request, across
 
   const asked = await run('data keep notes HOME var')
   t.match(asked, { code: 1, stderr: /choose the copy of HOME to keep: \w+ \(1 file, 2 bytes.*\w+ \(1 file, 1 byte,/s })
+  t.match(asked.stderr, /Z\) of version \w{12}/)
   t.match(await run('data keep notes --from newest'), { code: 0 })
   t.match(await run('data keep notes --from none'), { code: 1, stderr: /no effect.*HOME has begun with the copy/ })
   t.match(await run('data keep notes --from newest'), { code: 0 }, 'the same choice may be repeated')

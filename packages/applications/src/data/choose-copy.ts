@@ -7,6 +7,8 @@ const COPIES_SHOWN_MAX = 8
 /** The files that earlier instances have left under a path, in one home directory or one release. */
 export interface Copy {
   readonly id: string
+  /** The version that has written it, if the host knows that. */
+  readonly version?: string | undefined
   /** Unknown for the archive of a container. */
   readonly files?: number
   readonly bytes: number
@@ -51,8 +53,9 @@ export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecisi
 }
 
 function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): DataProblem {
-  const describe = ({ id, files, bytes, changedAt }: Copy): string =>
-    `${id} (${files === undefined ? '' : `${countOf(files, 'file')}, `}${countOf(bytes, 'byte')}, ${changedAt})`
+  const describe = ({ id, version, files, bytes, changedAt }: Copy): string =>
+    `${id} (${files === undefined ? '' : `${countOf(files, 'file')}, `}${countOf(bytes, 'byte')}, ${changedAt})` +
+    (version === undefined ? '' : ` of version ${version}`)
   const listed = [
     ...copies.slice(0, COPIES_SHOWN_MAX).map(describe),
     ...otherHosts.map(host => `one on the host ${host}, which Waiter cannot fetch`),

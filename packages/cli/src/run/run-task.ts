@@ -59,7 +59,7 @@ export async function showOutput(context: CommandContext, id: string): Promise<n
   const api = onlyCluster(context)
   const refuse = (): never => {
     const advice = 'Give the whole id that waiter run --detach has printed. Results are kept for up to a week.'
-    throw cliError('notFound', printable(`there is no command ${id}. ${advice}`))
+    throw cliError('refused', printable(`there is no command ${id}. ${advice}`))
   }
   // The list shows an id without its host.
   const findHost = async () =>

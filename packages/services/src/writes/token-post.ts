@@ -131,8 +131,8 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
   if (!hostWarnings.ok) return hostWarnings
   const cluster = chooseCluster(input)
   const wakes = judgeWakes(input, live, owner)
-  const mustWrite = isAdminMode || input.isRetry || wakes === 'confirmed-now'
-  if (!mustWrite && live?.cluster === cluster && isSame(live, edited)) return ok(describe('no-op', live, input))
+  if (wakes !== 'confirmed-now' && !isAdminMode && !input.isRetry && live?.cluster === cluster && isSame(live, edited))
+    return ok(describe('no-op', live, input))
   const history = chooseHistory(input, system.value.previous)
   const record = {
     ...written,
@@ -147,11 +147,13 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
     ...system.value,
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
-  // A copy confirms nothing. Its own history decides.
-  const marked = isCopy(input.body, isAdminMode)
-    ? record
-    : markWakes(record, wakes !== 'unconfirmed', input.entitlements)
+  const marked = withWakesMark(record, wakes !== 'unconfirmed', input)
   return ok(describe(live === undefined ? 'created' : 'updated', marked, input, hostWarnings.value))
+}
+
+/** A copy confirms nothing. Its own history decides. */
+function withWakesMark(record: TokenRecord, isConfirmed: boolean, input: TokenPostInput): TokenRecord {
+  return isCopy(input.body, input.updateMode === 'admin') ? record : markWakes(record, isConfirmed, input.entitlements)
 }
 
 /** Says whether the token's `wakes` counts after this write (rule Z12). */

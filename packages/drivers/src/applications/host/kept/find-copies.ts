@@ -1,11 +1,13 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { Copy, Tenant } from '@waiter/applications'
+import { shortReleaseId } from '@waiter/releases'
 import type { ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, withoutSlash } from '@waiter/services/data'
 import { isOwnFile, type ListedFile, listFiles } from '../../../process/ended/list-files.ts'
 import { isAlive, readBootId } from '../../../process/process-table.ts'
 import { parseJson, type StoredInstance } from '../../../process/state-files.ts'
+import type { Origin } from '../aside/aside-records.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { nameTenant } from '../releases/release-place.ts'
 
@@ -35,27 +37,39 @@ export async function listHome(sandbox: string): Promise<readonly ListedFile[]> 
 export async function findCopies(sources: CopySources, tenant: Tenant, path: string): Promise<readonly FoundCopy[]> {
   const instances = (await readInstances(sources, tenant)).filter(({ container }) => container === undefined)
   const copies: FoundCopy[] = []
-  const add = (directory: string, files: readonly ListedFile[], users: readonly StoredInstance[]): void => {
+  const add = (
+    directory: string,
+    files: readonly ListedFile[],
+    users: readonly StoredInstance[],
+    version: string | undefined,
+  ): void => {
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
     const changedAt = new Date(files.reduce((latest, file) => Math.max(latest, file.changedAtMs), 0)).toISOString()
     const id = basename(directory).slice(-ID_CHARS)
-    copies.push({ id, directory, files: files.length, bytes, changedAt, isInUse: users.some(isRunning) })
+    copies.push({ id, version, directory, files: files.length, bytes, changedAt, isInUse: users.some(isRunning) })
   }
   if (path === KEPT_HOME)
     for (const instance of instances) {
       const { healthyAtMs, logDirectory } = instance.record
       if (healthyAtMs === null || !logDirectory || instance.definition.effective.keep?.includes(path)) continue
       const files = await listHome(logDirectory)
-      if (files.length > 0) add(logDirectory, files, [instance])
+      if (files.length > 0) add(logDirectory, files, [instance], instance.definition.effective.version)
     }
   else
     for (const name of sources.directories.listOf(nameTenant(tenant.token, tenant.user))) {
       const directory = sources.directories.pathOf(name)
       const sinceMs = sources.directories.findCompletionMs(name) ?? 0
       const files = await listFiles(directory, withoutSlash(path))
-      if (files.some(file => file.changedAtMs > sinceMs)) add(directory, files, instances)
+      if (files.some(file => file.changedAtMs > sinceMs))
+        add(directory, files, instances, nameVersion(sources.directories.originOf(name), instances))
     }
   return copies
+}
+
+/** Once its instances are forgotten, a version has the name that `waiter deploy` gives it by default. */
+function nameVersion({ service, release }: Origin, instances: readonly StoredInstance[]): string | undefined {
+  const known = instances.find(({ definition }) => definition.id === service)?.definition.effective.version
+  return known ?? (release === undefined ? undefined : shortReleaseId(release))
 }
 
 function isRunning({ pid, startTicks, bootId }: StoredInstance): boolean {
