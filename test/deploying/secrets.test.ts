@@ -86,8 +86,8 @@ t.test('secrets come before the first deployment, and the named ones are inputs 
   const folder = join(root, 'early')
   mkdirSync(folder)
   writeFileSync(join(folder, 'code'), '')
-  const deploy = (cmd: string) => {
-    const settings = { cmd, build: 'echo "key=$KEY other=$OTHER"', 'build-secrets': ['KEY'], mem: 128, cpus: 0.1 }
+  const deploy = (cmd: string, build = 'echo "key=$KEY other=$OTHER"') => {
+    const settings = { cmd, build, 'build-secrets': ['KEY'], mem: 128, cpus: 0.1 }
     writeFileSync(join(folder, 'waiter-app.yaml'), JSON.stringify(settings))
     return run(`deploy ${folder} --watch-secs 0`)
   }
@@ -108,6 +108,7 @@ t.test('secrets come before the first deployment, and the named ones are inputs 
   t.match(await deploy(`true; ${SERVE}`), { code: 0, stderr: /built already/ }, 'neither cmd nor OTHER is an input')
   await succeed(t, 'secrets set early KEY --no-wait', 'plain-text-4')
   t.match(await deploy(SERVE), { code: 0, stderr: /The build succeeded/ })
+  t.match(await deploy(SERVE, 'exit 1'), { code: 1, stderr: /did not get these secrets: OTHER\..*build-secrets/ })
   await succeed(t, 'delete early --in-use')
 })
 

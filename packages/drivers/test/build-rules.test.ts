@@ -16,6 +16,12 @@ t.test('secrets are masked wherever the output is cut', async t => {
     [['ab', 'abcd'], 'abc abcd ab', '***c *** ***'],
     [['aa'], 'aaaaa a', '*** a'],
     [['pä"ss/word'], 'pä"ss/word pä\\"ss/word p%C3%A4%22ss%2Fword cMOkInNzL3dvcmQ= ü', '*** *** *** *** ü'],
+    [
+      ['password'],
+      ['a', 'ab', 'abc'].map(user => btoa(`${user}:password!`)).join(' '),
+      'YTp***CE= YWI6***Qh YWJjOn***IQ==',
+    ],
+    [['password'], `${'A'.repeat(72)}cGFz\nc3dvcmQ=\n`, `${'A'.repeat(72)}***\n`],
     [[key], `${key}  AAAAB3NzaC1yc2E\r\n{}`, '***\n  ***\r\n{}'],
   ]
   for (const [values, output, masked] of cases) {

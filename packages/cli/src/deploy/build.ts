@@ -2,10 +2,12 @@ import { StringDecoder } from 'node:string_decoder'
 import { stripVTControlCharacters } from 'node:util'
 import { WaiterError } from '@waiter/base'
 import { isReleaseId, type ReleaseId } from '@waiter/releases'
+import { APP_FILE } from '../documents/app-file.ts'
 import { cliError } from '../errors.ts'
 import type { ApiRequest } from '../http/messages.ts'
 import { refusal } from '../http/problems.ts'
 import { isJson, type Json, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { ask } from '../status/status-api.ts'
 import { withRetries } from './retry.ts'
 
 export interface BuildRequest {
@@ -55,10 +57,25 @@ const SERVICE_UNAVAILABLE = 503
 
 /** Runs a build on the cluster and follows its output. A repeated request joins the build that is running. */
 export async function runBuild(api: WaiterApi, request: BuildRequest, listener: BuildListener): Promise<Built> {
-  const last = await withRetries(listener.tell, () => follow(api, '/builds', request, listener))
+  const last = await withRetries(listener.tell, () => follow(api, '/builds', request, listener)).catch(async error => {
+    if (error instanceof WaiterError && error.code === 'WTR_BUILD_FAILED')
+      await nameWithheldSecrets(api, request, listener)
+    throw error
+  })
   const { release, cached } = last
   if (!isReleaseId(release)) throw cliError('unreachable', 'The build ended without a release.')
   return { release, isCached: cached === true, port: portOf(last), volumes: volumesOf(last) }
+}
+
+async function nameWithheldSecrets(api: WaiterApi, request: BuildRequest, { tell }: BuildListener): Promise<void> {
+  if (request.dockerfile !== undefined) return
+  // A new token has no list, and no failure to get it may hide that of the build.
+  const answer = await ask(api, 'GET /token-secrets', { token: request.token }).catch(() => undefined)
+  const names = (answer?.secrets ?? []).map(({ name }) => name).filter(name => !request.secrets?.includes(name))
+  if (names.length === 0) return
+  tell(
+    `The build did not get these secrets: ${names.join(', ')}. If it needs one, list it under build-secrets in ${APP_FILE}.`,
+  )
 }
 
 /** Has one of Waiter's hosts pull an image, unless another platform will run it. */

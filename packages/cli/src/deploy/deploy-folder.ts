@@ -137,8 +137,9 @@ function describePlan(
     ...(envFiles.length === 0
       ? []
       : [
-          `${token}: Not uploaded: ${envFiles.join(', ')}. Write public values and those for the build under env in ${APP_FILE}.`,
+          `${token}: Not uploaded: ${envFiles.join(', ')}. Write public values under env in ${APP_FILE}.`,
           `  For secrets: waiter secrets import ${token} < ${envFiles[0]}`,
+          `  The build gets only the secrets that you list under build-secrets in ${APP_FILE}.`,
         ]),
   ].join('\n')
 }

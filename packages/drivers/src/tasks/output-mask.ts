@@ -1,4 +1,8 @@
 const MASK = '***'
+const LINE_FEED = 10
+const SPACE = 32
+/** Programs break base64 after 60, 64 or 76 characters. */
+const WRAPPED_CHARS_MIN = 60
 /** A shorter line of a value, such as the brace of a JSON key, says nothing, and would hide other output. */
 const LINE_CHARS_MIN = 8
 
@@ -8,13 +12,18 @@ const LINE_CHARS_MIN = 8
  */
 export class OutputMask {
   readonly #patterns: readonly Buffer[]
+  readonly #encoded: readonly Buffer[]
   #held = Buffer.alloc(0)
   /** 1 for each held byte that belongs to a value. */
   #hidden = new Uint8Array(0)
   #isInMask = false
+  /** The length of the word with which the released bytes end. */
+  #wordLength = 0
 
   constructor(values: readonly string[]) {
     this.#patterns = [...new Set(values.flatMap(listForms))].filter(form => form !== '').map(form => Buffer.from(form))
+    const long = values.flatMap(value => [value, value.trim()]).filter(value => value.length >= LINE_CHARS_MIN)
+    this.#encoded = [...new Set(long.flatMap(listBase64Forms))].map(form => Buffer.from(form))
   }
 
   write(piece: Buffer): Buffer {
@@ -23,6 +32,13 @@ export class OutputMask {
     const hidden = new Uint8Array(bytes.length)
     hidden.set(this.#hidden)
     let end = bytes.length
+    // The program `base64` breaks its lines, also in the middle of a value.
+    const { joined, places } = joinLines(bytes, this.#wordLength)
+    for (const pattern of this.#encoded) {
+      for (let at = joined.indexOf(pattern); at >= 0; at = joined.indexOf(pattern, at + 1))
+        hidden.fill(1, places[at], places[at + pattern.length - 1]! + 1)
+      end = Math.min(end, places[findBeginning(joined, pattern)]!)
+    }
     for (const pattern of this.#patterns) {
       for (let at = bytes.indexOf(pattern); at >= 0; at = bytes.indexOf(pattern, at + 1))
         hidden.fill(1, at, at + pattern.length)
@@ -49,6 +65,7 @@ export class OutputMask {
       this.#isInMask = isHidden
       at = next
     }
+    this.#wordLength = this.#held.subarray(0, end).reduce(extendWord, this.#wordLength)
     this.#held = this.#held.subarray(end)
     this.#hidden = this.#hidden.subarray(end)
     return Buffer.concat(parts)
@@ -63,8 +80,21 @@ function listForms(value: string): readonly string[] {
     ...lines.filter(line => line.length >= LINE_CHARS_MIN),
     JSON.stringify(value.trim()).slice(1, -1),
     encodeURIComponent(value.trim()),
-    ...(value.length >= LINE_CHARS_MIN ? [Buffer.from(value).toString('base64')] : []),
   ]
+}
+
+/**
+ * Base64 encodes three bytes at a time, so a value has three encodings, by its position in the text. A character at
+ * either end may also depend on the neighbouring byte, and is then left out.
+ */
+function listBase64Forms(value: string): readonly string[] {
+  return [0, 1, 2].flatMap(offset => {
+    const bytes = Buffer.concat([Buffer.alloc(offset), Buffer.from(value)])
+    const text = bytes.toString('base64')
+    const start = Math.ceil((offset * 4) / 3)
+    const inner = text.slice(start, Math.floor((bytes.length * 4) / 3))
+    return [text.slice(start), inner, inner.replaceAll('+', '-').replaceAll('/', '_')]
+  })
 }
 
 /** Returns where the longest end of `bytes` starts that is the beginning of the pattern, or else their length. */
@@ -74,4 +104,22 @@ function findBeginning(bytes: Buffer, pattern: Buffer): number {
   while (at >= 0 && pattern.compare(bytes, at, bytes.length, 0, bytes.length - at) !== 0)
     at = bytes.indexOf(first, at + 1)
   return at < 0 ? bytes.length : at
+}
+
+/** Removes the line ends after long words. `places` has each remaining byte's former position, and then the end. */
+function joinLines(bytes: Buffer, wordLength: number): { readonly joined: Buffer; readonly places: Uint32Array } {
+  const joined = Buffer.alloc(bytes.length)
+  const places = new Uint32Array(bytes.length + 1)
+  let length = 0
+  for (let at = 0, word = wordLength; at < bytes.length; word = extendWord(word, bytes[at++]!)) {
+    if (bytes[at] === LINE_FEED && word >= WRAPPED_CHARS_MIN) continue
+    joined[length] = bytes[at]!
+    places[length++] = at
+  }
+  places[length] = bytes.length
+  return { joined: joined.subarray(0, length), places }
+}
+
+function extendWord(length: number, byte: number): number {
+  return byte > SPACE ? length + 1 : 0
 }
