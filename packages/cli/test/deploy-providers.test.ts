@@ -242,7 +242,7 @@ testRows('a package with a source of its own is never taken from the public inde
     { ...FLASK, Pipfile: '[[source]]\nurl = "https://a.example"\n[packages]\nflask = "*"' },
     'Flask',
     'gunicorn app:app',
-    /pipenv requirements/,
+    /install-packages/,
   ],
 ])
 

@@ -57,6 +57,7 @@ export async function chooseProject(
       `There is already a file ${join(folder, project.appFileName)}. Edit it, or delete it first.`,
     )
   const plans = makePlans(project, openSource(project))
+  for (const line of [...project.nearMisses, ...plans.warnings]) context.io.err(`${token}: ${line}`)
   const planFor = (known: KnownToken): Plan => choosePlan(plans, known, options.detect === true)
   const mustAsk = options.detect !== true && dependsOnToken(plans)
   const known = mustAsk ? await openTarget(context, token).catch(error => withoutCluster(error, NEW_TOKEN)) : NEW_TOKEN

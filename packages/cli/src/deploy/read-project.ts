@@ -1,4 +1,4 @@
-import { existsSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { APP_FILES, type AppFile, parseAppFile } from '../documents/app-file.ts'
@@ -8,6 +8,7 @@ import type { DocumentFile } from '../documents/read-maps.ts'
 import { readTextFile } from '../documents/read-text.ts'
 import { cliError } from '../errors.ts'
 import { type ChosenFiles, chooseFiles } from './choose-files.ts'
+import { listNearMisses } from './detect/near-misses.ts'
 import { DockerIgnore } from './docker-ignore.ts'
 import { needsInstall } from './node-project.ts'
 import type { Project } from './plan.ts'
@@ -18,10 +19,12 @@ export interface ReadProject extends Project {
   /** The name of the folder's `waiter-app.yaml`, if it has one. */
   readonly appFileName: string | undefined
   readonly chosen: ChosenFiles
+  /** Warnings of files whose names are almost those that Waiter reads. */
+  readonly nearMisses: readonly string[]
 }
 
 /** Lock files are the largest files that are read. */
-const TEXT_BYTES_MAX = 64 * 1024 * 1024
+export const TEXT_BYTES_MAX: number = 64 * 1024 * 1024
 
 const DOCKERFILES = ['Dockerfile', 'Containerfile']
 
@@ -43,10 +46,11 @@ export async function readProject(
         `${name} is not a folder. Name the folder of the application, or an image with --image; --name names the token.`,
       )
     const folderName = basename(path)
-    return {
-      ...(await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }), environment)),
-      folderName,
-    }
+    const found = await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }), environment)
+    const files = readdirSync(path, { withFileTypes: true }).flatMap(one =>
+      one.isDirectory() || one.name === found.file.dockerfile ? [] : one.name,
+    )
+    return { ...found, folderName, nearMisses: listNearMisses(files, [found.appFileName, found.dockerfile?.path]) }
   } catch (error) {
     if (error instanceof WaiterError) throw error
     throw unreadableFolder(error)
@@ -63,7 +67,7 @@ async function readFolder(
   name: string,
   mayUse: (file: AppFile) => Promise<boolean>,
   environment: NodeJS.ProcessEnv,
-): Promise<Omit<ReadProject, 'folderName'>> {
+): Promise<Omit<ReadProject, 'folderName' | 'nearMisses'>> {
   const read = (path: string): string => {
     try {
       return readTextFile(join(directory, path), TEXT_BYTES_MAX)

@@ -31,6 +31,8 @@ export interface AppFile {
 }
 
 const EXPECTED = 'write one map of settings, such as `cmd: ./server --port $PORT`'
+/** YAML 1.1 reads these words as false, and no program has such a name. */
+const NO_BUILD = /^(?:no|off|)$/i
 const PROBLEMS_SHOWN_MAX = 20
 
 /** @throws WaiterError that lists the problems with their lines */
@@ -59,7 +61,7 @@ export function parseAppFile(file: DocumentFile): AppFile {
   return {
     token: token as string | undefined,
     cmd: cmd as string | undefined,
-    build: typeof build === 'string' && build.trim() !== '' ? build : build === undefined ? undefined : false,
+    build: typeof build === 'string' && !NO_BUILD.test(build.trim()) ? build : build === undefined ? undefined : false,
     buildMem: buildMem as number | undefined,
     buildSecrets: buildSecrets as readonly string[] | undefined,
     static: typeof directory === 'string' ? posix.normalize(`${directory}/`).slice(0, -1) : undefined,

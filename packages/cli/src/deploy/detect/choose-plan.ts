@@ -6,10 +6,12 @@ import type { JsonObject } from '../../documents/json-document.ts'
 import { cliError } from '../../errors.ts'
 import { PLAN_RECORD, type Plan, type Project, planDeployment } from '../plan.ts'
 import { type Detected, detectPlan } from './detect-plan.ts'
-import { programOf, type Source } from './provider.ts'
+import type { OpenedSource } from './open-source.ts'
+import { programOf } from './provider.ts'
 
 /** The record of a token whose detected build has never worked. Each deployment tries that build again. */
 const FELL_BACK = '0.3.0'
+const WARNINGS_MAX = 10
 const RUNTIME = /^(?:exec\s+)?(php|java|ruby|bundle|dotnet|deno|bun)\s/
 
 export interface Plans {
@@ -22,6 +24,8 @@ export interface Plans {
   readonly runtime: string | undefined
   /** True if the settings use files that only the providers add, as those do that `--init` writes. */
   readonly needsProviders: boolean
+  /** What the user must know whichever plan is chosen, and also if there is none. */
+  readonly warnings: readonly string[]
 }
 
 /** What the cluster knows. Both are empty for a new token, and if the cluster was not asked. */
@@ -30,17 +34,34 @@ export interface KnownToken {
   readonly members: readonly MemberRelease[]
 }
 
-export function makePlans(project: Project, source: Source): Plans {
+export function makePlans(project: Project, source: OpenedSource): Plans {
   const former = attempt(() => planDeployment(project))
   const { cmd, build, keys } = project.file
   const isOnHost = project.dockerfile === undefined && keys['image'] === undefined
+  const detected = detectInAnyEncoding(project, source, former.ok)
   return {
-    detected: attempt(() => detectPlan(project, source)),
+    detected,
+    warnings: [...source.warnings].slice(0, WARNINGS_MAX),
     former: former.ok ? former.value : undefined,
     program: source.line && programOf(source.line),
     runtime: isOnHost ? RUNTIME.exec(source.line ?? '')?.[1] : undefined,
     needsProviders: /\bwaiter_django\b|(?<![\w/])\.waiter\//.test(`${cmd} ${build}`),
   }
+}
+
+/** A folder that has a plan without its files in other encodings keeps that plan. Only for other folders are they read. */
+function detectInAnyEncoding(project: Project, source: OpenedSource, hasFormer: boolean): Plans['detected'] {
+  const strict = attempt(() => detectPlan(project, source))
+  if (source.unread.size === 0) return strict
+  const folder = { has: source.has, read: source.readLoosely }
+  // A command of the Procfile must not be guessed at.
+  const loose = source.unread.has('Procfile')
+    ? strict
+    : attempt(() => detectPlan({ ...project, folder }, { ...source, ...folder }))
+  if (!strict.ok && !hasFormer && loose.ok) return loose
+  if (!strict.ok || !isDeepStrictEqual(strict, loose))
+    for (const reason of source.unread.values()) source.warn(`The plan ignores a file, because Waiter ${reason}.`)
+  return strict
 }
 
 /** Whether the user would see another plan for an existing token than for a new one. */
@@ -53,22 +74,20 @@ export function dependsOnToken({ detected, former }: Plans): boolean {
 export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAsked: boolean): Plan {
   const { detected, runtime } = plans
   const former = plans.needsProviders && detected.ok ? undefined : plans.former
+  if (detected.ok && detected.value.refusal?.stopsFormer) throw cliError('document', detected.value.refusal.text)
   const record = stored[PLAN_RECORD]
   const mayRecord = findUnknown([findKey(PLAN_RECORD)!], members).length === 0
   const isNew = (stored['release'] ?? stored['cmd'] ?? stored['image']) === undefined
-  if (former !== undefined && !isAsked && record === undefined && !(isNew && mayRecord)) {
-    if (!detected.ok || !dependsOnToken(plans)) return former
-    const when = mayRecord ? '' : ' when all hosts are upgraded'
-    const note = `This is the plan of Waiter 0.3.0. To choose by the project's dependencies, run waiter deploy --detect${when}.`
-    return { ...former, notes: [...former.notes, note] }
-  }
+  if (former !== undefined && !isAsked && record === undefined && !(isNew && mayRecord))
+    return keepFormer(former, plans, mayRecord)
   const mayFallBack = former !== undefined && !isAsked && (record === undefined || record === FELL_BACK)
   if (!detected.ok) {
     // Without a build, nothing would show that the folder is not what 0.3.0 took it for. Its site has a check.
     if (mayFallBack && ('cmd' in former.start || former.build === undefined)) return { ...former, record: FELL_BACK }
     throw detected.error
   }
-  const { plan, mayBeWrong } = detected.value
+  const { plan, mayBeWrong, refusal } = detected.value
+  if (refusal !== undefined) return doWithout(refusal.text, mayFallBack && record === FELL_BACK && former)
   const isNeeded = mayFallBack && plan.build !== undefined && (mayBeWrong || former.build === undefined)
   return {
     ...plan,
@@ -77,6 +96,19 @@ export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAske
     record: mayRecord ? plan.provider : undefined,
     fallback: isNeeded && dependsOnToken(plans) ? describeFallback(former, plans) : undefined,
   }
+}
+
+function keepFormer(former: Plan, plans: Plans, mayRecord: boolean): Plan {
+  if (!plans.detected.ok || !dependsOnToken(plans)) return former
+  const when = mayRecord ? '' : ' when all hosts are upgraded'
+  const note = `This is the plan of Waiter 0.3.0. To choose by the project's dependencies, run waiter deploy --detect${when}.`
+  return { ...former, notes: [...former.notes, note] }
+}
+
+/** A token that already runs without the refused build goes on doing so. */
+function doWithout(refusal: string, running: Plan | false): Plan {
+  if (running === false) throw cliError('document', refusal)
+  return { ...running, record: FELL_BACK, notes: [...running.notes, refusal] }
 }
 
 /** A folder for which 0.3.0 had a plan may run without the missing part, so it gets only a note. */

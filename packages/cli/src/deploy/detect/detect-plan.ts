@@ -1,6 +1,6 @@
 import { APP_FILE } from '../../documents/app-file.ts'
 import { cliError } from '../../errors.ts'
-import { exportPath, type Plan, type Project, planDeployment } from '../plan.ts'
+import { exportPath, type Found, type Plan, type Project, planDeployment } from '../plan.ts'
 import { FIND_RUSTUP, findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'
 import { noteUnbuiltFrontEnd } from './front-end.ts'
@@ -9,6 +9,7 @@ import { findNode } from './node.ts'
 import { reuseNodeModules } from './npm-reuse.ts'
 import { findOtherLanguage } from './other-languages.ts'
 import { adviseOuterFolder } from './outer-folder.ts'
+import { warnOfExposed } from './php-server.ts'
 import { type Finding, joinSteps, type Provider, type Source } from './provider.ts'
 import { findPython } from './python.ts'
 
@@ -21,6 +22,8 @@ export interface Detected {
   readonly mayBeWrong: boolean
   /** Why the build cannot work in this folder, and what to do instead. */
   readonly obstacle?: string | undefined
+  /** Why the build must not run. `stopsFormer` is true if the build of 0.3.0 would fetch the same wrong package. */
+  readonly refusal?: { readonly text: string; readonly stopsFormer: boolean } | undefined
 }
 
 /**
@@ -32,6 +35,7 @@ export function detectPlan(project: Project, source: Source): Detected {
   const { file } = project
   if (project.dockerfile !== undefined)
     return { plan: { ...planDeployment(project), provider: 'Dockerfile' }, mayBeWrong: false }
+  warnOfExposed(source)
   const isGiven = source.line !== undefined || file.static !== undefined
   const node = findNode(source)
   const other = isNodeProject(source, node) ? undefined : findOther(source, node, file.static !== undefined)
@@ -58,7 +62,24 @@ export function detectPlan(project: Project, source: Source): Detected {
     notes: [...notes.concat(doubt ?? []), ...noteUnbuiltFrontEnd(project, source, base), ...base.notes],
   }
   const mayBeWrong = other !== undefined || (!isGiven && node?.isTentative === true)
-  return { plan, mayBeWrong, obstacle: main && adviseOuterFolder(project, source, main, found) }
+  const obstacle = main && adviseOuterFolder(project, source, main, found)
+  return { plan, mayBeWrong, obstacle, refusal: findRefusal(project, source, findings, found) }
+}
+
+function findRefusal(
+  project: Project,
+  source: Source,
+  findings: readonly Finding[],
+  found: Found,
+): Detected['refusal'] {
+  if (project.file.build !== undefined || found.build === undefined) return undefined
+  const member = findings.find(({ siblings = [] }) => siblings.length > 0)
+  if (member !== undefined) {
+    const other = `If you have published those packages and want them from the registry, write in this folder's ${APP_FILE}: build: ${found.build}`
+    return { text: `${adviseOuterFolder(project, source, member, found)}\n${other}`, stopsFormer: true }
+  }
+  const text = findings.find(({ refusal }) => refusal !== undefined)?.refusal
+  return text === undefined ? undefined : { text, stopsFormer: false }
 }
 
 /** Whether `package.json` describes the application, and not just the tools for a part of it. */
@@ -112,8 +133,10 @@ function composeScript(build: string, findings: readonly Finding[], path: readon
 }
 
 function refuse({ name, source, advice: [reason, ...lines] = [] }: Finding): Error {
+  const found = `Found ${source} (${name}). ${reason}`
+  if (lines.length === 0) return cliError('document', found)
   const text = [
-    `Found ${source} (${name}). ${reason}`,
+    found,
     `Say how to run it in ${APP_FILE}, for example:`,
     ...lines.map(line => `  ${line}`),
     'A server must listen on the port in $PORT.',

@@ -3,9 +3,8 @@ import { posix } from 'node:path'
 import { APP_FILE } from '../../documents/app-file.ts'
 import { chooseNodeBuild, scriptOf } from '../node-project.ts'
 import type { Plan, Project } from '../plan.ts'
-import { parseMember } from './node.ts'
 import type { Source } from './provider.ts'
-import { mapAt } from './toml.ts'
+import { mapAt, parseMember } from './toml.ts'
 
 const FRONT_END = /^(?:app|client|front-?end|ui|web|webapp)\/package\.json$/
 

@@ -28,13 +28,10 @@ const USE_FITTING_HEADERS = [
 /** Returns what makes the build and the server use the Node that the project asks for. */
 export function chooseNodeVersion(source: Source): Pick<Finding, 'path' | 'files' | 'beforeBuild'> {
   const runtimes = [mapAt(source.manifest, 'devEngines')['runtime'] ?? []].flat()
-  const pinned = (path: string): string => /^[^#\s]\S*/m.exec(source.read(path))?.[0] ?? ''
   const wishes = [
     mapAt(source.manifest, 'engines')['node'],
     mapAt(listOf(runtimes).find(one => mapAt(one)['name'] === 'node'))['version'],
-    ...['.nvmrc', '.node-version'].map(path =>
-      pinned(path).replace(/^lts\/(\w+)$/, (all, name) => LTS_MAJORS[name] ?? all),
-    ),
+    ...['.nvmrc', '.node-version'].map(path => readPinned(source, path)),
   ]
   const ranges = wishes.flatMap(text => {
     const intervals = typeof text === 'string' ? parseRange(text) : undefined
@@ -42,6 +39,16 @@ export function chooseNodeVersion(source: Source): Pick<Finding, 'path' | 'files
   })
   if (ranges.length === 0) return { beforeBuild: USE_FITTING_HEADERS }
   return { path: [`$(sh ${SCRIPT})`], files: { [SCRIPT]: renderScript(ranges) }, beforeBuild: USE_FITTING_HEADERS }
+}
+
+/** Following a line that is almost right would change the Node of a running application, so it gets a warning. */
+function readPinned({ read, warn }: Source, path: string): string {
+  const resolve = (word = ''): string => word.replace(/^lts\/(\w+)$/, (all, name) => LTS_MAJORS[name] ?? all)
+  const pinned = resolve(/^[^#\s]\S*/m.exec(read(path))?.[0])
+  const meant = resolve(/[^\s"']+/.exec(read(path).replaceAll(/#.*/g, '').toLowerCase())?.[0])
+  if (parseRange(pinned) === undefined && parseRange(meant) !== undefined)
+    warn(`The version in ${path} is not used. Write only ${meant} on its line, with no blank before it.`)
+  return pinned
 }
 
 /** Parses a range of npm. Returns undefined for one that allows everything, and for other text, such as `lts/*`. */

@@ -7,8 +7,9 @@ import { BUILT_SERVER, linkServer, requireServer } from './made-by-build.ts'
 import { dependsOn, type FoundFramework, findFramework, type NodePackage } from './node-frameworks.ts'
 import { chooseNodeTools, type NodeTools, usesBun } from './node-tools.ts'
 import { chooseNodeVersion } from './node-version.ts'
+import { listSiblings } from './outer-workspace.ts'
 import { type Finding, joinSteps, type Source } from './provider.ts'
-import { listOf, mapAt } from './toml.ts'
+import { listOf, mapAt, parseMember } from './toml.ts'
 
 /** How one package runs. */
 interface Run extends Omit<Finding, 'source'> {
@@ -51,6 +52,7 @@ export function findNode(source: Source): (Finding & Pick<NodeTools, 'leftovers'
     localDependencies: Object.values(mapAt(manifest, 'dependencies')).flatMap(
       version => /^(?:file:|link:|(?=\.\.))(.+)/.exec(String(version))?.[1] ?? [],
     ),
+    siblings: listSiblings(source),
     leftovers: tools.leftovers,
   }
 }
@@ -177,13 +179,4 @@ function listWorkspaces(source: Source): readonly (readonly [string, JsonObject]
     .filter(directory => matches(directory, '') && !matches(directory, '!'))
     .slice(0, WORKSPACES_MAX)
     .map(directory => [directory, parseMember(source.read(`${directory}/package.json`))])
-}
-
-/** A broken manifest is left to the package manager, which reports it. */
-export function parseMember(text: string): JsonObject {
-  try {
-    return mapAt(JSON.parse(text))
-  } catch {
-    return {}
-  }
 }

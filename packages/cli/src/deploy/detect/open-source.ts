@@ -1,32 +1,67 @@
-import { statSync } from 'node:fs'
-import { join } from 'node:path'
-import { WaiterError } from '@waiter/base'
+import { globSync, readFileSync, statSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { decodeLoosely, WaiterError } from '@waiter/base'
 import { parseProcfile } from '../procfile.ts'
-import type { ReadProject } from '../read-project.ts'
+import { type ReadProject, TEXT_BYTES_MAX } from '../read-project.ts'
 import type { Source } from './provider.ts'
 
 const EXECUTE_BITS = 0o111
+const MATCHES_MAX = 2_000
+
+export interface OpenedSource extends Source {
+  /** What the providers have warned of so far. */
+  readonly warnings: ReadonlySet<string>
+  /** The files that `read` has passed over so far, each with the reason. */
+  readonly unread: ReadonlyMap<string, string>
+  /** Reads a file in any encoding that includes ASCII, which is all that the providers look for. */
+  readLoosely(path: string): string
+}
 
 /** Gives the providers their view of a folder. */
-export function openSource({ folder, chosen, directory, manifest, file }: ReadProject): Source {
+export function openSource({ folder, chosen, directory, manifest, file }: ReadProject): OpenedSource {
+  const warnings = new Set<string>()
+  const unread = new Map<string, string>()
   const read = (path: string): string => {
     try {
       return folder.has(path) ? folder.read(path) : ''
     } catch (error) {
-      // A file in another encoding, or a broken link, says nothing about the project.
-      if (error instanceof WaiterError) return ''
-      throw error
+      if (!(error instanceof WaiterError)) throw error
+      unread.set(path, error.message)
+      return ''
     }
   }
+  const readAny = (path: string): string => {
+    try {
+      const stats = statSync(join(directory, path), { throwIfNoEntry: folder.has(path) })
+      if (stats === undefined) return ''
+      if (!stats.isFile() || stats.size > TEXT_BYTES_MAX) throw new Error('it is too large, or not a file')
+      const text = decodeLoosely(readFileSync(join(directory, path)))
+      if (text.includes('\0')) throw new Error('it has a zero byte. Save the file as UTF-8')
+      return text
+    } catch (error) {
+      warnings.add(`The plan ignores ${path}: ${(error as Error).message}.`)
+      return ''
+    }
+  }
+  const glob = (top: string, patterns: readonly string[]): readonly string[] =>
+    globSync(patterns, { cwd: join(directory, top), exclude: path => basename(path) === 'node_modules' })
+      .sort()
+      .slice(0, MATCHES_MAX)
   const depths = new Map([...chosen.files].sort().map(path => [path, path.split('/').length]))
   return {
     has: folder.has,
     read,
+    readLoosely: path => (folder.has(path) ? readAny(path) : ''),
+    outside: { read: readAny, glob },
+    unread,
+    warnings,
+    warn: text => void warnings.add(text),
     paths: [...depths.keys()].sort((a, b) => depths.get(a)! - depths.get(b)!),
     manifest,
     directory,
     depthInRepository: chosen.depthInRepository,
     line: file.cmd ?? parseProcfile(read('Procfile')).get('web'),
+    build: file.build === false ? '' : file.build,
     isExecutable: path => {
       const stats = statSync(join(directory, path), { throwIfNoEntry: false })
       return stats?.isFile() === true && (stats.mode & EXECUTE_BITS) !== 0

@@ -1,5 +1,6 @@
 // Waiter builds no Ruby, PHP or Java by itself, but knows the lines that do.
 import { APP_FILE } from '../../documents/app-file.ts'
+import { describeExposed } from './php-server.ts'
 import type { Finding, Source } from './provider.ts'
 
 interface Language {
@@ -104,11 +105,19 @@ export function findOtherLanguage(source: Source): Finding | undefined {
     const path = source.paths.find(one => file.test(one))
     const listed = path === undefined ? [] : lines(source)
     if (path === undefined || listed.length === 0) continue
-    if (source.line === undefined)
-      return { ...language, source: path, advice: ["Its language must be installed on Waiter's hosts.", ...listed] }
+    if (source.line === undefined) return { ...language, source: path, advice: advise(source, listed) }
     const build = listed.find(line => line.startsWith('build: '))
     const note = `Waiter does not build ${language.name} projects by itself. If yours needs it, write in ${APP_FILE}:\n  ${build}`
     return build === undefined ? undefined : { ...language, source: path, notes: [note] }
   }
   return undefined
+}
+
+function advise(source: Source, lines: readonly string[]): readonly string[] {
+  const exposed = describeExposed(source, lines.join('\n'))
+  if (exposed !== undefined) return [exposed]
+  const caution = lines.some(line => line.startsWith('cmd: php '))
+    ? " PHP's built-in server is not meant for public networks, and sends any file of the directory that it serves."
+    : ''
+  return [`Its language must be installed on Waiter's hosts.${caution}`, ...lines]
 }

@@ -13,7 +13,9 @@ const PATHS_SHOWN_MAX = 5
 /** If the detected build needs paths outside the folder, says how to deploy a folder that has them all. */
 export function adviseOuterFolder(project: Project, source: Source, main: Finding, found: Found): string | undefined {
   const { file } = project
-  const paths = (main.localDependencies ?? []).map(path => posix.normalize(`${path}/`).slice(0, -1))
+  const paths = [...(main.siblings ?? []), ...(main.localDependencies ?? [])].map(path =>
+    posix.normalize(`${path}/`).slice(0, -1),
+  )
   const outside = [...new Set(paths.filter(path => climbOf(path) > 0))]
   if (outside.length === 0 || file.build !== undefined) return undefined
   // The top of the repository also has what those dependencies need in turn, such as the manifest of a workspace.

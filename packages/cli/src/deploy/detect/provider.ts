@@ -10,11 +10,17 @@ export interface Source extends Folder {
   readonly manifest: JsonObject | undefined
   /** The command of the server, if the settings or a Procfile give one. */
   readonly line: string | undefined
+  /** The build command of the settings. It is empty if they turn the build off. */
+  readonly build: string | undefined
   /** The absolute path of the folder, for messages. */
   readonly directory: string
   /** How many levels the folder is below the top of its Git repository, or 0. */
   readonly depthInRepository: number
+  /** The files around the folder, which are not uploaded. Paths are relative to the folder, and matches to `top`. */
+  readonly outside: { read(path: string): string; glob(top: string, patterns: readonly string[]): readonly string[] }
   isExecutable(path: string): boolean
+  /** Tells the user something, whichever plan is chosen, and also if there is none. */
+  warn(text: string): void
 }
 
 /** What a provider has recognised. */
@@ -45,12 +51,16 @@ export interface Finding {
   readonly runtime?: string
   /** The paths at which its manifest expects dependencies, relative to the folder. */
   readonly localDependencies?: readonly string[]
+  /** The paths of the dependencies that it names without a path, and that a workspace around the folder provides. */
+  readonly siblings?: readonly string[]
+  /** Why its build would take a public package in place of the project's own. */
+  readonly refusal?: string | undefined
   readonly notes?: readonly string[]
   /** A likely reason why the start will fail, and what to write instead. */
   readonly doubt?: string | undefined
 }
 
-/** Recognises one language. It is pure, and returns undefined for a folder of another kind. */
+/** Recognises one language. It touches only its source, and returns undefined for a folder of another kind. */
 export type Provider = (source: Source) => Finding | undefined
 
 /** The arguments with which most servers listen where Waiter expects them. Pods and tasks have no `$HOST`. */

@@ -2,6 +2,7 @@
 import { posix } from 'node:path'
 import { isMap, type JsonObject, type JsonValue } from '../../documents/json-document.ts'
 import type { Source } from './provider.ts'
+import { normalizeName } from './python-indexes.ts'
 import { listOf, mapAt, readToml } from './toml.ts'
 
 export interface PythonPackages {
@@ -9,6 +10,10 @@ export interface PythonPackages {
   readonly source: string
   /** Their names, in lower case and with hyphens. */
   readonly names: ReadonlySet<string>
+  /** The names that the build installs, if they are others. */
+  readonly installed?: ReadonlySet<string>
+  /** The text of the requirements file and of those that it includes, if such a file lists them. */
+  readonly requirements?: string
   /** The arguments of `pip install`. */
   readonly pipArguments: string
   /** The command that must run before pip. */
@@ -20,15 +25,26 @@ const REQUIREMENTS = '.waiter/requirements.txt'
 const CONSTRAINTS = '.waiter/constraints.txt'
 const REQUIREMENTS_FILES = ['', '/production', '/prod', '/base'].map(name => `requirements${name}.txt`)
 const INCLUDED_FILES_MAX = 20
-const TOOLS = '$HOME/.cache/waiter-tools'
+export const TOOLS = '$HOME/.cache/waiter-tools'
 const PUBLIC_INDEX = /^https:\/\/pypi\.(?:python\.)?org\/simple\/?$/
 
 /** Returns the packages that a Python project depends on, or undefined if the folder lists none. */
 export function readPythonPackages(source: Source): PythonPackages | undefined {
   const plain = REQUIREMENTS_FILES.find(source.has)
   // A `requirements.txt` beside a lock file is usually exported from it, for hosts like Waiter's.
-  if (plain !== undefined)
-    return { source: plain, names: namesOf(readIncluded(source, plain)), pipArguments: `-r ${plain}`, files: {} }
+  if (plain === undefined) return readManifestPackages(source)
+  const lines = readIncluded(source, plain)
+  return {
+    source: plain,
+    names: namesOf(lines),
+    requirements: lines.join('\n'),
+    pipArguments: `-r ${plain}`,
+    files: {},
+  }
+}
+
+/** Returns the packages that `Pipfile`, `pyproject.toml` or `setup.py` lists. */
+export function readManifestPackages(source: Source): PythonPackages | undefined {
   if (source.has('Pipfile')) return readPipfile(source)
   const project = readToml(source, 'pyproject.toml')
   if (project['project'] !== undefined || mapAt(project, 'tool')['poetry'] !== undefined)
@@ -52,9 +68,7 @@ function readIncluded(source: Source, first: string): readonly string[] {
 }
 
 function namesOf(requirements: readonly string[]): ReadonlySet<string> {
-  return new Set(
-    requirements.flatMap(line => /^\s*(\w[\w.-]*)/.exec(line)?.[1]?.toLowerCase().replaceAll(/[._]/g, '-') ?? []),
-  )
+  return new Set(requirements.flatMap(line => /^\s*(\w[\w.-]*)/.exec(line)?.[1] ?? []).map(normalizeName))
 }
 
 function readPyproject(source: Source, project: JsonObject): PythonPackages {
@@ -64,7 +78,7 @@ function readPyproject(source: Source, project: JsonObject): PythonPackages {
   const lines = standard.length > 0 ? standard : Object.entries(poetry).flatMap(describeEntry)
   const lock = ['uv.lock', 'poetry.lock', 'pdm.lock'].find(source.has)
   const found = { source: lock ?? 'pyproject.toml', names: namesOf(lines) }
-  // Only the tool itself knows where these packages come from. pip would take public ones of the same names.
+  // An export has the paths and URLs of packages, but does not tie a name to an index. `heedOwnIndexes` does that.
   const uv = mapAt(tool, 'uv')
   if (['sources', 'index', 'index-url', 'extra-index-url', 'override-dependencies'].some(key => key in uv))
     return exportWith(found, 'uv', `uv export --no-dev --no-hashes -q -o ${REQUIREMENTS}`)
@@ -153,6 +167,10 @@ function withPins(
 }
 
 function exportWith(found: Found, tools: string, command: string): PythonPackages {
-  const prepare = `python3 -m venv "${TOOLS}" && "${TOOLS}/bin/pip" install -q ${tools} && "${TOOLS}"/bin/${command}`
+  const prepare = `${installTools(tools)} && "${TOOLS}"/bin/${command}`
   return { ...found, prepare, pipArguments: `-r ${REQUIREMENTS}`, files: { [REQUIREMENTS]: '' } }
+}
+
+export function installTools(tools: string): string {
+  return `python3 -m venv "${TOOLS}" && "${TOOLS}/bin/pip" install -q ${tools}`
 }

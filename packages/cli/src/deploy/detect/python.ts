@@ -1,7 +1,9 @@
+import { refuseUvMember } from './outer-workspace.ts'
 import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
 import type { PythonApp } from './python-app.ts'
 import { PYTHON_FRAMEWORKS } from './python-frameworks.ts'
 import { guessImportedPackages } from './python-imports.ts'
+import { heedOwnIndexes } from './python-install.ts'
 import { type PythonPackages, readPythonPackages } from './python-packages.ts'
 
 const PYTHON_LINE = /\b(?:python[\d.]*|[gu]u?[nv]icorn|daphne|hypercorn|waitress-serve|flask|fastapi|streamlit)\b/
@@ -16,17 +18,23 @@ export function findPython(source: Source): Finding | undefined {
     return undefined
   const listed = readPythonPackages(source)
   const script = SCRIPTS.find(source.has)
-  const packages = listed ?? (line === undefined && script !== undefined ? inferPackages(source, script) : undefined)
+  const packages =
+    (listed && heedOwnIndexes(source, listed)) ??
+    (line === undefined && script !== undefined ? inferPackages(source, script) : undefined)
   if (packages === undefined) return undefined
   const { name, app } = findApp(source, packages)
   if (listed === undefined && app.start === undefined) return undefined
   const server = line === undefined ? app.server : SERVERS.find(one => one === programOf(line))
-  const wanted = [packages.pipArguments, server !== undefined && !packages.names.has(server) && server].filter(Boolean)
+  const wanted = [
+    packages.pipArguments,
+    server !== undefined && !(packages.installed ?? packages.names).has(server) && server,
+  ].filter(Boolean)
   return {
     name,
     source: packages.source,
     ...(listed === undefined && describeUnlisted(source, packages)),
     start: app.start,
+    refusal: listed?.source === 'pyproject.toml' ? refuseUvMember(source, listed.names) : undefined,
     advice: [
       'Waiter installs the packages of this Python project, but has not found its server.',
       `cmd: python ${script ?? 'FILE.py'}`,
@@ -72,9 +80,16 @@ function findApp(source: Source, { names }: PythonPackages): { readonly name: st
 }
 
 /** Prefers the release that the project names, if the host has it. A launcher of pyenv may exist without its Python. */
-function choosePython({ read }: Source): string {
+function choosePython({ read, warn }: Source): string {
   const named = [read('.python-version'), read('runtime.txt'), /^python_version\s*=.*/m.exec(read('Pipfile'))?.[0]]
-  const release = /\b3\.\d+/.exec(named.join('\n'))?.[0]
+  const text = named.join('\n')
+  const [release, meant] = [text, text.replaceAll(/#.*/g, '')].map(one => /\b3\.\d+/.exec(one)?.[0])
+  if (release !== meant) {
+    const file = ['.python-version', 'runtime.txt', 'Pipfile'].find(path => read(path).includes(release!))
+    warn(
+      `The build prefers Python ${release}, which a comment in ${file} names. Remove the comment to get ${meant ?? "the host's Python"}.`,
+    )
+  }
   return release === undefined
     ? 'python3'
     : `$(python${release} -V >/dev/null 2>&1 && echo python${release} || echo python3)`

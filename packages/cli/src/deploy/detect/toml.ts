@@ -22,3 +22,12 @@ export function mapAt(value: JsonValue | undefined, ...keys: readonly string[]):
 export function listOf(value: JsonValue | undefined): readonly JsonValue[] {
   return Array.isArray(value) ? value : []
 }
+
+/** A broken manifest is left to the package manager, which reports it. */
+export function parseMember(text: string): JsonObject {
+  try {
+    return mapAt(JSON.parse(text))
+  } catch {
+    return {}
+  }
+}

@@ -1,0 +1,54 @@
+import t from 'tap'
+import { makePlans } from '../src/deploy/detect/choose-plan.ts'
+import { openSource } from '../src/deploy/detect/open-source.ts'
+import { readProject } from '../src/deploy/read-project.ts'
+import { createFolder, type Files } from './support/folders.ts'
+import { planFiles } from './support/plans.ts'
+
+const latin = (text: string): Buffer => Buffer.from(`# Café\n${text}`, 'latin1')
+const NODE = { 'package.json': { scripts: { start: 'node a.js' } } }
+const APP = 'from flask import Flask\napp = Flask(__name__)'
+const FLASK = { 'requirements.txt': 'flask', 'app.py': APP }
+const PHP = { 'index.php': '', 'data/.htaccess': latin('Require all denied') }
+
+t.test('a folder that is almost right keeps its plan, and gets a warning', async t => {
+  const rows: readonly (readonly [base: Files, added: Files, warning: RegExp])[] = [
+    [NODE, { 'waiter-app.yaml.txt': 'cmd: a' }, /rename it to waiter-app.yaml\./],
+    [NODE, { 'Waiter-App.yaml': '' }, /rename it to waiter-app.yaml\./],
+    [NODE, { procfile: 'web: a' }, /rename it to Procfile/],
+    [NODE, { '.nvmrc': ' 24' }, /\.nvmrc is not used. Write only 24/],
+    [NODE, { '.nvmrc': 'lts/Krypton' }, /Write only 24/],
+    [NODE, { '.nvmrc': 'lts/*' }, /^$/],
+    [{ ...FLASK, '.python-version': '3.9' }, { '.python-version': '# 3.9 is old\n3.12' }, /comment to get 3\.12/],
+    [
+      { 'app.py': APP },
+      { 'pyproject.toml': latin('[project]\ndependencies = ["flask"]') },
+      /pyproject.toml: line 1.*UTF-8/,
+    ],
+    [FLASK, { 'main.py': latin('') }, /^$/],
+    [FLASK, { 'app.py': latin(APP) }, /^$/],
+    [{ Procfile: 'web: php -S $HOST:$PORT' }, PHP, /ignores data\/\.htaccess/],
+    [{ Procfile: 'web: php -S $HOST:$PORT -t public' }, PHP, /^$/],
+    [
+      { ...FLASK, 'waiter-app.yaml': 'build: pip install -r requirements.txt' },
+      { 'uv.toml': 'index-url = "https://own.example"' },
+      /from any index/,
+    ],
+  ]
+  for (const [base, added, warning] of rows) {
+    const files = { ...base, ...added }
+    const project = await readProject(createFolder(t, files), '.')
+    const { warnings } = makePlans(project, openSource(project))
+    t.match([...project.nearMisses, ...warnings].join('\n'), warning, Object.keys(added).join())
+    t.strictSame(await planFiles(t, files), await planFiles(t, base))
+  }
+})
+
+t.test('build: no turns the build off', async t => {
+  t.equal((await planFiles(t, { ...FLASK, 'waiter-app.yaml': 'build: no' })).build, undefined)
+})
+
+t.test('no advice serves what .htaccess protects', async t => {
+  await t.rejects(planFiles(t, PHP), { message: /^(?!.*cmd:).*ignores data\/\.htaccess/s })
+  await t.rejects(planFiles(t, { ...PHP, 'public/index.php': '' }), { message: /public networks.*-t public/s })
+})
