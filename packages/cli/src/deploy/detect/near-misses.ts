@@ -6,6 +6,7 @@ const NAMES = [
   ...['Procfile', 'Dockerfile', 'Containerfile', '.waiterignore', '.dockerignore'],
   ...['package.json', '.nvmrc', '.node-version', 'go.mod', 'Cargo.toml'],
   ...['requirements.txt', 'pyproject.toml', 'Pipfile', 'uv.toml', '.python-version', 'runtime.txt'],
+  ...['uv.lock', 'poetry.lock', 'pdm.lock', 'pdm.toml', 'Pipfile.lock'],
 ]
 
 /**
