@@ -71,6 +71,13 @@ t.test('a path through an earlier release leads to the kept files for as long as
   )
 })
 
+t.test('a token starts and rolls back after somebody has removed its release directories', async t => {
+  const { one, two, start } = await begin(t)
+  for (const release of [await start(one), await start(two)]) rmSync(release, { recursive: true })
+  t.equal(run(await start(two), 'cat code'), '2')
+  t.equal(run(await start(one), 'cat code'), '1')
+})
+
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {
   const { one, two, start, readAside, dataDirectory } = await begin(t)
   const fixed = await start(one, { ...FIXED, version: 'first' })

@@ -100,9 +100,11 @@ export class ReleaseDirectories {
     return this.folders.find(name)
   }
 
-  /** Lists the names of a tenant's complete directories. */
+  /** Lists the names of a tenant's complete directories. A marker outlasts a directory that somebody else has removed. */
   listOf(tenant: string): readonly string[] {
-    return readdirSync(this.#markersDir).filter(name => name.startsWith(`${tenant}-`) && this.#readMarker(name))
+    return readdirSync(this.#markersDir).filter(
+      name => name.startsWith(`${tenant}-`) && this.#readMarker(name) && existsSync(this.pathOf(name)),
+    )
   }
 
   /** Lists all complete directories, the one used last first. */
