@@ -1,5 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import {
+  chownSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -17,7 +18,7 @@ import t, { type Test } from 'tap'
 import { DotlessStep } from '../../src/applications/host/releases/dotless-step.ts'
 import { UNVEIL } from '../../src/process/become-user.ts'
 import { DotlessFolder } from '../../src/process/dotless/dotless-folder.ts'
-import { placeCommand } from '../../src/process/dotless/private-mount.ts'
+import { placeCommand } from '../../src/process/place-command.ts'
 import { FENCE, openScheduler } from '../support/open.ts'
 import { defineService, FakeReleases, makeDirectory, openHost } from '../support/release-host.ts'
 
@@ -127,8 +128,30 @@ t.test('a mount gives code in a data directory a real path without dots', WITH_M
   const { code, folder, prepare } = makeHost(t)
   const command = `${UNVEIL}pwd -P; id -u; printenv a.b PATH; grep CapEff /proc/self/status`
   const bash = { program: '/bin/bash', args: ['--norc', '-c', command], environment: { 'a.b': 'c', PATH: '/bin' } }
-  const { program, args, environment } = placeCommand(bash, NOBODY, (await prepare()).mount)
+  const { program, args, environment } = placeCommand(bash, { identity: NOBODY, directory: code, ...(await prepare()) })
   const output = execFileSync(program, args, { env: environment, encoding: 'utf8' })
   t.equal(output, `${folder.show(code)}\n65534\nc\n/bin\nCapEff:\t0000000000000000\n`)
   t.equal(realpathSync(folder.show(code)), code, 'no other process sees the mount')
 })
+
+t.test(
+  "root does not enter a link in a user's directory",
+  { skip: process.getuid?.() !== 0 && 'needs root' },
+  async t => {
+    const { top, code, folder } = makeHost(t)
+    mkdirSync(join(top, 'closed'), { mode: 0o700 })
+    for (const path of [join(top, 'closed/open'), join(code, 'real')]) mkdirSync(path)
+    symlinkSync(join(top, 'closed/open'), join(code, 'link'))
+    chownSync(code, NOBODY.uid, NOBODY.gid)
+    const [prelude, shown] = [join(top, 'prelude'), folder.show(join(code, 'real'))]
+    writeFileSync(prelude, 'echo once')
+    const environment = { PWD: shown, BASH_ENV: prelude, 'a.b': 'c' }
+    const bash = { program: '/bin/bash', args: ['--norc', '-c', 'pwd; printenv a.b'], environment }
+    const runIn = (name: string) => {
+      const { program, args, ...start } = placeCommand(bash, { identity: NOBODY, directory: join(code, name) })
+      return spawnSync(program, args, { ...start, env: start.environment, encoding: 'utf8' })
+    }
+    t.equal(runIn('real').stdout, `once\n${shown}\nc\n`)
+    t.match(runIn('link'), { status: 1, stdout: /^$/, stderr: /Permission denied/ })
+  },
+)

@@ -1,5 +1,5 @@
 import type { UserIdentity } from '../accounts.ts'
-import { becomeUser, type Start, veil } from '../become-user.ts'
+import { type Start, veil } from '../become-user.ts'
 
 /** A bind mount that only one command and its children see. */
 export interface PrivateMount {
@@ -14,14 +14,13 @@ const SCRIPT = 'mount -n --rbind "$1" "$2"; shift 2; exec "$@"'
 const SYSTEM_PATH = 'PATH=/usr/bin:/bin:/usr/sbin:/sbin'
 
 /**
- * Changes a Bash command so that it runs as this user, and with the mount if there is one. Each program executes the
+ * Changes a Bash command so that it runs as this user, and with the mount. Each program executes the
  * next, so the command keeps the pid.
  *
  * The user's variables are veiled while there are further rights, and with `-p`, Bash leaves `BASH_ENV` to the command.
  * The working directory is entered last, because the user could have replaced it with a link.
  */
-export function placeCommand(bash: Start, identity: UserIdentity | null, mount: PrivateMount | undefined): Start {
-  if (mount === undefined) return becomeUser(bash, identity)
+export function withMount(bash: Start, identity: UserIdentity | null, mount: PrivateMount): Start {
   const isRoot = process.getuid?.() === 0
   const args = [
     ...(isRoot ? [] : ['--user', '--map-current-user', '--keep-caps']),

@@ -4,7 +4,8 @@ import { closeSync, constants, fchownSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import type { UserIdentity } from '../accounts.ts'
 import { moveToCgroup } from '../cgroup.ts'
-import { type PrivateMount, placeCommand } from '../dotless/private-mount.ts'
+import type { PrivateMount } from '../dotless/private-mount.ts'
+import { placeCommand } from '../place-command.ts'
 import { readStat } from '../process-table.ts'
 
 /** The files in the working directory that an instance writes to. */
@@ -83,9 +84,10 @@ function spawnWithFiles(wanted: ShellSpawn): ChildProcess {
     for (const name of OUTPUT_NAMES) files.push(openOutput(directory, name, identity))
     files.push(openSync(wanted.prelude, 'r'))
     const bash = { program: wanted.shell, args: ['-c', wanted.command], environment: wanted.environment }
-    const { program, args, environment, ...ids } = placeCommand(bash, identity, wanted.mount)
+    const place = { identity, directory: wanted.workingDirectory ?? directory, mount: wanted.mount }
+    const { program, args, environment, cwd, ...ids } = placeCommand(bash, place)
     return spawn(program, args, {
-      cwd: wanted.mount === undefined ? (wanted.workingDirectory ?? directory) : '/',
+      cwd,
       detached: true, // its own session and group: signals reach all of it, and it outlives Waiter
       env: environment,
       stdio: ['ignore', ...files, ...(wanted.gatedCgroup === null ? [] : ['pipe' as const])],

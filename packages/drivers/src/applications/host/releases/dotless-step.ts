@@ -4,7 +4,7 @@ import { promisify } from 'node:util'
 import type { ServiceDefinition } from '@waiter/services'
 import type { UserIdentity } from '../../../process/accounts.ts'
 import { DOT_ADVICE, type DotlessFolder, hasDot } from '../../../process/dotless/dotless-folder.ts'
-import { type PrivateMount, placeCommand } from '../../../process/dotless/private-mount.ts'
+import { type PrivateMount, withMount } from '../../../process/dotless/private-mount.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import type { ReleaseHost } from './release-host.ts'
 
@@ -52,7 +52,7 @@ async function findRefusal(
   mount: PrivateMount,
 ): Promise<string | undefined> {
   const bash = { program: shell, args: ['--norc', '-c', '[[ $(pwd -P) != */.* ]]'], environment: {} }
-  const { program, args } = placeCommand(bash, identity, mount)
+  const { program, args } = withMount(bash, identity, mount)
   try {
     await promisify(execFile)(program, args, { cwd: '/', env: {}, timeout: TRIAL_MS_MAX, killSignal: 'SIGKILL' })
     return undefined

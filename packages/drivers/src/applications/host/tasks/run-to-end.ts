@@ -7,9 +7,9 @@ import { waitAtMost } from '@waiter/schedulers/driver'
 import { UNVEIL } from '../../../process/become-user.ts'
 import { type Cgroup, moveToCgroup } from '../../../process/cgroup.ts'
 import { endTree } from '../../../process/clean-up.ts'
-import { placeCommand } from '../../../process/dotless/private-mount.ts'
 import { Members } from '../../../process/members.ts'
 import { MemoryUse } from '../../../process/memory-use.ts'
+import { placeCommand } from '../../../process/place-command.ts'
 import { readStat } from '../../../process/process-table.ts'
 import type { ProcessTree } from '../../../process/process-tree.ts'
 import type { ProcessLaunch } from './process-tasks.ts'
@@ -48,8 +48,8 @@ export async function runToEnd(run: Command): Promise<Outcome> {
   try {
     if (run.signal.aborted) return { kind: 'aborted' }
     const args = ['--norc', '-c', renderWrapper(run), shell, run.command]
-    const { program, uid, gid, ...start } = placeCommand({ program: shell, args, environment }, run.identity, run.mount)
-    const options = { cwd: run.mount === undefined ? directory : '/', detached: true, env: start.environment, uid, gid }
+    const { program, cwd, uid, gid, ...start } = placeCommand({ program: shell, args, environment }, run)
+    const options = { cwd, detached: true, env: start.environment, uid, gid }
     child = spawn(program, start.args, { ...options, stdio: ['pipe', ...outputs, 'pipe'] })
     if (child.pid === undefined) throw (await once(child, 'error'))[0]
     tree = { ...tree, pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0 }
