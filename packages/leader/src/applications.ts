@@ -20,7 +20,8 @@ function openParts(state: LeaderState, { versions, locks, shares }: CoreParts): 
     migrations: steps,
     tasks,
     loaded: Promise.all([steps.ready, tasks.loaded]),
-    run: known => Promise.all([steps.run(Promise.all([known, secrets.ready])), secrets.run(), tasks.run()]),
+    run: known =>
+      Promise.all([steps.run(Promise.all([known, secrets.ready]), tasks.surveyed), secrets.run(), tasks.run()]),
     stop: () => {
       steps.stop()
       secrets.stop()

@@ -180,3 +180,29 @@ t.test('a task waits for room on the disk, and its host lists it until it is ove
   t.match((await followTask(tasks, task)).state, { message: /the test is over/ })
   t.strictSame(await tasks.list(), [])
 })
+
+t.test('a host starts neither a single instance nor a second step beside a step of its token', async t => {
+  const [tasks, other] = [open(), open()]
+  const [first, second] = [
+    { id: randomUUID(), place: 'host-a' },
+    { id: randomUUID(), place: 'host-a' },
+  ]
+  const order = { definition, command: 'sleep 60', timeMsMax: 60_000, heldToken: 'shop' }
+  const startInstance = ({ instanceStep }: HostTaskRunner, token: string) => {
+    const core = { ...definition.core, 'single-instance': true, env: { WAITER_CONFIG_TOKEN: token } }
+    t.ok(instanceStep.appliesTo({ ...definition, core }))
+    return instanceStep.prepare({ definition: { ...definition, core }, identity: null, isInstance: true })
+  }
+  const refusal = { code: 'WTR_START_FAILED', message: /of shop must end first/ }
+  await tasks.start(first, order)
+  await t.rejects(startInstance(tasks, 'shop'), refusal, 'while it is prepared')
+  const read = async () => (await other.read(first, { from: 0, waitMs: 0 })).state
+  await eventually(async () => (await read()).kind === 'running' || undefined, 'the start')
+  await t.rejects(startInstance(other, 'shop'), refusal, 'in another control process')
+  await t.rejects(other.start(second, order), refusal)
+  await t.resolves(other.start(first, order), 'its own start may be repeated')
+  await t.resolves(startInstance(other, 'blog'))
+  await tasks.stop(first, 'the test is over')
+  await followTask(tasks, first)
+  await t.resolves(startInstance(other, 'shop'))
+})

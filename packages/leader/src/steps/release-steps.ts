@@ -40,6 +40,7 @@ const PLACE_RETRY_MS = 1_000
 /** How long a service keeps its first instance after its step, even if the request that asked for it has gone. */
 const EXPECT_REQUEST_MS = 30_000
 const NOT_LOADED: StepObstacle = { cause: 'release-step', message: 'The leader is loading its records.' }
+const NOT_SURVEYED: StepObstacle = { cause: 'release-step', message: 'A host has yet to report its tasks.' }
 const BEGINNING: StepObstacle = { cause: 'release-step', message: 'A release step is about to begin.' }
 
 /** The leader's knowledge of tokens. */
@@ -79,6 +80,7 @@ export class ReleaseSteps implements StartGate, Migrations {
   /** The reason why no place was found for a service's step. */
   readonly #unplaced = new WeakMap<ManagedService, WaiterError>()
   #isReady = false
+  #isSurveyed = false
 
   constructor(state: LeaderState, tokens: StepTokens, secrets: StepSecrets, startTask: StepRunsOptions['startTask']) {
     this.#state = state
@@ -103,15 +105,27 @@ export class ReleaseSteps implements StartGate, Migrations {
     return Promise.all([this.#store.mirror.ready, this.#directories.mirror.ready])
   }
 
-  /** Watches the records until `stop`. @param loaded resolves when records, tokens, secrets and services are known */
-  async run(loaded: Promise<unknown>): Promise<void> {
+  /**
+   * Watches the records until `stop`.
+   *
+   * @param loaded resolves when records, tokens, secrets and services are known
+   * @param surveyed resolves when the hosts have had their time to name their tasks
+   */
+  async run(loaded: Promise<unknown>, surveyed: Promise<unknown>): Promise<void> {
+    const reviewWanting = (): void => {
+      for (const service of this.#state.services.values()) if (this.#wanting.has(service)) this.#state.touch(service)
+    }
+    void surveyed.then(() => {
+      this.#isSurveyed = true
+      reviewWanting()
+    })
     void loaded.then(() => {
       this.#isReady = true
       for (const [token] of this.#store.mirror.entries()) {
         this.#recordChanged(token)
         this.tokenChanged(token)
       }
-      for (const service of this.#state.services.values()) if (this.#wanting.has(service)) this.#state.touch(service)
+      reviewWanting()
     })
     await Promise.all([this.#store.mirror.run(), this.#directories.mirror.run()])
   }
@@ -198,19 +212,28 @@ export class ReleaseSteps implements StartGate, Migrations {
   /** Queues the step if it is wanted and due. @returns what keeps the service from starting an instance */
   #advance(service: ManagedService, token: string): StepObstacle | undefined {
     const step = this.#stepOf(service)
-    if (!this.#isReady) return step && NOT_LOADED
+    if (!this.#isReady) return step !== undefined || isSingleInstance(service.definition.core) ? NOT_LOADED : undefined
+    if (!this.#isSurveyed && this.#mayMeetUnknownTask(service, token)) return NOT_SURVEYED
     const [record, beginning] = [this.#store.find(token), this.#beginning.get(token)]
     if (beginning !== undefined && [beginning, service].some(({ definition }) => isSingleInstance(definition.core)))
       return BEGINNING
     if (step === undefined && record === undefined) return undefined
     const decision = this.#decide(service, token, record)
     if (decision.kind !== 'run') return explainStep(decision, token, service.id)
+    if (!this.#isSurveyed) return NOT_SURVEYED
     if (this.#leavesLineToInstances(service)) return undefined
     const unplaced = this.#unplaced.get(service)
     if (this.#wanting.has(service) && !this.#due.has(service)) this.#due.mark(service)
     if (unplaced === undefined) return explainStep(decision, token, service.id)
     const message = `Its release step cannot begin. ${unplaced.message}`
     return { cause: unplaced.retryable ? 'release-step' : 'release-step-failed', message }
+  }
+
+  /** The host of a data directory knows the token's tasks, and starts no single instance beside them. */
+  #mayMeetUnknownTask(service: ManagedService, token: string): boolean {
+    return isSingleInstance(service.definition.core)
+      ? !this.#directories.has(service)
+      : this.#mayRunLine(service, token)
   }
 
   /** Where no task can run, the instances run the line in their command. Without any host, they could not start either. */

@@ -50,6 +50,12 @@ export class StepDirectories {
     return claim === undefined ? record : viewFromDirectory(record, definition.core, this.#find(claim))
   }
 
+  /** Returns true if the service's data directory exists, which ties its instances and tasks to one host. */
+  has({ definition }: ManagedService): boolean {
+    const claim = dataClaimOf(definition)
+    return claim !== undefined && this.#find(claim) !== undefined
+  }
+
   /** See `bindToDirectories`. */
   bind(record: StepRecord | undefined, token: string, latest: TokenRecord | undefined): StepRecord | undefined {
     return bindToDirectories(record, latest ?? {}, owner => this.#find({ token, owner }))

@@ -80,6 +80,8 @@ export class LeaderTasks {
   readonly #following: WorkQueue
   /** Resolves when the tasks of earlier leaders hold their locks. */
   readonly loaded: Promise<void>
+  /** Resolves when the hosts have had their time to name the tasks that the store does not know. */
+  readonly surveyed: Promise<void>
 
   constructor(state: LeaderState, locks: InstanceLocks, shares: Shares, tokens: TaskTokens, adoptStep: AdoptStep) {
     const { options, log } = state
@@ -93,11 +95,11 @@ export class LeaderTasks {
     const onError = (err: unknown, task: string): void => log.debug({ err, task }, 'cannot follow a task; retrying')
     this.#following = state.openQueue({ work: id => this.#follow(id), atOnce: TASKS_MAX, retry: { ...RETRY, onError } })
     // Only the leader writes the records, so the first listing is all that it needs.
-    this.loaded = this.#mirror.ready.then(async () => {
+    this.loaded = this.#mirror.ready.then(() => {
       this.#mirror.stop()
       for (const [id, record] of this.#mirror.entries()) this.#add(id, record, Promise.resolve())
-      await state.scheduler.tasks?.survey?.(task => this.#adopt(task, adoptStep))
     })
+    this.surveyed = this.loaded.then(() => state.scheduler.tasks?.survey?.(task => this.#adopt(task, adoptStep)))
   }
 
   async run(): Promise<void> {
@@ -121,7 +123,7 @@ export class LeaderTasks {
   async start(request: TaskRequest, step?: StepRun): Promise<string | undefined> {
     const { task, order, token } = request
     const { clock, log } = this.#state
-    await this.loaded
+    await this.surveyed
     const record = this.#describe(request)
     const wait = this.#tasks.has(task.id) ? undefined : this.#admit(task.id, record)
     if (wait !== undefined) return wait
@@ -134,9 +136,10 @@ export class LeaderTasks {
     if (lockWait !== undefined) return lockWait
     try {
       const note: TaskNote = { record: known.record, step }
-      await this.#runner.start(task, { ...order, note: JSON.stringify(note) })
+      const heldToken = isBeside(known.record) ? undefined : token
+      await this.#runner.start(task, { ...order, note: JSON.stringify(note), heldToken })
     } catch (error) {
-      // The host runs as many tasks as it may.
+      // The host runs as many tasks as it may, or one of this token that the leader does not know.
       if (error instanceof WaiterError && error.code === 'WTR_START_FAILED') return error.message
       throw error
     }

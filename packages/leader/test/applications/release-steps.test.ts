@@ -404,3 +404,46 @@ t.test('a step waits on a full host until another one has room', async t => {
   await exit(0)
   t.strictSame([w.versions(), runs()], [['1'], ['1']])
 })
+
+t.test('a host that is slow to list its tasks delays only what could collide with one', async t => {
+  const directory = { token: 'shop', owner: 'alice', state: 'created', host: 'a', name: 'shop-1', 'created-at': 1 }
+  const cases = [
+    [{ 'max-instances': 1 }, 1],
+    [{ 'single-instance': true, 'data-directory': true }, 1],
+    [{ 'single-instance': true }, 0],
+    [STEP, 0],
+  ] as const
+  for (const [keys, early] of cases) {
+    const { w, tasks, deploy, runs } = await begin(t)
+    const answer = Promise.withResolvers<void>()
+    tasks.survey = () => answer.promise
+    await w.store.compareAndSet(dataKeyOf(directory), 0, JSON.stringify(directory))
+    await w.changeLeader()
+    await deploy('1', keys)
+    t.equal(w.versions().length + runs().length, early, JSON.stringify(keys))
+    answer.resolve()
+    await w.pass(1_000, 250)
+    t.equal(w.versions().length + runs().length, 1)
+  }
+})
+
+t.test('a step that its host refuses gives way to the one that the host names late', async t => {
+  const { w, tasks, deploy, exit, runs } = await begin(t)
+  await deploy('1', SINGLE)
+  const [survey, start] = [tasks.survey.bind(tasks), tasks.start.bind(tasks)]
+  let answer = async (): Promise<void> => undefined
+  tasks.survey = async adopt => {
+    answer = () => survey(adopt)
+  }
+  tasks.start = (task, order) =>
+    order.heldToken === 'shop' ? Promise.reject(schedulerError('WTR_START_FAILED', 'One runs.')) : start(task, order)
+  await w.reboot(async () => {
+    for (const { key, version } of await Array.fromAsync(w.store.list('')))
+      if (key !== 'tokens/shop') await w.store.compareAndSet(key, version, undefined)
+  })
+  await ask(w)
+  t.equal(summaryOf(w)?.startProgress, 'Its release step waits. One runs.')
+  await Promise.all([answer(), ask(w)])
+  await exit(0)
+  t.strictSame([w.versions(), runs()], [['1'], ['1']])
+})

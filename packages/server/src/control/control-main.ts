@@ -174,8 +174,9 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     rescue: definition => keepStep.rescue(definition, hostData.find(definition)),
     findDataDirectory: definition => hostData.find(definition),
   })
-  const hostParts: HostParts = { forwarder, startSteps, observer, containers, disk }
-  const ownTasks = openHostTasks(message, runner.host, hostParts, labeller)
+  const ownTasks = openHostTasks(message, runner.host, { startSteps, containers }, labeller)
+  const instanceSteps = [ownTasks.instanceStep, ...startSteps]
+  const hostParts: HostParts = { forwarder, startSteps: instanceSteps, observer, containers, disk }
   const hostTasks = new TaskClients(auth, () => member.places())
   const keeper = new HostKeeper({
     hostId,

@@ -14,7 +14,7 @@ import type { HostParts } from './open-host-scheduler.ts'
 export function openHostTasks(
   message: ControlStart,
   host: ReleaseRunner['host'],
-  parts: HostParts,
+  parts: Pick<HostParts, 'startSteps' | 'containers'>,
   labeller: Labeller,
 ): HostTaskRunner {
   const { settings, schedulerDirectory: dataDir } = message

@@ -19,6 +19,8 @@ export interface TaskOrder {
   readonly client?: TaskClient
   /** What a leader without records needs to take the task over. The host stores it, so it must contain no secret. */
   readonly note?: string
+  /** The token of a release step or an exclusive command. The host starts neither its single instance nor another such task. */
+  readonly heldToken?: string | undefined
 }
 
 /** A task that a host prepares or runs, with the `note` of its order. */

@@ -5,19 +5,21 @@ import { type CancelTimer, findLack, OwnerShares, WaiterError } from '@waiter/ba
 import { isDiskFull } from '@waiter/base/node'
 import { type HostTasks, schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs, waitAtMost } from '@waiter/schedulers/driver'
-import type {
-  KeptFiles,
-  NotedTask,
-  ServiceDefinition,
-  StopLimit,
-  TaskCode,
-  TaskInput,
-  TaskOrder,
-  TaskQuery,
-  TaskReceipt,
-  TaskRef,
-  TaskReport,
-  TaskRoom,
+import {
+  CONFIG_TOKEN_VARIABLE,
+  isSingleInstance,
+  type KeptFiles,
+  type NotedTask,
+  type ServiceDefinition,
+  type StopLimit,
+  type TaskCode,
+  type TaskInput,
+  type TaskOrder,
+  type TaskQuery,
+  type TaskReceipt,
+  type TaskRef,
+  type TaskReport,
+  type TaskRoom,
 } from '@waiter/services'
 import { assertRunnable } from '../../../process/assert-runnable.ts'
 import { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from '../../../process/start-steps.ts'
@@ -52,7 +54,7 @@ export interface HostTaskOptions extends KeeperOptions {
   environmentFor(definition: ServiceDefinition): Readonly<Record<string, string>>
 }
 
-interface Preparing extends Pick<TaskClaim, 'owner' | 'user' | 'note'> {
+interface Preparing extends Pick<TaskClaim, 'owner' | 'user' | 'note' | 'heldToken'> {
   readonly done: Promise<void>
   /** Says what the disk lacks, once the task has had to wait for room. */
   shortage?: string
@@ -79,6 +81,15 @@ export class HostTaskRunner implements HostTasks {
     this.#sweepAfter(0)
   }
 
+  /** Keeps a single instance from starting beside a task, even if the leader has not heard of that task yet. */
+  readonly instanceStep: StartStep = {
+    appliesTo: ({ core }) => isSingleInstance(core),
+    prepare: async ({ definition }) => {
+      this.#requireFree(definition.core.env?.[CONFIG_TOKEN_VARIABLE])
+      return {}
+    },
+  }
+
   async check(_place: string, definition: ServiceDefinition): Promise<TaskRoom> {
     const { host, containers, allowsCommands } = this.#options
     assertRunnable(definition, { openContainers: containers ?? null, allowsCommands })
@@ -90,19 +101,18 @@ export class HostTaskRunner implements HostTasks {
   }
 
   async list(): Promise<readonly NotedTask[]> {
-    const claimed = this.#listRunning().map(id => [id, this.#records.readClaim(id)] as const)
-    const tasks = new Map<string, Pick<TaskClaim, 'note'> | undefined>([...this.#preparing, ...claimed])
-    return [...tasks].flatMap(([id, task]) => (task?.note === undefined ? [] : [{ id, note: task.note }]))
+    return this.#listUnfinished().flatMap(([id, task]) => (task?.note === undefined ? [] : [{ id, note: task.note }]))
   }
 
   async start({ id }: TaskRef, order: TaskOrder): Promise<void> {
     if (this.#findClaim(id) !== undefined || this.#preparing.has(id)) return
     const owner = ownerOf(order.definition)
     this.#requireRoom(owner)
+    this.#requireFree(order.heldToken)
     const done = this.#begin(id, order)
       .catch(err => this.#options.host.log.error({ err, task: id }, 'cannot store a task'))
       .finally(() => this.#preparing.delete(id))
-    this.#preparing.set(id, { owner, user: order.client?.user, note: order.note, done })
+    this.#preparing.set(id, { owner, user: order.client?.user, note: order.note, heldToken: order.heldToken, done })
     this.#sweepAfter(KEPT_MS.withClient)
   }
 
@@ -230,7 +240,7 @@ export class HostTaskRunner implements HostTasks {
   }
 
   #launch(start: TaskStart, describe: () => Promise<object>): Promise<void> {
-    const { definition, timeMsMax, client, note } = start.order
+    const { definition, timeMsMax, client, note, heldToken } = start.order
     return this.#keepers.launch({
       id: start.id,
       driver: driverOf(definition),
@@ -238,6 +248,7 @@ export class HostTaskRunner implements HostTasks {
       user: client?.user,
       isDetached: client?.isDetached,
       note,
+      heldToken,
       timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
       graceMs: computeStopGraceMs(definition.effective),
       describe,
@@ -257,6 +268,20 @@ export class HostTaskRunner implements HostTasks {
 
   #listRunning(): readonly string[] {
     return this.#records.list().flatMap(({ id }) => (TASK_ID.test(id) && !this.#records.isFinished(id) ? [id] : []))
+  }
+
+  /** Leaves out a task that was stopped during its start steps, because it will never begin. */
+  #listUnfinished(): readonly (readonly [string, TaskClaim | undefined])[] {
+    const claimed = this.#listRunning().map(id => [id, this.#records.readClaim(id)] as const)
+    return [...[...this.#preparing].filter(([id]) => this.#findClaim(id) === undefined), ...claimed]
+  }
+
+  #requireFree(token: string | undefined): void {
+    if (token === undefined) return
+    const [id] = this.#listUnfinished().find(([, task]) => task?.heldToken === token) ?? []
+    if (id === undefined) return
+    const message = `The task ${id} of ${token} must end first on the host ${this.#options.host.hostId}.`
+    throw schedulerError('WTR_START_FAILED', message)
   }
 
   #requireRoom(owner: string): void {

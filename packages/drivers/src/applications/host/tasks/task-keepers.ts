@@ -33,6 +33,7 @@ export interface ReadyTask extends Pick<KeeperPlan<object>, 'timeMsMax' | 'grace
   readonly user?: string | undefined
   readonly isDetached?: boolean | undefined
   readonly note?: TaskClaim['note']
+  readonly heldToken?: TaskClaim['heldToken']
   /** If set, this process follows the task. The task is stopped when the signal aborts, or when this process dies. */
   readonly lifeline?: AbortSignal
   /** Returns the JSON that the keeper's `RunTask` gets. The keeper answers no call until it has that. */
@@ -57,7 +58,7 @@ export class TaskKeepers {
 
   /** The keeper does nothing until it has its plan, which it gets only if this process is the first to claim the id. */
   async launch(task: ReadyTask): Promise<void> {
-    const { id, driver, owner, user, isDetached, note, lifeline } = task
+    const { id, driver, owner, user, isDetached, note, heldToken, lifeline } = task
     const args = [this.#options[driver]!.program, this.records.folder, id]
     const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] }
     const stdio = ['pipe', 'ignore', 'ignore', lifeline === undefined ? 'ignore' : 'pipe'] as const
@@ -72,10 +73,8 @@ export class TaskKeepers {
     let plan: KeeperPlan<object> | undefined
     try {
       const keeper = { pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0, bootId: this.#bootId }
-      if (
-        this.records.claim(id, { keeper, driver, owner, user, isDetached, note, hasLifeline: lifeline !== undefined })
-      )
-        plan = await this.#plan(task)
+      const claim = { keeper, driver, owner, user, isDetached, note, heldToken, hasLifeline: lifeline !== undefined }
+      if (this.records.claim(id, claim)) plan = await this.#plan(task)
     } finally {
       child.stdin!.end(plan && JSON.stringify(plan))
     }

@@ -39,6 +39,7 @@ export interface TaskClaim {
   readonly hasLifeline?: boolean
   /** See `TaskOrder`. */
   readonly note?: string | undefined
+  readonly heldToken?: string | undefined
 }
 
 /**
