@@ -10,6 +10,7 @@ import { faultOfObstacle } from '../src/diagnosis/faults.ts'
 import { findTroubles } from '../src/diagnosis/find-troubles.ts'
 import type { Hold } from '../src/diagnosis/hold-troubles.ts'
 import { commandOn } from '../src/diagnosis/trouble.ts'
+import { diagnose } from '../src/reports/diagnose.ts'
 import type { FailureCounts } from '../../services/src/versions/failure-kinds.ts'
 
 const SETTINGS: Settings = {
@@ -265,3 +266,18 @@ t.test('a command quotes a name that a shell would interpret', async t => {
   t.match(advice, /assign 'shop\$old' .* remove 'shop\$old' /)
   t.match(describeUnreadable('shop$old', ['KEY']).advice, /secrets set 'shop\$old' /)
 })
+
+t.test(
+  'a withdrawal during a release step comes before a cause that has passed, but not before one that lasts',
+  async t => {
+    const obstacle = faultOfObstacle({ ...LOST_DATA, cause: LOST_DATA.code })
+    const listCauses = (changes: Changes): readonly string[] => {
+      const record = { version: '2' }
+      const latest = { record, serviceId: 'NEW', withdrawal: 'Its release step no longer runs.' }
+      const chosen = { record: { version: '1' }, serviceId: 'ID', service: serviceWith({ ...LATE, ...changes }) }
+      return diagnose({ ...CONTEXT, record, latest, chosen, percent: 100 } as never).findings.map(({ cause }) => cause)
+    }
+    t.strictSame(listCauses({ lastRefusal: { healthy: 0, obstacle } }), ['withdrawn', 'data-unavailable'])
+    t.strictSame(listCauses({ obstacle }), ['data-unavailable', 'withdrawn'])
+  },
+)

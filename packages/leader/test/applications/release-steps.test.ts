@@ -3,6 +3,7 @@ import { WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import { dataKeyOf } from '@waiter/services'
 import t, { type Test } from 'tap'
+import { ServiceObstacles } from '../../src/services/service-obstacles.ts'
 import { beginWithToken, type TokenWorld } from '../support/token-world.ts'
 
 const STEP = { 'release-cmd': 'migrate' }
@@ -446,4 +447,19 @@ t.test('a step that its host refuses gives way to the one that the host names la
   await Promise.all([answer(), ask(w)])
   await exit(0)
   t.strictSame([w.versions(), runs()], [['1'], ['1']])
+})
+
+t.test('the status names an interrupted step before the lost host of its data', async t => {
+  const obstacles = new ServiceObstacles()
+  const lost = { key: 'data-unavailable', message: 'The host of its data is lost.', details: {}, sinceMs: 0 }
+  obstacles.setReported({ startError: lost } as never)
+  const silent = { cause: 'release-step-unreachable', message: 'Its release step may still run.' }
+  obstacles.setPreparation({ obstacle: silent, isTrouble: true })
+  t.equal(obstacles.hopelessError, lost)
+  t.equal(obstacles.explainProblem(lost, undefined).text, `${silent.message} ${lost.message}`)
+  const obstacle = { cause: 'release-step-failed', message: 'Its release step no longer runs.' }
+  const refusal = { ...lost, key: obstacle.cause, message: obstacle.message, obstacle }
+  obstacles.setPreparation({ obstacle, refusal })
+  t.equal(obstacles.hopelessError, null, "the scheduler's error does not hide a step with an unknown result")
+  t.equal(obstacles.explainProblem(refusal, undefined).text, obstacle.message)
 })
