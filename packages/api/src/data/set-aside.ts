@@ -117,7 +117,7 @@ function findOwner(
   { owner, user, startedAtMs, content }: AsideEntry,
   record: PreviousToken | undefined,
 ): string | undefined {
-  return owner ?? findOwnerAt(record, startedAtMs ?? 0) ?? user ?? findOwnerAt(record, content.changedAtMs)
+  return owner ?? findOwnerAt(record, startedAtMs ?? 0, user) ?? user ?? findOwnerAt(record, content.changedAtMs)
 }
 
 function render(

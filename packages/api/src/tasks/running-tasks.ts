@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import { mayOperate, type RunningTask, STORE_PREFIXES, type StoredTask } from '@waiter/services'
+import { type RunningTask, STORE_PREFIXES, type StoredTask } from '@waiter/services'
 import { type ApiCall, type ApiParts, mayManage } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 
@@ -10,10 +10,7 @@ interface Listing {
   readonly silentHosts: readonly string[]
 }
 
-/**
- * Lists the builds and tasks that the requester has started, or whose user the requester may manage. An editor also gets
- * the token's release steps.
- */
+/** Lists the builds and tasks that the requester has started, or whose user the requester may manage. */
 export async function listRunning(call: ApiCall, parts: ApiParts): Promise<Listing> {
   const [{ builds, silentHosts }, entries] = await Promise.all([
     clusterOf(parts).builds.list(),
@@ -25,11 +22,8 @@ export async function listRunning(call: ApiCall, parts: ApiParts): Promise<Listi
     const kind = client === undefined ? 'release-step' : 'command'
     return { id, kind, state: 'running', token, user, client, host, sinceMs }
   })
-  const isVisible = ({ kind, token, user, client }: RunningTask): boolean => {
-    if (client === call.env.requester || mayManage(call, parts, user)) return true
-    const live = kind === 'release-step' ? parts.tokens.find(token)?.record : undefined
-    return live?.['run-as-user'] === user && mayOperate(call.env.requester, live, parts.options.entitlements)
-  }
+  const isVisible = ({ user, client }: RunningTask): boolean =>
+    client === call.env.requester || mayManage(call, parts, user)
   return { tasks: [...builds, ...tasks].filter(isVisible).sort((a, b) => a.sinceMs - b.sinceMs), silentHosts }
 }
 

@@ -59,9 +59,9 @@ export class TemporaryFileRecords {
     return (JSON.parse(text) as Partial<TokenRecord>).keep
   }
 
-  peekOwner(token: string, atMs: number): string | undefined {
+  peekOwner(token: string, atMs: number, user: string): string | undefined {
     const text = this.#peek(STORE_PREFIXES.tokens + token)
-    return text === undefined ? undefined : findOwnerAt(JSON.parse(text) as TokenRecord, atMs)
+    return text === undefined ? undefined : findOwnerAt(JSON.parse(text) as TokenRecord, atMs, user)
   }
 
   find(tenant: Tenant): TemporaryFilesRecord | undefined {

@@ -81,7 +81,8 @@ export class Labeller implements StartStep {
 
   #describe(definition: ServiceDefinition, startedAtMs: number): Omit<Origin, 'place'> {
     const token = this.#notes.tokenOf(definition)
-    const owner = token === undefined ? undefined : this.#notes.peekOwner(token, startedAtMs)
+    const owner =
+      token === undefined ? undefined : this.#notes.peekOwner(token, startedAtMs, definition.effective['run-as-user'])
     return { token, owner, ...writerOf(definition), startedAtMs, isUnwanted: definition.effective.keep?.length === 0 }
   }
 

@@ -9,8 +9,8 @@ export interface FileNotes {
   readKeep(token: string): Promise<readonly string[] | undefined>
   /** Returns it from this node's copy of the store, which needs no leader. */
   peekKeep(token: string): readonly string[] | undefined
-  /** Returns who owned a token at some time, if that copy tells. */
-  peekOwner(token: string, atMs: number): string | undefined
+  /** Returns who owned a token when it ran as this user, if that copy tells. */
+  peekOwner(token: string, atMs: number, user: string): string | undefined
   /** Returns the cached record, which may be behind the store. */
   find(tenant: Tenant): TemporaryFilesRecord | undefined
   read(tenant: Tenant): Promise<TemporaryFilesRecord | undefined>
