@@ -4,7 +4,7 @@ export { type Dockerfile, DOCKERFILE_CHARS_MAX, readDockerfile } from './builds/
 export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
 export type { BaseImage } from './builds/dockerfile/scope.ts'
 export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
-export { type ChoiceOutcome, chooseCopy, explainMissedChoice, type Copy } from './data/choose-copy.ts'
+export { type ChoiceOutcome, chooseCopy, explainMissedChoice, isSurelyMissed, type Copy } from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export {
   addPlaces,

@@ -1,4 +1,12 @@
-import { chooseCopy, explainMissedChoice, isGeneratedAsset, placeBesideCode, placeInImage } from '@waiter/applications'
+import {
+  chooseCopy,
+  explainMissedChoice,
+  findOwnerAt,
+  isGeneratedAsset,
+  isSurelyMissed,
+  placeBesideCode,
+  placeInImage,
+} from '@waiter/applications'
 import { createServicesConfig, findKey } from '@waiter/services'
 import { expandDataVariable } from '@waiter/services/data'
 import t from 'tap'
@@ -73,6 +81,8 @@ t.test('a choice fails if another copy was taken, but may be repeated', async t 
   t.match(explain('mistyped', { used: true }), /--from mistyped has no effect/)
   t.equal(explain('old', { used: true, taken: [] }), undefined, 'a host of 0.4.0 has used the choice')
   t.match(explain('old', { taken: [] }), /has done so already/)
+  t.notOk(isSurelyMissed(['newest'], []), 'a script may repeat the choice that it made under 0.4.0')
+  t.ok(isSurelyMissed(['old'], []) && isSurelyMissed(['none'], taken))
 })
 
 t.test('the suggested path has no code in it', async t => {
@@ -128,4 +138,11 @@ t.test('a record changes at most once a day for a place, and has a limit', async
   t.equal(addPlaces(first, seen, { host: 'b', nowMs: 1 }).places?.length, 2)
   const many = Array.from({ length: 99 }, (_, at) => ({ path: `p${at}`, files: [] }))
   t.match(addPlaces(first, many, { host: 'a', nowMs: 31 * DAY_MS }).places, { length: 20, 0: { path: 'p0' } })
+})
+
+t.test("the files of a stranger's service that names a token are not those of the token's owner", async t => {
+  const first = { owner: 'alice', 'run-as-user': 'alice', 'last-update-time': 1, previous: {} }
+  const token = { owner: 'bob', 'run-as-user': 'bob', 'last-update-time': 5, previous: first }
+  t.strictSame([findOwnerAt(token, 2, 'alice'), findOwnerAt(token, 6, 'bob')], ['alice', 'bob'])
+  t.equal(findOwnerAt(token, 6, 'carol'), undefined)
 })

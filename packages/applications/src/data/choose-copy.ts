@@ -95,3 +95,8 @@ export function explainMissedChoice(
     `and ${begun.join(', and ') || 'has done so already'}. To list other copies and bring one back: waiter data recover ${quoteWord(token)}`
   )
 }
+
+/** Without a record of what was taken, `newest` or `none` may only repeat the earlier choice, as in a script. */
+export function isSurelyMissed(chosen: readonly string[], taken: readonly TakenCopy[]): boolean {
+  return taken.length > 0 || chosen.some(word => word !== NEWEST_COPY && word !== NO_COPY)
+}

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { explainMissedChoice } from '@waiter/applications'
+import { explainMissedChoice, isSurelyMissed } from '@waiter/applications'
 import { liesIn } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -26,7 +26,8 @@ export async function keepPaths(
   options: KeepOptions,
 ): Promise<number> {
   const { api, paths, code } = await addKeptPaths(context, token, given, options)
-  if (options.from !== undefined && code === EXIT.ok) await requireTaken(api, token, paths, options.from)
+  if (options.from !== undefined && code === EXIT.ok)
+    await requireTaken(api, token, paths, options.from, progressOf(context.io, token))
   return code
 }
 
@@ -71,13 +72,16 @@ async function requireTaken(
   token: string,
   paths: readonly string[],
   from: readonly string[],
+  tell: (text: string) => void,
 ): Promise<void> {
   const { choice } = await ask(api, 'POST /temporary-files', { token, 'end-choice': 'true' })
   if (choice === undefined) return
   const taken = choice.taken.filter(one => choice.used || paths.some(path => liesIn(path, one.path)))
   const chosen = from.flatMap(words => words.split(','))
   const missed = explainMissedChoice(token, chosen, { ...choice, taken })
-  if (missed !== undefined) throw cliError('notDone', printable(missed))
+  if (missed === undefined) return
+  if (isSurelyMissed(chosen, taken)) throw cliError('notDone', printable(missed))
+  tell(printable(missed))
 }
 
 /** A token that has waited for the choice counts as failed until its host has tried again, and has made the copy. */

@@ -1,7 +1,8 @@
 import { countOf } from '@waiter/base'
-import { type GitCommit, shortCommitId } from '@waiter/services'
+import { findMemberLacking, type GitCommit, shortCommitId } from '@waiter/services'
 import type { HistoryEntry } from '@waiter/status'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { readMemberReleases } from '../deploy/known-defaults.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -108,6 +109,13 @@ export async function retry(
   options: WaitOptions & { readonly releaseStep?: boolean },
 ): Promise<number> {
   const { api } = await findToken(context, token)
+  // An earlier router would ignore the option, and an earlier leader would skip a `release` line.
+  const old = options.releaseStep ? findMemberLacking(await readMemberReleases(api), '0.5.0') : undefined
+  if (old !== undefined)
+    throw cliError(
+      'refused',
+      printable(`${old.nodeId} runs Waiter ${old.release}, which lacks --release-step. Upgrade it.`),
+    )
   const step = options.releaseStep ? { 'release-step': 'true' } : {}
   const { etag, version } = await ask(api, 'POST /token-retry', { token, 'unknown-step': 'true', ...step })
   context.io.out(printable(`Successfully wrote version ${version} of ${token} again.`))
