@@ -118,3 +118,15 @@ t.test('a path that does not exist yet becomes a directory, unless it is named l
   }
   t.strictSame(['uploads', '.data', 'v1.2/', 'db.sqlite3'].map(exists), [true, true, true, false])
 })
+
+t.test('a database that is rescued while it is open keeps its journal and its locks', async t => {
+  const { order, dataDirectory, release } = createPlaces(t.testdir(), { 'old/x.db': 'first' })
+  for (const kind of ['fill', 'link'] as const) carryOut(order(kind, 'x.db'))
+  const [place, kept, endings] = [join(release, 'x.db'), locateKept(dataDirectory, 'x.db'), ['', '-wal', '-shm']]
+  const listInodes = (path: string) => endings.map(end => fs.statSync(path + end).ino)
+  fs.rmSync(place)
+  for (const end of endings) for (const path of [place, kept]) writeFileSync(path + end, '')
+  const open = listInodes(place)
+  carryOut(order('rescue', 'x.db'))
+  t.strictSame(listInodes(kept), open)
+})

@@ -22,11 +22,18 @@ async function begin(t: Test) {
   const { directories } = runner.host
   const dataDirectory = makeDirectory(t)
   if (identity !== null) chownSync(dataDirectory, identity.uid, identity.gid)
-  const start = async (release: string, keys: object = {}, kind: Partial<PendingStart> = { isInstance: true }) => {
+  const define = (release: string, keys: object = {}) => {
     const { core, effective, ...rest } = defineService(release)
     const env = { ...core.env, WAITER_PRIVATE_OWNER: 'ann' }
     const own = { keep: ['up'], 'single-instance': true, env, ...keys }
-    const definition = { ...rest, core: { ...core, ...own }, effective: { ...effective, ...own } }
+    return { ...rest, core: { ...core, ...own }, effective: { ...effective, ...own } }
+  }
+  const shutDown = async (release: string): Promise<void> => {
+    await runner.close()
+    await new KeepStep(runner.host, dataDir, NOTES as never).rescue(define(release), dataDirectory)
+  }
+  const start = async (release: string, keys: object = {}, kind: Partial<PendingStart> = { isInstance: true }) => {
+    const definition = define(release, keys)
     const data = { appliesTo: () => true, prepare: async () => ({ dataDirectory }) }
     const steps = [runner.startStep, data, new KeepStep(runner.host, dataDir, NOTES as never)]
     return (
@@ -46,7 +53,7 @@ async function begin(t: Test) {
         ? [[readFileSync(file, 'utf8'), version]]
         : []
     })
-  return { one, two, start, removeReleases, readAside, dataDirectory, directories, host: runner.host }
+  return { one, two, start, shutDown, removeReleases, readAside, dataDirectory, directories, host: runner.host }
 }
 
 t.test('a path through an earlier release leads to the kept files for as long as they exist', async t => {
@@ -76,6 +83,20 @@ t.test('a token starts and rolls back after somebody has removed its release dir
   for (const release of [await start(one), await start(two)]) rmSync(release, { recursive: true })
   t.equal(run(await start(two), 'cat code'), '2')
   t.equal(run(await start(one), 'cat code'), '1')
+})
+
+t.test('a replaced link is rescued while the host stops', async t => {
+  const { one, start, shutDown, dataDirectory } = await begin(t)
+  run(await start(one), 'rm up; mkdir up; printf a >up/db')
+  await shutDown(one)
+  t.equal(run(dataDirectory, 'cat .kept/up/up/db'), 'a')
+})
+
+t.test('a directory that a change of code has set aside can be kept afterwards', async t => {
+  const { one, two, start } = await begin(t)
+  run(await start(one, FIXED), 'mkdir -p more/deep; printf a >more/deep/db')
+  await start(two, FIXED)
+  t.equal(run(await start(two, { ...FIXED, keep: ['up', 'more'] }), 'cat more/deep/db'), 'a')
 })
 
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {

@@ -1,14 +1,14 @@
 // The copies of a newly kept path that were written in a fixed directory.
 import { join } from 'node:path'
 import { privateIdentityOf } from '@waiter/services'
-import { withoutSlash } from '@waiter/services/data'
+import { liesIn, withoutSlash } from '@waiter/services/data'
 import { listFiles } from '../../../process/ended/list-files.ts'
 import type { SetAside } from '../aside/set-aside.ts'
+import { survey } from '../aside/survey.ts'
 import { copyFiles } from '../aside/tar.ts'
 import type { FoundCopy } from './find-copies.ts'
 import type { Keeping } from './keeping.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
-import { lookBelow } from './look-below.ts'
 
 /** Describes the copy that is still in the directory. */
 export function describeFixedCopy({ dataDirectory, isAlone }: Keeping, path: string): Promise<FoundCopy> {
@@ -31,10 +31,10 @@ export async function findLeftCopies(
 
 /** Copies a path out of the set-aside folder, which the service's user cannot enter. */
 export async function fetchLeftCopy({ directory }: FoundCopy, path: string, to: string): Promise<string> {
-  const written = ['', '-wal', '-journal']
-    .map(end => ({ path: withoutSlash(path) + end, bytes: 0, changedAtMs: 0, kind: 'data' }) as const)
-    .filter(file => lookBelow(directory, file.path) !== undefined)
-  await copyFiles(directory, { written, others: [], isComplete: true }, to)
+  const wanted = ['', '-wal', '-journal'].map(end => withoutSlash(path) + end)
+  const found = await survey(directory, { place: 'code' })
+  const written = found.written.filter(file => wanted.some(one => liesIn(file.path, one)))
+  await copyFiles(directory, { ...found, written }, to)
   return to
 }
 

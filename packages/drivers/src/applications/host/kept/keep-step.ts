@@ -29,6 +29,8 @@ export class KeepStep implements StartStep {
   readonly #dataDir: string
   readonly #notes: FileNotes
   readonly #attempts: FetchAttempts
+  /** These go on while the host stops, because its instances end only then. */
+  readonly #rescues: FetchAttempts
 
   /** @param dataDir the directory of the host's scheduler */
   constructor(host: ReleaseHost, dataDir: string, notes: FileNotes) {
@@ -36,6 +38,7 @@ export class KeepStep implements StartStep {
     this.#dataDir = dataDir
     this.#notes = notes
     this.#attempts = new FetchAttempts(host)
+    this.#rescues = new FetchAttempts({ ...host, signal: new AbortController().signal })
   }
 
   appliesTo({ effective }: ServiceDefinition): boolean {
@@ -72,7 +75,15 @@ export class KeepStep implements StartStep {
     const identity = await this.#host.findIdentity(definition.effective['run-as-user'])
     const described = describe(definition)
     const paths = described.paths.filter(path => isFilled(dataDirectory, path))
-    await this.#settle({ ...described, paths, identity, dataDirectory, release: undefined, isAlone: false })
+    await this.#settle({
+      ...described,
+      paths,
+      identity,
+      dataDirectory,
+      release: undefined,
+      isAlone: false,
+      hasEnded: true,
+    })
   }
 
   async #settle(keeping: Keeping): Promise<void> {
@@ -142,7 +153,8 @@ export class KeepStep implements StartStep {
   #hold(keeping: Keeping, action: string, use: (work: KeepWork, claim: Claim) => Promise<void>): Promise<void> {
     const { directories } = this.#host
     const { definition, tenant } = keeping
-    return this.#attempts.run(definition.id, action, signal =>
+    const attempts = keeping.hasEnded ? this.#rescues : this.#attempts
+    return attempts.run(definition.id, action, signal =>
       directories.claims.hold(`kept-${nameTenant(tenant.token, tenant.user)}`, signal, async claim => {
         const work = new KeepWork(this.#host, keeping, claim, signal)
         await work.finishEarlier()

@@ -13,4 +13,5 @@ export interface Keeping {
   readonly release: string | undefined
   /** True if no other version of the token has an instance. */
   readonly isAlone: boolean
+  readonly hasEnded?: boolean
 }

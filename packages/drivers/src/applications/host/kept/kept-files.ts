@@ -74,6 +74,12 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
   const [place, original] = [join(release, plain), `${locateNote(release, path)}%%replaced`]
   for (const end of endingsOf(place)) share(place + end, join(draft, basename(path) + end))
   merge(join(draft, basename(path)), kept, join(dataDirectory, REPLACED_FOLDER, plain))
+  // All processes that have an SQLite database open must share the file with its locks.
+  if (look(place)?.isFile() && look(`${place}-shm`)?.isFile()) {
+    rmSync(`${kept}-shm`, { force: true })
+    share(`${place}-shm`, `${kept}-shm`)
+    rmSync(`${place}-shm`)
+  }
   flush(dirname(kept))
   // The original stays until the next time, because a process may still write to it.
   for (const end of endingsOf(place).toReversed()) {
