@@ -35,7 +35,7 @@ const FLOORS = {
     'data|secrets',
     'deployments',
     'releases',
-    'api-access|contract|version-gate',
+    'api-access|ask-hosts|contract|version-gate',
     'api-context',
     'operations|status',
     'api-options|reports|schemas|send-pieces|writers',

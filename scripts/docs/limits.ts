@@ -25,9 +25,7 @@ import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
 import { VIEWERS_MAX } from '../../packages/dashboard/src/feed/feed.ts'
-import { OWNER_ENTRIES_MAX } from '../../packages/drivers/src/applications/host/aside/aside-limits.ts'
 import { PULLS_MAX, PULLS_PER_OWNER_MAX } from '../../packages/drivers/src/containers/images/image-puller.ts'
-import { OWNER_BYTES_MAX } from '../../packages/drivers/src/process/ended/ended-file-rules.ts'
 import { SEGMENTS_MAX } from '../../packages/drivers/src/process/output/output-archive.ts'
 import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/output-tail.ts'
 import { LOG_COPIES_KEPT } from '../../packages/drivers/src/process/rotate-output.ts'
@@ -87,6 +85,7 @@ import {
 } from '../../packages/services/src/versions/reference-history.ts'
 import { BUILD_SECTION } from './build-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
+import { DISK_ROWS } from './disk-limits.ts'
 import {
   bytes,
   count,
@@ -286,24 +285,7 @@ export const LIMITS: readonly LimitSection[] = [
         'the next ones [start later](sharing.md#the-cores-of-a-host)',
         FIXED,
       ],
-      [
-        'a data directory',
-        'none',
-        '[its instances stop](../operations/disk-space.md#limit-data-directories)',
-        linkTo('scheduler-config.process.data-directory-bytes-max'),
-      ],
-      [
-        'files of ended instances',
-        `${bytes(OWNER_BYTES_MAX)} per owner`,
-        '[the oldest are set aside](disk-space.md#files-of-ended-instances)',
-        FIXED,
-      ],
-      [
-        'directories that are set aside',
-        `${OWNER_ENTRIES_MAX} per owner and host`,
-        '[caches go first](set-aside.md#limits)',
-        FIXED,
-      ],
+      ...DISK_ROWS,
       ['pulls of images on a host', `${PULLS_MAX}, shared; ${PULLS_PER_OWNER_MAX} per owner`, 'the others wait', FIXED],
       ['memory of an instance', '`mem`', 'it is killed', '`mem` of the token'],
       [

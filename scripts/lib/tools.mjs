@@ -55,7 +55,10 @@ export const TOOLS = {
   },
   chaos: {
     composite: ['test/platforms/composite/chaos-main.ts', 'kills Waiter while a token moves to another platform'],
-    data: ['test/data-safety/chaos-main.ts', 'checks that no write is lost in random deployments, reboots and restores'],
+    data: [
+      'test/data-safety/chaos-main.ts',
+      'checks that no write is lost in random deployments, reboots and restores',
+    ],
     kubernetes: ['test/platforms/kubernetes/chaos-main.ts', 'kills Waiter after each call to the Kubernetes API'],
     marathon: ['test/platforms/marathon/chaos-main.ts', 'kills Waiter after each call to Marathon'],
     mesos: ['test/platforms/mesos/chaos-main.ts', 'kills Waiter after each call to Mesos'],

@@ -2,7 +2,7 @@ import { text } from 'node:stream/consumers'
 import { createServicesConfig } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { withAutoTune, withTunedLevel } from '../src/deploy/auto-tune.ts'
-import { keepKnownDefaults } from '../src/deploy/known-defaults.ts'
+import { keepKnownDefaults } from '../src/lookup/known-defaults.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'
 import { mockApi } from './support/mock-api.ts'
 

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
-import { type Hosts, openHosts, problemsSchema } from './ask-hosts.ts'
+import { type Hosts, openHosts, problemsSchema } from '../ask-hosts.ts'
 
 const PATH = '/cluster/disks'
 

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
-import { problemsSchema } from '../cluster/ask-hosts.ts'
+import { problemsSchema } from '../ask-hosts.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 

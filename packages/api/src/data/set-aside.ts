@@ -10,7 +10,7 @@ import {
   type RecoveryState,
 } from '@waiter/services/data'
 import { type ApiCall, type ApiParts, takenOver, userOf } from '../api-context.ts'
-import { type Hosts, openHosts } from '../cluster/ask-hosts.ts'
+import { type Hosts, openHosts } from '../ask-hosts.ts'
 import { sendPieces } from '../send-pieces.ts'
 import { readCreatedData } from './read-data-records.ts'
 import { readOwnToken } from './temporary-files.ts'

@@ -105,11 +105,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#options = options
     this.#log = options.log
     this.#hub = new EventHub(() => this.#list(), { describeEngine: () => this.#containers?.status })
-    this.#files = new StateFiles(
-      resolve(options.dataDir),
-      options.log,
-      options.observer?.setAside?.bind(options.observer),
-    )
+    const setAside = options.observer?.setAside?.bind(options.observer)
+    this.#files = new StateFiles(resolve(options.dataDir), options.log, setAside)
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
     const folder = this.#files.sandboxes.directory
     this.endedFiles = new EndedFiles({ ...options, folder, isClosed: () => !this.#checkOwner() })

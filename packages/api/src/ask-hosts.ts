@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { HostAsideCalls, HostDiskCalls } from '@waiter/services/data'
 import { z } from 'zod'
-import { type ApiParts, clusterOf } from '../api-context.ts'
+import { type ApiParts, clusterOf } from './api-context.ts'
 
 const SILENT = 'The host does not answer.'
 
