@@ -10,6 +10,7 @@ import {
 import { createServicesConfig, findKey } from '@waiter/services'
 import { expandDataVariable } from '@waiter/services/data'
 import t from 'tap'
+import { addUnkeptPaths } from '../src/data/unkept-paths.ts'
 import { findKeepProblems } from '../../services/src/platforms/keep-problems.ts'
 import { addPlaces, describeTemporaryFiles, recentPlacesOf } from '../src/index.ts'
 
@@ -145,4 +146,15 @@ t.test("the files of a stranger's service that names a token are not those of th
   const token = { owner: 'bob', 'run-as-user': 'bob', 'last-update-time': 5, previous: first }
   t.strictSame([findOwnerAt(token, 2, 'alice'), findOwnerAt(token, 6, 'bob')], ['alice', 'bob'])
   t.equal(findOwnerAt(token, 6, 'carol'), undefined)
+})
+
+t.test('a path that a rollback has taken out of keep is named for a week', async t => {
+  const previous = { owner: 'ann', keep: ['HOME', 'uploads'] }
+  const advise = (changes: object, nowMs = 0) => {
+    const record = { owner: 'ann', keep: ['HOME'], 'last-update-time': 0, previous, ...changes }
+    return addUnkeptPaths(undefined, { name: 'shop', record }, nowMs)?.command
+  }
+  t.equal(advise({}), 'waiter data keep shop uploads')
+  t.equal(advise({}, 8 * 86_400_000), undefined)
+  for (const changes of [{ owner: 'bob' }, { keep: [] }, previous]) t.equal(advise(changes), undefined)
 })

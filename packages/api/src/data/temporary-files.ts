@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   type ChoiceOutcome,
+  addUnkeptPaths,
   describeFilesOf,
   describeTemporaryFiles,
   recentPlacesOf,
@@ -39,9 +40,7 @@ export async function readNotices(
   const visible = rows.flatMap(({ name, kind }) => {
     const record = kind === 'token' ? parts.tokens.find(name)?.record : undefined
     const tenant = record && findTenant(call, parts, name, record)
-    return tenant === undefined
-      ? []
-      : { name, keep: record?.keep, owner: record?.owner, key: temporaryFilesKeyOf(tenant) }
+    return record === undefined || tenant === undefined ? [] : { name, record, key: temporaryFilesKeyOf(tenant) }
   })
   if (visible.length === 0) return new Map()
   const prefix = visible.length === 1 && shared === undefined ? visible[0]!.key : STORE_PREFIXES.temporaryFiles
@@ -53,9 +52,11 @@ export async function readNotices(
   const texts = shared?.temporaryFiles ?? (await read())
   if (shared !== undefined) shared.temporaryFiles = texts
   return new Map(
-    visible.flatMap(({ key, ...token }) => {
-      const notice = describeFilesOf(token, JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord, Date.now())
-      return notice === undefined ? [] : [[token.name, notice] as const]
+    visible.flatMap(({ name, record, key }) => {
+      const stored = JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord
+      const written = describeFilesOf({ name, owner: record.owner, keep: record.keep }, stored, Date.now())
+      const notice = addUnkeptPaths(written, { name, record }, Date.now())
+      return notice === undefined ? [] : [[name, notice] as const]
     }),
   )
 }

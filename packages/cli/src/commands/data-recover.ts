@@ -155,7 +155,7 @@ async function bringBack(
         ),
       )
     const etag = (await api.readToken(token))?.etag ?? ''
-    return { ...outcome, code: await waitIfWanted(io, { api, token, etag }, { wait: true }) }
+    return { ...outcome, code: await waitIfWanted(io, { api, token, etag }, { wait: true, observeMs: 0 }) }
   }
   throw notYet(token)
 }
