@@ -86,9 +86,11 @@ t.test('after a reboot, what was written in a release of 0.4.0 stays for a week'
   const written = { '.tmp/data.db': DATABASE, 'node_modules/x/state': 'a', 'src/seed.db-wal': 'log' }
   write(release, { ...written, '.release-done': '', '.release-lock': '' })
   fs.renameSync(old, join(release, 'moved'))
+  fs.mkdirSync(join(release, '.tmp/empty'))
   await directories.sweep(async () => false)
   t.strictSame(await check(), [{ ...written, 'src/seed.db': DATABASE, 'moved/photo': 'older than the release' }])
   t.strictSame(upkeep.list()[0]?.content?.keep, ['.tmp', 'moved', 'src/seed.db'])
+  t.ok(fs.existsSync(join(directories.aside.pathOf(upkeep.list()[0]!.id), '.tmp/empty')))
   await clock.advance(ASIDE_KEPT_MS + 1)
   t.strictSame([await check(), read(directories.aside.root)], [[], {}])
 })
@@ -145,11 +147,13 @@ t.test('data goes only for the limit of its own owner, or if that ends a shortag
     hasData: true,
   })
   const lose = (bavail: number, ...all: ReturnType<typeof held>[]) => [
-    ...chooseLosses(all, { bsize: 1, blocks: 1000, bavail }).keys(),
+    ...chooseLosses(all, { bsize: 1, blocks: 1000, bavail }, 600_000).keys(),
   ]
   t.strictSame(lose(500, held('b0', 150), held('a1', 150), held('a2', 150)), ['a1'])
   t.strictSame(lose(500, held('a1', 10), held('a2', 300)), ['a2'])
   t.strictSame(lose(0, held('a1', 10)), [])
+  t.equal(chooseLosses([held('a1', 60)], { bsize: 1, blocks: 1000, bavail: 0 }, 5_000).size, 0, 'a brief shortage')
+  t.strictSame(lose(500, held('a0', 9), ...Array.from({ length: 1000 }, (_, at) => held(`a1-${at}`, 0))), ['a1-0'])
   t.strictSame(lose(0, held('b0', 10), held('a1', 60), held('a2', 60)), ['a1'])
 })
 
@@ -170,7 +174,7 @@ t.test('an archive has the paths that the application knew, and a copy has all f
   fs.chmodSync(root, 0o700)
   const found = await survey(from, { place: 'code' })
   const names = execFileSync('tar', ['-t'], { input: await buffer(await packFiles(from, found)), encoding: 'utf8' })
-  t.strictSame(names.trim().split('\n').sort(), ['./-x y', './a/b/c/5%d'])
+  t.strictSame(names.trim().split('\n').sort(), ['./-x y', './a/b/c/', './a/b/c/5%d'])
   await copyFiles(from, found, join(root, 'copy'))
   t.strictSame(read(join(root, 'copy')), read(from))
   fs.rmSync(join(from, '-x y'))
@@ -184,6 +188,7 @@ t.test('files come back without losing what they replace, after a crash at any l
     fs.symlinkSync(join(kept, 'a.db'), join(to, 'a.db'))
     const prepare = (attempt: string) => {
       const from = write(join(root, `from-${attempt}`), { 'a.db': 'then', 'a.js': 'old code', 'tmp/a': 'missing' })
+      fs.mkdirSync(join(from, 'tmp/empty'))
       return () => putBack({ from, to, replaced: join(root, attempt), keep: ['a.db'] })
     }
     const hasCrashed = crashAt(count, prepare('first'))
@@ -193,6 +198,7 @@ t.test('files come back without losing what they replace, after a crash at any l
       { ...read(join(root, 'second')), ...read(join(root, 'first')) },
       { 'a.db': 'now', 'a.db-wal': 'its log' },
     )
+    t.ok(fs.existsSync(join(to, 'tmp/empty')))
     return hasCrashed
   })
 })

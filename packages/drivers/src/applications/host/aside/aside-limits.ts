@@ -4,6 +4,8 @@ import type { AsideContent } from '@waiter/services/data'
 /** The limits on what one owner has set aside on a host. */
 const OWNER_DISK_SHARE_MAX = 0.2
 export const OWNER_ENTRIES_MAX = 1_000
+/** A build may fill the disk for a moment, and that must cost nobody's data. */
+const SHORT_MS_MIN = 10 * 60_000
 
 export interface HeldFiles extends Pick<AsideContent, 'bytes' | 'scratchBytes' | 'hasData'> {
   readonly id: string
@@ -15,7 +17,11 @@ export interface HeldFiles extends Pick<AsideContent, 'bytes' | 'scratchBytes' |
 export type Loss = 'scratch' | 'all'
 
 /** Chooses what must go, by id. Caches go before any data, and older files before newer ones. */
-export function chooseLosses(entries: readonly HeldFiles[], disk: DiskSize): ReadonlyMap<string, Loss> {
+export function chooseLosses(
+  entries: readonly HeldFiles[],
+  disk: DiskSize,
+  shortForMs: Millis,
+): ReadonlyMap<string, Loss> {
   const losses = new Map<string, Loss>()
   const sizeOf = ({ id, bytes, scratchBytes }: HeldFiles): number =>
     ({ none: bytes, scratch: bytes - scratchBytes, all: 0 })[losses.get(id) ?? 'none']
@@ -35,11 +41,16 @@ export function chooseLosses(entries: readonly HeldFiles[], disk: DiskSize): Rea
   for (const own of owners) {
     // An entry that can never fit must not push out the others first.
     const tooLarge = own.filter(({ bytes, scratchBytes }) => bytes - scratchBytes > bytesMax)
-    for (const { id } of [...tooLarge, ...own.slice(0, -OWNER_ENTRIES_MAX)]) losses.set(id, 'all')
+    // Many small entries must not push out one real database.
+    const bySize = own.toSorted(
+      (a, b) => Number(a.hasData) - Number(b.hasData) || a.bytes - a.scratchBytes - (b.bytes - b.scratchBytes),
+    )
+    for (const { id } of [...tooLarge, ...bySize.slice(0, -OWNER_ENTRIES_MAX)]) losses.set(id, 'all')
     free(own, 'all', free(own, 'scratch', sum(own) - bytesMax))
   }
   const missing = free(ordered, 'scratch', -computeSpareBytes(disk) - (usedBytes - sum(ordered)))
   // Data goes only if that ends the shortage, and the owner who has the most loses first.
-  if (missing <= sum(ordered)) free(owners.sort((a, b) => sum(b) - sum(a)).flat(), 'all', missing)
+  if (shortForMs >= SHORT_MS_MIN && missing <= sum(ordered))
+    free(owners.sort((a, b) => sum(b) - sum(a)).flat(), 'all', missing)
   return losses
 }

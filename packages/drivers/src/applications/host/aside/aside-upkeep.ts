@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { MeasureDisk } from '@waiter/base'
+import { computeSpareBytes, type MeasureDisk } from '@waiter/base'
 import { ASIDE_KEPT_MS, liesIn } from '@waiter/services/data'
 import { removeTreeNow, removeUsersDirectory } from '../../../process/remove-tree.ts'
 import type { FileNotes } from '../kept/file-notes.ts'
@@ -30,6 +30,7 @@ export class AsideUpkeep {
   readonly #news: AsideNews
   /** The examined records, which nobody else changes. */
   readonly #records = new Map<string, AsideRecord>()
+  #shortSinceMs: number | undefined
   #work: Promise<unknown> = Promise.resolve()
 
   constructor(options: AsideUpkeepOptions) {
@@ -44,13 +45,14 @@ export class AsideUpkeep {
 
   check(): Promise<void> {
     return this.#enqueue(async () => {
-      const { aside, measureDisk = statfs } = this.#options
+      const { aside, clock, measureDisk = statfs } = this.#options
       const held = this.list().flatMap(record =>
         record.isDropped ? [] : { ...record, ...record.content!, owner: ownerOf(record) },
       )
-      if (held.length > 0)
-        for (const [id, loss] of chooseLosses(held, await measureDisk(aside.root)))
-          await this.#try(id, () => this.#drop(this.#records.get(id)!, loss))
+      const [disk, nowMs] = [await measureDisk(aside.root), clock.nowMs()]
+      this.#shortSinceMs = computeSpareBytes(disk) < 0 ? (this.#shortSinceMs ?? nowMs) : undefined
+      for (const [id, loss] of chooseLosses(held, disk, nowMs - (this.#shortSinceMs ?? nowMs)))
+        await this.#try(id, () => this.#drop(this.#records.get(id)!, loss))
       const dropped = this.list().filter(({ isDropped }) => isDropped)
       for (const own of Map.groupBy(dropped.sort(byWorth), ownerOf).values())
         for (const { id } of own.slice(0, -OWNER_ENTRIES_MAX)) await this.#remove(id)

@@ -32,7 +32,11 @@ export function putBack(places: PutBackPlaces): RecoveryState {
   const skipped: string[] = []
   for (const path of listFiles(places.from, '').filter(one => !isWaiterFile(one))) {
     const target = findTarget(places, path)
-    if (target === undefined) skipped.push(path)
+    const stats = look(join(places.from, path))
+    if (stats?.isDirectory()) {
+      if (target !== undefined && look(target) === undefined)
+        mkdirSync(target, { recursive: true, mode: stats.mode | 0o700 })
+    } else if (target === undefined) skipped.push(path)
     else moves.push({ path, source: join(places.from, path), target })
   }
   const inTheWay = new Map(
@@ -40,15 +44,18 @@ export function putBack(places: PutBackPlaces): RecoveryState {
       .flatMap(({ path, target }) => ['', ...JOURNALS].map(end => [target + end, path + end] as const))
       .filter(([target]) => look(target)?.isDirectory() === false),
   )
-  // Nothing changes until all that will be replaced is safe.
+  // No file changes until all that will be replaced is safe.
   for (const [target, path] of inTheWay) duplicate(target, join(places.replaced, path))
   const targets = new Set(moves.map(({ target }) => target))
   for (const { target } of moves) makeWritable(dirname(target))
-  for (const target of inTheWay.keys()) if (!targets.has(target)) rmSync(target)
-  for (const { source, target } of moves) {
-    const draft = join(dirname(target), '.waiter-recovered')
-    duplicate(source, draft)
-    renameSync(draft, target)
+  const drafts = moves.map((move, index) => ({ ...move, draft: join(dirname(move.target), `.waiter-new-${index}`) }))
+  try {
+    // All that needs space or rights comes first, so that a failure leaves each database with its journal.
+    for (const { source, draft } of drafts) duplicate(source, draft)
+    for (const target of inTheWay.keys()) if (!targets.has(target)) rmSync(target)
+    for (const { draft, target } of drafts) renameSync(draft, target)
+  } finally {
+    for (const { draft } of drafts) rmSync(draft, { force: true })
   }
   return { state: 'done', files: moves.length, replaced: inTheWay.size, skipped: skipped.slice(0, SKIPPED_SHOWN_MAX) }
 }
@@ -81,6 +88,8 @@ function duplicate(from: string, to: string): void {
 
 function listFiles(root: string, below: string): readonly string[] {
   return readdirSync(join(root, below), { withFileTypes: true }).flatMap(entry =>
-    entry.isDirectory() ? listFiles(root, join(below, entry.name)) : join(below, entry.name),
+    entry.isDirectory()
+      ? [join(below, entry.name), ...listFiles(root, join(below, entry.name))]
+      : join(below, entry.name),
   )
 }

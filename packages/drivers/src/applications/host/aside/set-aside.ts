@@ -5,6 +5,7 @@ import { basename, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { withReserve } from '@waiter/base/node'
 import { openDirectory, pathOf } from '../../../process/ended/walk-tree.ts'
+import { removeTreeNow } from '../../../process/remove-tree.ts'
 import { flushTree } from '../kept/flush-tree.ts'
 import { type AsideRecord, type Label, type Origin, RecordFolder } from './aside-records.ts'
 import { isEmpty, summarize, survey } from './survey.ts'
@@ -104,7 +105,14 @@ export class SetAside {
     const found = await survey(directory, record)
     withReserve('all', () => mkdirSync(part, { recursive: true, mode: 0o700 }))
     if (isEmpty(found)) return
-    await copyFiles(directory, found, part)
+    const hasOnlyCopies = (await readdir(part)).length === 0
+    try {
+      await copyFiles(directory, found, part)
+    } catch (error) {
+      // The next attempt may get another id, so failed copies would pile up.
+      if (hasOnlyCopies) await removeTreeNow(part).then(() => this.records.remove(record.id))
+      throw error
+    }
     await flushTree(part)
     // The copy does not show which directories had code.
     this.records.write(record.id, { ...record, own: undefined, keep: summarize(found, record).keep })

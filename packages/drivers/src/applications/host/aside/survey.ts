@@ -1,7 +1,6 @@
 // Finds out which files in a directory a process has written.
-import { execFile } from 'node:child_process'
 import type { Stats } from 'node:fs'
-import { lstat, readlink, unlink } from 'node:fs/promises'
+import { lstat, readlink, rmdir, unlink } from 'node:fs/promises'
 import { isGeneratedAsset, suggestKeptPaths } from '@waiter/applications'
 import { type AsideContent, isWaiterFile, judgeByName, KEPT_FOLDER, KEPT_HOME } from '@waiter/services/data'
 import { isDatabase, type WalkedEntry, walkTree } from '../../../process/ended/walk-tree.ts'
@@ -21,7 +20,7 @@ export interface WrittenFile {
   readonly path: string
   readonly bytes: number
   readonly changedAtMs: number
-  readonly kind: 'database' | 'data' | 'scratch' | 'link'
+  readonly kind: 'database' | 'data' | 'scratch' | 'link' | 'directory'
 }
 
 export interface Survey {
@@ -42,9 +41,13 @@ export async function survey(directory: string, origin: Origin): Promise<Survey>
     if (left-- <= 0) return 'leave'
     // A name that is not UTF-8 cannot be opened by its text.
     hasGaps ||= names.length >= DEPTH_MAX || kind.name.includes('\uFFFD')
-    if (kind.isDirectory()) return names.length < DEPTH_MAX ? 'enter' : undefined
     const stats = await lstat(at).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
     if (stats === undefined) return undefined
+    if (stats.isDirectory()) {
+      // Some databases need their empty directories.
+      if (await isWritten(entry, stats, origin)) written.push({ path, bytes: 0, changedAtMs: 0, kind: 'directory' })
+      return names.length < DEPTH_MAX ? 'enter' : undefined
+    }
     const bytes = Math.min(stats.size, Math.max(1, stats.blocks) * BLOCK_BYTES)
     if (!(await isWritten(entry, stats, origin))) others.push(path)
     else
@@ -59,9 +62,9 @@ export async function survey(directory: string, origin: Origin): Promise<Survey>
   return { written, others, isComplete: isReadable && !hasGaps && left >= 0 }
 }
 
-/** Links alone are not worth an entry. */
+/** Links and directories alone are not worth an entry. */
 export function isEmpty({ written, isComplete }: Survey): boolean {
-  return isComplete && written.every(({ kind }) => kind === 'link')
+  return isComplete && written.every(({ kind }) => kind === 'link' || kind === 'directory')
 }
 
 function isData({ kind }: WrittenFile): boolean {
@@ -90,23 +93,26 @@ export function summarize({ written, others, isComplete }: Survey, { place, own 
   }
 }
 
-/** Removes some files of a survey, and the empty directories. A file that cannot be removed stays. */
+/** Removes some files of a survey, and the directories that this empties. A file that cannot be removed stays. */
 export async function prune(directory: string, paths: readonly string[]): Promise<void> {
-  if (paths.length === 0) return
   const left = new Set(paths)
-  await walkTree(directory, async ({ names, kind, at }) => {
-    if (left.size === 0) return 'leave'
-    if (kind.isDirectory()) return names.length < DEPTH_MAX ? 'enter' : undefined
+  const visit = async ({ names, kind, at }: WalkedEntry): Promise<'leave' | undefined> => {
+    const before = left.size
+    if (before === 0) return 'leave'
     if (left.delete(names.join('/'))) await unlink(at).catch(() => undefined)
+    else if (kind.isDirectory() && names.length < DEPTH_MAX) {
+      await walkTree(at, visit, names)
+      if (left.size < before) await rmdir(at).catch(() => undefined)
+    }
     return undefined
-  })
-  const args = [directory, '-xdev', '-mindepth', '1', '-type', 'd', '-empty', '-delete']
-  await new Promise(done => execFile('find', args, { env: { PATH: process.env['PATH'] } }, done))
+  }
+  await walkTree(directory, visit)
 }
 
 async function isWritten({ names, at }: WalkedEntry, stats: Stats, { own }: Origin): Promise<boolean> {
   const path = names.join('/')
-  if (isWaiterFile(knownPathOf(path)) || !(stats.isFile() || stats.isSymbolicLink())) return false
+  if (isWaiterFile(knownPathOf(path)) || !(stats.isFile() || stats.isDirectory() || stats.isSymbolicLink()))
+    return false
   if (stats.isSymbolicLink() && (await readlink(at).catch(() => '')).includes(`/${KEPT_FOLDER}/`)) return false
   if (own === undefined) return true
   // Waiter's own rename has changed the ctime.
