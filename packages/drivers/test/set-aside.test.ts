@@ -202,3 +202,10 @@ t.test('files come back without losing what they replace, after a crash at any l
     return hasCrashed
   })
 })
+
+t.test('a recovery that fails leaves a database with its journal', async t => {
+  const root = t.testdir({ from: { db: 'old' }, to: { db: 'live', 'db-wal': 'log', '.waiter-new-0': {} } })
+  const [from, to, replaced] = [join(root, 'from'), join(root, 'to'), join(root, 'replaced')]
+  t.throws(() => putBack({ from, to, replaced, keep: undefined }), /EISDIR|directory/)
+  t.equal(fs.readFileSync(join(to, 'db'), 'utf8') + fs.readFileSync(join(to, 'db-wal'), 'utf8'), 'livelog')
+})
