@@ -138,12 +138,13 @@ t.test('files in HOME and beside the code are named, and kept on request, across
 
   const asked = await run('data keep notes HOME var')
   t.match(asked, { code: 1, stderr: /choose the copy of HOME to keep: \w+ \(1 file, 2 bytes.*\w+ \(1 file, 1 byte,/s })
+  t.notMatch((await run('status notes')).stdout, /Fix: Run:|data list/)
   t.match(asked.stderr, /Z\) of version \w{12}/)
   t.match(await run('data keep notes --from newest'), { code: 0 })
   t.match(await run('data keep notes --from none'), { code: 1, stderr: /no effect.*HOME has begun with the copy/ })
   t.match(await run('data keep notes --from newest'), { code: 0 }, 'the same choice may be repeated')
   t.match(await read('/add'), { home: 'xxx', beside: 'xxxx', at: /app-data\/notes-\w+\/a$/ })
-  t.match(await deploy('3'), { code: 0, stderr: /waiter data keep notes late\.db\n/ })
+  t.match(await deploy('3'), { code: 0, stderr: /waiter data keep notes late\.db( --from \w+)?\n/ })
   t.match(await read('/add'), { home: 'xxxx', beside: 'xxxxx' })
   t.equal((await run('rollback notes --wait')).code, 0)
   t.match(await read('/add'), { home: 'xxxxx', beside: 'xxxxxx' })
@@ -165,6 +166,32 @@ t.test('files in HOME and beside the code are named, and kept on request, across
   t.match(await run(`data recover notes ${late.id}`), { code: 1, stderr: /no token notes any more.*--to/ })
   t.match(await run(`data recover notes ${late.id} --to ${folder}/a.tar`), { code: 0 })
   t.equal(execFileSync('tar', ['-xOf', `${folder}/a.tar`, './late.db'], { encoding: 'utf8' }), 'x')
+})
+
+t.test('the commands that a deployment and a rollback print lead to the right copy', async t => {
+  const folder = t.testdir()
+  const deploy = (text: string) => {
+    writeFiles(folder, {
+      'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128 },
+      'server.js': `${NOTES}//${text}`,
+    })
+    return run(`deploy ${folder} --name wiki --watch-secs 0`)
+  }
+  const add = async () => JSON.parse((await get('wiki', '/add')).text)
+  const follow = ({ stderr }: { stderr: string }) => run(/waiter (data keep .*)/.exec(stderr)![1]!)
+  await deploy('1')
+  await add()
+  await add()
+  const deployed = await deploy('2')
+  await add()
+  t.match(await follow(deployed), { code: 0 })
+  t.has(await add(), { home: 'xxx', beside: 'xxx' })
+  const rolledBack = await run('rollback wiki')
+  t.match(rolledBack, { code: 0, stderr: /warning: This version no longer keeps HOME, var/ })
+  t.match((await run('data recover wiki')).stdout, /has an old copy of var/)
+  t.match(await follow(rolledBack), { code: 0 })
+  t.has(await add(), { home: 'xxxx', beside: 'xxxx' })
+  await run('delete wiki --in-use')
 })
 
 t.test('on several hosts, a token stays with its directory', async t => {

@@ -21,7 +21,7 @@ export {
   type TemporaryFilesRecord,
   type Tenant,
 } from './data/temporary-files.ts'
-export { addUnkeptPaths } from './data/unkept-paths.ts'
+export { addUnkeptPaths, warnOfUnkeptPaths } from './data/unkept-paths.ts'
 export { findOwnerAt } from './data/owner-at.ts'
 export {
   isGeneratedAsset,

@@ -155,6 +155,18 @@ t.test('a path that a rollback has taken out of keep is named for a week', async
     return addUnkeptPaths(undefined, { name: 'shop', record }, nowMs)?.command
   }
   t.equal(advise({}), 'waiter data keep shop uploads')
+  const aside = {
+    places: [
+      { path: 'uploads/a', files: [] },
+      { path: 'var', files: [] },
+    ],
+    message: 'Stale.',
+    command: 'waiter data recover shop',
+  }
+  t.match(addUnkeptPaths(aside, { name: 'shop', record: { owner: 'ann', previous } }, 0), {
+    message: /^This version no longer keeps HOME, uploads.*may be older/,
+    command: /^waiter data keep shop HOME uploads var$/,
+  })
   t.equal(advise({}, 8 * 86_400_000), undefined)
   for (const changes of [{ owner: 'bob' }, { keep: [] }, previous]) t.equal(advise(changes), undefined)
 })

@@ -23,7 +23,14 @@ t.test('only the files of a container must be kept before the deployment', async
     [{ image: 'shop' }, '/data', 'To keep them, press Ctrl-C now and run: waiter data keep shop /data'],
   ] as const) {
     const told: string[] = []
-    const api = { call: async () => ({ notice: { places: [{ path, files: [`${path}/a`] }] }, unchecked: 0 }) }
+    const api = {
+      call: async () => ({
+        notice: { places: [{ path, files: [`${path}/a`] }] },
+        unchecked: 0,
+        entries: [],
+        problems: [],
+      }),
+    }
     await nameTemporaryFiles({ api, token: 'shop', tell: (text: string) => void told.push(text), stored } as never, {})
     t.equal(told.at(-1), expected)
   }
@@ -35,4 +42,19 @@ t.test('a refusal does not pass for an absence of files', async t => {
   const target = { api, token: 'shop', tell: (text: string) => void told.push(text), stored: { version: '1' } }
   await nameTemporaryFiles(target as never, {})
   t.match(told.join('\n'), /could not check.*Not you/)
+})
+
+t.test('the command names the present copy, unless there may be several', async t => {
+  const copy = { id: 'a1', state: 'in-place', place: 'code', keep: ['data'] }
+  for (const [other, problems, flag] of [
+    [{ keep: ['tmp'] }, [], ' --from a1'],
+    [{ state: 'dropped' }, [], ' --from a1'],
+    [{}, [], ''],
+    [{ keep: [] }, ['a host is down'], ''],
+  ] as const) {
+    const notice = { places: [{ path: 'data', files: ['data/a'] }] }
+    const api = { call: async () => ({ notice, entries: [copy, { ...copy, id: 'b2', ...other }], problems }) }
+    const target = { api, token: 'shop', tell: () => undefined, stored: { version: '1' } }
+    t.equal((await nameTemporaryFiles(target as never, {}))?.command, `waiter data keep shop data${flag}`)
+  }
 })

@@ -110,6 +110,16 @@ t.test('a HOME loses its caches first, and only its owner is told of its data', 
   t.match(noticeFor('ann'), { message: /dropped for lack of space, such as ~\/notes/ })
 })
 
+t.test('a notice leads to the database, although a stub was set aside later', async t => {
+  const { dataDir, aside, clock, state, check, noticeFor } = createHost(t)
+  await aside.take(write(join(dataDir, 'first'), { 'shop.db': DATABASE }), HOME)
+  await clock.advance(1000)
+  await aside.take(write(join(dataDir, 'second'), { 'app.ini': 'stub' }), HOME)
+  state.record = { ...HOME, places: [{ path: 'HOME', files: ['~/app.ini'], host: 'a', 'seen-at': clock.wallMs() }] }
+  await check()
+  t.match(noticeFor('ann'), { message: /such as ~\/shop\.db.*keep shop HOME$/, command: 'waiter data recover shop' })
+})
+
 t.test('a new scheduler reports the HOME of an instance whose service is forgotten', async t => {
   const { dataDir, directories, clock, aside, state, noticeFor } = createHost(t)
   const sandbox = write(join(dataDir, 'home'), { 'orders.db': 'order' })

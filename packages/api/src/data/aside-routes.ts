@@ -24,6 +24,7 @@ const entrySchema = z.strictObject({
   'service-id': z.string().nullable(),
   'written-at': z.string(),
   'expires-at': z.string().nullable(),
+  superseded: z.array(z.string()),
   files: z.int(),
   bytes: z.number(),
   examples: z.array(z.string()),

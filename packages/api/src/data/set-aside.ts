@@ -1,5 +1,5 @@
 // Decides who gets the files that hosts have set aside, and carries them to the client or to another host.
-import { findOwnerAt } from '@waiter/applications'
+import { findOwnerAt, type TakenCopy, temporaryFilesKeyOf, type TemporaryFilesRecord } from '@waiter/applications'
 import { quoteWord, WaiterError } from '@waiter/base'
 import { isPermitted, type PreviousToken, roleTowardsToken } from '@waiter/services'
 import {
@@ -26,8 +26,9 @@ export async function listEntries(
   const users = new Set([parts.options.services.oneUser ?? userOf(call)])
   for (let at: PreviousToken | undefined = record; at !== undefined; at = at.previous)
     users.add(at['run-as-user'] ?? '*')
+  const taken = (await Promise.all(Array.from(users, user => readTaken(parts, token, user)))).flat()
   const lists = await hosts.askAll(async (disk, _, host) =>
-    (await disk.listAside(token, [...users])).map(entry => render(entry, host, findOwner(entry, record))),
+    (await disk.listAside(token, [...users])).map(entry => render(entry, host, findOwner(entry, record), taken)),
   )
   const entries = lists.flat().filter(({ owner }) => {
     const holders = { owner: owner ?? undefined, editor: owner === record?.owner ? record?.editor : undefined }
@@ -112,6 +113,11 @@ async function pack(call: ApiCall, parts: ApiParts, { host, id }: AsideRow) {
   return { transfer, pieces: read() }
 }
 
+async function readTaken({ options }: ApiParts, token: string, user: string): Promise<readonly TakenCopy[]> {
+  const entry = await options.store.get(temporaryFilesKeyOf({ token, user }))
+  return (JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord).taken ?? []
+}
+
 /** Files that no known owner has written belong to the user as whom they were written. */
 function findOwner(
   { owner, user, startedAtMs, content }: AsideEntry,
@@ -124,6 +130,7 @@ function render(
   entry: AsideEntry,
   { host, node }: { host: string; node: string },
   owner: string | undefined,
+  taken: readonly TakenCopy[],
 ): AsideRow {
   const { id, state, place, version = null, release = null, service = null, setAsideAtMs } = entry
   const { files, bytes, examples, keep, changedAtMs } = entry.content
@@ -132,7 +139,8 @@ function render(
     'written-at': new Date(changedAtMs).toISOString(),
     'expires-at': setAsideAtMs === undefined ? null : new Date(setAsideAtMs + ASIDE_KEPT_MS).toISOString(),
   }
-  return { id, state, place, host, node, ...writer, ...times, files, bytes, examples, keep }
+  const superseded = taken.flatMap(({ path, copy }) => (copy === id ? path : []))
+  return { id, state, place, host, node, ...writer, ...times, files, bytes, examples, keep, superseded }
 }
 
 function refuse(status: number, message: string): WaiterError {

@@ -60,11 +60,12 @@ function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): Da
     ...copies.slice(0, COPIES_SHOWN_MAX).map(describe),
     ...otherHosts.map(host => `one on the host ${host}, which Waiter cannot fetch`),
   ]
+  const caution = copies.length > 1 ? 'The newest may be one that a new instance has only just created. ' : ''
   const words = copies.length === 0 ? NO_COPY : `COPY, where COPY is one of these names, ${NEWEST_COPY} or ${NO_COPY}`
   return {
     code: 'data-unavailable',
     message: `No instance of ${token} starts until you choose the copy of ${path} to keep: ${listed.join(', ')}.`,
-    advice: `Run: waiter data keep ${quoteWord(token)} --from ${words}.`,
+    advice: `${caution}To choose: waiter data keep ${quoteWord(token)} --from ${words}.`,
   }
 }
 

@@ -28,7 +28,7 @@ interface NoticedPlace extends WrittenPlace {
   readonly 'seen-at': Millis
 }
 
-/** The newest data that a host has set aside, or has dropped. */
+/** Data that a host has set aside, or has dropped. */
 export interface AsideNote {
   readonly host: string
   /** The owner of the token when the files were written. */
@@ -119,7 +119,7 @@ export function describeTemporaryFiles(
   return {
     places: left.map(({ path, files }) => ({ path, files: pickExamples(files) })),
     message: `The application has written files that are lost ${end}, such as ${files.join(', ')}. ${remedy}`,
-    command: paths.length === 0 ? null : `waiter data keep ${[token, ...paths].map(quoteArgument).join(' ')}`,
+    command: paths.length === 0 ? null : renderKeepCommand(token, paths),
   }
 }
 
@@ -155,7 +155,16 @@ export function describeFilesOf(
   )
   const [message, command] = [sentences.join(' '), `waiter data recover ${quoteArgument(name)}`]
   if (notice === undefined) return { places: [], message, command }
-  return { ...notice, message: `${message} The command "${command}" lists them. ${notice.message}` }
+  if (notes.every(note => note.dropped))
+    return { ...notice, message: `${message} The command "${command}" lists them. ${notice.message}` }
+  // Keeping a path does not bring back what was set aside, whereas bringing it back also keeps the path.
+  const rest =
+    notice.command === null ? notice.message : `To keep only the files that are still in place: ${notice.command}`
+  return { places: notice.places, message: `${message} ${rest}`, command }
+}
+
+export function renderKeepCommand(token: string, paths: readonly string[]): string {
+  return `waiter data keep ${[token, ...paths].map(quoteArgument).join(' ')}`
 }
 
 function quoteArgument(word: string): string {

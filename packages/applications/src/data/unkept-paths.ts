@@ -1,10 +1,11 @@
 import { type Millis, quoteWord } from '@waiter/base'
 import type { PreviousToken } from '@waiter/services'
-import { ASIDE_KEPT_MS, isWaiterFile, overlaps, type TemporaryFilesNotice } from '@waiter/services/data'
+import { ASIDE_KEPT_MS, isKeepable, isWaiterFile, overlaps, type TemporaryFilesNotice } from '@waiter/services/data'
+import { describeTemporaryFiles, renderKeepCommand } from './temporary-files.ts'
 
 /**
  * Adds to a notice the paths that a token has stopped keeping in the last week, as by a rollback. Their files are safe,
- * but the application no longer sees them.
+ * but the application no longer sees them. They come first, because what was set aside may be an older copy of them.
  */
 export function addUnkeptPaths(
   notice: TemporaryFilesNotice | undefined,
@@ -13,17 +14,30 @@ export function addUnkeptPaths(
 ): TemporaryFilesNotice | undefined {
   const paths = record.keep?.length === 0 ? [] : listUnkept(record, nowMs)
   if (paths.length === 0) return notice
-  const message = `An earlier version kept ${paths.join(', ')}, but this one does not. Those files stay in the data directory.`
-  const keep = `waiter data keep ${quoteWord(name)}`
-  const others = paths.filter(path => !notice?.places.some(place => place.path !== null && overlaps(place.path, path)))
-  const words = others.map(path => quoteWord(path.startsWith('-') ? `./${path}` : path))
-  const isKeep = notice?.command?.startsWith(keep) === true
-  const earlier = notice?.command && !isKeep ? `${notice.message} See "${notice.command}".` : notice?.message
-  return {
-    places: notice?.places ?? [],
-    message: earlier === undefined ? message : `${earlier} ${message}`,
-    command: [isKeep ? notice?.command : keep, ...words].join(' '),
-  }
+  const places = notice?.places ?? []
+  const written = places.flatMap(({ path }) => (path !== null && isKeepable(path) ? path : []))
+  const all = [...paths]
+  for (const path of written.sort()) if (!all.some(one => overlaps(one, path))) all.push(path)
+  const sentences = [explainUnkept(paths), describeTemporaryFiles(name, places, paths)?.message ?? []].flat()
+  if (notice !== undefined && record.image === undefined)
+    sentences.push(`For other files, which may be older: waiter data recover ${quoteWord(name)}`)
+  return { places, message: sentences.join(' '), command: renderKeepCommand(name, all) }
+}
+
+/** Warns of the paths that one write of a token has taken out of `keep`. */
+export function warnOfUnkeptPaths(
+  token: string,
+  before: readonly string[],
+  after: readonly string[],
+): string | undefined {
+  const paths = before.filter(path => !isWaiterFile(path) && !after.some(one => overlaps(one, path)))
+  return paths.length === 0
+    ? undefined
+    : `${explainUnkept(paths)} To keep them again: ${renderKeepCommand(token, paths)}`
+}
+
+function explainUnkept(paths: readonly string[]): string {
+  return `This version no longer keeps ${paths.join(', ')}. The kept files are safe in the data directory, but the application runs without them, now or after a restart.`
 }
 
 function listUnkept(record: PreviousToken, nowMs: Millis): readonly string[] {

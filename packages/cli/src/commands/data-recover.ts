@@ -89,7 +89,18 @@ function renderList(token: string, entries: readonly AsideRow[]): string {
     ]
   })
   const table = renderTable(['Id', 'Written', 'Version', 'Node', 'Kept', 'Size', 'Files'], rows)
-  return `${table}\n${printable(`To bring files back: waiter data recover ${quoteWord(token)} ID`)}`
+  const notes = [
+    ...entries.flatMap(explainSuperseded),
+    `To bring files back: waiter data recover ${quoteWord(token)} ID`,
+  ]
+  return [table, ...notes.map(note => printable(note))].join('\n')
+}
+
+function explainSuperseded({ id, superseded }: AsideRow): readonly string[] {
+  if (superseded.length === 0) return []
+  return [
+    `${id} has an old copy of ${superseded.join(', ')}. Waiter copied it to the data directory, where later writes went.`,
+  ]
 }
 
 async function download({ io }: CommandContext, wanted: Wanted, to: string): Promise<{ code: number; file: string }> {
@@ -119,6 +130,7 @@ async function bringBack(
   const { api, token, entry } = wanted
   const tell = progressOf(io, token)
   const added = await findPathsToKeep(wanted)
+  for (const note of explainSuperseded(entry)) tell(printable(note))
   if (io.isInteractive && yes !== true) {
     const keeps = added.length === 0 ? '' : ` From now on it keeps ${added.join(', ')}, and has a single instance.`
     const question = printable(

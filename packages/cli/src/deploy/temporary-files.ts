@@ -1,6 +1,6 @@
 import { describeTemporaryFiles } from '@waiter/applications'
-import { WaiterError } from '@waiter/base'
-import type { TemporaryFilesNotice } from '@waiter/services/data'
+import { quoteWord, WaiterError } from '@waiter/base'
+import { overlaps, type TemporaryFilesNotice } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
 import { ask, isUnknownCall } from '../status/status-api.ts'
 import type { Target } from './target.ts'
@@ -33,8 +33,29 @@ export async function nameTemporaryFiles(
   tell(notice.message)
   // A host can still copy the files of a process that has stopped, but not those of a container.
   const when = stored['image'] === undefined ? 'run this right after the deployment' : 'press Ctrl-C now and run'
-  if (notice.command !== null) tell(`To keep them, ${when}: ${notice.command}`)
-  return notice
+  if (notice.command === null) return notice
+  const copies = stored['image'] === undefined ? await findPresentCopies({ api, token }, notice) : []
+  const command = [notice.command, ...copies.map(id => `--from ${quoteWord(id)}`)].join(' ')
+  tell(`To keep them, ${when}: ${command}`)
+  return { ...notice, command }
+}
+
+/**
+ * Names the directories that have the files now, because the new version may write to the same paths at its start. If
+ * there are several copies already, the choice stays with the user.
+ */
+async function findPresentCopies(
+  { api, token }: Pick<Target, 'api' | 'token'>,
+  { places }: TemporaryFilesNotice,
+): Promise<readonly string[]> {
+  const list = await ask(api, 'GET /set-aside', { token }).catch(error => {
+    if (!(error instanceof WaiterError)) throw error
+    return undefined
+  })
+  if (list === undefined || list.problems.length > 0) return []
+  const isMeant = (kept: string): boolean => places.some(({ path }) => path !== null && overlaps(path, kept))
+  const copies = list.entries.filter(({ state, keep }) => state === 'in-place' && keep.some(isMeant))
+  return copies.filter(copy => !copies.some(other => other !== copy && other.place === copy.place)).map(({ id }) => id)
 }
 
 export function keepOf({ keep }: JsonObject): readonly string[] | undefined {

@@ -1,3 +1,4 @@
+import { warnOfUnkeptPaths } from '@waiter/applications'
 import { countOf } from '@waiter/base'
 import { findMemberLacking, type GitCommit, shortCommitId } from '@waiter/services'
 import type { HistoryEntry } from '@waiter/status'
@@ -76,14 +77,15 @@ export async function rollback(
   const before = await findToken(context, token)
   const { api } = before
   const { etag, version } = await ask(api, 'POST /token-rollback', { token, to: options.to })
-  const changes = await readChanges({ ...before, token }, etag)
+  const { changes, warning } = (await readChanges({ ...before, token }, etag)) ?? {}
   if (format === 'text') {
     io.out(printable(`Successfully rolled ${token} back to version ${version ?? '-'}.`))
     // The changes go to stderr, because scripts expect one line on stdout.
     for (const change of changes ?? []) io.err(`  ${renderChange(change)}`)
     if (changes === undefined) io.err(`waiter: cannot list the keys that have changed. See: waiter history ${token}`)
-    return await waitIfWanted(io, { api, token, etag }, options)
   }
+  if (warning !== undefined) io.err(printable(`waiter: warning: ${warning}`))
+  if (format === 'text') return await waitIfWanted(io, { api, token, etag }, options)
   const outcomes = await followAll({ ...io, out: io.err }, [{ api, token, etag }], options)
   const result = { token, cluster: api.cluster.name, etag, version, changes: changes?.map(hideValues) ?? null }
   await print(io, { ...result, deployment: outcomes.get(token) }, format)
@@ -94,12 +96,16 @@ export async function rollback(
 async function readChanges(
   { api, token, stored }: Omit<Copy, 'kind'>,
   etag: string,
-): Promise<readonly Change[] | undefined> {
+): Promise<{ readonly changes: readonly Change[]; readonly warning: string | undefined } | undefined> {
   // The write has succeeded, so a failure of this read must not fail the command.
   const written = await api.readToken(token).catch(() => undefined)
   if (written?.etag !== etag) return undefined
   const changes = computeChanges(withoutSystemKeys(stored.body), withoutSystemKeys(written.body))
-  return changes.filter(({ path }) => path[0] !== 'deploy-commit')
+  const [before = [], after = []] = [stored, written].map(({ body }) => [body['keep'] ?? []].flat().map(String))
+  return {
+    changes: changes.filter(({ path }) => path[0] !== 'deploy-commit'),
+    warning: warnOfUnkeptPaths(token, before, after),
+  }
 }
 
 /** `waiter retry`: deploys a token version again that Waiter has withdrawn (taken out of service) because it failed. */

@@ -71,6 +71,9 @@ export function explainFault(fault: Fault, patient: Patient): Finding {
     }
     case 'health-check-url':
       return { cause, reason, ...changing(patient, cause, 'PATH', remedy) }
+    case 'data-unavailable':
+      // The list of directories does not help with a choice among copies.
+      return { cause, reason, remedy, command: remedy.includes('waiter data keep') ? null : 'waiter data list' }
     default:
       return { cause, reason, remedy, command: commandFor(cause, patient) }
   }
@@ -92,8 +95,6 @@ function commandFor(cause: string, patient: Patient): string | null {
       return logsCommand(patient)
     case 'single-instance-lock':
       return 'waiter cluster members'
-    case 'data-unavailable':
-      return 'waiter data list'
     case 'secrets-unavailable':
       return token === undefined ? null : commandOn('secrets list', token)
     case 'platform-unreachable':

@@ -53,6 +53,8 @@ export interface AsideRow
   readonly 'service-id': string | null
   readonly 'written-at': string
   readonly 'expires-at': string | null
+  /** The kept paths that have begun with a copy of this entry. Later writes went to the data directory. */
+  readonly superseded: readonly string[]
 }
 
 /** Asks a host to put the files that it has received in their places, before the token's next instance starts. */

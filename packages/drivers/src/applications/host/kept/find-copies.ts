@@ -34,7 +34,12 @@ export async function listHome(sandbox: string): Promise<readonly ListedFile[]> 
  * Finds the files that a tenant's instances have written under a path on this host. It reads only the disk, so it also
  * finds what nobody has noticed, as after a crash or under an earlier release.
  */
-export async function findCopies(sources: CopySources, tenant: Tenant, path: string): Promise<readonly FoundCopy[]> {
+export async function findCopies(
+  sources: CopySources,
+  tenant: Tenant,
+  path: string,
+  chosen: readonly string[] = [],
+): Promise<readonly FoundCopy[]> {
   const instances = (await readInstances(sources, tenant)).filter(({ container }) => container === undefined)
   const copies: FoundCopy[] = []
   const add = (
@@ -45,7 +50,9 @@ export async function findCopies(sources: CopySources, tenant: Tenant, path: str
   ): void => {
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
     const changedAt = new Date(files.reduce((latest, file) => Math.max(latest, file.changedAtMs), 0)).toISOString()
-    const id = basename(directory).slice(-ID_CHARS)
+    // A copy has the id that `waiter data recover` shows, but the name that 0.4.0 gave it still chooses it.
+    const name = basename(directory).slice(-ID_CHARS)
+    const id = chosen.includes(name) ? name : (sources.directories.aside.findLabel(directory)?.id ?? name)
     copies.push({ id, version, directory, files: files.length, bytes, changedAt, isInUse: users.some(isRunning) })
   }
   if (path === KEPT_HOME)

@@ -30,7 +30,7 @@ export async function planFills(
     const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
     const inFixed = path !== KEPT_HOME && written.includes(path) ? [await describeFixedCopy(keeping, path)] : []
     const left = path === KEPT_HOME ? [] : await findLeftCopies(sources.directories.aside, keeping, path)
-    const copies = [...(await findCopies(sources, tenant, path)), ...inFixed, ...left]
+    const copies = [...(await findCopies(sources, tenant, path, chosen)), ...inFixed, ...left]
     const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts, chosen })
     if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
     const isRefused = path === KEPT_HOME || copies.some(({ directory }) => directory === release)
