@@ -55,6 +55,7 @@ function createHost(t: Test) {
     measureDisk: async () => ({ bsize: 1, blocks: state.blocks, bavail: state.blocks }),
     notes: {
       peekKeep: () => state.keep,
+      find: () => state.record,
       update: async (_, change) => {
         state.record = change(state.record)
       },
@@ -118,6 +119,20 @@ t.test('a notice leads to the database, although a stub was set aside later', as
   state.record = { ...HOME, places: [{ path: 'HOME', files: ['~/app.ini'], host: 'a', 'seen-at': clock.wallMs() }] }
   await check()
   t.match(noticeFor('ann'), { message: /such as ~\/shop\.db.*keep shop HOME$/, command: 'waiter data recover shop' })
+})
+
+t.test('a notice names the files of a kept path that has begun empty for lack of a copy', async t => {
+  const { dataDir, aside, state, check, noticeFor } = createHost(t)
+  state.keep = ['HOME']
+  for (const [copy, command] of [
+    ['a1', undefined],
+    ['none', 'waiter data recover shop'],
+  ] as const) {
+    state.record = { ...HOME, taken: [{ path: 'HOME', copy, newest: true }] }
+    await aside.take(write(join(dataDir, copy), { 'shop.db': DATABASE }), HOME)
+    await check()
+    t.equal(noticeFor('ann')?.command, command)
+  }
 })
 
 t.test('a new scheduler reports the HOME of an instance whose service is forgotten', async t => {

@@ -60,7 +60,8 @@ function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): Da
     ...copies.slice(0, COPIES_SHOWN_MAX).map(describe),
     ...otherHosts.map(host => `one on the host ${host}, which Waiter cannot fetch`),
   ]
-  const caution = copies.length > 1 ? 'The newest may be one that a new instance has only just created. ' : ''
+  const caution =
+    copies.length > 1 ? 'The choice also applies to the other new paths, whose newest copy may be empty. ' : ''
   const words = copies.length === 0 ? NO_COPY : `COPY, where COPY is one of these names, ${NEWEST_COPY} or ${NO_COPY}`
   return {
     code: 'data-unavailable',

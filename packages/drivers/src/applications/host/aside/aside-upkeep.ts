@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { NO_COPY } from '@waiter/applications'
 import { computeSpareBytes, type MeasureDisk } from '@waiter/base'
 import { ASIDE_KEPT_MS, liesIn } from '@waiter/services/data'
 import { removeTreeNow, removeUsersDirectory } from '../../../process/remove-tree.ts'
@@ -15,7 +16,7 @@ import { isEmpty, prune, summarize, survey } from './survey.ts'
 
 export interface AsideUpkeepOptions extends Pick<ReleaseHost, 'hostId' | 'clock' | 'log'> {
   readonly aside: SetAside
-  readonly notes: Pick<FileNotes, 'peekKeep' | 'update'>
+  readonly notes: Pick<FileNotes, 'peekKeep' | 'find' | 'update'>
   /** The directory of the host's scheduler. */
   readonly dataDir: string
   readonly measureDisk?: MeasureDisk
@@ -137,8 +138,10 @@ export class AsideUpkeep {
     // Only the files of the release show which directories have code, so this must outlast a crash while they go.
     if (found.others.length > 0) aside.records.write(id, { ...record, keep: content.keep })
     await prune(path, found.others)
-    // The owner has chosen the first copy of a path that is kept by now.
-    const isKept = content.keep.length > 0 && content.keep.every(one => kept?.some(other => liesIn(one, other)))
+    // The owner has chosen the first copy of a path that is kept by now, unless the host found none to offer.
+    const { taken = [] } = (token === undefined ? undefined : notes.find({ token, user: record.user ?? '' })) ?? {}
+    const chosen = kept?.filter(path => !taken.some(one => one.path === path && one.copy === NO_COPY && one.newest))
+    const isKept = content.keep.length > 0 && content.keep.every(one => chosen?.some(other => liesIn(one, other)))
     this.#save({ ...record, content, isNews: content.hasData && !record.isReplaced && !isKept })
     if (content.hasData) log.info({ token, id, files: content.files, bytes: content.bytes }, 'set written files aside')
   }
