@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { HostAside } from '../../src/applications/host/aside/host-aside.ts'
 import { KeepStep } from '../../src/applications/host/kept/keep-step.ts'
 import { listFixed } from '../../src/applications/host/kept/list-fixed.ts'
 import { StepFiles } from '../../src/applications/host/releases/step-files.ts'
@@ -10,14 +11,20 @@ import { defineService, FakeReleases, makeDirectory, openHost } from '../support
 
 const identity = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : null
 const FIXED = { 'fixed-directory': true }
-const NOTES = { tokenOf: () => 'shop', read: async () => undefined, update: async () => undefined }
+const NOTES = {
+  tokenOf: () => 'shop',
+  peekKeep: () => undefined,
+  find: () => undefined,
+  read: async () => undefined,
+  update: async () => undefined,
+}
 
 const run = (cwd: string, command: string): string =>
   execFileSync('sh', ['-ec', command], { cwd, encoding: 'utf8', ...identity })
 
 async function begin(t: Test) {
   const releases = new FakeReleases(t)
-  const [one, two] = [await releases.upload({ code: '1' }), await releases.upload({ code: '2' })]
+  const [one, two] = [await releases.upload({ code: '1' }), await releases.upload({ code: '2', 'wiki/shipped': 's' })]
   const { runner, dataDir } = openHost(t, releases, { findIdentity: async () => identity })
   const { directories } = runner.host
   const dataDirectory = makeDirectory(t)
@@ -53,7 +60,9 @@ async function begin(t: Test) {
         ? [[readFileSync(file, 'utf8'), version]]
         : []
     })
-  return { one, two, start, shutDown, removeReleases, readAside, dataDirectory, directories, host: runner.host }
+  const aside = new HostAside(runner.host, dataDir, NOTES as never)
+  const list = () => aside.listAside('shop', ['ann'])
+  return { one, two, list, start, shutDown, removeReleases, readAside, dataDirectory, directories, host: runner.host }
 }
 
 t.test('a path through an earlier release leads to the kept files for as long as they exist', async t => {
@@ -90,6 +99,52 @@ t.test('a replaced link is rescued while the host stops', async t => {
   run(await start(one), 'rm up; mkdir up; printf a >up/db')
   await shutDown(one)
   t.equal(run(dataDirectory, 'cat .kept/up/up/db'), 'a')
+})
+
+t.test('a replaced link is rescued once from a release that was set aside first, as after a loss of power', async t => {
+  const { one, start, removeReleases, list, readAside } = await begin(t)
+  const keys = { keep: ['up', 'etc/a.json'] }
+  run(await start(one, keys), 'printf a >up/a; printf old >etc/a.json')
+  run(await start(one, keys), 'rm up etc/a.json; mkdir up; printf b >up/b; printf new >etc/a.json')
+  await removeReleases()
+  await list()
+  t.equal(run(await start(one, keys), 'cat up/* etc/a.json; printf later >etc/a.json'), 'abnew')
+  t.strictSame((await readAside('etc/a.json')).map(([text]) => text).sort(), ['new', 'old'])
+  t.equal(run(await start(one, keys), 'cat etc/a.json'), 'later')
+})
+
+t.test('a release that was set aside gives the first copy, and gets a link although it was unpacked again', async t => {
+  const { one, two, start, removeReleases, list } = await begin(t)
+  run(await start(one), 'mkdir wiki more; printf a >wiki/db; printf a >more/db')
+  await removeReleases()
+  await list()
+  const first = await start(one)
+  run(first, 'mkdir more; printf stub >more/db')
+  t.equal(run(await start(two, { keep: ['wiki'] }), `cat wiki/db wiki/shipped ${first}/wiki/db`), 'asa')
+  await t.rejects(start(two, { keep: ['more'] }), /until you choose the copy of more/)
+})
+
+t.test("a HOME that was set aside gives the first copy, unless it is a cache, a task's or another owner's", async t => {
+  const { one, start, directories, dataDirectory } = await begin(t)
+  const origin = { place: 'home', token: 'shop', owner: 'ann', user: 'ann', except: ['stdout'] } as const
+  const homes = { db: {}, 'x.log': {}, task: { except: undefined }, other: { owner: 'bob' } }
+  for (const [file, facts] of Object.entries(homes)) {
+    run(dataDirectory, `mkdir -p home; printf a >home/${file}`)
+    await directories.aside.take(join(dataDirectory, 'home'), { ...origin, ...facts })
+  }
+  await start(one, { keep: ['HOME'] })
+  t.strictSame(readdirSync(join(dataDirectory, '.kept/HOME')), ['db'])
+})
+
+t.test('the unkept files of a fixed directory are listed after a rollback, and keep their id', async t => {
+  const { one, two, start, list } = await begin(t)
+  run(await start(two, FIXED), 'mkdir tmp; printf a | tee up/db tmp/note')
+  await start(one, { keep: undefined })
+  const read = async () => (await list()).map(({ id, state, owner, content }) => [id, state, owner, content.examples])
+  const id = (await list())[0]?.id
+  t.strictSame(await read(), [[id, 'in-place', 'ann', ['tmp/note']]])
+  await start(one, FIXED)
+  t.strictSame(await read(), [[id, 'set-aside', 'ann', ['tmp/note']]])
 })
 
 t.test('a directory that a change of code has set aside can be kept afterwards', async t => {

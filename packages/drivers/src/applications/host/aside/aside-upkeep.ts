@@ -170,7 +170,7 @@ export class AsideUpkeep {
   async #remove(id: string): Promise<void> {
     const { aside } = this.#options
     for (const path of [aside.pathOf(id), `${aside.pathOf(id)}.part`]) if (existsSync(path)) await removeTreeNow(path)
-    aside.records.remove(id)
+    aside.forget(id)
     this.#records.delete(id)
   }
 

@@ -10,6 +10,7 @@ import {
 } from '@waiter/services/data'
 import type { DiskPlace } from '../disk/disk-users.ts'
 import type { FileNotes } from '../kept/file-notes.ts'
+import { surveyInPlace } from '../kept/fixed-label.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { Origin } from './aside-records.ts'
@@ -69,7 +70,7 @@ export class HostAside implements HostAsideCalls {
         directories.aside.label(path, directories.originOf(basename(path)))
     const entries = new Map<string, AsideEntry>()
     for (const label of (await directories.aside.labels.all()).filter(isMeant)) {
-      const found = await survey(label.directory, label)
+      const found = await surveyInPlace(label)
       if (!isEmpty(found))
         entries.set(label.id, { ...describe(label), state: 'in-place', content: summarize(found, label) })
     }
@@ -94,7 +95,7 @@ export class HostAside implements HostAsideCalls {
     const record = this.upkeep.list().find(one => one.id === id && !one.isDropped)
     const origin = record === undefined ? label : { ...record, directory: aside.pathOf(id) }
     if (origin === undefined) throw noFiles(`The host no longer has the files of ${id}.`)
-    const all = await survey(origin.directory, origin)
+    const all = await (record === undefined ? surveyInPlace(origin) : survey(origin.directory, origin))
     const isWanted = (path: string): boolean =>
       paths.some(one => liesIn(path, one) || path === `${one}-wal` || path === `${one}-journal`)
     const written = all.written.filter(({ path }) => isWanted(knownPathOf(path)))

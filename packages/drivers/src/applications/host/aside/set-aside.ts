@@ -13,6 +13,12 @@ import { copyFiles } from './tar.ts'
 
 const ID_BYTES = 5
 
+interface TakeOptions {
+  /** The id under which the files were listed, if the directory itself has no label. */
+  readonly id?: string | undefined
+  readonly replacedLinks?: readonly string[]
+}
+
 /**
  * The folder to which a host moves what it would otherwise delete. All its control processes share it, and no user can
  * enter it. `AsideUpkeep` later removes what no process has written, and enforces the limits.
@@ -20,6 +26,7 @@ const ID_BYTES = 5
  * ```
  * <dataDir>/aside/labels/NAME.json   who writes in a directory that is still in its place
  * <dataDir>/aside/records/ID.json    written before the files move
+ * <dataDir>/aside/rescues/ID.json    the kept paths whose links were replaced there, until a start has merged them
  * <dataDir>/aside/ID.part/           files that move one by one
  * <dataDir>/aside/ID/                the files
  * ```
@@ -28,6 +35,7 @@ export class SetAside {
   readonly root: string
   readonly labels: RecordFolder<Label>
   readonly records: RecordFolder<AsideRecord>
+  readonly rescues: RecordFolder<readonly string[]>
   readonly #wallMs: () => number
   readonly #moving = new Map<string, Promise<void>>()
 
@@ -36,11 +44,18 @@ export class SetAside {
     this.root = join(dataDir, 'aside')
     this.labels = new RecordFolder(join(this.root, 'labels'))
     this.records = new RecordFolder(join(this.root, 'records'))
+    this.rescues = new RecordFolder(join(this.root, 'rescues'))
     this.#wallMs = wallMs
   }
 
   pathOf(id: string): string {
     return join(this.root, id)
+  }
+
+  /** Removes what is noted about an entry whose files are gone. */
+  forget(id: string): void {
+    this.rescues.remove(id)
+    this.records.remove(id)
   }
 
   findLabel(directory: string): Label | undefined {
@@ -63,33 +78,36 @@ export class SetAside {
    * @param directory a path of which a user controls at most the last part
    * @param origin is used if the directory has no label. Without either, nothing is set aside.
    */
-  take(directory: string, origin?: Origin): Promise<void> {
+  take(directory: string, origin?: Origin, options: TakeOptions = {}): Promise<void> {
     const moving =
-      this.#moving.get(directory) ?? this.#take(directory, origin).finally(() => this.#moving.delete(directory))
+      this.#moving.get(directory) ??
+      this.#take(directory, origin, options).finally(() => this.#moving.delete(directory))
     this.#moving.set(directory, moving)
     return moving
   }
 
-  async #take(directory: string, given: Origin | undefined): Promise<void> {
+  async #take(directory: string, given: Origin | undefined, options: TakeOptions): Promise<void> {
     const label = this.findLabel(directory)
     const origin = label ?? given
     const stats = await lstat(directory).catch(error => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
     if (origin !== undefined && stats?.isDirectory()) {
-      const id = label === undefined || existsSync(this.pathOf(label.id)) ? createId() : label.id
+      const known = label?.id ?? options.id
+      const id = known === undefined || existsSync(this.pathOf(known)) ? createId() : known
       // Listing and moving a directory need rights that the application may have taken away. Root has them anyway.
       if (process.getuid?.() !== 0) await chmod(directory, 0o700)
-      await this.#move(directory, { ...origin, id, setAsideAtMs: Math.floor(this.#wallMs()) })
+      await this.#move(directory, { ...origin, id, setAsideAtMs: Math.floor(this.#wallMs()) }, options)
     }
     this.labels.remove(basename(directory))
   }
 
-  async #move(directory: string, record: AsideRecord): Promise<void> {
+  async #move(directory: string, record: AsideRecord, { replacedLinks = [] }: TakeOptions): Promise<void> {
     const [target, part] = [this.pathOf(record.id), `${this.pathOf(record.id)}.part`]
     await using source = await openDirectory(directory)
     // Latin-1 preserves the bytes of any name.
     const names = (await readdir(pathOf(source), 'latin1')).filter(name => !record.except?.includes(name))
     if (names.length === 0 && !existsSync(part)) return
     this.records.write(record.id, record)
+    if (replacedLinks.length > 0) this.rescues.write(record.id, replacedLinks)
     try {
       if (record.except === undefined) return withReserve('all', () => renameSync(directory, target))
       await moveEach(pathOf(source), names, part)
@@ -110,7 +128,7 @@ export class SetAside {
       await copyFiles(directory, found, part)
     } catch (error) {
       // The next attempt may get another id, so failed copies would pile up.
-      if (hasOnlyCopies) await removeTreeNow(part).then(() => this.records.remove(record.id))
+      if (hasOnlyCopies) await removeTreeNow(part).then(() => this.forget(record.id))
       throw error
     }
     await flushTree(part)
@@ -131,6 +149,6 @@ async function moveEach(from: string, names: readonly string[], to: string): Pro
   }
 }
 
-function createId(): string {
+export function createId(): string {
   return randomBytes(ID_BYTES).toString('hex')
 }

@@ -2,7 +2,7 @@
 import type { Stats } from 'node:fs'
 import { lstat, readlink, rmdir, unlink } from 'node:fs/promises'
 import { isGeneratedAsset, suggestKeptPaths } from '@waiter/applications'
-import { type AsideContent, isWaiterFile, judgeByName, KEPT_FOLDER, KEPT_HOME } from '@waiter/services/data'
+import { type AsideContent, isWaiterFile, judgeByName, KEPT_FOLDER, KEPT_HOME, overlaps } from '@waiter/services/data'
 import { isDatabase, type WalkedEntry, walkTree } from '../../../process/ended/walk-tree.ts'
 import type { Origin } from './aside-records.ts'
 
@@ -30,14 +30,21 @@ export interface Survey {
   readonly isComplete: boolean
 }
 
-export async function survey(directory: string, origin: Origin): Promise<Survey> {
+interface Scope {
+  /** Only these paths and the directories above them are looked at. */
+  readonly within?: readonly string[] | undefined
+  /** Recognises the release's own files where their times do not tell. */
+  readonly isCode?: (path: string, at: string, stats: Stats) => boolean
+}
+
+export async function survey(directory: string, origin: Origin, scope: Scope = {}): Promise<Survey> {
   const written: WrittenFile[] = []
   const others: string[] = []
   let [left, hasGaps] = [ENTRIES_MAX, false]
   const isReadable = await walkTree(directory, async entry => {
     const { names, kind, at } = entry
     const path = names.join('/')
-    if (origin.except?.includes(path)) return undefined
+    if (origin.except?.includes(path) || scope.within?.every(one => !overlaps(one, path))) return undefined
     if (left-- <= 0) return 'leave'
     // A name that is not UTF-8 cannot be opened by its text.
     hasGaps ||= names.length >= DEPTH_MAX || kind.name.includes('\uFFFD')
@@ -45,11 +52,12 @@ export async function survey(directory: string, origin: Origin): Promise<Survey>
     if (stats === undefined) return undefined
     if (stats.isDirectory()) {
       // Some databases need their empty directories.
-      if (await isWritten(entry, stats, origin)) written.push({ path, bytes: 0, changedAtMs: 0, kind: 'directory' })
+      if (await isWritten(entry, stats, origin, scope))
+        written.push({ path, bytes: 0, changedAtMs: 0, kind: 'directory' })
       return names.length < DEPTH_MAX ? 'enter' : undefined
     }
     const bytes = Math.min(stats.size, Math.max(1, stats.blocks) * BLOCK_BYTES)
-    if (!(await isWritten(entry, stats, origin))) others.push(path)
+    if (!(await isWritten(entry, stats, origin, scope))) others.push(path)
     else
       written.push({
         path,
@@ -64,10 +72,14 @@ export async function survey(directory: string, origin: Origin): Promise<Survey>
 
 /** Links and directories alone are not worth an entry. */
 export function isEmpty({ written, isComplete }: Survey): boolean {
-  return isComplete && written.every(({ kind }) => kind === 'link' || kind === 'directory')
+  return isComplete && !written.some(isFile)
 }
 
-function isData({ kind }: WrittenFile): boolean {
+export function isFile({ kind }: WrittenFile): boolean {
+  return kind !== 'link' && kind !== 'directory'
+}
+
+export function isData({ kind }: WrittenFile): boolean {
   return kind === 'data' || kind === 'database'
 }
 
@@ -109,19 +121,27 @@ export async function prune(directory: string, paths: readonly string[]): Promis
   await walkTree(directory, visit)
 }
 
-async function isWritten({ names, at }: WalkedEntry, stats: Stats, { own }: Origin): Promise<boolean> {
+async function isWritten(
+  { names, at }: WalkedEntry,
+  stats: Stats,
+  { own }: Origin,
+  { isCode }: Scope,
+): Promise<boolean> {
   const path = names.join('/')
   if (isWaiterFile(knownPathOf(path)) || !(stats.isFile() || stats.isDirectory() || stats.isSymbolicLink()))
     return false
   if (stats.isSymbolicLink() && (await readlink(at).catch(() => '')).includes(`/${KEPT_FOLDER}/`)) return false
-  if (own === undefined) return true
+  if (own === undefined) return !isCode?.(path, at, stats) || (await findLog(at, stats)) !== undefined
   // Waiter's own rename has changed the ctime.
   if (DISPLACED.exec(path)?.[0] === path) return stats.mtimeMs > own.toMs
   // A file that is older than the release has come with a directory that was moved in.
   if (stats.ctimeMs > own.toMs || stats.ctimeMs < own.fromMs) return true
-  // A write-ahead log is useless without its database, whose size is a multiple of a block.
-  const log = stats.size % BLOCK_BYTES === 0 ? await lstat(`${at}-wal`).catch(() => undefined) : undefined
-  return log !== undefined && log.ctimeMs > own.toMs
+  return ((await findLog(at, stats))?.ctimeMs ?? 0) > own.toMs
+}
+
+/** A write-ahead log is useless without its database, whose size is a multiple of a block. */
+async function findLog(at: string, { size }: Stats): Promise<Stats | undefined> {
+  return size % BLOCK_BYTES === 0 ? await lstat(`${at}-wal`).catch(() => undefined) : undefined
 }
 
 async function judge({ names, at }: WalkedEntry, stats: Stats, origin: Origin): Promise<WrittenFile['kind']> {

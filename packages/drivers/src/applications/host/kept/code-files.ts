@@ -63,7 +63,7 @@ export function hasWritten(root: string, files: CodeFiles, path: string): boolea
   return stats?.isFile() === true && files.get(path) !== stampOf(place, stats)
 }
 
-function stampOf(place: string, stats: Stats): string {
+export function stampOf(place: string, stats: Stats): string {
   if (stats.isDirectory()) return '/'
   return stats.isSymbolicLink() ? `>${readlinkSync(place)}` : `${stats.size} ${stats.mtimeMs}`
 }

@@ -48,12 +48,10 @@ export async function findCopies(
     users: readonly StoredInstance[],
     version: string | undefined,
   ): void => {
-    const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
-    const changedAt = new Date(files.reduce((latest, file) => Math.max(latest, file.changedAtMs), 0)).toISOString()
     // A copy has the id that `waiter data recover` shows, but the name that 0.4.0 gave it still chooses it.
     const name = basename(directory).slice(-ID_CHARS)
     const id = chosen.includes(name) ? name : (sources.directories.aside.findLabel(directory)?.id ?? name)
-    copies.push({ id, version, directory, files: files.length, bytes, changedAt, isInUse: users.some(isRunning) })
+    copies.push({ id, version, directory, ...measureCopy(files), isInUse: users.some(isRunning) })
   }
   if (path === KEPT_HOME)
     for (const instance of instances) {
@@ -71,6 +69,14 @@ export async function findCopies(
         add(directory, files, instances, nameVersion(sources.directories.originOf(name), instances))
     }
   return copies
+}
+
+export function measureCopy(
+  files: readonly Pick<ListedFile, 'bytes' | 'changedAtMs'>[],
+): Pick<Copy, 'files' | 'bytes' | 'changedAt'> {
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
+  const changedAt = new Date(files.reduce((latest, file) => Math.max(latest, file.changedAtMs), 0)).toISOString()
+  return { files: files.length, bytes, changedAt }
 }
 
 /** Once its instances are forgotten, a version has the name that `waiter deploy` gives it by default. */

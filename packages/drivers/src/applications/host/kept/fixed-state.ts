@@ -25,7 +25,18 @@ export function readFixedCode(dataDirectory: string, folder: string = KEPT_FOLDE
   const isKept = (path: unknown): boolean =>
     typeof path === 'string' && isKeepable(path) && isFilled(dataDirectory, path)
   const earlier = typeof earlierVersion === 'string' ? earlierVersion.slice(0, VERSION_CHARS_MAX) : undefined
-  return { release, version, earlierVersion: earlier, paths: paths.slice(0, KEPT_PATHS_MAX).filter(isKept) }
+  return {
+    release,
+    version: version.slice(0, VERSION_CHARS_MAX),
+    earlierVersion: earlier,
+    paths: paths.slice(0, KEPT_PATHS_MAX).filter(isKept),
+  }
+}
+
+/** Lists the kept paths of the directory, with the files that SQLite has beside a database. */
+export function listKeptInFixed(dataDirectory: string): readonly string[] {
+  const { paths = [] } = readFixedCode(dataDirectory) ?? {}
+  return paths.flatMap(path => ['', '-wal', '-shm', '-journal'].map(end => path + end))
 }
 
 export function hasFixedCode(dataDirectory: string, { release, paths }: FixedCode): boolean {

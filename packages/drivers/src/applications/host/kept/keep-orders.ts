@@ -5,7 +5,7 @@ import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { hasWritten, readCodeFiles } from './code-files.ts'
 import { changeCode, draftCode, repair } from './fixed-files.ts'
 import type { FixedCode } from './fixed-state.ts'
-import { fill, link, rescue } from './kept-files.ts'
+import { addToKept, fill, link, rescue } from './kept-files.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
 import { LINKED_FILE, type LinkedReleases } from './linked-releases.ts'
 import { endingsOf, flush, remove } from './trees.ts'
@@ -14,6 +14,7 @@ export type KeepOrder =
   | { readonly kind: 'survey'; readonly paths: readonly string[] }
   | { readonly kind: 'fill'; readonly path: string; readonly from: string | undefined }
   | { readonly kind: 'link' | 'rescue'; readonly path: string; readonly release: string; readonly isOptional?: boolean }
+  | { readonly kind: 'add'; readonly path: string; readonly from: string }
   | { readonly kind: 'note'; readonly releases: LinkedReleases }
   | { readonly kind: 'draft'; readonly release: string; readonly code: FixedCode }
   | { readonly kind: 'change' | 'repair' }
@@ -31,6 +32,7 @@ export function carryOut(dataDirectory: string, order: KeepOrder): Survey | unde
   if (order.kind === 'fill') fill(dataDirectory, order.path, order.from)
   else if (order.kind === 'link') link(order.release, dataDirectory, order.path, order.isOptional)
   else if (order.kind === 'rescue') rescue(order.release, dataDirectory, order.path)
+  else if (order.kind === 'add') addToKept(order.from, dataDirectory, order.path)
   else if (order.kind === 'note') note(dataDirectory, order.releases)
   else if (order.kind === 'draft') draftCode(order.release, dataDirectory, order.code)
   else if (order.kind === 'change') changeCode(dataDirectory)

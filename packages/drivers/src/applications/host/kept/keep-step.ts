@@ -10,8 +10,9 @@ import { FetchAttempts } from '../releases/fetch-attempts.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
+import { labelFixed } from './fixed-label.ts'
 import { type FixedCode, hasFixedCode } from './fixed-state.ts'
-import { hasUnfinishedWork, KeepWork } from './keep-work.ts'
+import { hasUnfinishedWork, KeepWork, listUnrescued } from './keep-work.ts'
 import type { Keeping } from './keeping.ts'
 import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
 import { planFills } from './plan-fills.ts'
@@ -62,6 +63,7 @@ export class KeepStep implements StartStep {
     // The files of a release step are stored from the release directory, and a step that fails must change no code.
     const isFixed =
       usesFixedDirectory(definition.effective) && !isReleaseStep && (await this.#bringCode(keeping, release, start))
+    this.#labelFixed(keeping)
     return { environment, workingDirectory: isFixed ? join(dataDirectory, FIXED_FOLDER) : release }
   }
 
@@ -91,7 +93,8 @@ export class KeepStep implements StartStep {
     const { directories, hostId, log } = this.#host
     const unfilled = paths.filter(path => !isFilled(dataDirectory, path))
     const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [])]
-    if (due.length === 0 && !hasUnfinishedWork(dataDirectory)) return
+    const isInterrupted = hasUnfinishedWork(dataDirectory) || listUnrescued(directories.aside, keeping).length > 0
+    if (due.length === 0 && !isInterrupted) return
     await this.#hold(keeping, KEEP_FILES, async (work, claim) => {
       const sources = { dataDir: this.#dataDir, directories, hostId, notes: this.#notes, tokenOf: this.#notes.tokenOf }
       const survey = unfilled.length === 0 ? undefined : await work.run([{ kind: 'survey', paths: unfilled }])
@@ -115,6 +118,18 @@ export class KeepStep implements StartStep {
     const prefix = `${nameTenant(tenant.token, tenant.user)}-`
     for (const { name } of await directories.aside.records.all())
       if (name?.startsWith(prefix) && directories.findMarker(name) === undefined) directories.signposts.put(name)
+  }
+
+  /** A full disk must not prevent a start for this. */
+  #labelFixed(keeping: Keeping): void {
+    try {
+      labelFixed(this.#host.directories.aside, keeping)
+    } catch (error) {
+      this.#host.log.warn(
+        { path: keeping.dataDirectory, cause: String(error) },
+        'cannot note who writes in a directory',
+      )
+    }
   }
 
   #putSignposts(keeping: Keeping, release: string, isInstance: boolean): void {

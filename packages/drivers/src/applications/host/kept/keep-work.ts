@@ -1,17 +1,32 @@
+import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { writerOf } from '../aside/aside-records.ts'
+import { nameKept } from '@waiter/services/data'
+import { type AsideRecord, writerOf } from '../aside/aside-records.ts'
+import type { SetAside } from '../aside/set-aside.ts'
+import { copyFiles } from '../aside/tar.ts'
 import type { Claim } from '../releases/claims.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
+import { findFixedId } from './fixed-label.ts'
 import { type FixedCode, hasFixedCode, needsRepair, readFixedCode } from './fixed-state.ts'
 import { flushTree } from './flush-tree.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import { runKeepWorker } from './keep-worker.ts'
 import type { Keeping } from './keeping.ts'
-import { DRAFT, FIXED_FOLDER, LEFT_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
+import { DRAFT, FIXED_FOLDER, isFilled, LEFT_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
+import { findLeftCopy, isWrittenBy } from './left-copies.ts'
 import { lookBelow } from './look-below.ts'
 
 export function hasUnfinishedWork(dataDirectory: string): boolean {
   return needsRepair(dataDirectory) || listDisplaced(dataDirectory).length > 0
+}
+
+/** Lists the releases that were set aside with replaced links, as after a loss of power. The latest comes last. */
+export function listUnrescued(aside: SetAside, keeping: Keeping): readonly AsideRecord[] {
+  return aside.rescues
+    .names()
+    .flatMap(id => aside.records.read(id) ?? [])
+    .filter(record => isWrittenBy(keeping, record) && existsSync(aside.pathOf(record.id)))
+    .sort((a, b) => (a.own?.toMs ?? 0) - (b.own?.toMs ?? 0))
 }
 
 /** Changes a tenant's kept files under its claim, and sets aside whatever the changes displace. */
@@ -32,6 +47,30 @@ export class KeepWork {
   async finishEarlier(): Promise<void> {
     await this.#setAside([REPLACED_FOLDER])
     await this.run(needsRepair(this.#keeping.dataDirectory) ? [{ kind: 'repair' }] : [])
+    const { aside } = this.#host.directories
+    for (const record of listUnrescued(aside, this.#keeping)) {
+      for (const path of aside.rescues.read(record.id) ?? []) await this.#rescueFrom(record, path)
+      aside.rescues.remove(record.id)
+      // After another loss of power, a second merge would overwrite later writes.
+      await flushTree(aside.root)
+    }
+  }
+
+  /** Files that cannot be read or do not fit stay set aside, because they must not prevent every start. */
+  async #rescueFrom(record: AsideRecord, path: string): Promise<void> {
+    const { dataDirectory, identity, tenant } = this.#keeping
+    const copy = isFilled(dataDirectory, path) && (await findLeftCopy(this.#host.directories.aside, record, path))
+    if (!copy) return
+    const from = this.#claim.makeDirectory(`${record.id}.${nameKept(path)}`, identity)
+    try {
+      await copyFiles(copy.directory, copy.found, from)
+    } catch (error) {
+      const facts = { token: tenant.token, id: record.id, path, cause: String(error) }
+      this.#host.log.warn(facts, 'cannot merge files that have replaced a link; waiter data recover lists them')
+      return
+    }
+    await this.run([{ kind: 'add', path, from }])
+    await flushTree(dataDirectory)
   }
 
   async run(orders: readonly KeepOrder[]): Promise<Survey | undefined> {
@@ -68,13 +107,9 @@ export class KeepWork {
         folder === LEFT_FOLDER
           ? { name: FIXED_FOLDER, version: readFixedCode(dataDirectory)?.earlierVersion }
           : { isReplaced: true }
-      await this.#host.directories.aside.take(join(dataDirectory, folder), {
-        token,
-        owner,
-        user,
-        place: 'code',
-        ...facts,
-      })
+      const { aside } = this.#host.directories
+      const id = folder === LEFT_FOLDER ? findFixedId(aside, dataDirectory) : undefined
+      await aside.take(join(dataDirectory, folder), { token, owner, user, place: 'code', ...facts }, { id })
       if (lookBelow(dataDirectory, folder) !== undefined) await this.#order([{ kind: 'drop', folder }])
     }
   }

@@ -66,14 +66,19 @@ export function link(release: string, dataDirectory: string, path: string, isOpt
   symlinkSync(locateKept(dataDirectory, path), place)
 }
 
+/** Merges what a directory has at a kept path into the kept files. */
+export function addToKept(from: string, dataDirectory: string, path: string): void {
+  const [plain, draft] = [withoutSlash(path), join(makeEmpty(join(dataDirectory, DRAFT)), basename(path))]
+  for (const end of endingsOf(join(from, plain))) share(join(from, plain) + end, draft + end)
+  merge(draft, locateRealKept(dataDirectory, path), join(dataDirectory, REPLACED_FOLDER, plain))
+}
+
 /** Adds what the application has put in place of a link to the kept files, and makes the link again. */
 export function rescue(release: string, dataDirectory: string, path: string): void {
   if (!isLinkReplaced(release, path)) return
   const [plain, kept] = [withoutSlash(path), locateRealKept(dataDirectory, path)]
-  const draft = makeEmpty(join(dataDirectory, DRAFT))
   const [place, original] = [join(release, plain), `${locateNote(release, path)}%%replaced`]
-  for (const end of endingsOf(place)) share(place + end, join(draft, basename(path) + end))
-  merge(join(draft, basename(path)), kept, join(dataDirectory, REPLACED_FOLDER, plain))
+  addToKept(release, dataDirectory, path)
   // All processes that have an SQLite database open must share the file with its locks.
   if (look(place)?.isFile() && look(`${place}-shm`)?.isFile()) {
     rmSync(`${kept}-shm`, { force: true })

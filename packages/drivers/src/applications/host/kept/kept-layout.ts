@@ -15,8 +15,8 @@
  * ```
  */
 import { basename, join } from 'node:path'
-import { KEPT_FOLDER, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
-import { lookBelow, readLinkBelow } from './look-below.ts'
+import { isKeepable, KEPT_FOLDER, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
+import { listBelow, lookBelow, readLinkBelow } from './look-below.ts'
 
 export const FIXED_FOLDER = 'waiter-app'
 export const NOTES_FOLDER = '.waiter-kept'
@@ -24,6 +24,7 @@ export const NOTES_FOLDER = '.waiter-kept'
 export const REPLACED_FOLDER = '.kept.replaced'
 export const LEFT_FOLDER = '.kept.left'
 export const DRAFT: string = join(KEPT_FOLDER, '%%draft')
+const NOTES_MAX = 200
 
 /** Returns a path that leads to a kept path's files. */
 export function locateKept(dataDirectory: string, path: string): string {
@@ -59,6 +60,20 @@ export function isInFixed(dataDirectory: string, path: string): boolean {
 
 export function isLinked(release: string, dataDirectory: string, path: string): boolean {
   return readLinkBelow(release, withoutSlash(path)) === locateKept(dataDirectory, path)
+}
+
+/** Lists the kept paths whose links were replaced after a time. */
+export function listReplacedLinks(release: string, sinceMs: number): readonly string[] {
+  try {
+    return listBelow(release, NOTES_FOLDER, NOTES_MAX)
+      .flatMap(name => (name.includes('%%') ? [] : name.replaceAll('%', '/')))
+      .filter(path => isKeepable(path) && path !== KEPT_HOME && !path.startsWith('/') && isLinkReplaced(release, path))
+      .filter(path => (lookBelow(release, path)?.ctimeMs ?? 0) > sinceMs)
+  } catch (error) {
+    // A directory that the application has closed must still be removable.
+    if ((error as NodeJS.ErrnoException).code === 'EACCES') return []
+    throw error
+  }
 }
 
 /** Returns true if the application has put a file or directory of its own in place of the link, as a rename does. */

@@ -1,5 +1,15 @@
 // Root looks into a user's directory with these functions. They follow no link below it, even one that appears meanwhile.
-import { closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, readSync, type Stats } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  opendirSync,
+  openSync,
+  readlinkSync,
+  readSync,
+  type Stats,
+} from 'node:fs'
 import { parseJson } from '../../../process/state-files.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
@@ -14,13 +24,26 @@ export function readLinkBelow(root: string, path: string): string | undefined {
   return reach(root, path, place => readlinkSync(place))
 }
 
+/** Lists the first names in a directory. */
+export function listBelow(root: string, path: string, namesMax: number): readonly string[] {
+  const names: string[] = []
+  const folder = reach(root, `${path}/.`, place => opendirSync(place))
+  try {
+    for (let entry = folder?.readSync(); entry && names.length < namesMax; entry = folder?.readSync())
+      names.push(entry.name)
+  } finally {
+    folder?.closeSync()
+  }
+  return names
+}
+
 /** The user may have written anything there, so the caller must check the value. */
-export function readJsonBelow(root: string, path: string): unknown {
+export function readJsonBelow(root: string, path: string, bytesMax: number = JSON_BYTES_MAX): unknown {
   return reach(root, path, place => {
     const file = openSync(place, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
     try {
       const stats = fstatSync(file)
-      if (!stats.isFile() || stats.size > JSON_BYTES_MAX) return undefined
+      if (!stats.isFile() || stats.size > bytesMax) return undefined
       const bytes = Buffer.alloc(stats.size)
       return parseJson(bytes.toString('utf8', 0, readSync(file, bytes)))
     } finally {

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { chooseCopy, type TakenCopy } from '@waiter/applications'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS } from '@waiter/services'
@@ -6,11 +6,16 @@ import { KEPT_FOLDER, KEPT_HOME, liesIn, nameKept, overlaps } from '@waiter/serv
 import type { Claim } from '../releases/claims.ts'
 import type { FileNotes } from './file-notes.ts'
 import { type CopySources, findCopies } from './find-copies.ts'
-import { describeFixedCopy, fetchLeftCopy, findLeftCopies } from './fixed-copies.ts'
+import { describeFixedCopy } from './fixed-label.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
+import { fetchLeftCopy, findLeftCopies } from './left-copies.ts'
 
-type Fill = Extract<KeepOrder, { kind: 'fill' }> & { readonly taken: TakenCopy }
+export type Fill = Extract<KeepOrder, { kind: 'fill' }> & {
+  readonly taken: TakenCopy
+  /** The names of the directories through which the first copy, or one that is set aside, may have stored paths. */
+  readonly writtenIn: readonly string[]
+}
 
 /** Chooses the first copy of each path that has none. @throws WaiterError if the user must act first */
 export async function planFills(
@@ -24,22 +29,31 @@ export async function planFills(
   if (paths.length === 0) return []
   requireNoOverlap(join(dataDirectory, KEPT_FOLDER), names, tenant.token, paths)
   const { places = [], chosen = [] } = (await sources.notes.read(tenant)) ?? {}
+  const { directories } = sources
   const orders: Fill[] = []
   for (const path of paths) {
     const elsewhere = places.filter(one => one.host !== sources.hostId && one.path !== null && liesIn(one.path, path))
     const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
-    const inFixed = path !== KEPT_HOME && written.includes(path) ? [await describeFixedCopy(keeping, path)] : []
-    const left = path === KEPT_HOME ? [] : await findLeftCopies(sources.directories.aside, keeping, path)
-    const copies = [...(await findCopies(sources, tenant, path, chosen)), ...inFixed, ...left]
+    const inFixed =
+      path !== KEPT_HOME && written.includes(path) ? [await describeFixedCopy(directories.aside, keeping, path)] : []
+    const inPlace = [...(await findCopies(sources, tenant, path, chosen)), ...inFixed]
+    // This comes second, so that a directory which moves meanwhile is not missed.
+    const left = await findLeftCopies(directories.aside, keeping, path)
+    const copies = [...inPlace.filter(({ id }) => !left.some(one => one.id === id)), ...left]
     const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts, chosen })
     if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
     const isRefused = path === KEPT_HOME || copies.some(({ directory }) => directory === release)
     const { copy } = decision
-    const from =
-      copy !== undefined && left.includes(copy)
-        ? await fetchLeftCopy(copy, path, claim.makeDirectory(`copy${orders.length}`, keeping.identity))
-        : (copy?.directory ?? (isRefused ? undefined : release))
-    orders.push({ kind: 'fill', path, from, taken: decision.taken })
+    const leftCopy = left.find(one => one === copy)
+    const from = leftCopy
+      ? await fetchLeftCopy(directories, leftCopy, {
+          path,
+          release,
+          to: claim.makeDirectory(`copy${orders.length}`, keeping.identity),
+        })
+      : (copy?.directory ?? (isRefused ? undefined : release))
+    const writtenIn = [from && basename(from), ...left.map(({ name }) => name)].filter(name => name !== undefined)
+    orders.push({ kind: 'fill', path, from, writtenIn, taken: decision.taken })
   }
   return orders
 }

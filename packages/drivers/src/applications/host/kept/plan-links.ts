@@ -9,6 +9,7 @@ import type { Keeping } from './keeping.ts'
 import { isLinked, isLinkReplaced } from './kept-layout.ts'
 import { addLinked, type LinkedReleases, readLinked } from './linked-releases.ts'
 import { lookBelow } from './look-below.ts'
+import type { Fill } from './plan-fills.ts'
 
 export function listBesideCode(paths: readonly string[]): readonly string[] {
   return paths
@@ -36,16 +37,13 @@ export function planRescues(directories: ReleaseDirectories, { tenant, paths }: 
 export function listLinked(
   directories: ReleaseDirectories,
   keeping: Keeping,
-  fills: readonly KeepOrder[] = [],
+  fills: readonly Fill[] = [],
 ): LinkedReleases {
   const { dataDirectory, release, paths } = keeping
   const tenant = nameTenant(keeping.tenant.token, keeping.tenant.user)
-  const sources = fills.flatMap(order =>
-    order.kind === 'fill' && order.from !== undefined ? { ...order, name: basename(order.from) } : [],
-  )
   const pathsOf = (name: string): readonly string[] =>
     listBesideCode(
-      name === basename(release ?? '') ? paths : sources.flatMap(one => (one.name === name ? one.path : [])),
+      name === basename(release ?? '') ? paths : fills.flatMap(one => (one.writtenIn.includes(name) ? one.path : [])),
     )
   const present = directories.signposts.listNames(tenant).map(name => [name, pathsOf(name)] as const)
   return addLinked(readLinked(dataDirectory, tenant), present)
@@ -58,7 +56,7 @@ export function listLinked(
 export function planLinks(
   directories: ReleaseDirectories,
   keeping: Keeping,
-  fills: readonly KeepOrder[],
+  fills: readonly Fill[],
 ): readonly KeepOrder[] {
   const { dataDirectory, release: own, isAlone } = keeping
   const paths = listBesideCode(keeping.paths)

@@ -22,6 +22,7 @@ import { readBootId } from '../../../process/process-table.ts'
 import { makePassable, parseJson, START_FILE } from '../../../process/state-files.ts'
 import type { Origin } from '../aside/aside-records.ts'
 import { SetAside } from '../aside/set-aside.ts'
+import { listReplacedLinks } from '../kept/kept-layout.ts'
 import { Signposts } from '../kept/signposts.ts'
 import { runArchiveJob } from './archive-worker.ts'
 import { type Claim, Claims } from './claims.ts'
@@ -210,7 +211,10 @@ export class ReleaseDirectories {
 
   async #remove(name: string, claim: Claim, isFailedBuild: boolean): Promise<void> {
     const origin = this.originOf(name)
-    await this.aside.take(this.pathOf(name), isFailedBuild && origin.release === undefined ? undefined : origin)
+    const replacedLinks = listReplacedLinks(this.pathOf(name), origin.own?.toMs ?? 0)
+    await this.aside.take(this.pathOf(name), isFailedBuild && origin.release === undefined ? undefined : origin, {
+      replacedLinks,
+    })
     rmSync(join(this.#markersDir, name), { force: true })
     const path = this.pathOf(name)
     if (!lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) return
