@@ -469,7 +469,12 @@ t.test('a long overview is streamed with the same rows, and asks each source onc
   t.equal(text, JSON.stringify({ services, total, warnings }))
   t.equal(new Set(services.map(({ name }: StatusRow) => name)).size, total)
   t.strictSame([services[0], services.at(-1)], JSON.parse(short.text).services)
-  t.strictSame(asked, ['leader', STORE_PREFIXES.schedules, STORE_PREFIXES.temporaryFiles])
+  t.strictSame(asked, [
+    'leader',
+    STORE_PREFIXES.schedules,
+    STORE_PREFIXES.temporaryFiles,
+    STORE_PREFIXES.dataDirectories,
+  ])
   t.has(headers, { 'content-type': short.headers['content-type'], 'transfer-encoding': 'chunked' })
   t.strictSame(
     Object.keys(short.headers).filter(name => !(name in headers)),

@@ -1,34 +1,35 @@
 /** The rules for what `waiter deploy` adds: builds, data, deployments, release steps, secrets and tasks. */
 export { findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
-export { type Dockerfile, DOCKERFILE_CHARS_MAX, readDockerfile } from './builds/dockerfile/read.ts'
+export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile } from './builds/dockerfile/read.ts'
 export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
 export type { BaseImage } from './builds/dockerfile/scope.ts'
 export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
-export { type ChoiceOutcome, chooseCopy, explainMissedChoice, isSurelyMissed, type Copy } from './data/choose-copy.ts'
+export { type ChoiceOutcome, type Copy, chooseCopy, explainMissedChoice, isSurelyMissed } from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
+export { findOwnerAt } from './data/owner-at.ts'
 export {
-  addPlaces,
   type AsideNote,
+  addPlaces,
   describeFilesOf,
   describeTemporaryFiles,
-  replaceAsideNotes,
   NEWEST_COPY,
   NO_COPY,
   noteTaken,
   recentPlacesOf,
+  replaceAsideNotes,
   type TakenCopy,
-  temporaryFilesKeyOf,
   type TemporaryFilesRecord,
   type Tenant,
+  temporaryFilesKeyOf,
 } from './data/temporary-files.ts'
-export { addUnkeptPaths, warnOfUnkeptPaths } from './data/unkept-paths.ts'
-export { findOwnerAt } from './data/owner-at.ts'
+export { addUnkeptPaths, type DirectoryWithPast, noteUnkeptPaths, warnOfUnkeptPaths } from './data/unkept-paths.ts'
 export {
   isGeneratedAsset,
-  suggestKeptPaths,
   listLastingVolumes,
   placeBesideCode,
   placeInImage,
+  suggestKeptPaths,
+  widenToPlaces,
 } from './data/written-files.ts'
 export {
   beginDeployment,
@@ -85,5 +86,5 @@ export {
 } from './secrets/change-secrets.ts'
 export { describeUnreadable, openSecrets, renewSecrets } from './secrets/sealed-secrets.ts'
 export { addSecretsId, secretsIdOf } from './secrets/token-with-secrets.ts'
-export { planRun, refuseRun, warnOfRun, type RunPlan } from './tasks/plan-run.ts'
+export { planRun, type RunPlan, refuseRun, warnOfRun } from './tasks/plan-run.ts'
 export { isTaskOver, reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX, TASK_WAIT_MS_MAX } from './tasks/task-rules.ts'

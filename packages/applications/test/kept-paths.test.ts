@@ -6,12 +6,13 @@ import {
   isSurelyMissed,
   placeBesideCode,
   placeInImage,
+  widenToPlaces,
 } from '@waiter/applications'
 import { createServicesConfig, findKey } from '@waiter/services'
 import { expandDataVariable } from '@waiter/services/data'
 import t from 'tap'
-import { addUnkeptPaths } from '../src/data/unkept-paths.ts'
 import { findKeepProblems } from '../../services/src/platforms/keep-problems.ts'
+import { addUnkeptPaths } from '../src/data/unkept-paths.ts'
 import { addPlaces, describeTemporaryFiles, recentPlacesOf } from '../src/index.ts'
 
 const DAY_MS = 86_400_000
@@ -169,4 +170,21 @@ t.test('a path that a rollback has taken out of keep is named for a week', async
   })
   t.equal(advise({}, 8 * 86_400_000), undefined)
   for (const changes of [{ owner: 'bob' }, { keep: [] }, previous]) t.equal(advise(changes), undefined)
+})
+
+t.test('the advice names no path that contains a kept one', async t => {
+  const advise = (path: string, files: string[], kept: string) =>
+    describeTemporaryFiles('shop', [{ path, files }], [kept])?.command
+  t.equal(
+    advise('var', ['var/a.db', 'var/b.db-wal', 'var/img/1/a'], 'var/a.db'),
+    'waiter data keep shop var/b.db var/img',
+  )
+  t.equal(advise('var', ['var/db/a'], 'var/db'), undefined)
+  t.equal(advise('/srv', ['/srv/a'], '/srv/db'), null)
+})
+
+t.test('a recovery keeps the directory that the status has advised', async t => {
+  const places = [{ path: '.tmp', files: [] }]
+  t.strictSame(widenToPlaces(['.tmp/a', '.tmp/b', 'c'], places, []), ['.tmp', 'c'])
+  t.strictSame(widenToPlaces(['.tmp/a'], places, ['.tmp/b']), ['.tmp/a'])
 })

@@ -1,5 +1,12 @@
 // Decides who gets the files that hosts have set aside, and carries them to the client or to another host.
-import { findOwnerAt, type TakenCopy, temporaryFilesKeyOf, type TemporaryFilesRecord } from '@waiter/applications'
+import {
+  findOwnerAt,
+  recentPlacesOf,
+  type TakenCopy,
+  type TemporaryFilesRecord,
+  temporaryFilesKeyOf,
+  widenToPlaces,
+} from '@waiter/applications'
 import { quoteWord, WaiterError } from '@waiter/base'
 import { isPermitted, type PreviousToken, roleTowardsToken } from '@waiter/services'
 import {
@@ -26,9 +33,19 @@ export async function listEntries(
   const users = new Set([parts.options.services.oneUser ?? userOf(call)])
   for (let at: PreviousToken | undefined = record; at !== undefined; at = at.previous)
     users.add(at['run-as-user'] ?? '*')
-  const taken = (await Promise.all(Array.from(users, user => readTaken(parts, token, user)))).flat()
+  const notes = new Map(
+    await Promise.all(Array.from(users, async user => [user, await readNotes(parts, token, user)] as const)),
+  )
+  const taken = [...notes.values()].flatMap(one => one.taken ?? [])
+  const suggestKeep = ({ user = '', content }: AsideEntry): readonly string[] => {
+    const noted = notes.get(user)
+    return widenToPlaces(content.keep, noted ? recentPlacesOf(noted, Date.now()) : [], record?.keep ?? [])
+  }
   const lists = await hosts.askAll(async (disk, _, host) =>
-    (await disk.listAside(token, [...users])).map(entry => render(entry, host, findOwner(entry, record), taken)),
+    (await disk.listAside(token, [...users])).map(entry => ({
+      ...render(entry, host, findOwner(entry, record), taken),
+      keep: suggestKeep(entry),
+    })),
   )
   const entries = lists.flat().filter(({ owner }) => {
     const holders = { owner: owner ?? undefined, editor: owner === record?.owner ? record?.editor : undefined }
@@ -113,9 +130,9 @@ async function pack(call: ApiCall, parts: ApiParts, { host, id }: AsideRow) {
   return { transfer, pieces: read() }
 }
 
-async function readTaken({ options }: ApiParts, token: string, user: string): Promise<readonly TakenCopy[]> {
+async function readNotes({ options }: ApiParts, token: string, user: string): Promise<TemporaryFilesRecord> {
   const entry = await options.store.get(temporaryFilesKeyOf({ token, user }))
-  return (JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord).taken ?? []
+  return JSON.parse(entry?.value ?? '{}')
 }
 
 /** Files that no known owner has written belong to the user as whom they were written. */
@@ -131,16 +148,16 @@ function render(
   { host, node }: { host: string; node: string },
   owner: string | undefined,
   taken: readonly TakenCopy[],
-): AsideRow {
+): Omit<AsideRow, 'keep'> {
   const { id, state, place, version = null, release = null, service = null, setAsideAtMs } = entry
-  const { files, bytes, examples, keep, changedAtMs } = entry.content
+  const { files, bytes, examples, changedAtMs } = entry.content
   const writer = { owner: owner ?? null, version, release, 'service-id': service }
   const times = {
     'written-at': new Date(changedAtMs).toISOString(),
     'expires-at': setAsideAtMs === undefined ? null : new Date(setAsideAtMs + ASIDE_KEPT_MS).toISOString(),
   }
   const superseded = taken.flatMap(({ path, copy }) => (copy === id ? path : []))
-  return { id, state, place, host, node, ...writer, ...times, files, bytes, examples, keep, superseded }
+  return { id, state, place, host, node, ...writer, ...times, files, bytes, examples, superseded }
 }
 
 function refuse(status: number, message: string): WaiterError {

@@ -2,17 +2,19 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
-  type ChoiceOutcome,
   addUnkeptPaths,
+  type ChoiceOutcome,
+  type DirectoryWithPast,
   describeFilesOf,
   describeTemporaryFiles,
   recentPlacesOf,
-  temporaryFilesKeyOf,
   type TemporaryFilesRecord,
   type Tenant,
+  temporaryFilesKeyOf,
 } from '@waiter/applications'
 import { recordBusy, updateRecord, WaiterError } from '@waiter/base'
 import {
+  dataKeyOf,
   findMemberLacking,
   findRemotePlace,
   isPermitted,
@@ -24,6 +26,7 @@ import {
 import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, mayLookInside, userOf } from '../api-context.ts'
+import { rememberUnkeptPaths } from '../operations/remember-unkept.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 
 /** The overview must answer also while the store has no leader. */
@@ -40,22 +43,30 @@ export async function readNotices(
   const visible = rows.flatMap(({ name, kind }) => {
     const record = kind === 'token' ? parts.tokens.find(name)?.record : undefined
     const tenant = record && findTenant(call, parts, name, record)
-    return record === undefined || tenant === undefined ? [] : { name, record, key: temporaryFilesKeyOf(tenant) }
+    if (record === undefined || tenant === undefined) return []
+    const keys = {
+      temporaryFiles: temporaryFilesKeyOf(tenant),
+      dataDirectories: dataKeyOf({ token: name, owner: record.owner }),
+    }
+    return { name, record, keys }
   })
   if (visible.length === 0) return new Map()
-  const prefix = visible.length === 1 && shared === undefined ? visible[0]!.key : STORE_PREFIXES.temporaryFiles
-  const read = async () => {
+  const read = async (kind: 'temporaryFiles' | 'dataDirectories'): Promise<ReadonlyMap<string, string>> => {
+    if (shared?.[kind] !== undefined) return shared[kind]
+    const prefix = visible.length === 1 && shared === undefined ? visible[0]!.keys[kind] : STORE_PREFIXES[kind]
     const listing = Array.fromAsync(parts.options.store.list(prefix)).catch(() => [])
     const entries = await Promise.race([listing, pause(READ_MS_MAX, [], { ref: false })])
-    return new Map(entries.map(({ key, value }) => [key, value]))
+    const texts = new Map(entries.map(({ key, value }) => [key, value]))
+    if (shared !== undefined) shared[kind] = texts
+    return texts
   }
-  const texts = shared?.temporaryFiles ?? (await read())
-  if (shared !== undefined) shared.temporaryFiles = texts
+  const [texts, directories] = await Promise.all([read('temporaryFiles'), read('dataDirectories')])
   return new Map(
-    visible.flatMap(({ name, record, key }) => {
-      const stored = JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord
+    visible.flatMap(({ name, record, keys }) => {
+      const directory = JSON.parse(directories.get(keys.dataDirectories) ?? '{}') as DirectoryWithPast
+      const stored = JSON.parse(texts.get(keys.temporaryFiles) ?? '{}') as TemporaryFilesRecord
       const written = describeFilesOf({ name, owner: record.owner, keep: record.keep }, stored, Date.now())
-      const notice = addUnkeptPaths(written, { name, record }, Date.now())
+      const notice = addUnkeptPaths(written, { name, record, directory }, Date.now())
       return notice === undefined ? [] : [[name, notice] as const]
     }),
   )
@@ -75,6 +86,8 @@ export async function lookForFiles(
   const record = await readOwnToken(call, parts, token)
   const tenant = findTenant(call, parts, token, record)
   if (tenant === undefined) return { notice: null, unchecked: 0 }
+  // A deployment follows, which pushes the oldest version out of the history.
+  await rememberUnkeptPaths(parts.options.store, token, record)
   if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen }))
   const instances = await countInstancesToAsk(parts, token)
   const id = randomUUID()

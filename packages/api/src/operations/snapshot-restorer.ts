@@ -13,6 +13,7 @@ import {
   WRITES_BYTES_MAX,
   type Write,
 } from '@waiter/store/port'
+import { rememberUnkeptPaths } from './remember-unkept.ts'
 
 /**
  * The most attempts to write one batch after transient failures. A few are enough, because control nodes elect a new
@@ -51,6 +52,8 @@ interface Present {
   readonly digest: string
   /** The value, if it is a record of release steps. */
   readonly steps: string | undefined
+  /** True for a token with `keep` in any of its versions. */
+  readonly hasKept: boolean
 }
 
 /**
@@ -100,7 +103,7 @@ export class SnapshotRestorer {
       const value = chooseValue(saved, there) ?? saved
       const mayReplace = (force && !isOnlyAdded(key)) || isOfSteps(key)
       const isWanted = there === undefined || (mayReplace && there.digest !== digestOf(value))
-      if (isWanted) await this.#change({ key, value, expected: there?.version ?? 0 })
+      if (isWanted) await this.#put(key, value, there)
     }
     let removed = 0
     for (const [key, there] of force ? present : []) {
@@ -119,9 +122,25 @@ export class SnapshotRestorer {
   async #readPresent(): Promise<Map<string, Present>> {
     const { store, isKept } = this.#options
     const present = new Map<string, Present>()
-    for await (const { key, value, version } of store.list(''))
-      if (isKept(key)) present.set(key, { version, digest: digestOf(value), steps: isOfSteps(key) ? value : undefined })
+    for await (const { key, value, version } of store.list('')) {
+      if (!isKept(key)) continue
+      const hasKept = key.startsWith(STORE_PREFIXES.tokens) && value.includes('"keep":')
+      present.set(key, { version, digest: digestOf(value), steps: isOfSteps(key) ? value : undefined, hasKept })
+    }
     return present
+  }
+
+  async #put(key: string, value: string, there: Present | undefined): Promise<void> {
+    // The note is only advice, so a damaged record must not prevent the restore that repairs it.
+    if (there?.hasKept) await this.#rememberKept(key, value).catch(() => undefined)
+    await this.#change({ key, value, expected: there?.version ?? 0 })
+  }
+
+  /** The restored token knows nothing of the paths that were kept after the snapshot, but their files stay. */
+  async #rememberKept(key: string, restored: string): Promise<void> {
+    const { store } = this.#options
+    const [token, entry] = [key.slice(STORE_PREFIXES.tokens.length), await store.get(key)]
+    if (entry !== undefined) await rememberUnkeptPaths(store, token, JSON.parse(entry.value), JSON.parse(restored))
   }
 
   async #change(write: Write): Promise<void> {

@@ -4,6 +4,7 @@ import type { StatusRow } from '@waiter/status'
 export interface SharedReads {
   /** The stored records, by key. */
   schedules?: ReadonlyMap<string, string>
+  dataDirectories?: ReadonlyMap<string, string>
   temporaryFiles?: ReadonlyMap<string, string>
   /** The rows of an overview that was refreshed for this answer. */
   readonly rows: ReadonlyMap<string, StatusRow>

@@ -1,5 +1,5 @@
 // Hosts notice the files that an application writes to a place which does not last, and keep a record of them.
-import { md5, type Millis, quoteWord } from '@waiter/base'
+import { type Millis, md5, quoteWord } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import {
   isKeepable,
@@ -10,6 +10,7 @@ import {
   type TemporaryFilesNotice,
   type WrittenPlace,
 } from '@waiter/services/data'
+import { splitAroundKept } from './written-files.ts'
 
 const DAY_MS = 86_400_000
 /** A place is forgotten when no instance has written to it for this long. */
@@ -103,8 +104,9 @@ export function describeTemporaryFiles(
   keep: readonly string[] | undefined,
 ): TemporaryFilesNotice | undefined {
   const isKept = ({ path }: WrittenPlace): boolean => path !== null && (keep ?? []).some(kept => liesIn(path, kept))
+  const split = places.flatMap(place => splitAroundKept(place, keep ?? []))
   // Hosts of 0.4.0 report the markers of a release line.
-  const left = keep?.length === 0 ? [] : places.filter(place => !isKept(place) && !isWaiterFile(place.path ?? ''))
+  const left = keep?.length === 0 ? [] : split.filter(place => !isKept(place) && !isWaiterFile(place.path ?? ''))
   if (left.length === 0) return undefined
   const named = [...new Set(left.flatMap(({ path }) => (path !== null && isKeepable(path) ? path : [])))]
   const paths = named.filter(path => !named.some(other => other !== path && liesIn(path, other))).sort()

@@ -1,7 +1,35 @@
 import { type Millis, quoteWord } from '@waiter/base'
-import type { PreviousToken } from '@waiter/services'
-import { ASIDE_KEPT_MS, isKeepable, isWaiterFile, overlaps, type TemporaryFilesNotice } from '@waiter/services/data'
+import type { DataRecord, PreviousToken } from '@waiter/services'
+import {
+  ASIDE_KEPT_MS,
+  isKeepable,
+  isWaiterFile,
+  KEPT_PATHS_MAX,
+  overlaps,
+  type TemporaryFilesNotice,
+} from '@waiter/services/data'
 import { describeTemporaryFiles, renderKeepCommand } from './temporary-files.ts'
+
+interface UnkeptPath {
+  readonly path: string
+  /** When the token stopped keeping it. */
+  readonly since: Millis
+}
+
+/** A token's history is short, and a restore replaces it. So the record of its data directory remembers the paths too. */
+export interface DirectoryWithPast extends DataRecord {
+  readonly unkept?: readonly UnkeptPath[]
+}
+
+/** Notes the paths that `before` keeps or has kept lately, and that `after` does not keep. */
+export function noteUnkeptPaths(
+  directory: DirectoryWithPast,
+  { before, after }: { readonly before: PreviousToken; readonly after: PreviousToken },
+  nowMs: Millis,
+): DirectoryWithPast {
+  const unkept = listUnkept({ ...after, previous: before, 'last-update-time': nowMs }, directory, nowMs)
+  return unkept.length === 0 ? directory : { ...directory, unkept }
+}
 
 /**
  * Adds to a notice the paths that a token has stopped keeping in the last week, as by a rollback. Their files are safe,
@@ -9,10 +37,16 @@ import { describeTemporaryFiles, renderKeepCommand } from './temporary-files.ts'
  */
 export function addUnkeptPaths(
   notice: TemporaryFilesNotice | undefined,
-  { name, record }: { readonly name: string; readonly record: PreviousToken },
+  {
+    name,
+    record,
+    directory,
+  }: { readonly name: string; readonly record: PreviousToken; readonly directory?: DirectoryWithPast | undefined },
   nowMs: Millis,
 ): TemporaryFilesNotice | undefined {
-  const paths = record.keep?.length === 0 ? [] : listUnkept(record, nowMs)
+  const unkept = record.keep?.length === 0 ? [] : listUnkept(record, directory, nowMs)
+  // An image can keep only absolute paths, and a process only the others.
+  const paths = unkept.map(({ path }) => path).filter(path => path.startsWith('/') === (record.image !== undefined))
   if (paths.length === 0) return notice
   const places = notice?.places ?? []
   const written = places.flatMap(({ path }) => (path !== null && isKeepable(path) ? path : []))
@@ -40,14 +74,23 @@ function explainUnkept(paths: readonly string[]): string {
   return `This version no longer keeps ${paths.join(', ')}. The kept files are safe in the data directory, but the application runs without them, now or after a restart.`
 }
 
-function listUnkept(record: PreviousToken, nowMs: Millis): readonly string[] {
-  const paths: string[] = []
+function listUnkept(
+  record: PreviousToken,
+  directory: DirectoryWithPast | undefined,
+  nowMs: Millis,
+): readonly UnkeptPath[] {
+  const earlier = [...(directory?.unkept ?? [])]
   for (let later = record; later.previous !== undefined; later = later.previous) {
     const { owner, deleted, keep = [] } = later.previous
-    if (owner !== record.owner || deleted || nowMs - (later['last-update-time'] ?? 0) > ASIDE_KEPT_MS) break
-    const known = [...(record.keep ?? []), ...paths]
-    paths.push(...keep.filter(path => !isWaiterFile(path) && !known.some(one => overlaps(one, path))))
+    if (owner !== record.owner || deleted) break
+    earlier.push(...keep.map(path => ({ path, since: later['last-update-time'] ?? 0 })))
   }
-  // An image can keep only absolute paths, and a process only the others.
-  return paths.filter(path => path.startsWith('/') === (record.image !== undefined))
+  const unkept: UnkeptPath[] = []
+  const known = [...(record.keep ?? [])]
+  for (const { path, since } of earlier.sort((a, b) => b.since - a.since)) {
+    if (nowMs - since > ASIDE_KEPT_MS || isWaiterFile(path) || known.some(one => overlaps(one, path))) continue
+    known.push(path)
+    unkept.push({ path, since })
+  }
+  return unkept.slice(0, KEPT_PATHS_MAX)
 }

@@ -1,6 +1,14 @@
 // Decides which of the files that an application has written are worth keeping, and which entry of `keep` keeps them.
 import type { Millis } from '@waiter/base'
-import { isKeepable, judgeByName, KEPT_PATHS_MAX, withoutSlash, type WrittenPlace } from '@waiter/services/data'
+import {
+  isKeepable,
+  judgeByName,
+  KEPT_PATHS_MAX,
+  liesIn,
+  overlaps,
+  type WrittenPlace,
+  withoutSlash,
+} from '@waiter/services/data'
 
 /** The directories of an image in which only the system and its packages write. */
 const SYSTEM = /^\/(?:dev|proc|sys|run|etc|usr|bin|sbin|lib|waiter|var\/(?:run|lock|spool|lib\/(?:nginx|apt|dpkg)))\//
@@ -32,11 +40,7 @@ export function listLastingVolumes(volumes: readonly string[]): readonly string[
  */
 export function placeBesideCode(written: readonly string[], others: readonly string[]): readonly WrittenPlace[] {
   const withCode = new Set(others.filter(file => CODE.test(nameOf(file))).flatMap(listParents))
-  // SQLite keeps its write-ahead log beside the database, wherever that is.
-  return group(
-    written,
-    file => listParents(file).find(parent => !withCode.has(parent)) ?? file.replace(/-(?:wal|journal)$/, ''),
-  )
+  return group(written, file => listParents(file).find(parent => !withCode.has(parent)) ?? withoutJournal(file))
 }
 
 /**
@@ -54,6 +58,28 @@ export function suggestKeptPaths(files: {
       ? databases.filter(path => !/-(?:wal|journal)$/.test(path))
       : placeBesideCode([...databases, ...data], code).flatMap(({ path }) => path ?? [])
   return paths.filter(path => isKeepable(path) && !CODE.test(nameOf(path))).slice(0, KEPT_PATHS_MAX)
+}
+
+/** Prefers the directories that a host has noticed while it could see the code, so that later files there are kept too. */
+export function widenToPlaces(
+  paths: readonly string[],
+  places: readonly WrittenPlace[],
+  keep: readonly string[],
+): readonly string[] {
+  const free = places
+    .flatMap(({ path }) => path ?? [])
+    .filter(path => isKeepable(path) && !keep.some(one => overlaps(one, path)))
+    .sort()
+  return [...new Set(paths.map(path => free.find(one => liesIn(path, one)) ?? path))]
+}
+
+/** Splits a place that contains a kept path, because no entry of `keep` may contain another. */
+export function splitAroundKept(place: WrittenPlace, keep: readonly string[]): readonly WrittenPlace[] {
+  const containsKept = (path: string): boolean => keep.some(one => liesIn(one, path) && !liesIn(path, one))
+  if (place.path === null || !containsKept(place.path)) return [place]
+  // An image can keep only directories.
+  const alone = (file: string): string | null => (file.startsWith('/') ? null : withoutJournal(file))
+  return group(place.files, file => listParents(file).find(parent => !containsKept(parent)) ?? alone(file))
 }
 
 /** A path that differs between a container and its image. */
@@ -82,6 +108,11 @@ function group(files: readonly string[], pathOf: (file: string) => string | null
 /** @example listParents('a/b/c') // ['a', 'a/b'] */
 function listParents(path: string): readonly string[] {
   return Array.from(path.matchAll(/(?<!^)\//g), ({ index }) => path.slice(0, index))
+}
+
+/** SQLite keeps its write-ahead log beside the database, wherever that is. */
+function withoutJournal(file: string): string {
+  return file.replace(/-(?:wal|journal)$/, '')
 }
 
 function nameOf(path: string): string {
