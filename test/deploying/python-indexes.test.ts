@@ -173,3 +173,13 @@ t.test('other places that name an index, and hosts that cannot reach it', needin
     'a folder with the public one',
   )
 })
+
+t.test('a list beside an old lock file works on a host that has only the private index', needing('uv'), async t => {
+  const { plain, owned, own, open, withLock, build } = await setUp(t, 'uv')
+  owned.set(...plain)
+  const locked = await withLock({ 'pyproject.toml': PROJECT }, 'uv.lock', { UV_DEFAULT_INDEX: own })
+  const oldLock = String(locked['uv.lock']).replaceAll('version = "1.0"', 'version = "0.9"')
+  const files = { ...locked, 'uv.lock': oldLock, 'requirements.txt': 'acme-lib==1.0\nplain' }
+  t.match(await build(files, { PIP_INDEX_URL: `${own}/` }), /private$/)
+  t.match(await build(files, { PIP_INDEX_URL: own, PIP_EXTRA_INDEX_URL: open }), /failed$/, 'with a public index too')
+})

@@ -33,7 +33,7 @@ t.test('a project with an index of its own is installed by its tool, or from the
       },
       /uv" sync/,
     ],
-    [{ ...uvLock(OWN), ...LIST }, /^\S+ .waiter\/fetch-locked.py && .* -r requirements.txt -c /],
+    [{ ...uvLock(OWN), ...LIST }, /^.*PIP_INDEX_URL.*\n\S+ .waiter\/fetch-locked.py && .* -r requirements.txt -c /],
     [{ 'poetry.lock': `${hashed}source = {type = "legacy", url = "${OWN}"}` }, /poetry" install/],
     [{ 'pdm.toml': `[pypi.own]\nurl = "${OWN}"`, 'pdm.lock': hashed }, /pdm" sync/],
     [{ 'pyproject.toml': PROJECT + index('tool.pdm.source') }, /pdm" install/],

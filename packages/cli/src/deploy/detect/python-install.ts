@@ -1,5 +1,5 @@
 // pip takes a name from any index that has it. So a project with indexes of its own is installed by its own tool.
-import { WaiterError } from '@waiter/base'
+import { quoteWord, WaiterError } from '@waiter/base'
 import type { Source } from './provider.ts'
 import { findOwnIndexes, isOwnIndex, type OwnIndexes, type PythonTool } from './python-indexes.ts'
 import { FETCH_LOCKED, LOCKED_CONSTRAINTS, LOCKED_FILES, listLockedFiles, withoutLogin } from './python-locked-files.ts'
@@ -70,7 +70,7 @@ function listSteps(source: Source, packages: PythonPackages, own: OwnIndexes): S
   const files = listLockedFiles(own, unlocked, listed.filter(isOwnIndex))
   const pip = `${FETCH_LOCKED} && .venv/bin/pip install ${pipArguments} -c ${LOCKED_CONSTRAINTS} && rm -r ${LOCKED_FILES}`
   // A requirements file may list other packages than the lock file, so it stays the list.
-  if (requirements !== undefined) return { lines: [pip], files }
+  if (requirements !== undefined) return { lines: [...installFromSoleIndex(own, listed, pipArguments), pip], files }
   const lines = [
     `locked=$(cksum ${own.lock})`,
     `${runTool(own, chooseCommand(own, prepare === undefined))} && exit`,
@@ -81,6 +81,14 @@ function listSteps(source: Source, packages: PythonPackages, own: OwnIndexes): S
     pip,
   ]
   return { lines, files }
+}
+
+/** If the host's pip knows only the project's one index, it can take no wrong package, and the lock file may be out of date. */
+function installFromSoleIndex(own: OwnIndexes, listed: readonly string[], pipArguments: string): readonly string[] {
+  const [index, ...others] = new Set([...own.declared, ...own.recorded, ...listed].map(withoutLogin))
+  if (index === undefined || others.length > 0) return []
+  const isSoleIndex = `[ "\${PIP_INDEX_URL%/}" = ${quoteWord(index)} ] && ! .venv/bin/pip config list | grep -qE 'extra-index-url|find-links'`
+  return [`${isSoleIndex} && exec .venv/bin/pip install ${pipArguments}`]
 }
 
 function listUnlockedSteps(
