@@ -43,7 +43,8 @@ export async function copyFiles(from: string, found: Survey, to: string): Promis
   const { uid, gid } = await lstat(from)
   if (process.getuid?.() === 0) await chown(to, uid, gid)
   const archive = await packFiles(from, found, [])
-  const { child, ended } = await startTar(to, ['-xf', '-'])
+  // With the option, tar reads until its input closes. Otherwise it could exit first, which breaks the pipeline.
+  const { child, ended } = await startTar(to, ['-xf', '-', '--ignore-zeros'])
   child.stdout.resume()
   const [broken, failure] = await Promise.all([pipeline(archive, child.stdin).catch((error: Error) => error), ended])
   if (failure ?? broken) throw failure ?? broken
