@@ -191,6 +191,9 @@ t.test('the commands that a deployment and a rollback print lead to the right co
   t.match((await run('data recover wiki')).stdout, /has an old copy of var/)
   t.match(await follow(rolledBack), { code: 0 })
   t.has(await add(), { home: 'xxxx', beside: 'xxxx' })
+  t.match(await run('run wiki -- cp server.js of-task.db'), { code: 0 })
+  await add()
+  t.match((await deploy('3')).stderr, /waiter data keep wiki of-task\.db/, 'a file that is older than the instance')
   await run('delete wiki --in-use')
 })
 

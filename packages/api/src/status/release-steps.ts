@@ -63,7 +63,7 @@ export async function readStepOutput(
   }
 }
 
-/** What a user has asked of a retry. */
+/** The options of `waiter retry`. */
 export interface RetryWishes {
   /** Whether a step with an unknown result may run again. */
   readonly isChecked?: boolean

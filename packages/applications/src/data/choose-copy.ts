@@ -70,7 +70,7 @@ function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): Da
   }
 }
 
-/** What has become of a user's choice, once the token has started. */
+/** The copies that the host really took when the token started after a user's choice. */
 export interface ChoiceOutcome {
   /** False if no first copy was made since the choice. */
   readonly used: boolean

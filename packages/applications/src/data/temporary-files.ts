@@ -58,7 +58,7 @@ export interface TemporaryFilesRecord extends Tenant {
 /** The copy with which a kept path has begun. */
 export interface TakenCopy {
   readonly path: string
-  /** Its name, or `none`. */
+  /** The name of the copy, or `none`. */
   readonly copy: string
   /** Whether the word `newest` would have had the same result. */
   readonly newest: boolean

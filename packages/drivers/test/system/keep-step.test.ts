@@ -160,6 +160,10 @@ t.test('only a process that runs alone changes the code of a fixed directory', a
   run(fixed, 'test ! -L up; printf a >up/db; mkdir more; printf b >more/db; printf c >other')
   const unkept = await listFixed(dataDirectory, Number.MAX_SAFE_INTEGER)
   t.strictSame(unkept.map(({ path }) => path).sort(), ['code', 'more/db', 'other'])
+  t.match(
+    unkept.filter(file => !file.isNewerThanCode),
+    { length: 1, 0: { path: 'code' } },
+  )
   for (const kind of [{}, { isReleaseStep: true }])
     t.equal(run(await start(two, FIXED, kind), `cat code up/db ${fixed}/code`), '2a1')
   t.equal(await start(one, FIXED, {}), fixed)

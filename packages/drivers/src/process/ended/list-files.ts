@@ -13,7 +13,10 @@ export interface ListedFile {
   /** The path below the root. */
   readonly path: string
   readonly bytes: number
+  /** The ctime, which a move or a restore changes too. */
   readonly changedAtMs: number
+  /** The mtime, which a move or a restore preserves. */
+  readonly modifiedAtMs: number
 }
 
 /**
@@ -57,7 +60,8 @@ async function list(
     isTooDeep ||= kind.isDirectory() && guess === 'data'
     if (!kind.isFile() || (guess === 'scratch' && !(await isDatabase(at)))) return undefined
     const stats = await lstat(at).catch(() => undefined)
-    if (stats?.isFile()) files.push({ path, bytes: stats.size, changedAtMs: stats.ctimeMs })
+    if (stats?.isFile())
+      files.push({ path, bytes: stats.size, changedAtMs: stats.ctimeMs, modifiedAtMs: stats.mtimeMs })
     return undefined
   })
   return { files, hasGaps: !isReadable || isTooDeep || left.data < 0 }

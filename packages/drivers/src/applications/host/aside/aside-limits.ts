@@ -13,7 +13,7 @@ export interface HeldFiles extends Pick<AsideContent, 'bytes' | 'scratchBytes' |
   readonly setAsideAtMs: Millis
 }
 
-/** What an entry loses: the files that look like caches, or all. */
+/** The files that the host drops from an entry: those that look like caches, or all. */
 export type Loss = 'scratch' | 'all'
 
 /** Chooses what must go, by id. Caches go before any data, and older files before newer ones. */

@@ -33,7 +33,7 @@ export interface Label extends Origin {
 export interface AsideRecord extends Origin {
   readonly id: string
   readonly setAsideAtMs: Millis
-  /** The entries of `keep` that would keep the data, if the files no longer tell. */
+  /** The entries of `keep` that would keep the data. They are stored because they depend on code that gets deleted. */
   readonly keep?: readonly string[]
   /** Absent until the host has examined the files. */
   readonly content?: AsideContent

@@ -10,7 +10,7 @@ import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { listHome } from './find-copies.ts'
-import { listFixed } from './list-fixed.ts'
+import { compareWithCode, listFixed } from './list-fixed.ts'
 
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2
@@ -130,7 +130,7 @@ export class FileWatch implements InstanceObserver {
     })
   }
 
-  /** Files that a build or a release step has written are older than the instance, so they do not count. */
+  /** The files of tasks and of earlier instances count too, but not those of a build or a release step. */
   async #listBesideCode({ setup, record }: ObservedInstance, tenant: Tenant): Promise<readonly WrittenPlace[]> {
     const { directories } = this.#parts.host
     const { id, effective } = setup.definition
@@ -140,10 +140,11 @@ export class FileWatch implements InstanceObserver {
     const data = usesFixedDirectory(effective) ? this.#parts.findDataDirectory(setup.definition) : undefined
     // Code that a virtual environment names still runs from the release directory.
     const inFixed = data === undefined ? [] : await listFixed(data, record.startedAtMs)
-    const files = [...(await listFiles(directories.pathOf(name))), ...inFixed]
+    const arrivedAtMs = directories.findMarker(name)?.arrivedAtMs ?? Number.POSITIVE_INFINITY
+    const files = [...compareWithCode(await listFiles(directories.pathOf(name)), arrivedAtMs), ...inFixed]
     const sinceMs = Math.max(record.startedAtMs + 1, directories.findCompletionMs(name) ?? 0)
-    const { written = [], others = [] } = Object.groupBy(files, ({ path, changedAtMs }) => {
-      if (changedAtMs <= sinceMs) return 'others'
+    const { written = [], others = [] } = Object.groupBy(files, ({ path, changedAtMs, isNewerThanCode }) => {
+      if (changedAtMs <= sinceMs && !isNewerThanCode) return 'others'
       return isGeneratedAsset(path, changedAtMs, record.healthyAtMs ?? 0) ? 'generated' : 'written'
     })
     const pathsOf = (some: typeof files): readonly string[] => some.map(({ path }) => path)

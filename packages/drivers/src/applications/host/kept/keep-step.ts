@@ -71,7 +71,7 @@ export class KeepStep implements StartStep {
     return this.rescue(definition, dataDirectory)
   }
 
-  /** Saves the files that an ended process has put in place of links, because a restart of the host clears releases. */
+  /** Saves the files that an ended process has put in place of links, so that a backup of the data directory has them. */
   async rescue(definition: ServiceDefinition, dataDirectory: string | undefined): Promise<void> {
     if (dataDirectory === undefined || !this.appliesTo(definition)) return
     const identity = await this.#host.findIdentity(definition.effective['run-as-user'])

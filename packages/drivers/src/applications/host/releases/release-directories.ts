@@ -44,6 +44,8 @@ interface Marker {
   readonly usedAtMs: number
   /** When the directory became complete, by the clock that dates its files. Releases before 0.4.0 omit it. */
   readonly completedAtMs?: number
+  /** When the directory got `release`, which is later if a release step has added files. Releases before 0.5.0 omit it. */
+  readonly arrivedAtMs?: number | undefined
   readonly services: readonly ServiceId[]
 }
 
@@ -154,13 +156,15 @@ export class ReleaseDirectories {
 
   /** Marks a directory as complete, and records its use. */
   markReady({ name, identity }: HeldDirectory, release: ReleaseId, service?: ServiceId): void {
-    const others = this.#readMarker(name)?.services.filter(id => id !== service && this.#hasService(id)) ?? []
+    const earlier = this.#readMarker(name)
+    const others = earlier?.services.filter(id => id !== service && this.#hasService(id)) ?? []
     const marker: Marker = {
       release,
       bootId: this.#bootId,
       uid: identity?.uid ?? null,
       usedAtMs: this.#wallMs(),
       completedAtMs: this.findCompletionMs(name) ?? Date.now() + 1,
+      arrivedAtMs: earlier?.release === release ? earlier.arrivedAtMs : Date.now() + 1,
       services: service === undefined ? others : [...others, service],
     }
     replaceFile(join(this.#markersDir, name), JSON.stringify(marker), START_FILE)
