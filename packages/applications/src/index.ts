@@ -28,6 +28,7 @@ export {
   listLastingVolumes,
   placeBesideCode,
   placeInImage,
+  preferEarlierPaths,
   suggestKeptPaths,
   widenToPlaces,
 } from './data/written-files.ts'

@@ -1,6 +1,7 @@
 // Decides who gets the files that hosts have set aside, and carries them to the client or to another host.
 import {
   findOwnerAt,
+  preferEarlierPaths,
   recentPlacesOf,
   type TakenCopy,
   type TemporaryFilesRecord,
@@ -39,7 +40,9 @@ export async function listEntries(
   const taken = [...notes.values()].flatMap(one => one.taken ?? [])
   const suggestKeep = ({ user = '', content }: AsideEntry): readonly string[] => {
     const noted = notes.get(user)
-    return widenToPlaces(content.keep, noted ? recentPlacesOf(noted, Date.now()) : [], record?.keep ?? [])
+    const paths = widenToPlaces(content.keep, noted ? recentPlacesOf(noted, Date.now()) : [], record?.keep ?? [])
+    const earlier = (noted?.taken ?? []).map(({ path }) => path)
+    return [...new Set(paths.flatMap(path => preferEarlierPaths(path, earlier)))]
   }
   const lists = await hosts.askAll(async (disk, _, host) =>
     (await disk.listAside(token, [...users])).map(entry => ({

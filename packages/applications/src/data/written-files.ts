@@ -73,6 +73,15 @@ export function widenToPlaces(
   return [...new Set(paths.map(path => free.find(one => liesIn(path, one)) ?? path))]
 }
 
+/**
+ * Replaces a suggested path by the earlier kept paths that it overlaps. A host refuses to start a token that keeps `var`
+ * if its data directory has `var/db`.
+ */
+export function preferEarlierPaths(path: string, earlier: readonly string[]): readonly string[] {
+  const overlapping = earlier.filter(one => overlaps(one, path))
+  return overlapping.length === 0 ? [path] : overlapping
+}
+
 /** Splits a place that contains a kept path, because no entry of `keep` may contain another. */
 export function splitAroundKept(place: WrittenPlace, keep: readonly string[]): readonly WrittenPlace[] {
   const containsKept = (path: string): boolean => keep.some(one => liesIn(one, path) && !liesIn(path, one))
