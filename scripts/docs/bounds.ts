@@ -5,7 +5,7 @@ import { withGeneratedPart } from './generated-part.ts'
 import { renderTable } from './markdown-table.ts'
 
 const GROUPS = [
-  ['These rules bound all instances, including the replacements for expired ones:', TOTAL_RULES],
+  ['These rules apply to the total number of instances, including the replacements for expired ones:', TOTAL_RULES],
   [
     'The rules `sessions`, `keep-warm` and `busy-check` keep a last instance that would otherwise stop. They apply only if that\n' +
       'instance has been healthy at some time. They also postpone the deletion of the service.\n\n' +

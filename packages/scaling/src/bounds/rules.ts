@@ -28,11 +28,13 @@ export interface Rule {
 export const TOTAL_RULES: readonly Rule[] = [
   {
     name: 'standby',
-    summary: 'At least 1, if the last instance would stop and may stay on standby. It stops when its room is needed.',
+    summary:
+      'At least 1, if the last instance would stop and qualifies for standby. The instance stops when its resources are needed.',
   },
   {
     name: 'new-leader',
-    summary: 'At least the present number, in the first seconds after a change of leader.',
+    summary:
+      'No scale-down in the first seconds after a change of leader, so that the routers can first report their load.',
     find({ nowMs, settledAtMs, requested }) {
       if (nowMs >= settledAtMs) return undefined
       const reason = 'The leader is new, and stops no instance before the routers have reported.'
@@ -43,7 +45,7 @@ export const TOTAL_RULES: readonly Rule[] = [
     // This rule stands above `share`, so that no other service takes the room of requests that are still queued.
     name: 'last-requests',
     summary:
-      'At least the present number, if all tokens of the service are deleted. The service ends after its last request.',
+      'No scale-down if all tokens of the service are deleted, so that open requests can finish. The service ends after its last request.',
     find({ hasOnlyDeletedTokens, requested }) {
       if (!hasOnlyDeletedTokens) return undefined
       return { atLeast: requested, reason: 'Its token was deleted, and it answers the requests that it has.' }
@@ -57,11 +59,12 @@ export const TOTAL_RULES: readonly Rule[] = [
     // This rule stands above `lock`, so that a single instance of another version has ended when the step begins.
     name: 'release-step',
     summary:
-      "No further instance until the version's release step has succeeded. With `single-instance`, none starts while any step of the token runs.",
+      "No scale-up until the version's release step has succeeded. With `single-instance`, no instance starts while any release step of the token runs.",
   },
   {
     name: 'lock',
-    summary: 'No further instance while another version must end first, and at most 1 with `single-instance`.',
+    summary:
+      'At most 1 with `single-instance`. No scale-up while this version waits for the instances of another version to stop.',
   },
   {
     name: 'instance-limit',
@@ -70,7 +73,8 @@ export const TOTAL_RULES: readonly Rule[] = [
   {
     // The policy is not told of this rule, so the weaker rules show whether the service would stay by itself.
     name: 'wakes',
-    summary: 'At least 1 for the version that serves, while a token that lists this token in `wakes` is in use.',
+    summary:
+      "At least 1 while another token is in use that lists this token in `wakes`. Only the version that gets this token's requests is kept.",
     find(facts) {
       const { heldBy, superseded, hasOnlyDeletedTokens } = facts
       if (heldBy === undefined || superseded !== undefined || hasOnlyDeletedTokens) return undefined
@@ -81,7 +85,7 @@ export const TOTAL_RULES: readonly Rule[] = [
     // This rule stands below `lock` and `share`, so that they are asked only about the present number.
     name: 'deleted-token',
     summary:
-      'Exactly the present number, if all tokens of the service are deleted, so that it takes no further room from other services.',
+      'The number is frozen if all tokens of the service are deleted, so that the service takes no further resources from other services.',
     find({ hasOnlyDeletedTokens, requested }) {
       if (!hasOnlyDeletedTokens) return undefined
       return { atLeast: requested, atMost: requested, reason: 'Its token was deleted, so it gets no further instance.' }
@@ -120,7 +124,7 @@ export const LAST_INSTANCE_RULES: readonly Rule[] = [
   {
     name: 'busy-check',
     summary:
-      'At least 1, until the instances say that they are not busy. Waiter asks them only if no other rule keeps one.',
+      'At least 1, until the busy check reports no background work. Waiter sends the check only if no other rule keeps an instance.',
   },
 ]
 
@@ -134,7 +138,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'withdrawn',
     summary:
-      'Exactly 1 for a withdrawn version, so that you can examine it, until you write another version. None if its start could repeat a `release` line.',
+      "A withdrawn version keeps exactly 1 for debugging, until you write another version. It gets 0 if no present instance has been healthy and a start could rerun a Procfile's `release` command.",
     find(facts) {
       const { isWithdrawn, superseded } = facts
       if (!isWithdrawn || superseded === undefined || superseded.isOutOfUse) return undefined
@@ -146,7 +150,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'superseded',
     summary:
-      'A superseded version keeps at least 1 while it is used or its fallback period lasts. After a minute without new requests, it shrinks to what its open ones need. Only a request restarts it.',
+      'A superseded version keeps at least 1 while in use or in its fallback period. After a minute without new requests, it shrinks to what its open requests need. From 0, it starts only for a request.',
     find: boundSuperseded,
   },
   {
@@ -164,7 +168,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'failing-starts',
     summary:
-      'While further instances fail to start, at most the healthy ones, plus one if the load needs more. If `min-instances` is higher, that is the limit.',
+      'While new instances fail to start, Waiter tries one at a time: with 3 healthy instances, at most 4, or 3 if the load needs no more. A higher `min-instances` raises this cap.',
     find(facts) {
       if (!facts.hasFailingStarts) return undefined
       const atMost = limitFailingStarts(facts.spec, facts).maxInstances
@@ -182,7 +186,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'rollback',
     summary:
-      'The old version keeps all its instances for a minute after a takeover, in case the new one is withdrawn. That ends early if the new one stops, or no request can fall back to the old one.',
+      'The old version keeps all its instances for a minute after a takeover, in case of a rollback. The rule ends early if the new version stops, or no request can fall back to the old version.',
     find({ hold, nowMs, superseded }) {
       if (nowMs >= hold.untilMs || superseded?.isOutlived) return undefined
       return { atLeast: hold.size, untilMs: hold.untilMs, reason: 'The version keeps its size in case of a rollback.' }
@@ -190,7 +194,7 @@ export const POLICY_RULES: readonly Rule[] = [
   },
   {
     name: 'schedule',
-    summary: 'At least the instances of the open windows of `schedule`.',
+    summary: 'At least the `instances` of each time window in `schedule` that is open now.',
     find({ scheduledInstances: atLeast, superseded }) {
       if (atLeast === 0 || superseded !== undefined) return undefined
       return { atLeast, reason: `A window of its schedule is open and keeps ${countOf(atLeast, 'instance')}.` }
@@ -254,7 +258,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'own-exit',
     summary:
-      'An idle instance that exits with code 0 is not replaced before the next request, unless a rule above keeps one.',
+      'An idle instance that exits with code 0 is not replaced before the next request, unless a rule above requires an instance.',
     find(facts, isKept) {
       const atMost = isKept ? undefined : facts.leftAfterExit
       if (atMost === undefined) return undefined
@@ -264,7 +268,8 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     // Otherwise a slow or failing service would never become healthy, because its clients give up.
     name: 'unfinished-start',
-    summary: 'A running service keeps 1 while none of its instances is healthy.',
+    summary:
+      'At least 1 while the service has instances but none is healthy, so that a slow start can finish after its clients have given up.',
     isEvident: true,
     find: facts =>
       isRunning(facts) && facts.healthy === 0
@@ -275,7 +280,7 @@ export const POLICY_RULES: readonly Rule[] = [
     // This rule stands below every limit but the learner's own, because the owner has not asked for these instances.
     name: 'reserve',
     summary:
-      'With `auto-tune`, a running, current version keeps the instances that it had when it lost clients, for up to five minutes.',
+      'With `auto-tune`, the instances that ran during an overload stay for up to five minutes, unless the version is stopped or superseded.',
     find(facts) {
       const atLeast = Math.min(facts.reserve ?? 0, facts.spec.maxInstances)
       if (atLeast <= 1 || facts.superseded !== undefined || !isRunning(facts)) return undefined
@@ -288,7 +293,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'useful-instances',
     summary:
-      'With `adaptive`, at most 16, or twice the instances that have begun to start if that is more. With `auto-tune`, an overloaded service grows in steps for as long as they raise its throughput.',
+      'With `adaptive`, at most twice the running and starting instances, or 16 if that is more. With `auto-tune`, an overloaded service grows in steps while each step raises its throughput.',
     find: ({ growthLimit }) => growthLimit && { atMost: growthLimit.atMost, reason: GROWTH_REASONS[growthLimit.cause] },
   },
 ]
