@@ -9,6 +9,7 @@ import { choosePlan, dependsOnToken, type KnownToken, makePlans } from './detect
 import { openSource } from './detect/open-source.ts'
 import { describeLeftOut } from './left-out.ts'
 import type { Plan } from './plan.ts'
+import { adviseNewToken } from './production/fit-to-production.ts'
 import { findPlatformRefusal } from './publish.ts'
 import { type MayUseDockerfile, type ReadProject, readProject } from './read-project.ts'
 import type { DeployOptions } from './serve.ts'
@@ -58,6 +59,9 @@ export async function chooseProject(
     )
   const plans = makePlans(project, openSource(project))
   for (const line of [...project.nearMisses, ...plans.warnings]) context.io.err(`${token}: ${line}`)
+  // The lines that the error gives may not be all that the application needs.
+  if (!plans.detected.ok && plans.former === undefined)
+    for (const line of adviseNewToken(token, project, plans.detected.error.message)) context.io.err(`${token}: ${line}`)
   const planFor = (known: KnownToken): Plan => choosePlan(plans, known, options.detect === true)
   const mustAsk = options.detect !== true && dependsOnToken(plans)
   const known = mustAsk ? await openTarget(context, token).catch(error => withoutCluster(error, NEW_TOKEN)) : NEW_TOKEN

@@ -19,10 +19,10 @@ import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
 import { nameHiddenFiles } from './hidden-files.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
+import { fitToProduction } from './production/fit-to-production.ts'
 import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
 import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
-import { warnOfSplitSessions } from './session-packages.ts'
 import { withVolumes } from './volumes.ts'
 import { explainWindowsLineEnds } from './windows-line-ends.ts'
 import { openTarget } from './write-version.ts'
@@ -67,13 +67,12 @@ export async function deployFolder(
     openTarget(context, token),
     readGitCommit(project.directory, io.environment),
   ])
-  let target = await settlePlan({ ...opened, project, plan: planFor(opened), flagKeys })
+  const planned = { ...opened, project, plan: planFor(opened), flagKeys }
+  let target = await settlePlan({ ...planned, plan: await fitToProduction(planned, options.detect === true) })
   reportPlan(report, target.plan)
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
   const description = composeFor(target, target.stored)
   requireBuildable(project, description)
-  const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, description)
-  if (warning !== undefined) target.tell(warning)
   const prepare = async (): Promise<NewVersion> => {
     const hidden = await nameHiddenFiles(target, description)
     if (hidden.length > 0) report['hidden-files'] = hidden

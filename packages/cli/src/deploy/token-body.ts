@@ -98,6 +98,16 @@ export function composeBody({
   return settleFixedPort(body, [fileKeys, flagKeys])
 }
 
+/** Whether a token has nothing to run yet. */
+export function isNewToken(stored: JsonObject): boolean {
+  return (stored['release'] ?? stored['cmd'] ?? stored['image']) === undefined
+}
+
+/** Removes the keys that the folder set at the last deployment. */
+export function withoutFolderKeys(stored: JsonObject): JsonObject {
+  return withoutKeys(stored, readRecord(stored))
+}
+
 export interface ImageBodyInput extends Pick<BodyInput, 'stored' | 'user' | 'port'> {
   /** True if Kubernetes must ask the registry even if a node has the tag. */
   readonly pullsAlways?: boolean

@@ -5,6 +5,7 @@ import { findKey, findUnknown, type MemberRelease } from '@waiter/services'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { cliError } from '../../errors.ts'
 import { PLAN_RECORD, type Plan, type Project, planDeployment } from '../plan.ts'
+import { isNewToken } from '../token-body.ts'
 import { type Detected, detectPlan } from './detect-plan.ts'
 import type { OpenedSource } from './open-source.ts'
 import { programOf } from './provider.ts'
@@ -77,7 +78,7 @@ export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAske
   if (detected.ok && detected.value.refusal?.stopsFormer) throw cliError('document', detected.value.refusal.text)
   const record = stored[PLAN_RECORD]
   const mayRecord = findUnknown([findKey(PLAN_RECORD)!], members).length === 0
-  const isNew = (stored['release'] ?? stored['cmd'] ?? stored['image']) === undefined
+  const isNew = isNewToken(stored)
   if (former !== undefined && !isAsked && record === undefined && !(isNew && mayRecord))
     return keepFormer(former, plans, mayRecord)
   const mayFallBack = former !== undefined && !isAsked && (record === undefined || record === FELL_BACK)

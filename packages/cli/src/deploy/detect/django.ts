@@ -7,7 +7,7 @@ import type { PythonApp } from './python-app.ts'
 const WRAPPER = 'waiter_django'
 
 /** Django serves static files only in its development server. This adds them to the project's own application. */
-const renderWrapper = (module: string): string => `from importlib import import_module
+export const renderWrapper = (module: string): string => `from importlib import import_module
 
 application = import_module("${module}").application
 
@@ -35,9 +35,18 @@ if (settings.STATIC_URL or "/") != "/" and "whitenoise" not in str(settings.MIDD
 `
 
 /** Returns the directory of `manage.py`, which is empty or ends with a slash. */
-export function findDjangoDirectory({ paths, read }: Source): string | undefined {
+export function findDjangoDirectory({ paths, read }: Pick<Source, 'paths' | 'read'>): string | undefined {
   const manage = paths.find(path => /^(?:[\w-]+\/)?manage\.py$/.test(path) && /django/i.test(read(path)))
   return manage?.slice(0, -'manage.py'.length)
+}
+
+/** Returns the name of the module `wsgi.py`. */
+export function findDjangoModule(source: Pick<Source, 'paths' | 'read'>): string | undefined {
+  const prefix = findDjangoDirectory(source) ?? ''
+  const wsgi = source.paths.find(
+    path => path.startsWith(prefix) && /^(?:\w+\/)*wsgi\.py$/.test(path.slice(prefix.length)),
+  )
+  return wsgi?.slice(prefix.length, -'.py'.length).replaceAll('/', '.')
 }
 
 export function findDjango(source: Source): PythonApp | undefined {
@@ -45,10 +54,7 @@ export function findDjango(source: Source): PythonApp | undefined {
   if (prefix === undefined) return undefined
   const manage = `${prefix}manage.py`
   const root = posix.dirname(manage)
-  const wsgi = source.paths.find(
-    path => path.startsWith(prefix) && /^(?:\w+\/)*wsgi\.py$/.test(path.slice(prefix.length)),
-  )
-  const module = wsgi?.slice(prefix.length, -'.py'.length).replaceAll('/', '.')
+  const module = findDjangoModule(source)
   const settings = source.paths.filter(path => /(?:^|\/)settings[\w/]*\.py$/.test(path)).map(source.read)
   // Without its secrets, a project may be unable to load its settings. Most pages work without collected files.
   const collect = `{ python ${manage} collectstatic --noinput || echo 'The static files are not collected.'; }`

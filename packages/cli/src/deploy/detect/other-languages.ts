@@ -1,7 +1,7 @@
 // Waiter builds no Ruby, PHP or Java by itself, but knows the lines that do.
 import { APP_FILE } from '../../documents/app-file.ts'
 import { describeExposed } from './php-server.ts'
-import type { Finding, Source } from './provider.ts'
+import { type Finding, HOST, type Source } from './provider.ts'
 
 interface Language {
   readonly name: string
@@ -12,6 +12,8 @@ interface Language {
 }
 
 const BUNDLE = 'bundle config set --local path vendor/bundle && bundle install'
+/** In development, Sinatra answers only local host names. */
+const RACK_ENV = 'env: { RACK_ENV: production }'
 const COMPOSER = 'composer install --no-dev --no-interaction'
 /** Spring Boot, Quarkus and Micronaut each have their own name for the port. */
 const JAVA = 'java -Dserver.port=$PORT -Dquarkus.http.port=$PORT -Dmicronaut.server.port=$PORT -jar'
@@ -23,10 +25,11 @@ const LANGUAGES: readonly Language[] = [
     file: /^bin\/rails$/,
     hasAssets: true,
     lines: () => [
-      `build: ${BUNDLE} && SECRET_KEY_BASE_DUMMY=1 bundle exec rails assets:precompile`,
+      `build: ${BUNDLE} && SECRET_KEY_BASE_DUMMY=1 SECRET_KEY_BASE=unused bundle exec rails assets:precompile`,
       'release-cmd: bundle exec rails db:prepare',
-      'cmd: bundle exec rails server -b $HOST -p $PORT',
-      'env: { RAILS_ENV: production, RAILS_SERVE_STATIC_FILES: "1" }',
+      // Instances share the release's directory, and Rails does not start if it finds the pid file of another.
+      `cmd: bundle exec rails server -b ${HOST} -p $PORT --pid "\${WAITER_SANDBOX:-/tmp}/server.pid"`,
+      'env: { RAILS_ENV: production, RAILS_SERVE_STATIC_FILES: "1", RAILS_LOG_TO_STDOUT: "1" }',
     ],
   },
   {
@@ -34,7 +37,8 @@ const LANGUAGES: readonly Language[] = [
     file: /^config\.ru$/,
     lines: ({ read }) => [
       `build: ${BUNDLE}`,
-      `cmd: bundle exec ${/\bpuma\b/.test(read('Gemfile')) ? 'puma -b tcp://$HOST:$PORT' : 'rackup -o $HOST -p $PORT'}`,
+      `cmd: bundle exec ${/\bpuma\b/.test(read('Gemfile')) ? `puma -b tcp://${HOST}:$PORT` : `rackup -o ${HOST} -p $PORT`}`,
+      RACK_ENV,
     ],
   },
   {
@@ -52,7 +56,7 @@ const LANGUAGES: readonly Language[] = [
       paths
         .filter(path => /^(?:app|main|server)\.rb$/.test(path))
         .slice(0, 1)
-        .flatMap(path => [`build: ${BUNDLE}`, `cmd: bundle exec ruby ${path} -o $HOST -p $PORT`]),
+        .flatMap(path => [`build: ${BUNDLE}`, `cmd: bundle exec ruby ${path} -o ${HOST} -p $PORT`, RACK_ENV]),
   },
   {
     name: 'Laravel',
@@ -61,7 +65,7 @@ const LANGUAGES: readonly Language[] = [
     lines: ({ manifest }) => [
       `build: ${COMPOSER}${manifest === undefined ? '' : ' && npm install --include=dev && npm run build'}`,
       'release-cmd: php artisan migrate --force',
-      'cmd: php artisan serve --no-reload --host $HOST --port $PORT',
+      `cmd: php artisan serve --no-reload --host ${HOST} --port $PORT`,
     ],
   },
   {
@@ -71,7 +75,7 @@ const LANGUAGES: readonly Language[] = [
       ...(/"require"\s*:\s*\{[^}]*"[\w.-]+\/[\w.-]+"/.test(read('composer.json')) && !has('vendor/autoload.php')
         ? [`build: ${COMPOSER}`]
         : []),
-      `cmd: php -S $HOST:$PORT -t ${['public', 'web'].find(name => has(`${name}/index.php`)) ?? '.'}`,
+      `cmd: php -S ${HOST}:$PORT -t ${['public', 'web'].find(name => has(`${name}/index.php`)) ?? '.'}`,
     ],
   },
   {

@@ -1,0 +1,58 @@
+import { WaiterError } from '@waiter/base'
+import type { Source } from '../detect/provider.ts'
+import { readPythonPackages } from '../detect/python-packages.ts'
+import { mapAt, parseMember } from '../detect/toml.ts'
+import type { Application } from './need.ts'
+
+const CODE =
+  /\.(?:py|[cm]?[jt]s|astro|rb|ru|php|java|kts?|gradle|go|rs)$|(?:^|\/)(?:pom\.xml|application[\w-]*\.(?:properties|ya?ml))$/
+const NOT_THE_SERVER =
+  /(?:^|\/)(?:\.[^/]+|node_modules|vendor|site-packages|tests?|__tests__|spec|docs?|examples?|migrations|static|assets)\/|(?:^|\/)(?:test_|conftest\.)|[._](?:test|spec|min)\.\w+$|^public\/.*js$/
+const FILES_READ_MAX = 500
+const CHARACTERS_MAX = 200_000
+/** The adapters that build a server are usually among the `devDependencies`. */
+const BUNDLED = /^@(?:sveltejs|astrojs|angular|auth)\//
+
+export function openApplication(source: Source, cmd: string, provider = ''): Application {
+  const { paths, read } = source
+  const workspace = /(?:^|; )cd '?([\w./@-]+)'? && /.exec(cmd)?.[1]
+  const manifests = ['package.json', `${workspace}/package.json`].map(path => parseMember(read(path)))
+  const packages = [
+    ...manifests.flatMap(manifest => Object.keys(mapAt(manifest, 'dependencies'))),
+    ...manifests
+      .flatMap(manifest => Object.keys(mapAt(manifest, 'devDependencies')))
+      .filter(name => BUNDLED.test(name)),
+    ...listPythonPackages(source),
+    ...(cmd.match(/\b(?:gunicorn|uvicorn|streamlit)\b/g) ?? []),
+    provider.toLowerCase(),
+  ]
+  const files = paths
+    .filter(path => CODE.test(path) && !NOT_THE_SERVER.test(path))
+    .slice(0, FILES_READ_MAX)
+    .map(path => ({
+      path,
+      text: read(path)
+        .slice(0, CHARACTERS_MAX)
+        .replaceAll(/^[ \t]*(?:#|\/\/).*/gm, ''),
+    }))
+  const search: Application['search'] = pattern => {
+    for (const { path, text } of files) {
+      const match = pattern.exec(text)
+      if (match !== null) return { path, match }
+    }
+    return undefined
+  }
+  return { packages, paths, cmd, read, search }
+}
+
+function listPythonPackages(source: Source): readonly string[] {
+  try {
+    // These ways to name Channels install Daphne, too.
+    const hasDaphne = /^channels(?:\[daphne\]|[=~]=[23]\.)/im.test(source.read('requirements.txt'))
+    return [...(readPythonPackages(source)?.names ?? []), ...(hasDaphne ? ['daphne'] : [])]
+  } catch (error) {
+    // A plan that needs the list has already failed with this error.
+    if (error instanceof WaiterError) return []
+    throw error
+  }
+}

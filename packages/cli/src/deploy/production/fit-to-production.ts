@@ -1,0 +1,40 @@
+import { ask } from '../../status/status-api.ts'
+import { openSource } from '../detect/open-source.ts'
+import type { Source } from '../detect/provider.ts'
+import type { Plan } from '../plan.ts'
+import type { FolderTarget } from '../publish.ts'
+import type { ReadProject } from '../read-project.ts'
+import { adviseAhead, type Circumstances, meetNeeds } from './meet-needs.ts'
+
+/** Adds the defaults for production to a plan, and tells the user what no default can mend. */
+export async function fitToProduction(
+  target: FolderTarget & Pick<Circumstances, 'stored'>,
+  isAsked: boolean,
+): Promise<Plan> {
+  const { api, token, project, flagKeys, tell } = target
+  if ('static' in target.plan.start) return target.plan
+  // A new token has no list. Without one, the command only names secrets that may be set already.
+  const answer = await ask(api, 'GET /token-secrets', { token }).catch(() => undefined)
+  const secrets = (answer?.secrets ?? []).map(({ name }) => name)
+  const circumstances = {
+    ...target,
+    given: [project.file.keys, flagKeys],
+    secrets,
+    routerUrl: api.cluster.url,
+    isAsked,
+  }
+  const { plan, notes } = meetNeeds(openCode(project), target.plan, circumstances)
+  for (const note of notes) tell(note)
+  return plan
+}
+
+/** Returns the advice that a new token would get, without asking a cluster. @param cmd the planned or advised command */
+export function adviseNewToken(token: string, project: ReadProject, cmd: string): readonly string[] {
+  const circumstances = { token, stored: {}, given: [project.file.keys], secrets: [], routerUrl: '', isAsked: false }
+  return adviseAhead(openCode(project), cmd, circumstances)
+}
+
+function openCode(project: ReadProject): Source {
+  const source = openSource(project)
+  return { ...source, read: source.readLoosely }
+}

@@ -1,0 +1,156 @@
+import { APP_FILE } from '../../documents/app-file.ts'
+import { type Application, exportDefault, type Need, setVariable } from './need.ts'
+
+const AUTH_JS = /^(?:next-auth|@auth\/(?:core|express|sveltekit|qwik|solid-start)|auth-astro)$/
+const MAILED_LOGIN = /\/providers\/(?:email|nodemailer|resend|sendgrid|postmark|mailgun|loops|forwardemail)\b/
+const SECURE_COOKIE = /\bcookies?\b[^;]{0,300}?\bsecure\s*:(?!\s*(?:false|["']auto))/i
+/** The end of the address in the command that Waiter has chosen. */
+const OWN_THREADS = /:"\$PORT" --threads 8 /
+const KEY_NAMES = [
+  'SESSION_SECRET',
+  'COOKIE_SECRET',
+  'JWT_SECRET',
+  'SECRET_KEY',
+  'DJANGO_SECRET_KEY',
+  'FLASK_SECRET_KEY',
+  'JWT_SECRET_KEY',
+]
+
+export const FRAMEWORK_NEEDS: readonly Need[] = [
+  {
+    package:
+      /^(?:gunicorn|uvicorn|gradio|nicegui|python-fasthtml|fastapi|(?:fast)?mcp|shiny|marimo|datasette|chainlit)$/,
+    edit: {
+      problem: 'the server takes HTTPS for HTTP if a router has another address',
+      mark: 'FORWARDED_ALLOW_IPS',
+      // Both servers trust 127.0.0.1 anyway, and Uvicorn finds the client more strictly without the star.
+      apply: cmd => `[ "$HOST" = 127.0.0.1 ] || ${exportDefault('FORWARDED_ALLOW_IPS', '*')}${cmd}`,
+    },
+  },
+  {
+    package: /^flask-sock(?:etio)?$/,
+    cmd: OWN_THREADS,
+    edit: {
+      problem: "eight WebSockets take all of Gunicorn's threads",
+      mark: '--threads 256',
+      apply: cmd => cmd.replace('--threads 8 ', '--threads 256 '),
+    },
+  },
+  { package: /^(?:dash|@astrojs\/node)$/, edit: setVariable('HOST', '0.0.0.0', 'the server is unreachable in a pod') },
+  {
+    package: /^@angular\/ssr$/,
+    edit: setVariable(
+      'NG_ALLOWED_HOSTS',
+      // Health checks ask for localhost.
+      ({ hosts }) => [...hosts, 'localhost'].join(','),
+      "Angular refuses the token's host names",
+    ),
+  },
+  {
+    package: /^@angular\/ssr$/,
+    edit: setVariable(
+      'NG_TRUST_PROXY_HEADERS',
+      'x-forwarded-for,x-forwarded-host,x-forwarded-proto',
+      "Angular ignores the routers' headers",
+    ),
+  },
+  {
+    package: /^@sveltejs\/adapter-node$/,
+    edit: setVariable('PROTOCOL_HEADER', 'x-forwarded-proto', 'SvelteKit refuses forms that come over HTTP'),
+  },
+  {
+    package: /^@astrojs\/node$/,
+    unlessCode: /\ballowedDomains\b|\bcheckOrigin:\s*false/,
+    advise: (_, { hosts }) =>
+      `Astro refuses forms over HTTPS until its configuration names the host. Add to defineConfig:\n  security: { allowedDomains: [${hosts.map(host => `{ hostname: '${host}' }`).join(', ')}] },`,
+  },
+  {
+    package: AUTH_JS,
+    secrets: ({ read }) => [
+      /"next-auth":\s*"\D?4\./.test(read('package.json'))
+        ? ['NEXTAUTH_SECRET', 'AUTH_SECRET']
+        : ['AUTH_SECRET', 'NEXTAUTH_SECRET'],
+    ],
+  },
+  // A client that names a token in a header can send any host, which must not get into a mailed link.
+  {
+    package: AUTH_JS,
+    unlessCode: MAILED_LOGIN,
+    edit: setVariable('AUTH_TRUST_HOST', 'true', 'Auth.js trusts no host'),
+  },
+  { package: AUTH_JS, code: MAILED_LOGIN, advise: askForUrl('Auth.js', 'AUTH_URL', 'NEXTAUTH_URL') },
+  {
+    package: /^better-auth$/,
+    secrets: () => [['BETTER_AUTH_SECRET', 'AUTH_SECRET']],
+    advise: askForUrl('Better Auth', 'BETTER_AUTH_URL'),
+  },
+  { package: /^nuxt-auth-utils$/, secrets: () => [['NUXT_SESSION_PASSWORD']] },
+  askForTrust(
+    /^(?:express|cookie)-session$/,
+    /trust proxy|\bproxy:\s*true/,
+    "app.set('trust proxy', 1)",
+    SECURE_COOKIE,
+  ),
+  askForTrust(/^koa-(?:generic-)?session$/, /\bproxy\s*[:=]\s*true/, 'app.proxy = true', /\bsecure\s*:(?!\s*false)/),
+  // Its cookies are secure by default.
+  askForTrust(/^@fastify\/session$/, /\btrustProxy\b|\bsecure:\s*(?:false|["']auto)/, 'Fastify({ trustProxy: true })'),
+  {
+    cmd: /\bjava /,
+    code: /org\.springframework\.boot/,
+    unlessCode: /forward-headers-strategy/,
+    edit: setVariable('SERVER_FORWARD_HEADERS_STRATEGY', 'native', 'Spring Boot redirects from HTTPS to HTTP'),
+  },
+  {
+    file: /^bin\/rails$/,
+    secrets: ({ paths }) => (hasCredentials(paths) ? [] : [['SECRET_KEY_BASE']]),
+    advise: ({ paths }, _, isSet) =>
+      hasCredentials(paths) &&
+      !paths.includes('config/master.key') &&
+      !['RAILS_MASTER_KEY', 'SECRET_KEY_BASE'].some(isSet)
+        ? 'Rails needs the key of its credentials, or else a random SECRET_KEY_BASE:\n  waiter secrets set <token> RAILS_MASTER_KEY --create < config/master.key'
+        : undefined,
+  },
+  {
+    file: /^artisan$/,
+    advise: (_, __, isSet) =>
+      isSet('APP_KEY')
+        ? undefined
+        : 'Laravel needs its key:\n  echo "base64:$(openssl rand -base64 32)" | waiter secrets set <token> APP_KEY --create',
+  },
+  {
+    file: /^artisan$/,
+    code: /->withMiddleware\(/,
+    unlessCode: /trustProxies\(|forceScheme\(|forceHttps\(/,
+    advise: () =>
+      "Laravel writes http:// links behind HTTPS. Add to withMiddleware in bootstrap/app.php:\n  $middleware->trustProxies(at: '*');",
+  },
+  { secrets: listKeyVariables },
+]
+
+/** Lists the usual variables for signing keys that the code reads. A default in the code is no secret. */
+function listKeyVariables({ search }: Application): readonly (readonly string[])[] {
+  const reads = (name: string): RegExp =>
+    new RegExp(`(?:\\benv\\.|(?:(?:environ|env)(?:\\.get|\\.str)?[[(]|\\bconfig\\()\\s*["'])${name}\\b`)
+  return KEY_NAMES.filter(name => search(reads(name))).map(name => [name])
+}
+
+function hasCredentials(paths: readonly string[]): boolean {
+  return paths.includes('config/credentials.yml.enc')
+}
+
+function askForUrl(name: string, ...variables: readonly string[]): NonNullable<Need['advise']> {
+  return (_, { hosts }, isSet) =>
+    variables.some(isSet)
+      ? undefined
+      : `${name} needs the address that visitors use. Write it in ${APP_FILE}:\n  env: { ${variables.map(one => `${one}: "https://${hosts[0]}"`).join(', ')} }`
+}
+
+function askForTrust(name: RegExp, unlessCode: RegExp, line: string, code?: RegExp): Need {
+  return {
+    package: name,
+    ...(code && { code }),
+    unlessCode,
+    advise: () =>
+      `Nobody can log in, because the application sets its secure cookie only if it trusts the router. Write where it makes its server:\n  ${line}`,
+  }
+}

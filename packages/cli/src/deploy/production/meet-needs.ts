@@ -1,0 +1,187 @@
+// Fits a plan to production. A new token gets the defaults, and an existing one is told what `--detect` would mend.
+import { embedReleaseLine } from '@waiter/applications'
+import { quoteWord } from '@waiter/base'
+import { hostEntriesOf, tokenUrls } from '@waiter/services'
+import { APP_FILE } from '../../documents/app-file.ts'
+import { isMap, type JsonObject, mergeDeep } from '../../documents/json-document.ts'
+import type { Source } from '../detect/provider.ts'
+import type { Plan } from '../plan.ts'
+import { isNewToken, withoutFolderKeys } from '../token-body.ts'
+import { openApplication } from './application.ts'
+import { DJANGO_NEEDS } from './django.ts'
+import { FRAMEWORK_NEEDS } from './frameworks.ts'
+import type { Application, Deployment, Edit, Need } from './need.ts'
+import { SESSION_NEEDS } from './sessions.ts'
+import { SQLITE_NEED } from './sqlite.ts'
+
+const NEEDS: readonly Need[] = [...DJANGO_NEEDS, ...FRAMEWORK_NEEDS, ...SESSION_NEEDS, SQLITE_NEED]
+const SEVERAL = 'Several instances may run under load'
+/** Each open stream holds a slot. */
+const SESSION_LEVEL = 100
+
+export interface Circumstances {
+  readonly token: string
+  readonly stored: JsonObject
+  /** The keys of the file and of the flags. */
+  readonly given: readonly JsonObject[]
+  /** The names of the token's secrets. */
+  readonly secrets: readonly string[]
+  readonly routerUrl: string
+  /** True with `--detect`. */
+  readonly isAsked: boolean
+}
+
+export interface MetNeeds {
+  readonly plan: Plan
+  readonly notes: readonly string[]
+}
+
+export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstances): MetNeeds {
+  if ('static' in plan.start) return { plan, notes: [] }
+  const { stored, isAsked } = circumstances
+  const application = openApplication(source, 'cmd' in plan.start ? plan.start.cmd : '', plan.provider)
+  const needs = findNeeds(application)
+  const deployment = describeDeployment(circumstances, plan.defaults)
+  const isFresh = isAsked || isNewToken(stored)
+  const edits = needs.flatMap(({ edit }) =>
+    edit && 'cmd' in plan.start && !plan.start.cmd.includes(edit.mark) ? edit : [],
+  )
+  const taken = edits.filter(({ mark }) => isFresh || String(stored['cmd']).includes(mark))
+  const variables = listVariables(deployment, circumstances)
+  const problems = edits
+    .filter(edit => !taken.includes(edit) && !variables.includes(edit.mark.replaceAll(/\W/g, '')))
+    .map(({ problem }) => problem)
+  const sessions = keepSessions(needs, deployment.keys, isFresh)
+  return {
+    plan: {
+      ...applyEdits(plan, taken, deployment, application),
+      defaults: { ...plan.defaults, ...sessions.defaults },
+      fallback: plan.fallback && meetNeeds(source, plan.fallback, circumstances).plan,
+    },
+    notes: [
+      ...(problems.length === 0
+        ? []
+        : [`The token keeps its plan. waiter deploy --detect would mend this: ${problems.join('; ')}.`]),
+      ...sessions.notes,
+      ...advise(needs, application, deployment, circumstances),
+    ],
+  }
+}
+
+/** Returns what a folder without a plan will need besides the lines that Waiter has printed for it. */
+export function adviseAhead(source: Source, lines: string, circumstances: Circumstances): readonly string[] {
+  const application = openApplication(source, lines)
+  return advise(findNeeds(application), application, describeDeployment(circumstances, {}), circumstances)
+}
+
+function findNeeds({ packages, paths, cmd, search }: Application): readonly Need[] {
+  return NEEDS.flatMap(need => {
+    const name = need.package === undefined ? '' : packages.find(one => need.package?.test(one))
+    const applies =
+      name !== undefined &&
+      !packages.some(one => need.unlessPackage?.test(one)) &&
+      (need.file === undefined || paths.some(path => need.file?.test(path))) &&
+      (need.cmd?.test(cmd) ?? true) &&
+      (need.code === undefined || search(need.code) !== undefined) &&
+      (need.unlessCode === undefined || search(need.unlessCode) === undefined)
+    return applies ? { name, ...need } : []
+  })
+}
+
+function describeDeployment({ token, stored, given, routerUrl }: Circumstances, defaults: JsonObject): Deployment {
+  const keys = [withoutFolderKeys(stored), ...given].reduce((all, one) => mergeDeep(all, one), defaults)
+  const names = [
+    ...hostEntriesOf(keys).map(({ name }) => name),
+    ...tokenUrls(token, keys, routerUrl).map(url => URL.parse(url)?.hostname ?? ''),
+    // The list must not depend on whether the deployment comes from the server itself.
+    `${token}.localhost`,
+    token,
+    String(keys['health-check-host'] ?? ''),
+  ].map(name => name.toLowerCase())
+  const rank = (name: string): number =>
+    name.startsWith('*') ? 3 : name.includes('.') ? Number(name.endsWith('.localhost')) : 2
+  // The names become a part of a shell command, and the cluster has not checked them yet.
+  const hosts = [...new Set(names)].filter(name => /^(?:\*\.)?[\w.-]+$/.test(name))
+  return { keys, hosts: hosts.toSorted((a, b) => rank(a) - rank(b)) }
+}
+
+function applyEdits(plan: Plan, edits: readonly Edit[], deployment: Deployment, application: Application): Plan {
+  if (edits.length === 0) return plan
+  const path = /^export PATH="[^"]*"; /.exec(application.cmd)?.[0] ?? ''
+  const server = edits.reduce(
+    (cmd, { apply }) => apply(cmd, deployment, application),
+    application.cmd.slice(path.length),
+  )
+  const { withoutStep } = plan
+  return {
+    ...plan,
+    start: { ...plan.start, cmd: path + server },
+    withoutStep: withoutStep && { ...withoutStep, cmd: path + embedReleaseLine(withoutStep.line, server) },
+    files: Object.assign({}, plan.files, ...edits.map(({ files }) => files?.(application))),
+  }
+}
+
+function isSingle(keys: JsonObject): boolean {
+  const hasData = keys['data-directory'] === true || (Array.isArray(keys['keep']) && keys['keep'].length > 0)
+  return (keys['single-instance'] ?? hasData) === true || keys['max-instances'] === 1
+}
+
+interface KeptSessions {
+  readonly defaults?: JsonObject
+  readonly notes: readonly string[]
+}
+
+function keepSessions(needs: readonly Need[], keys: JsonObject, isFresh: boolean): KeptSessions {
+  const { name, sessions } = needs.find(need => need.sessions !== undefined) ?? {}
+  const notes = isSingle(keys) ? [] : warnOfCommonState(needs, sessions?.affinity)
+  if (sessions === undefined || keys['affinity'] !== undefined) return { notes }
+  const { affinity, idleSecs } = sessions
+  // A key of the token would override what its profile has chosen.
+  const mayChoose = keys['profile'] === undefined
+  const level = { 'concurrency-level': Math.max(SESSION_LEVEL, Number(keys['concurrency-level']) || 0) }
+  if (isSingle(keys))
+    return {
+      notes,
+      ...(isFresh && mayChoose && { defaults: { ...level, 'keep-warm-secs': keys['keep-warm-secs'] ?? idleSecs } }),
+    }
+  if (!(isFresh && mayChoose)) {
+    const other = mayChoose ? ', or run waiter deploy --detect' : ''
+    const split = `${SEVERAL}, and with ${name} only one of them knows a session. Write affinity: ${affinity} in ${APP_FILE}${other}.`
+    return { notes: [...notes, split] }
+  }
+  const note = `With ${name}, only one instance knows a session, so the token gets affinity: ${affinity}. After an update, open sessions stay on the old version.`
+  return { defaults: { ...level, affinity, 'session-idle-secs': idleSecs }, notes: [note, ...notes] }
+}
+
+/** Sessions of a second kind are split too, because a token has only one `affinity`. */
+function warnOfCommonState(needs: readonly Need[], affinity: string | undefined): readonly string[] {
+  const need = needs.find(({ commonState, sessions }) => commonState ?? (sessions && sessions.affinity !== affinity))
+  if (need === undefined) return []
+  return [
+    `${SEVERAL}, and ${need.name} keeps ${need.commonState ?? 'sessions'} in the memory of each. To keep them together, write max-instances: 1 in ${APP_FILE}.`,
+  ]
+}
+
+function listVariables({ keys: { env } }: Deployment, { secrets }: Circumstances): readonly string[] {
+  return [...secrets, ...Object.keys(isMap(env) ? env : {})]
+}
+
+function advise(
+  needs: readonly Need[],
+  application: Application,
+  deployment: Deployment,
+  circumstances: Circumstances,
+): readonly string[] {
+  const variables = listVariables(deployment, circumstances)
+  const isSet = (name: string): boolean => variables.includes(name)
+  const commands = needs
+    .flatMap(({ secrets }) => secrets?.(application) ?? [])
+    .filter(names => !names.some(isSet))
+    .map(([name]) => `\n  openssl rand -hex 32 | waiter secrets set <token> ${name} --create`)
+  return [
+    ...(commands.length === 0
+      ? []
+      : [`The application reads a secret key that the token lacks. To set a random one:${commands.join('')}`]),
+    ...needs.flatMap(need => need.advise?.(application, deployment, isSet) ?? []),
+  ].map(note => note.replaceAll('<token>', () => quoteWord(circumstances.token)))
+}

@@ -1,0 +1,73 @@
+// What an application needs behind HTTPS, with a router on another address, and with several instances.
+import type { JsonObject } from '../../documents/json-document.ts'
+
+/** An application, as the entries of the tables see it. */
+export interface Application {
+  /** Its dependencies from npm and PyPI, and the name of its provider, all in lower case. */
+  readonly packages: readonly string[]
+  readonly paths: readonly string[]
+  /** The command of its server. It is empty for an image. */
+  readonly cmd: string
+  read(path: string): string
+  /** Returns the first match in the code of its server, without tests and comment lines. */
+  search(pattern: RegExp): { readonly path: string; readonly match: RegExpExecArray } | undefined
+}
+
+export interface Deployment {
+  /** The token's host names, the main one first. A wildcard begins with `*.`. */
+  readonly hosts: readonly string[]
+  /** The keys of the stored token, the folder and the flags. */
+  readonly keys: JsonObject
+}
+
+/** A change to the server's command. */
+export interface Edit {
+  /** What goes wrong without it, as a clause. */
+  readonly problem: string
+  /** A text that the changed command contains. A token whose command has it gets the change at every deployment. */
+  readonly mark: string
+  apply(cmd: string, deployment: Deployment, application: Application): string
+  /** Further files of the upload, which the changed command needs. */
+  files?(application: Application): Readonly<Record<string, string>>
+}
+
+export interface Sessions {
+  readonly affinity: 'cookie' | `header:${string}`
+  /** The longest pause within a session. */
+  readonly idleSecs: number
+}
+
+/** An entry of a table. It applies if all of its conditions hold. */
+export interface Need {
+  /** How messages call it. The default is the package that has matched. */
+  readonly name?: string
+  readonly package?: RegExp
+  readonly unlessPackage?: RegExp
+  readonly file?: RegExp
+  readonly cmd?: RegExp
+  readonly code?: RegExp
+  readonly unlessCode?: RegExp
+
+  readonly edit?: Edit
+  /** Set if only one instance knows a session. */
+  readonly sessions?: Sessions
+  /** State of an instance that all clients must see, so that affinity does not help. */
+  readonly commonState?: string
+  /** Returns the variables that must hold a random key. Of the names in an inner list, one is enough. */
+  secrets?(application: Application): readonly (readonly string[])[]
+  /** Returns the lines that the user must write, if no default can help. */
+  advise?(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): string | undefined
+}
+
+/** Returns shell text that gives a variable a value, unless `env` or a secret has set it. */
+export function exportDefault(name: string, value: string): string {
+  return `export ${name}="\${${name}-${value}}"; `
+}
+
+export function setVariable(name: string, value: string | ((deployment: Deployment) => string), problem: string): Edit {
+  return {
+    problem,
+    mark: `\${${name}-`,
+    apply: (cmd, deployment) => exportDefault(name, typeof value === 'string' ? value : value(deployment)) + cmd,
+  }
+}

@@ -1,0 +1,149 @@
+import { execFileSync } from 'node:child_process'
+import t, { type Test } from 'tap'
+import { openSource } from '../src/deploy/detect/open-source.ts'
+import { adviseNewToken } from '../src/deploy/production/fit-to-production.ts'
+import { type Circumstances, meetNeeds } from '../src/deploy/production/meet-needs.ts'
+import { readProject } from '../src/deploy/read-project.ts'
+import { composeBody } from '../src/deploy/token-body.ts'
+import type { JsonObject } from '../src/documents/json-document.ts'
+import { createFolder, type Files } from './support/folders.ts'
+import { planFiles, planFolder } from './support/plans.ts'
+
+const node = (names: string, code = ''): Files => ({
+  'package.json': {
+    scripts: { start: 'node server.js' },
+    dependencies: Object.fromEntries(names.split(' ').map(name => [name, '1'])),
+  },
+  'server.js': code,
+})
+const flask = (code = '', more = ''): Files => ({
+  'requirements.txt': `flask\n${more}`,
+  'app.py': `app = Flask(__name__)\n${code}`,
+})
+const DJANGO = {
+  'requirements.txt': 'django',
+  'manage.py': 'import django',
+  'shop/wsgi.py': '',
+  'shop/settings.py': 'ALLOWED_HOSTS = []\nASGI_APPLICATION = "shop.asgi.application"',
+}
+const HOSTS = { hosts: ['*.example.org', 'example.com/shop'] }
+const EXISTING = { cmd: 'serve', release: 'r', 'deploy-plan': 'Node' }
+
+async function deploy(t: Test, files: Files, fileKeys: JsonObject = {}, more: Partial<Circumstances> = {}) {
+  const directory = createFolder(t, files)
+  const known = { token: 'shop', stored: {}, secrets: [], routerUrl: 'https://waiter.test', isAsked: false, ...more }
+  const before = await planFolder(directory, known)
+  const source = openSource(await readProject(directory, '.'))
+  const { plan, notes } = meetNeeds(source, before, { ...known, given: [fileKeys] })
+  return { before, plan, said: notes.join('\n'), body: composeBody({ ...known, plan, fileKeys, user: 'ann' }) }
+}
+
+/** Runs a command with stand-ins for the servers, which print a variable or their arguments. */
+function run(cmd: unknown, printed: string, env: Record<string, string> = {}): string {
+  const servers = ['node', 'python', 'gunicorn', 'bundle', 'php'].map(name => `${name}() { echo "$${printed}"; }; `)
+  return execFileSync('/bin/bash', ['--norc', '-c', servers.join('') + cmd], { env, encoding: 'utf8' }).trim()
+}
+
+t.test('servers get their variables for production, unless the user has set them', async t => {
+  const names = 'example.com,shop.localhost,shop'
+  const rows: readonly (readonly [Files, string, string])[] = [
+    [DJANGO, 'FORWARDED_ALLOW_IPS', '*'],
+    [{ ...flask(), Procfile: 'web: gunicorn app:app' }, 'FORWARDED_ALLOW_IPS', '*'],
+    [DJANGO, 'DJANGO_EXTRA_HOSTS', `${names},.example.org`],
+    [node('@angular/ssr'), 'NG_ALLOWED_HOSTS', `${names},*.example.org,localhost`],
+    [node('@angular/ssr'), 'NG_TRUST_PROXY_HEADERS', 'x-forwarded-for,x-forwarded-host,x-forwarded-proto'],
+    [node('@astrojs/node'), 'HOST', '0.0.0.0'],
+    [{ 'requirements.txt': 'dash', 'app.py': 'app = Dash()\napp.run()' }, 'HOST', '0.0.0.0'],
+    [node('next-auth'), 'AUTH_TRUST_HOST', 'true'],
+    [node('next-auth', 'import "next-auth/providers/resend"'), 'AUTH_TRUST_HOST', ''],
+  ]
+  for (const [files, name, value] of rows) {
+    const { cmd } = (await deploy(t, files, HOSTS)).body
+    t.same([run(cmd, name), run(cmd, name, { [name]: 'own' })], [value, 'own'], name)
+  }
+  const { cmd } = (await deploy(t, DJANGO)).body
+  t.equal(run(cmd, 'FORWARDED_ALLOW_IPS', { HOST: '127.0.0.1' }), '', 'a server on loopback trusts nobody else')
+})
+
+t.test('an existing token keeps its plan until --detect, and then keeps the new one', async t => {
+  const files = { ...DJANGO, 'requirements.txt': 'django\nchannels[daphne]\npython-socketio' }
+  const kept = await deploy(t, files, {}, { stored: EXISTING })
+  t.same([kept.plan.start, kept.plan.files], [kept.before.start, kept.before.files])
+  t.equal(kept.body['affinity'], undefined)
+  t.match(kept.said, /--detect would mend this: .*WebSockets.*HTTPS.*Write affinity: cookie/s)
+  const mended = await deploy(t, files, {}, { stored: EXISTING, isAsked: true })
+  t.match(mended.body, { affinity: 'cookie', cmd: /daphne -b/ })
+  const again = await deploy(t, files, {}, { stored: mended.body, routerUrl: 'http://127.0.0.1:9091' })
+  t.same([again.body, again.plan.files], [mended.body, mended.plan.files])
+  t.notMatch(again.said, /--detect/)
+})
+
+t.test('a new token gets what its sessions need', async t => {
+  const login = { affinity: 'cookie', 'session-idle-secs': 1800 }
+  const page = { ...login, 'session-idle-secs': 300 }
+  const mcp = node('@modelcontextprotocol/sdk', 'new StreamableHTTPServerTransport({ sessionIdGenerator })')
+  const rows: readonly (readonly [Files, JsonObject, JsonObject])[] = [
+    [node('express-session'), {}, login],
+    [node('express-session'), { 'session-idle-secs': 5 }, { ...login, 'session-idle-secs': 5 }],
+    [node('express-session'), { affinity: 'header:room' }, { affinity: 'header:room' }],
+    [node('express-session'), { keep: ['db'] }, { 'keep-warm-secs': 1800 }],
+    [node('express-session'), { profile: 'web' }, {}],
+    [node('express-session connect-pg-simple'), {}, {}],
+    [node('socket.io @socket.io/redis-adapter'), {}, page],
+    [node('socket.io-client'), {}, {}],
+    [mcp, {}, { ...login, affinity: 'header:mcp-session-id' }],
+    [node('@modelcontextprotocol/sdk', 'new Client()'), {}, {}],
+    [flask('app.config["SECRET_KEY"] = os.urandom(24)'), {}, login],
+    [flask('# app.secret_key = os.urandom(24)', '# gradio'), {}, {}],
+    [{ 'app.py': 'import streamlit' }, {}, page],
+    [{ Procfile: 'web: php -S $HOST:$PORT', 'index.php': '<?php session_start();' }, {}, login],
+    [{ Procfile: 'web: java -jar a.jar', 'pom.xml': 'spring-boot-starter-security' }, {}, login],
+  ]
+  for (const [files, keys, expected] of rows) {
+    const entries = Object.entries((await deploy(t, files, keys)).body)
+    const found = Object.fromEntries(entries.filter(([key]) => /affinity|session|warm/.test(key)))
+    t.same(found, expected, JSON.stringify([files, keys]))
+  }
+})
+
+t.test('what no default can mend gets its lines, until they are written', async t => {
+  const secure = 'session({ cookie: { secure: true } })'
+  const own = { ...DJANGO, Procfile: 'web: gunicorn shop.wsgi' }
+  const rows: readonly (readonly [Files, string, JsonObject | string])[] = [
+    [node('socket.io'), 'write max-instances: 1', { 'max-instances': 1 }],
+    [node('ws'), 'ws keeps connected clients', { 'single-instance': true }],
+    [flask('', 'Flask_SocketIO[x]>=5\r\n'), 'flask-socketio keeps', { 'max-instances': 1 }],
+    [node('express-session', secure), "app.set('trust proxy', 1)", 'server.js'],
+    [node('@fastify/session'), 'Fastify({ trustProxy: true })', 'server.js'],
+    [node('@astrojs/node'), "allowedDomains: [{ hostname: 'example.com' }", 'astro.config.mjs'],
+    [own, 'ALLOWED_HOSTS = [*ALLOWED_HOSTS, "example.com"]', 'shop/settings.py'],
+    [flask('os.getenv("SECRET_KEY")'), 'secrets set shop SECRET_KEY --create', { env: { SECRET_KEY: 'x' } }],
+    [flask('URI = "sqlite:///a.db"', 'flask-sqlalchemy'), 'keep: [instance]', { keep: ['instance'] }],
+    [node('sqlite3', "sqlite.open(join(__dirname, 'var', 'a.db'))"), 'keep: [var/a.db]', { keep: ['var'] }],
+  ]
+  for (const [files, line, remedy] of rows) {
+    t.match((await deploy(t, files, HOSTS)).said, line, line)
+    const after =
+      typeof remedy === 'string'
+        ? await deploy(t, { ...files, [remedy]: `${files[remedy] ?? ''}\n${line}` }, HOSTS)
+        : await deploy(t, files, { ...HOSTS, ...remedy })
+    t.notMatch(after.said, line)
+  }
+})
+
+t.test('the printed lines are valid settings, and their servers listen in a pod', async t => {
+  const rails = { 'bin/rails': '', 'config/credentials.yml.enc': '' }
+  const rows: readonly (readonly [Files, string])[] = [
+    [rails, '-b 0.0.0.0 -p 80 --pid /own/server.pid'],
+    [{ 'config.ru': '', Gemfile: 'puma' }, 'tcp://0.0.0.0:80'],
+    [{ 'app.rb': '', Gemfile: '' }, '-o 0.0.0.0 -p 80'],
+    [{ artisan: '' }, '--host 0.0.0.0 --port 80'],
+    [{ 'index.php': '' }, '-S 0.0.0.0:80'],
+  ]
+  for (const [files, expected] of rows) {
+    const message = await planFiles(t, files).catch(error => error.message)
+    const { body } = await deploy(t, { ...files, 'waiter-app.yaml': message.match(/(?<=^ {2}).*/gm).join('\n') })
+    t.match(run(body['cmd'], '*', { PORT: '80', WAITER_SANDBOX: '/own' }), expected)
+  }
+  t.match(adviseNewToken('shop', await readProject(createFolder(t, rails), '.'), 'rails'), [/shop RAILS_MASTER_KEY/])
+})
