@@ -16,6 +16,8 @@ t.test('a folder that is almost right keeps its plan, and gets a warning', async
     [NODE, { 'waiter-app.yaml.txt': 'cmd: a' }, /rename it to waiter-app.yaml\./],
     [NODE, { 'Waiter-App.yaml': '' }, /rename it to waiter-app.yaml\./],
     [NODE, { procfile: 'web: a' }, /rename it to Procfile/],
+    [{ 'index.html': '' }, { 'app.PY': APP }, /app.PY is not read.*rename it to app.py/],
+    [FLASK, { 'runtime.txt': 'python-2.7.18' }, /runtime.txt is not used/],
     [NODE, { '.nvmrc': ' 24' }, /\.nvmrc is not used. Write only 24/],
     [NODE, { '.nvmrc': 'lts/Krypton' }, /Write only 24/],
     [NODE, { '.nvmrc': 'lts/*' }, /^$/],

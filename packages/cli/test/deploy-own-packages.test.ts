@@ -1,4 +1,5 @@
 // test/deploying/python-indexes.test.ts runs such builds with the real tools.
+import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
 import { createFolder, type Files } from './support/folders.ts'
@@ -52,12 +53,59 @@ t.test('a project with an index of its own is installed by its tool, or from the
   t.match(stale.files?.['.waiter/locked.json'], '"acme":[]', 'an outdated lock file does not make a name public')
 })
 
-t.test('other builds stay as they are', async t => {
+t.test('a lock file of public packages is installed by its tool', async t => {
   for (const files of [
     uvLock(PYPI),
-    { ...LIST, 'pyproject.toml': 'not TOML' },
     { ...uvLock(PYPI), 'pyproject.toml': `${PROJECT}${index('tool.uv.index')}explicit = true` },
     { 'poetry.lock': LOCKED, 'uv.toml': index('index') },
+  ])
+    t.match((await planFiles(t, { ...APP, ...files })).files?.[SCRIPT], /(uv|poetry) installs the packages of \1.lock/)
+  const unlocked = await planFiles(t, { ...APP, 'waiter-app.yaml': `build: sh ${SCRIPT}` })
+  t.match(unlocked.files?.[SCRIPT], /^\S+pip install -r/, 'settings that call the script outlive the lock file')
+})
+
+t.test('pip gets the conditions of Poetry and Pipenv', async t => {
+  const poetry = (entry: string): Files => ({ 'pyproject.toml': `[tool.poetry.dependencies]\na = ${entry}` })
+  const rows: readonly (readonly [Files, string])[] = [
+    [poetry('{version = "*", platform = "win32"}'), 'a ; sys_platform == "win32"'],
+    [
+      poetry('[{version = "1", python = "<3.9.2"}, {version = "2", python = "^3.10"}]'),
+      'a==1 ; python_full_version < "3.9.2"\na==2 ; python_version >= "3.10" and python_version == "3.*"',
+    ],
+    [
+      { Pipfile: `[packages]\na = {os_name = "== 'nt'", platform_system = "!= 'Linux'"}` },
+      "a ; (os_name == 'nt') and (platform_system != 'Linux')",
+    ],
+  ]
+  for (const [files, lines] of rows)
+    t.equal((await planFiles(t, { ...APP, ...files })).files?.['.waiter/requirements.txt'], `${lines}\n`)
+})
+
+t.test('the server is installed apart from a list with hashes', async t => {
+  const plan = await planFiles(t, { Procfile: 'web: gunicorn a:b', 'requirements.txt': 'a==1 \\\n --hash=sha256:1' })
+  t.match(plan.build, /-r requirements.txt && \S+pip install gunicorn$/)
+})
+
+t.test('the build says which Python was wanted and which it uses', async t => {
+  const range = (text: string): Files => ({ 'pyproject.toml': `[project]\nrequires-python = "${text}"` })
+  const rows: readonly (readonly [Files, RegExp])[] = [
+    [{ '.python-version': '3.39' }, /^.python-version asks for Python 3.39. .* uses Python 3.11.2.\n.*Python 3.39 on/],
+    [range('>=3.13'), /asks for Python >=3.13.*write 3.13 in .python-version/s],
+    [range('>=3.8,<3.11'), /Install Python 3.10/],
+    [range('~=3.9.0'), /Install Python 3.9/],
+    ...['~=3.9', '^3.11.1', '>=3, <4', '==3.11.*'].map(text => [range(text), /uses Python 3.11.2.\n$/] as const),
+  ]
+  for (const [files, output] of rows) {
+    const { script } = await planFiles(t, { ...APP, ...files })
+    const python = 'python3() { [ "$1" = -V ] && echo Python 3.11.2; }'
+    t.match(String(spawnSync('sh', ['-c', `${python}; ${script}`]).stdout), output)
+  }
+})
+
+t.test('other builds stay as they are', async t => {
+  for (const files of [
+    { ...LIST, ...uvLock(PYPI) },
+    { ...LIST, 'pyproject.toml': 'not TOML' },
     { ...uvLock(OWN), 'requirements.txt': `--index-url ${OWN}\nacme` },
     { ...UV, 'requirements.txt': 'acme==1 --hash=sha256:1' },
     { ...UV, 'waiter-app.yaml': 'build: make' },

@@ -196,7 +196,7 @@ testRows('a framework of Python is known by its dependency', [
   ],
 ])
 
-t.test('the lock files of uv, Poetry and Pipenv become constraints of pip', async t => {
+t.test('the lock files of uv, Poetry and Pipenv also become constraints of pip', async t => {
   const lock = ['flask 3.1.0', 'numpy 1.0', 'numpy 2.0']
     .map(pin => `[[package]]\nname = "${pin.replace(' ', '"\nversion = "')}"\n`)
     .join('')
@@ -219,7 +219,7 @@ t.test('the lock files of uv, Poetry and Pipenv become constraints of pip', asyn
     ],
   ]
   for (const [files, requirements] of rows)
-    t.strictSame((await planFiles(t, { ...FLASK, ...files })).files, {
+    t.hasStrict((await planFiles(t, { ...FLASK, ...files })).files, {
       '.waiter/requirements.txt': requirements,
       '.waiter/constraints.txt': 'flask==3.1.0\n',
     })

@@ -58,6 +58,11 @@ const TOOLS = [
 ] as const
 const PIPENV = { tool: 'pipenv', lock: 'Pipfile.lock', read: readPipenv } as const
 
+/** Returns the project's lock file, and the tool that has written it. */
+export function findLock(source: Source): { readonly tool: PythonTool; readonly lock: string } | undefined {
+  return (source.has('Pipfile') ? [PIPENV] : TOOLS).find(({ lock }) => source.has(lock))
+}
+
 /** @throws WaiterError if one of the files has a mistake */
 export function findOwnIndexes(source: Source, asksAllTools = false): OwnIndexes | undefined {
   const locking = TOOLS.find(({ lock }) => source.has(lock))

@@ -1,41 +1,32 @@
-// pip takes a name from any index that has it. So a project with indexes of its own is installed by its own tool.
+// A project's own tool installs it if it has a lock file, or indexes of its own: pip takes a name from any index that has it.
 import { quoteWord, WaiterError } from '@waiter/base'
-import type { Source } from './provider.ts'
-import { findOwnIndexes, isOwnIndex, type OwnIndexes, type PythonTool } from './python-indexes.ts'
+import { joinSteps, type Source } from './provider.ts'
+import { findLock, findOwnIndexes, isOwnIndex, type OwnIndexes } from './python-indexes.ts'
 import { FETCH_LOCKED, LOCKED_CONSTRAINTS, LOCKED_FILES, listLockedFiles, withoutLogin } from './python-locked-files.ts'
-import { installTools, type PythonPackages, readManifestPackages, TOOLS } from './python-packages.ts'
+import { type PythonPackages, readManifestPackages } from './python-packages.ts'
+import { installPublicLock, runTool } from './python-tools.ts'
 
 /** Settings that `--init` has written call this script, too. */
 const SCRIPT = '.waiter/install-packages.sh'
 const INDEX_OPTION = /^\s*(-i|-f|--index-url|--extra-index-url|--find-links)[ =]*(\S+)/gm
-/** These make each tool fill `.venv`, and ask no questions. */
-const VARIABLES: Readonly<Record<PythonTool, string>> = {
-  uv: 'UV_PYTHON="$VIRTUAL_ENV/bin/python" UV_PROJECT_ENVIRONMENT="$VIRTUAL_ENV" UV_LINK_MODE=copy UV_COMPILE_BYTECODE=1',
-  poetry: 'POETRY_NO_INTERACTION=1 POETRY_KEYRING_ENABLED=false',
-  pdm: 'PDM_PYTHON="$VIRTUAL_ENV/bin/python" PDM_CHECK_UPDATE=false PDM_INSTALL_CACHE=false',
-  pipenv: 'PIPENV_VENV_IN_PROJECT=1 PIPENV_NOSPIN=1',
-}
-const MIRRORS: Partial<Record<PythonTool, string>> = {
-  uv: 'UV_INDEX_URL',
-  pdm: 'PDM_PYPI_URL',
-  pipenv: 'PIPENV_PYPI_MIRROR',
-}
 
-/** Changes how the packages are installed, if pip alone could take a public package for a private one. */
-export function heedOwnIndexes(source: Source, packages: PythonPackages): PythonPackages {
+/** Changes how the packages are installed, if pip alone would lose what a lock file or the project's indexes say. */
+export function chooseInstaller(source: Source, packages: PythonPackages): PythonPackages {
   try {
     const own = findOwnIndexes(source, packages.prepare !== undefined)
-    const steps = own && listSteps(source, packages, own)
-    if (own === undefined || steps === undefined) return packages
+    const steps =
+      (own === undefined ? listPublicSteps(source, packages) : listSteps(source, packages, own)) ??
+      keepScript(source, packages)
+    if (steps === undefined) return packages
     const files = { ...packages.files, ...steps.files, [SCRIPT]: `${steps.lines.join('\n')}\n` }
     if (source.build !== undefined && !source.build.includes(SCRIPT)) {
-      if (/(?<!\buv )\bpip3? install\b[^&;]* -r/.test(source.build))
+      if (own !== undefined && /(?<!\buv )\bpip3? install\b[^&;]* -r/.test(source.build))
         source.warn(
           `The project has a package index of its own, but its build lets pip take those names from any index. Remove build from the settings, and run waiter deploy --detect.`,
         )
       return packages
     }
-    if (own.lock === undefined)
+    if (own !== undefined && own.lock === undefined)
       source.warn(
         `The project has a package index of its own and no lock file, so ${own.tool} chooses the packages by its settings in each build.`,
       )
@@ -52,6 +43,19 @@ interface Steps {
   readonly files?: Readonly<Record<string, string>>
   /** The manifest, if the tool installs its packages in place of those of a requirements file. */
   readonly listing?: Pick<PythonPackages, 'source' | 'installed'>
+}
+
+function listPublicSteps(source: Source, packages: PythonPackages): Steps | undefined {
+  const found = findLock(source)
+  const isListedElsewhere = packages.requirements !== undefined || packages.source === 'setup.py'
+  if (found === undefined || isListedElsewhere || packages.pipArguments === '') return undefined
+  return { lines: installPublicLock(found.tool, found.lock, packages) }
+}
+
+/** The settings may still call the script when the project has given up its lock file. */
+function keepScript({ build }: Source, { prepare, pipArguments }: PythonPackages): Steps | undefined {
+  if (!build?.includes(SCRIPT)) return undefined
+  return { lines: [joinSteps(prepare, pipArguments && `.venv/bin/pip install ${pipArguments}`) ?? ''] }
 }
 
 function listSteps(source: Source, packages: PythonPackages, own: OwnIndexes): Steps | undefined {
@@ -73,7 +77,7 @@ function listSteps(source: Source, packages: PythonPackages, own: OwnIndexes): S
   if (requirements !== undefined) return { lines: [...installFromSoleIndex(own, listed, pipArguments), pip], files }
   const lines = [
     `locked=$(cksum ${own.lock})`,
-    `${runTool(own, chooseCommand(own, prepare === undefined))} && exit`,
+    `${runTool(own, [chooseCommand(own, prepare === undefined)])} && exit`,
     // The host may reach only a mirror, or have only a folder of wheels.
     `echo "${own.tool} has not installed the packages. Trying pip, which takes private packages only as ${own.lock} has them."`,
     ...(prepare === undefined ? [] : [`${prepare} || exit`]),
@@ -99,9 +103,13 @@ function listUnlockedSteps(
   if (requirements?.includes('--hash=')) return undefined
   const isProject = manifest !== undefined && manifest.source !== 'setup.py'
   const isListEnough = prepare === undefined && own.tiedNames.length === 0
-  if (own.tool === 'uv' && (!isProject || isListEnough)) return { lines: [runTool(own, `pip install ${pipArguments}`)] }
+  if (own.tool === 'uv' && (!isProject || isListEnough))
+    return { lines: [runTool(own, [`pip install ${pipArguments}`])] }
   if (!isProject || (requirements !== undefined && manifest.names.size === 0)) return undefined
-  return { lines: [runTool(own, chooseCommand(own))], listing: { source: manifest.source, installed: manifest.names } }
+  return {
+    lines: [runTool(own, [chooseCommand(own)])],
+    listing: { source: manifest.source, installed: manifest.names },
+  }
 }
 
 function chooseCommand({ tool, lock, declared, recorded }: OwnIndexes, keepsLock = false): string {
@@ -114,20 +122,4 @@ function chooseCommand({ tool, lock, declared, recorded }: OwnIndexes, keepsLock
     pdm: `${verb} --prod --no-self`,
     pipenv: verb,
   }[tool]
-}
-
-/** The tool gets the host's certificates and its mirror of PyPI, but no place that would compete with the project's. */
-function runTool({ tool, lock, takesMirror }: OwnIndexes, command: string): string {
-  const inherit = (name: string, from: string): string => `[ -z "$${from}" ] || export ${name}="\${${name}:-$${from}}"`
-  // With another default index, uv would renew the lock file.
-  const mirror = takesMirror && !(tool === 'uv' && lock !== undefined) ? MIRRORS[tool] : undefined
-  const lines = [
-    'export VIRTUAL_ENV="$PWD/.venv"',
-    `export ${VARIABLES[tool]}`,
-    ...['SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE'].map(name => inherit(name, 'PIP_CERT')),
-    ...(mirror === undefined ? [] : [inherit(mirror, 'PIP_INDEX_URL')]),
-    'unset PIP_INDEX_URL PIP_EXTRA_INDEX_URL PIP_FIND_LINKS PIP_NO_INDEX',
-    `"${TOOLS}/bin/${tool}" ${command}`,
-  ]
-  return `${installTools(tool)} && (\n  ${lines.join('\n  ')}\n)`
 }

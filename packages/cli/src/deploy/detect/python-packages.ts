@@ -1,8 +1,9 @@
-// Hosts need only Python with pip. The versions of a lock file become pip's constraints, so any index or folder of wheels works.
+// Lists a project's packages for pip. Hosts that cannot use the project's tool need that list, and so do builds that `--init` has written.
 import { posix } from 'node:path'
-import { isMap, type JsonObject, type JsonValue } from '../../documents/json-document.ts'
+import type { JsonObject, JsonValue } from '../../documents/json-document.ts'
 import type { Source } from './provider.ts'
 import { normalizeName } from './python-indexes.ts'
+import { describeEntry } from './python-requirements.ts'
 import { listOf, mapAt, readToml } from './toml.ts'
 
 export interface PythonPackages {
@@ -18,6 +19,8 @@ export interface PythonPackages {
   readonly pipArguments: string
   /** The command that must run before pip. */
   readonly prepare?: string
+  /** True if the project itself is installed, too. */
+  readonly isPackage?: boolean
   readonly files: Readonly<Record<string, string>>
 }
 
@@ -78,7 +81,7 @@ function readPyproject(source: Source, project: JsonObject): PythonPackages {
   const lines = standard.length > 0 ? standard : Object.entries(poetry).flatMap(describeEntry)
   const lock = ['uv.lock', 'poetry.lock', 'pdm.lock'].find(source.has)
   const found = { source: lock ?? 'pyproject.toml', names: namesOf(lines) }
-  // An export has the paths and URLs of packages, but does not tie a name to an index. `heedOwnIndexes` does that.
+  // An export has the paths and URLs of packages, but does not tie a name to an index. `chooseInstaller` does that.
   const uv = mapAt(tool, 'uv')
   if (['sources', 'index', 'index-url', 'extra-index-url', 'override-dependencies'].some(key => key in uv))
     return exportWith(found, 'uv', `uv export --no-dev --no-hashes -q -o ${REQUIREMENTS}`)
@@ -93,7 +96,7 @@ function readPyproject(source: Source, project: JsonObject): PythonPackages {
   const locked = listOf(lock && readToml(source, lock)['package']).map(one => mapAt(one))
   const pins = locked.filter(one => !('editable' in mapAt(one, 'source') || 'virtual' in mapAt(one, 'source')))
   return withPins(
-    found,
+    { ...found, isPackage },
     isPackage ? [...lines, '-e .'] : lines,
     pins.map(({ name, version }) => [String(name), `==${version}`]),
   )
@@ -119,37 +122,7 @@ function hasOwnSource(entry: JsonValue): boolean {
   return ['git', 'path', 'url', 'file', 'source'].some(key => key in mapAt(entry))
 }
 
-/** Writes a dependency of Poetry or Pipenv as a requirement of pip. Of several alternatives, pip chooses. */
-function describeEntry([name, entry]: readonly [string, JsonValue]): readonly string[] {
-  const {
-    version = '*',
-    extras,
-    markers,
-    optional,
-    sys_platform,
-  } = isMap(entry) ? entry : ({ version: entry } as JsonObject)
-  if (optional === true) return []
-  const range = typeof version === 'string' && !version.includes('|') ? version.split(',').map(convertRange) : []
-  const marker = markers ?? (sys_platform && `sys_platform ${sys_platform}`)
-  const listed = listOf(extras).length === 0 ? '' : `[${listOf(extras).join(',')}]`
-  return [`${name}${listed}${range.filter(Boolean).join(',')}${marker ? ` ; ${marker}` : ''}`]
-}
-
-/** Converts Poetry's `^1.2`, `~1.2` and `1.2`. */
-function convertRange(text: string): string {
-  const [, operator, version] = /^\s*([\^~]?)\s*(\d.*?)\s*$/.exec(text) ?? []
-  if (version === undefined) return text.trim() === '*' ? '' : text.trim()
-  if (operator === '') return `==${version}`
-  const parts = version.split('.')
-  const firstNonZero = parts.findIndex(part => part !== '0')
-  const fixed = operator === '~' ? 2 : firstNonZero < 0 ? parts.length : firstNonZero + 1
-  return `>=${version},==${parts
-    .slice(0, fixed)
-    .map(part => Number.parseInt(part, 10))
-    .join('.')}.*`
-}
-
-type Found = Pick<PythonPackages, 'source' | 'names'>
+type Found = Pick<PythonPackages, 'source' | 'names' | 'isPackage'>
 
 /** A package that is locked in several versions, each for another Python, gets no constraint. */
 function withPins(

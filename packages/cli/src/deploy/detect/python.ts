@@ -3,8 +3,9 @@ import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
 import type { PythonApp } from './python-app.ts'
 import { PYTHON_FRAMEWORKS } from './python-frameworks.ts'
 import { guessImportedPackages } from './python-imports.ts'
-import { heedOwnIndexes } from './python-install.ts'
+import { chooseInstaller } from './python-install.ts'
 import { type PythonPackages, readPythonPackages } from './python-packages.ts'
+import { choosePython } from './python-version.ts'
 
 const PYTHON_LINE = /\b(?:python[\d.]*|[gu]u?[nv]icorn|daphne|hypercorn|waitress-serve|flask|fastapi|streamlit)\b/
 /** The servers that a Procfile may call although the project does not list them. */
@@ -19,7 +20,7 @@ export function findPython(source: Source): Finding | undefined {
   const listed = readPythonPackages(source)
   const script = SCRIPTS.find(source.has)
   const packages =
-    (listed && heedOwnIndexes(source, listed)) ??
+    (listed && chooseInstaller(source, listed)) ??
     (line === undefined && script !== undefined ? inferPackages(source, script) : undefined)
   if (packages === undefined) return undefined
   const { name, app } = findApp(source, packages)
@@ -29,6 +30,9 @@ export function findPython(source: Source): Finding | undefined {
     packages.pipArguments,
     server !== undefined && !(packages.installed ?? packages.names).has(server) && server,
   ].filter(Boolean)
+  // One hash makes pip demand hashes for all packages of the same call.
+  const calls = /^[^#\n]*--(?:hash|require-hashes)\b/m.test(packages.requirements ?? '') ? wanted : [wanted.join(' ')]
+  const python = choosePython(source)
   return {
     name,
     source: packages.source,
@@ -39,11 +43,12 @@ export function findPython(source: Source): Finding | undefined {
       'Waiter installs the packages of this Python project, but has not found its server.',
       `cmd: python ${script ?? 'FILE.py'}`,
     ],
+    beforeBuild: python.report,
     // A command that the user has written may rely on packages of the host.
     build: joinSteps(
-      `${choosePython(source)} -m venv${line === undefined ? '' : ' --system-site-packages'} .venv`,
+      `${python.program} -m venv${line === undefined ? '' : ' --system-site-packages'} .venv`,
       packages.prepare,
-      wanted.length > 0 && `.venv/bin/pip install ${wanted.join(' ')}`,
+      ...calls.map(call => call && `.venv/bin/pip install ${call}`),
       app.afterInstall,
     ),
     path: ['$PWD/.venv/bin:'],
@@ -77,20 +82,4 @@ function findApp(source: Source, { names }: PythonPackages): { readonly name: st
     if (app !== undefined) return { name, app }
   }
   return { name: 'Python', app: {} }
-}
-
-/** Prefers the release that the project names, if the host has it. A launcher of pyenv may exist without its Python. */
-function choosePython({ read, warn }: Source): string {
-  const named = [read('.python-version'), read('runtime.txt'), /^python_version\s*=.*/m.exec(read('Pipfile'))?.[0]]
-  const text = named.join('\n')
-  const [release, meant] = [text, text.replaceAll(/#.*/g, '')].map(one => /\b3\.\d+/.exec(one)?.[0])
-  if (release !== meant) {
-    const file = ['.python-version', 'runtime.txt', 'Pipfile'].find(path => read(path).includes(release!))
-    warn(
-      `The build prefers Python ${release}, which a comment in ${file} names. Remove the comment to get ${meant ?? "the host's Python"}.`,
-    )
-  }
-  return release === undefined
-    ? 'python3'
-    : `$(python${release} -V >/dev/null 2>&1 && echo python${release} || echo python3)`
 }
