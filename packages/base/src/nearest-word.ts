@@ -17,7 +17,9 @@ export function nearestWord(word: string, known: Iterable<string>): string | und
   let distanceMin = MISSPELT_LETTERS_MAX + 1
   for (const candidate of known) {
     const lacksUnit = TIME_UNIT.test(candidate) && plain === normalise(candidate.replace(TIME_UNIT, ''))
-    const distance = lacksUnit ? 1 : editDistance(plain, normalise(candidate))
+    // `keep-w` is the beginning of `keep-warm-secs` rather than a misspelt `keep`.
+    const isCut = /-./.test(word) && candidate.startsWith(word)
+    const distance = Math.min(lacksUnit ? 0.25 : isCut ? 0.5 : Infinity, editDistance(plain, normalise(candidate)))
     if (distance < distanceMin && distance * 3 <= candidate.length) {
       nearest = candidate
       distanceMin = distance

@@ -1,5 +1,8 @@
 import type { Command, Option } from 'commander'
 
+/** A new flag must not make the abbreviation of a released flag ambiguous, so these flags yield to others. */
+const LATER_FLAGS: readonly unknown[] = ['--detect']
+
 /**
  * Works around two gaps in Commander: expands abbreviated long flags (`--no-serv`), and appends `--help` to a command
  * group without a subcommand (`waiter instance`).
@@ -31,8 +34,9 @@ function completeRest(parent: Command, [name = '', ...rest]: readonly string[]):
 function readFlag(options: readonly Option[], word: string): { word: string; takesNext: boolean } | undefined {
   const [name = ''] = word.split('=', 1)
   const exact = options.filter(({ short, long }) => short === name || long === name)
-  const [option, ...others] =
-    exact.length > 0 ? exact : options.filter(({ long }) => /^--./.test(name) && long?.startsWith(name))
+  const longer = options.filter(({ long }) => /^--./.test(name) && long?.startsWith(name))
+  const earlier = longer.filter(({ long }) => !LATER_FLAGS.includes(long))
+  const [option, ...others] = [exact, earlier].find(found => found.length > 0) ?? longer
   if (option === undefined || others.length > 0) return undefined
   return {
     word: exact.length > 0 ? word : `${option.long}${word.slice(name.length)}`,

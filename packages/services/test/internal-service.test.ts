@@ -21,7 +21,11 @@ t.test('no other token and no header describes the service of an internal token'
   const tokens = { one: record(internal), two: record(internal) }
   const [one, two] = ['one', 'two'].map(host => resolved({ tokens, host }).serviceId)
   t.not(one, two)
-  t.match(resolve({ with: { 'x-waiter-internal': 'true' } }), { error: { message: /Only a token can set internal/ } })
+  for (const name of ['x-waiter-internal', 'x-waiter-fixed-port', 'x-waiter-release-cmd'])
+    t.equal(resolved({ tokens, host: 'one', with: { [name]: 'false' } }).serviceId, one, `${name} alone is ignored`)
+  t.match(resolve({ with: { 'x-waiter-cmd': 'a', 'x-waiter-internal': 'true' } }), {
+    error: { message: /Only a token can set internal/ },
+  })
 })
 
 t.test('going back never makes a service public', async t => {

@@ -233,7 +233,9 @@ function describeFailure(
     output.length > 0 && `All its output: waiter logs ${token} --since 1h`,
     advice,
     instead ? `Version ${instead} serves instead.` : state === 'failed' && 'No other version serves.',
-    (state === 'withdrawn' || step?.state === 'failed') && `To try it again: waiter retry ${token} --wait`,
+    (state === 'withdrawn' || step?.state === 'failed') &&
+      !advice?.includes('waiter retry ') &&
+      `To try it again: waiter retry ${token} --wait`,
     state === 'failed' && isFirst !== true && `If an earlier version worked: waiter rollback ${token}`,
   ]
     .filter(Boolean)

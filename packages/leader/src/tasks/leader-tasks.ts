@@ -169,7 +169,8 @@ export class LeaderTasks {
     const own = others.filter(({ user }) => user === record.user)
     const users = others.map(({ user }) => user)
     const hasRoom = new OwnerShares(TASKS_MAX, users).hasRoom(record.user)
-    if (!hasRoom || own.length >= TASKS_PER_USER_MAX) return 'Too many tasks are running.'
+    if (!hasRoom || own.length >= TASKS_PER_USER_MAX)
+      return `Too many tasks are running. One user may have ${TASKS_PER_USER_MAX}, and all users share ${TASKS_MAX} (see waiter tasks list).`
     if (others.some(other => conflicts(other, record))) return `Another task of ${record.token} must end first.`
     const shortage = this.#shares.reserve(record)
     // A release step precedes its instances, and an exclusive task replaces one. The instances that they wait for could

@@ -32,8 +32,10 @@ export function readHeaderParameters(headers: WaiterHeaders): Result<HeaderParam
   const metadata: Record<string, unknown> = Object.create(null)
   const params: Record<string, string> = Object.create(null)
   let count = 0
+  // A request that describes a service must be refused if it asks for a private one, and not get an open one.
+  const describes = headers.keys().some(isDescriptionHeader)
   for (const [name, value] of headers) {
-    if (!isDescriptionHeader(name)) continue
+    if (!(isDescriptionHeader(name) || (describes && findParameter(name)?.makesPrivate))) continue
     count++
     if (name.startsWith('env-')) env[name.slice('env-'.length).toUpperCase()] = value
     else if (name.startsWith('param-')) params[name.slice('param-'.length).toUpperCase()] = value

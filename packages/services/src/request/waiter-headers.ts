@@ -44,6 +44,8 @@ export function isWaiterHeaderName(name: string): boolean {
 }
 
 const MAP_PREFIXES = ['env-', 'param-', 'metadata-']
+/** Only a token can set these. They count as description headers, so that a request with one is refused. */
+const REFUSED_HEADERS = ['data-directory', 'single-instance']
 
 /**
  * Returns true if a Waiter header (without the prefix) describes a service: a parameter, `env-*`, `param-*` or
@@ -53,8 +55,8 @@ export function isDescriptionHeader(name: string): boolean {
   const parameter = findParameter(name)
   if (parameter === undefined) return MAP_PREFIXES.some(prefix => name.startsWith(prefix))
   // Clients may use a header such as `x-waiter-release` for their own purposes, as they could before the parameter
-  // existed. A header that asks for a private service counts, so that the request is refused.
-  return !parameter.isTokenOnly || parameter.makesPrivate === true
+  // existed.
+  return !parameter.isTokenOnly || REFUSED_HEADERS.includes(name)
 }
 
 /**

@@ -87,9 +87,13 @@ function explainWithdrawal(standing: TokenStanding, why: string): Trouble {
       ? `Version ${record.version} was withdrawn.`
       : `Requests go to ${older}, because ${newer} was withdrawn.`
   const [fault] = troublesOfVersion(standing, latest)
+  const retry = commandOn('retry', token)
   const choices =
     record['kubernetes-object'] === undefined &&
-    `To try it again as it is: ${commandOn('retry', token)}. To give it up: ${commandOn('rollback', token)}.`
+    sentences(
+      !fault?.remedy?.includes(retry) && `To try it again as it is: ${retry}.`,
+      `To give it up: ${commandOn('rollback', token)}.`,
+    )
   // The withdrawal quotes a failed start, but does not know why serving instances have ended or requests have failed.
   const isQuoted = fault === undefined || why.includes(fault.reason.replace(/\.$/, ''))
   return {
