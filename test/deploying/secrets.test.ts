@@ -112,6 +112,29 @@ t.test('secrets come before the first deployment, and the named ones are inputs 
   await succeed(t, 'delete early --in-use')
 })
 
+t.test('the commit is no input of a build, but --rebuild and variables are', async t => {
+  const cwd = join(root, 'news')
+  mkdirSync(cwd)
+  writeFileSync(join(cwd, 'code'), '')
+  const build = 'cp code ~/.cache/ && echo "commit=$WAITER_COMMIT"'
+  writeFileSync(join(cwd, 'waiter-app.yaml'), JSON.stringify({ cmd: SERVE, build, mem: 128, cpus: 0.1 }))
+  const script = 'git init -q && git -c user.name=a -c user.email=a@b.example commit --allow-empty -qm a'
+  const commit = () => String(execFileSync('sh', ['-c', `${script} && git rev-parse HEAD`], { cwd })).trim()
+  const deploy = `deploy ${cwd} --watch-secs 0`
+  t.match(await succeed(t, `${deploy} --d`), /^code\n/, '--d is still short for --dry-run')
+  const first = commit()
+  t.match(await succeed(t, deploy), `commit=${first}`)
+  t.has(await envOf('news'), { WAITER_COMMIT: first })
+  const second = commit()
+  t.match(await succeed(t, deploy), /add --rebuild.*Nothing has changed/s)
+  t.match(await succeed(t, `${deploy} --rebuild`), `commit=${second}`)
+  t.has(await envOf('news'), { WAITER_COMMIT: second })
+  t.match(await succeed(t, deploy), /Nothing has changed/, 'the earlier build does not return')
+  t.match(await succeed(t, 'update news --env.TITLE new'), /If its build reads TITLE, run waiter deploy again/)
+  t.match(await run('update news --keep-w 1'), { stderr: /did you mean keep-warm-secs/ })
+  await succeed(t, 'delete news --in-use')
+})
+
 t.test('a first deployment for another owner says that it removes the secrets', async t => {
   const folder = join(root, 'given')
   mkdirSync(folder)

@@ -3,7 +3,14 @@ export { findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
 export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile } from './builds/dockerfile/read.ts'
 export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
 export type { BaseImage } from './builds/dockerfile/scope.ts'
-export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
+export {
+  type BuildContext,
+  planBuild,
+  planDockerfileBuild,
+  planPull,
+  REBUILT_AT,
+  readRebuiltAt,
+} from './builds/plan-build.ts'
 export { type ChoiceOutcome, type Copy, chooseCopy, explainMissedChoice, isSurelyMissed } from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export { findOwnerAt } from './data/owner-at.ts'

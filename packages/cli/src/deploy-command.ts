@@ -14,6 +14,7 @@ export function addDeploy(add: AddCommand): void {
         'init',
         'dryRun',
         'detect',
+        'rebuild',
       ]),
     )
     .option('--name <token>', 'the token (default: from waiter-app.yaml, else the folder or image)')
@@ -28,9 +29,11 @@ export function addDeploy(add: AddCommand): void {
         'env',
         'host',
         'public',
+        'rebuild',
       ]),
     )
     .option('--detect', 'let a token of Waiter 0.3.0 be planned as a new one')
+    .option('--rebuild', 'build again although nothing has changed')
     .option('-n, --dry-run', 'only print the settings and the files to upload')
     .option('--wait-timeout <seconds>', 'how long the start may take after the build (default: 300)', seconds())
     .option('--watch-secs <seconds>', 'how long to watch for a withdrawal (default: 5 with traffic)', seconds(0))

@@ -57,17 +57,18 @@ t.test('a release without an image runs in the default image, or else in that of
 t.test('a release runs in the image that has built it, or in that of its language', async t => {
   const imageOf = (cmd: string, podImage?: string): string => {
     const build = podImage && { source: release, directoryName: 'd', architecture: 'kubernetes', podImage }
-    const own = { ...releases, languageImages: { python: 'python' }, findRecord: () => ({ ...record, build }) }
+    const own = { ...releases, languageImages: { python: 'python:{python}' }, findRecord: () => ({ ...record, build }) }
     return render({ cmd }, { releases: own }).spec.template.spec.containers[0].image
   }
   t.strictSame(
     [
       imageOf('python3 app.py'),
+      imageOf('$(python3.12 -V && echo python3.12 || echo python3) -m venv .venv'),
       imageOf('php -S :80'),
       imageOf('gunicorn app', 'earlier'),
       imageOf('node a.js', 'python'),
     ],
-    ['python', 'node', 'earlier', 'node'],
+    ['python:3.13', 'python:3.12', 'node', 'earlier', 'node'],
   )
 })
 

@@ -371,7 +371,7 @@ export {
   objectTokenName,
 } from './tokens/object-names.ts'
 export { objectOfToken, referToObject, refuseOtherWriter } from './tokens/object-token.ts'
-export { commitOf, type GitCommit, shortCommitId } from './tokens/token-commit.ts'
+export { commitOf, commitVariables, type GitCommit, shortCommitId } from './tokens/token-commit.ts'
 export { tokenEtag, tokenVersion } from './tokens/token-etag.ts'
 export { findTokenKeyProblems, type TokenKeyProblem } from './tokens/token-keys.ts'
 export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'

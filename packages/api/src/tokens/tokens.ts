@@ -14,6 +14,7 @@ import {
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
+import { warnOfStaleBuild } from '../builds/stale-build.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
 import { noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
@@ -152,7 +153,8 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const decision = await tokenService.post(input, undefined, deployment)
       const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
       const refusals = await warnOfRefusal(parts, token.value, decision.record)
-      const warnings = [...refusals, ...notices, ...listWakeWarnings(parts, token.value)]
+      const stale = deployment === undefined ? await warnOfStaleBuild(parts, before, decision.record) : []
+      const warnings = [...refusals, ...notices, ...stale, ...listWakeWarnings(parts, token.value)]
       return call.json(withWarnings(decision.body, warnings), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,

@@ -3,6 +3,7 @@ import {
   authorizeTokenPost,
   type BuildEvent,
   type BuildOrder,
+  COMMIT_ID,
   checkTokenName,
   computeEffectiveDescription,
   describeOversize,
@@ -13,6 +14,7 @@ import {
   findImagePlatform,
   findPlatform,
   HOW_TO_RUN_IMAGES,
+  isJsonObject,
   type JsonObject,
   kindOf,
   mergeDefaults,
@@ -33,6 +35,9 @@ import { checkDockerfile, describeDockerfileProblem } from './dockerfile/render.
 const BUILD_KEYS = ['cpus', 'env', 'mem', 'owner', 'profile', 'run-as-user', 'scheduler']
 /** Those that also affect a build in a pod. */
 const POD_KEYS = ['cmd', 'image', 'namespace', 'node-selector', 'pod-template', 'service-account', 'tolerations']
+
+/** The entry of a token's `metadata` with the time of the last `waiter deploy --rebuild`. */
+export const REBUILT_AT = 'rebuilt-at'
 
 interface TokenRequest {
   readonly token: string
@@ -64,7 +69,9 @@ export function planBuild(
   const { token, source, command } = request
   const planned = planLimits(request, context)
   if (!planned.ok) return planned
-  const { description, ...order } = planned.value
+  const { description, ...limits } = planned.value
+  const commit = textAt(request.description, 'deploy-commit', 'id') ?? ''
+  const order = { ...limits, ...(COMMIT_ID.test(commit) && { commit }) }
   const { image } = request.description
   const placed = { ...description, ...(typeof image === 'string' && { image }) }
   const problem = explainNoCommandBuild(placed, context.config)
@@ -91,7 +98,8 @@ export function planDockerfileBuild(
   if (problem !== undefined) return refuse(token, problem)
   const read = checkDockerfile(dockerfile, order.env)
   if (!read.ok) return refuse(token, describeDockerfileProblem(read.error))
-  return ok({ ...order, source, dockerfile, env: read.value.args })
+  const rebuiltAt = readRebuiltAt(request.description)
+  return ok({ ...order, source, dockerfile, env: read.value.args, ...(rebuiltAt && { rebuiltAt }) })
 }
 
 /** Decides with whose logins an image is pulled. Returns the only event if another platform will pull it. */
@@ -152,6 +160,16 @@ function authorize(request: TokenRequest, context: BuildContext): Result<Allowed
   // Without a fixed user, each requester's service runs as that requester.
   const user = runAsUser === undefined || runAsUser === '*' ? entitlements.nameOf(requester) : runAsUser
   return ok({ description, owner: entitlements.nameOf(requester), user })
+}
+
+export function readRebuiltAt(description: JsonObject): string | undefined {
+  return textAt(description, 'metadata', REBUILT_AT)
+}
+
+function textAt(description: JsonObject, key: string, name: string): string | undefined {
+  const map = description[key]
+  const value = isJsonObject(map) ? map[name] : undefined
+  return typeof value === 'string' ? value : undefined
 }
 
 function selectKeys(description: JsonObject, keys: readonly string[]): JsonObject {

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { checkDockerfile, describeDockerfileProblem } from '@waiter/applications'
+import { checkDockerfile, describeDockerfileProblem, REBUILT_AT } from '@waiter/applications'
 import { quoteWord } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
 import type { Symptom } from '@waiter/services'
@@ -41,7 +41,10 @@ export async function deployFolder(
   const { io } = context
   const { token, project, plan, planFor } = await chooseProject(context, folder, options)
   const isImage = 'dockerfile' in plan.start
-  const flagKeys = readFlagKeys(options, !isImage && project.file.keys['image'] === undefined)
+  const flagKeys = {
+    ...readFlagKeys(options, !isImage && project.file.keys['image'] === undefined),
+    ...(options.rebuild === true && markRebuild(io, token, plan)),
+  }
   report['token'] = token
   reportPlan(report, plan)
   io.err(describePlan(token, folder, project, plan))
@@ -67,7 +70,7 @@ export async function deployFolder(
     openTarget(context, token),
     readGitCommit(project.directory, io.environment),
   ])
-  const planned = { ...opened, project, plan: planFor(opened), flagKeys }
+  const planned = { ...opened, project, plan: planFor(opened), flagKeys, commit }
   let target = await settlePlan({ ...planned, plan: await fitToProduction(planned, options.detect === true) })
   reportPlan(report, target.plan)
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
@@ -92,6 +95,13 @@ export async function deployFolder(
     }
   }
   return await serve(target, { description, commit, prepare }, options, report)
+}
+
+/** The token keeps the mark, because the next deployment would otherwise return to the earlier build of the same files. */
+function markRebuild(io: Io, token: string, { build, start }: Plan): JsonObject {
+  if (build !== undefined || 'dockerfile' in start) return { metadata: { [REBUILT_AT]: new Date().toISOString() } }
+  io.err(`${token}: This folder has no build, so --rebuild has no effect.`)
+  return {}
 }
 
 /** Without this reminder, the next deployment would create a second token with the folder's name. */

@@ -1,5 +1,7 @@
+import { readRebuiltAt } from '@waiter/applications'
 import { countOf, formatBytes, type WaiterError } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
+import type { GitCommit } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { refusal } from '../http/problems.ts'
 import { packArchive, uploadArchive } from './archive.ts'
@@ -15,6 +17,7 @@ export interface FolderTarget extends Target {
   readonly project: ReadProject
   readonly plan: Plan
   readonly flagKeys: JsonObject
+  readonly commit?: GitCommit | undefined
 }
 
 export interface MadeRelease {
@@ -27,6 +30,8 @@ export interface MadeRelease {
 }
 
 const BAD_REQUEST = 400
+/** With this file in the upload, hosts of every release take a rebuild for a new build. */
+const REBUILD_FILE = '.waiter/rebuilt-at'
 
 /** Packs, uploads and builds the folder. The token is not changed. */
 export async function makeRelease(target: FolderTarget, stored: JsonObject): Promise<MadeRelease> {
@@ -40,7 +45,9 @@ export async function makeRelease(target: FolderTarget, stored: JsonObject): Pro
       : { command }
   const refused = await findPlatformRefusal(target, description, recipe !== undefined)
   if (refused !== undefined) throw refused
+  const rebuiltAt = recipe && readRebuiltAt(description)
   const extraFiles = {
+    ...(rebuiltAt && { [REBUILD_FILE]: rebuiltAt }),
     ...plan.files,
     ...('static' in plan.start && { [STATIC_SERVER]: (await import('./static/server-texts.ts')).STATIC_SERVER_TEXT }),
   }
@@ -53,12 +60,14 @@ export async function makeRelease(target: FolderTarget, stored: JsonObject): Pro
   const { buildSecrets } = project.file
   // A router of 0.3.0 refuses the key, even with an empty list.
   const secrets = buildSecrets?.length ? buildSecrets : undefined
-  const request = { token, source: archive.id, ...recipe, description, mem, secrets }
+  // Earlier routers refuse an unknown key of the request, but ignore one of its description.
+  const described = { ...description, 'deploy-commit': target.commit }
+  const request = { token, source: archive.id, ...recipe, description: described, mem, secrets }
   const { release, isCached, port, volumes } = await runBuild(api, request, {
     tell,
     show: line => io.err(`  | ${line}`.trimEnd()),
   })
-  tell(isCached ? 'These files are built already.' : 'The build succeeded.')
+  tell(isCached ? 'These files are built already. To build them again, add --rebuild.' : 'The build succeeded.')
   return { release, uploaded, built: !isCached, port, volumes }
 }
 

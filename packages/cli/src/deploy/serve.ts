@@ -25,6 +25,7 @@ export interface DeployOptions extends FormatOptions, KeyFlags {
   readonly image?: string
   readonly init?: boolean
   readonly detect?: boolean
+  readonly rebuild?: boolean
   readonly dryRun?: boolean
   readonly waitTimeout?: number
   readonly watchSecs?: number

@@ -1,6 +1,6 @@
 // The inputs of a build, on a host and in a pod.
 import { describeUnreadable, openSecrets } from '@waiter/applications'
-import type { BuildOrder, SecretSealer } from '@waiter/services'
+import { type BuildOrder, commitVariables, type SecretSealer } from '@waiter/services'
 import { buildFailed } from './build-errors.ts'
 
 /**
@@ -24,7 +24,12 @@ export function listBuildVariables(
 ): Record<string, string> {
   const { user, memMb, token } = order
   const facts = { LOGNAME: user, USER: user, WAITER_MEM_MB: String(memMb), WAITER_TOKEN: token }
-  return { CI: 'true', PYTHONUNBUFFERED: '1', ...own, ...facts }
+  return { CI: 'true', PYTHONUNBUFFERED: '1', ...own, ...facts, ...commitVariables(order.commit) }
+}
+
+/** Returns the shell command of a build. `~/.cache` exists for it, whether or not the host has kept one. */
+export function composeBuildCommand({ command }: BuildOrder): string {
+  return `mkdir -p ~/.cache 2>/dev/null; ${command}`
 }
 
 /** Decrypts the secrets that the order names. */

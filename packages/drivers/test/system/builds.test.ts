@@ -279,7 +279,7 @@ t.test("one owner's builds cannot fill a host's queue", async t => {
   const stalled = Promise.withResolvers<undefined>()
   const host = openHost(t, Object.assign(new FakeReleases(t), { findBuilt: () => stalled.promise }))
   for (let n = 0; n < BUILDS_PER_OWNER_MAX; n++) await host.follow({ command: `echo ${n}` }).next()
-  await t.rejects(host.follow({}).next(), { code: 'WTR_BUILD_BUSY' })
+  await t.rejects(host.follow({}).next(), { code: 'WTR_BUILD_BUSY', message: /8 of one user.*waiter tasks list/ })
   await t.resolves(host.follow({ owner: 'bob' }).next())
   stalled.resolve(undefined)
 })

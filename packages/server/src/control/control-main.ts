@@ -74,6 +74,7 @@ import { openHostReleases } from './open-host-releases.ts'
 import { openHostRunner, readStepFiles } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { openHostTasks } from './open-host-tasks.ts'
+import { createCommitStep, peekCommitVariables } from './release-commit.ts'
 import { checkLeaderScheduler, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
 import { keepLoginsRenewed } from './renew-logins.ts'
@@ -166,7 +167,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     new DotlessStep(runner.host, dotless),
   ]
   const labeller = new Labeller(runner.host, fileRecords)
-  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, labeller, ...dataSteps, secrets.startStep]
+  const releaseSteps = [runner.startStep, createCommitStep({ store: member.store, peek })]
+  const startSteps = [...(containers?.startSteps ?? []), ...releaseSteps, labeller, ...dataSteps, secrets.startStep]
   const observer = new FileWatch({
     host: runner.host,
     notes: fileRecords,
@@ -402,6 +404,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     clusterSecret: message.clusterSecrets[0],
     readSecrets: definition => parts.secrets.readForPods(definition),
     findRelease: id => JSON.parse(parts.member.store.peek(STORE_PREFIXES.releases + id) ?? 'null') ?? undefined,
+    findCommitVariables: definition => peekCommitVariables(member.store, definition),
     pods: {
       sealer: openSecretSealer(message),
       archives: parts.releases.store,

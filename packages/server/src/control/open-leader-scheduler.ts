@@ -35,6 +35,8 @@ export interface LeaderSchedulerOptions {
   readonly readSecrets: (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
   /** Reads a release's record from this node's copy of the store. */
   readonly findRelease: (id: ReleaseId) => ReleaseRecord | undefined
+  /** Returns the variables that name the Git commit of a service's release. */
+  readonly findCommitVariables?: (definition: ServiceDefinition) => Readonly<Record<string, string>> | undefined
   /** What tasks and builds in pods need. Without it, there are none. */
   readonly pods?: {
     readonly sealer: SecretSealer
@@ -193,6 +195,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
         ports,
         password: passwordFor(definition.id),
         home: undefined,
+        schedulerVariables: options.findCommitVariables?.(definition) ?? {},
       }),
   })
 }

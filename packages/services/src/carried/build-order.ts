@@ -15,6 +15,8 @@ export interface BuildOrder {
   /** The secrets that the user has named for the build. They travel encrypted, and the host decrypts them. */
   readonly secrets?: SecretsRecord
   readonly memMb: number
+  /** The id of the folder's Git commit. It is no input of the build. Releases up to 0.4.0 ignore it. */
+  readonly commit?: string
 }
 
 /** A build that runs as a pod. The leader starts it. */
@@ -28,6 +30,8 @@ export interface PodBuildOrder extends BuildOrder {
 export interface DockerfileOrder extends Omit<BuildOrder, 'command'> {
   /** The text of the Dockerfile. */
   readonly dockerfile: string
+  /** The build uses only layers that were cached under the same value. Releases up to 0.4.0 ignore it. */
+  readonly rebuiltAt?: string
 }
 
 /** An order to pull an image with the logins of `user`, and to report its digest and port. */

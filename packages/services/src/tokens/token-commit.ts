@@ -15,6 +15,11 @@ export function commitOf({ 'deploy-commit': commit, release }: PreviousToken): G
   return { id: commit.id, subject: commit.subject, modified: commit.modified }
 }
 
+/** Returns the variable that names a commit. It is no part of a description, so it makes no new version. */
+export function commitVariables(id: string | undefined): Readonly<Record<string, string>> {
+  return id === undefined ? {} : { WAITER_COMMIT: id }
+}
+
 export function shortCommitId(id: string): string {
   return id.slice(0, 7)
 }

@@ -3,6 +3,9 @@ import { type EffectiveDescription, findLanguage, type PodBuildOrder } from '@wa
 import { NEEDS_IMAGE } from './refusal.ts'
 import type { PodReleaseSource } from './release-fields.ts'
 
+/** Replaces `{python}` in the name of an image if the project names no version. */
+const DEFAULT_PYTHON = '3.13'
+
 export interface ImageOptions {
   /** The image for services that name none. If undefined, such services are rejected. */
   readonly defaultImage: string | undefined
@@ -25,7 +28,8 @@ export function chooseImage(
   if (release === undefined || releases === undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', NEEDS_IMAGE)
   const language = findLanguage(cmd)
   const built = language === 'node' ? undefined : releases.findRecord(release)?.build?.podImage
-  return built ?? (language && releases.languageImages?.[language]) ?? releases.image
+  const version = /\bpython(3\.\d+)\b/.exec(cmd)?.[1] ?? DEFAULT_PYTHON
+  return built ?? (language && releases.languageImages?.[language])?.replace('{python}', version) ?? releases.image
 }
 
 export function chooseBuildImage({ definition, source, command }: PodBuildOrder, options: ImageOptions): string {

@@ -19,7 +19,7 @@ import {
   describeBuildEnd,
   describeFlood,
 } from '../../tasks/build-errors.ts'
-import { listBuildInputs, listBuildVariables, openBuildSecrets } from '../../tasks/build-inputs.ts'
+import { composeBuildCommand, listBuildInputs, listBuildVariables, openBuildSecrets } from '../../tasks/build-inputs.ts'
 import { OutputMask } from '../../tasks/output-mask.ts'
 import { chooseBuildImage } from '../spec/choose-image.ts'
 import type { ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
@@ -95,7 +95,7 @@ export class PodBuilds implements PlatformBuilds {
     const print = createPrinter(progress, Object.values(secrets))
     const taskOrder = {
       definition: describeBuild(order, image),
-      command: wrapBuild(order.command),
+      command: wrapBuild(composeBuildCommand(order)),
       timeMsMax: buildMsMax,
       client: { user: order.owner },
     }

@@ -43,8 +43,8 @@ export class BuildLabels {
   }
 
   /** The value cannot be guessed, because Podman would also take a layer from a pulled image that has the same history. */
-  renderMark({ user, token }: DockerfileOrder): string {
-    return `LABEL ${this.ofSteps.join(' ')} ${CACHE_LABEL}=${digest([this.#readSecret(), user, token])}`
+  renderMark({ user, token, rebuiltAt }: DockerfileOrder): string {
+    return `LABEL ${this.ofSteps.join(' ')} ${CACHE_LABEL}=${digest([this.#readSecret(), user, token, ...(rebuiltAt ? [rebuiltAt] : [])])}`
   }
 
   renderEnd(inputsHash: string): string {

@@ -10,7 +10,7 @@ import {
   describeBuildEnd,
   describeFlood,
 } from '../../../tasks/build-errors.ts'
-import { listBuildVariables, openBuildSecrets } from '../../../tasks/build-inputs.ts'
+import { composeBuildCommand, listBuildVariables, openBuildSecrets } from '../../../tasks/build-inputs.ts'
 import { type ProcessCommand, ProcessTasks } from '../tasks/process-tasks.ts'
 import { TaskKeepers } from '../tasks/task-keepers.ts'
 import type { HeldDirectory } from './release-directories.ts'
@@ -100,7 +100,7 @@ async function describeCommand(host: ReleaseHost, build: BuildCommand): Promise<
   const own = { ...order.env, ...secrets }
   const path = own['PATH'] ?? host.starterEnvironment['PATH']
   return {
-    command: order.command,
+    command: composeBuildCommand(order),
     directory: host.directories.pathOf(held.name),
     ownsDirectory: true,
     user: order.user,

@@ -109,7 +109,10 @@ export class Builds {
     const { hostId, findIdentity } = this.#host
     if ('platform' in order) {
       if (platforms === undefined) throw buildInterrupted(`the host ${hostId} does not lead`)
-      return { inputs: hash('sha256', JSON.stringify(order)), work: build => platforms.run(order, build) }
+      return {
+        inputs: hash('sha256', JSON.stringify({ ...order, commit: undefined })),
+        work: build => platforms.run(order, build),
+      }
     }
     if ('command' in order) {
       if (allowsCommands === false)
@@ -135,7 +138,7 @@ export class Builds {
       Array.from(this.#builds.values(), build => build.owner),
     )
     if (!shares.hasRoom(owner) || shares.heldBy(owner) >= BUILDS_PER_OWNER_MAX) {
-      const message = `Too many builds are waiting on the host ${hostId}. Try again later.`
+      const message = `Too many builds are waiting on the host ${hostId}. It takes ${BUILDS_PER_OWNER_MAX} of one user, and its users share ${BUILDS_MAX}. Try again later. To see them: waiter tasks list`
       throw new WaiterError(message, { code: 'WTR_BUILD_BUSY', status: 503, retryable: true })
     }
     const stopping = new AbortController()
