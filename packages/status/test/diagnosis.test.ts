@@ -281,3 +281,16 @@ t.test(
     t.strictSame(listCauses({ obstacle }), ['data-unavailable', 'withdrawn'])
   },
 )
+
+t.test('a withdrawal does not repeat the advice to retry', async t => {
+  const record = { version: '2' }
+  const advice = `To run it again: ${commandOn('retry', CONTEXT.token)}`
+  const obstacle = faultOfObstacle({ cause: 'release-step-failed', message: 'Its step no longer runs.', advice })
+  const latest = { record, serviceId: 'ID', withdrawal: 'It failed.', service: serviceWith({ ...LATE, obstacle }) }
+  const chosen = { record: { version: '1' }, serviceId: 'OLD' }
+  const { findings } = diagnose({ ...CONTEXT, record, latest, chosen, percent: 100 } as never)
+  t.match(
+    JSON.stringify(findings.find(({ cause }) => cause === 'withdrawn')),
+    /^(?!.*as it is).*run it again.*give it up/,
+  )
+})

@@ -33,7 +33,7 @@ export function readHeaderParameters(headers: WaiterHeaders): Result<HeaderParam
   const params: Record<string, string> = Object.create(null)
   let count = 0
   // A request that describes a service must be refused if it asks for a private one, and not get an open one.
-  const describes = headers.keys().some(isDescriptionHeader)
+  const describes = [...headers.keys()].some(isDescriptionHeader)
   for (const [name, value] of headers) {
     if (!(isDescriptionHeader(name) || (describes && findParameter(name)?.makesPrivate))) continue
     count++
