@@ -92,7 +92,7 @@ t.test('a new token gets what its sessions need', async t => {
     [node('socket.io @socket.io/redis-adapter'), {}, page],
     [node('socket.io-client'), {}, {}],
     [mcp, {}, { ...login, affinity: 'header:mcp-session-id' }],
-    [node('@modelcontextprotocol/sdk', 'new Client()'), {}, {}],
+    [node('@modelcontextprotocol/sdk', 'serve({ sessionIdGenerator: undefined })'), {}, {}],
     [flask('app.config["SECRET_KEY"] = os.urandom(24)'), {}, login],
     [flask('# app.secret_key = os.urandom(24)', '# gradio'), {}, {}],
     [{ 'app.py': 'import streamlit' }, {}, page],

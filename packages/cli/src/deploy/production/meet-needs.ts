@@ -181,7 +181,9 @@ function advise(
   return [
     ...(commands.length === 0
       ? []
-      : [`The application reads a secret key that the token lacks. To set a random one:${commands.join('')}`]),
+      : [
+          `The application reads a secret key that the token lacks. Set the one that its data needs, or else a random one:${commands.join('')}`,
+        ]),
     ...needs.flatMap(need => need.advise?.(application, deployment, isSet) ?? []),
   ].map(note => note.replaceAll('<token>', () => quoteWord(circumstances.token)))
 }

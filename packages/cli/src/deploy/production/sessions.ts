@@ -56,7 +56,7 @@ export const SESSION_NEEDS: readonly Need[] = [
   {
     name: 'MCP',
     package: /^(?:@modelcontextprotocol\/(?:sdk|server|node)|(?:fast|fastapi-)?mcp)$/,
-    code: /mcp-session-id|StreamableHTTPServerTransport|\b(?:FastMCP|FastApiMCP|MCPServer|StreamableHTTPSessionManager)\(/i,
+    code: /mcp-session-id|sessionIdGenerator(?!:\s*undefined)|\b(?:FastMCP|FastApiMCP|MCPServer|StreamableHTTPSessionManager)\(/i,
     unlessCode: /\bstateless(?:_http)?\s*=\s*True/,
     sessions: { affinity: 'header:mcp-session-id', idleSecs: 1800 },
   },

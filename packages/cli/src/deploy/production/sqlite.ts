@@ -4,7 +4,7 @@ import type { Application, Need } from './need.ts'
 
 const NAME = String.raw`((?:\./)?\w[\w./-]*\.(?:db|sqlite3?))`
 const IN_URL = new RegExp(String.raw`sqlite(?:\+\w+)?:///${NAME}["']`)
-const IN_QUOTES = new RegExp(String.raw`^(.{0,200}?)["'](?:sqlite:)?${NAME}["']`, 'm')
+const IN_QUOTES = new RegExp(`^(.{0,200}?)["'](?:sqlite:)?${NAME}["']`, 'm')
 const IN_RAILS = new RegExp(String.raw`^production:[^]*?\bdatabase: ${NAME}`, 'm')
 
 /** Names the `keep` line for a database file before the application has written to it. Django's plan has its own note. */
