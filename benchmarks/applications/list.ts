@@ -2,13 +2,17 @@
 import { Ajv } from 'ajv'
 import { parse } from 'yaml'
 
+export type Fields = Readonly<Record<string, string>>
+
 /** One request, and what must come back. `{name}` in a text stands for the marker, or for a value of an earlier step. */
 export interface Step {
   readonly path: string
-  /** Each of these three makes the request a POST. */
+  readonly method?: string
+  readonly headers?: Fields
+  /** Each of these three makes the request a POST by default. */
   readonly body?: string
-  readonly form?: Readonly<Record<string, string>>
-  readonly json?: Readonly<Record<string, string>>
+  readonly form?: Fields
+  readonly json?: Fields
   /** The media type of `body`; `text/plain` by default. */
   readonly type?: string
   /** The status after all redirects; 200 by default. */
@@ -20,7 +24,7 @@ export interface Step {
 /** The keys of a `waiter-app.yaml`. */
 export type Settings = Readonly<Record<string, unknown>>
 
-export interface Application {
+export interface Application<S = Step> {
   readonly name: string
   readonly kind: string
   /** `OWNER/NAME`. The checkout is the folder `OWNER/NAME`, or else `NAME`. */
@@ -33,36 +37,33 @@ export interface Application {
   readonly settings?: Settings
   /** What Waiter's message said to write, when the first try failed. */
   readonly advice?: Settings
-  readonly checks: readonly Step[]
-  readonly data?: { readonly write: readonly Step[]; readonly read: readonly Step[] }
+  readonly checks: readonly S[]
+  readonly data?: { readonly write: readonly S[]; readonly read: readonly S[] }
 }
 
-const TEXT = { type: 'string' }
-const FIELDS = { type: 'object', additionalProperties: TEXT }
-const matching = (pattern: string) => ({ ...TEXT, pattern })
-const only = (required: readonly string[], properties: object) => ({
+export const TEXT = { type: 'string' }
+export const FIELDS = { type: 'object', additionalProperties: TEXT }
+export const matching = (pattern: string) => ({ ...TEXT, pattern })
+export const only = (required: readonly string[], properties: object) => ({
   type: 'object',
   additionalProperties: false,
   required,
   properties,
 })
-const steps = (minItems: number) => ({
-  type: 'array',
-  minItems,
-  items: only(['path'], {
-    path: TEXT,
-    body: TEXT,
-    type: TEXT,
-    form: FIELDS,
-    json: FIELDS,
-    status: { type: 'integer' },
-    expect: TEXT,
-  }),
+export const several = (items: object, minItems = 1) => ({ type: 'array', minItems, items })
+export const REQUEST = only(['path'], {
+  path: TEXT,
+  method: matching('^[A-Z]+$'),
+  headers: FIELDS,
+  body: TEXT,
+  type: TEXT,
+  form: FIELDS,
+  json: FIELDS,
+  status: { type: 'integer' },
+  expect: TEXT,
 })
-const SCHEMA = {
-  type: 'array',
-  minItems: 1,
-  items: only(['name', 'kind', 'repository', 'commit', 'licence', 'checks'], {
+const describeEntry = (step: object, furtherKeys: object) =>
+  only(['name', 'kind', 'repository', 'commit', 'licence', 'checks'], {
     name: matching('^[a-z][a-z0-9-]*$'),
     kind: TEXT,
     repository: matching('^[\\w-]+/\\w[\\w.-]*$'),
@@ -72,16 +73,25 @@ const SCHEMA = {
     settings: { type: 'object' },
     advice: { type: 'object' },
     // The first page alone says little.
-    checks: steps(2),
-    data: only(['write', 'read'], { write: steps(1), read: steps(1) }),
-  }),
-}
+    checks: several(step, 2),
+    data: only(['write', 'read'], { write: several(step), read: several(step) }),
+    ...furtherKeys,
+  })
 
-/** @throws {Error} with the place of the first mistake */
-export function parseList(text: string): readonly Application[] {
+/**
+ * @param step the schema of a step
+ * @param furtherKeys the schemas of the keys that an entry may have beyond those of a plain list
+ * @throws {Error} with the place of the first mistake
+ */
+export function parseList<T extends Application<unknown> = Application>(
+  text: string,
+  step: object = REQUEST,
+  furtherKeys: object = {},
+): readonly T[] {
   const ajv = new Ajv()
   const list: unknown = parse(text)
-  if (!ajv.validate<Application[]>(SCHEMA, list)) throw new Error(ajv.errorsText(ajv.errors, { dataVar: 'list' }))
+  if (!ajv.validate<T[]>(several(describeEntry(step, furtherKeys)), list))
+    throw new Error(ajv.errorsText(ajv.errors, { dataVar: 'list' }))
   for (const [index, { name, data }] of list.entries()) {
     if (list.findIndex(other => other.name === name) < index) throw new Error(`${name} is in the list twice`)
     if (data !== undefined && !JSON.stringify(data.read).includes('{marker}'))

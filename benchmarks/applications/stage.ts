@@ -30,9 +30,7 @@ export async function useStage<T>(
 ): Promise<T> {
   const { name } = application
   const { wheels, log } = options
-  // With the folder as its index too, pip asks no other.
-  const pip = wheels === undefined ? {} : { PIP_FIND_LINKS: wheels, PIP_INDEX_URL: pathToFileURL(wheels).href }
-  await using waiter = await startWaiter({ environment: pip })
+  await using waiter = await startWaiter({ environment: pipEnvironment(wheels) })
   const commandLine = createCommandLine(waiter.url)
   using _ = { [Symbol.dispose]: commandLine.remove }
   const folder = copyCheckout(application, options.checkouts, join(commandLine.directory, 'checkout'))
@@ -73,13 +71,22 @@ export async function useStage<T>(
   return await use({ deploy, sleep, run: async args => void (await run(args)), send: waiter.request })
 }
 
+/** With the folder as its index too, pip asks no other. */
+export function pipEnvironment(wheels: string | undefined): Record<string, string> {
+  return wheels === undefined ? {} : { PIP_FIND_LINKS: wheels, PIP_INDEX_URL: pathToFileURL(wheels).href }
+}
+
 /** Several owners may use one name, so the folder with the owner comes first. */
 export function findCheckout(checkouts: string, repository: string): string | undefined {
   return [repository, basename(repository)].map(path => join(checkouts, path)).find(path => existsSync(path))
 }
 
 /** The copy is a repository at the listed commit, whatever state the checkout is in. @returns the folder to deploy */
-function copyCheckout({ repository, commit, folder = '.' }: Application, checkouts: string, copy: string): string {
+export function copyCheckout(
+  { repository, commit, folder = '.' }: Application<unknown>,
+  checkouts: string,
+  copy: string,
+): string {
   mkdirSync(copy)
   const git = (...args: string[]) => execFileSync('git', args, { cwd: copy, stdio: 'pipe' })
   git('clone', '--quiet', '--shared', '--no-checkout', findCheckout(checkouts, repository)!, '.')

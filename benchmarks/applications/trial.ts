@@ -60,7 +60,7 @@ export function summarize(results: readonly Result[]) {
 }
 
 /** Finds the command that keeps an application's files in Waiter's output. @returns its arguments */
-function findKeepCommand(output: string): readonly string[] | undefined {
+export function findKeepCommand(output: string): readonly string[] | undefined {
   // A long command continues after a backslash.
   const words = /\bwaiter (data keep .*)$/m.exec(output.replaceAll('\\\n', ''))?.[1]?.match(/'[^']*'|\S+/g)
   return words?.map(word => word.replaceAll("'", ''))

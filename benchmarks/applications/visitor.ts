@@ -1,6 +1,6 @@
 /** Runs the steps of a check as one browser would: with cookies, and through redirects. */
 import type { TestRequest, TestResponse } from '@waiter/testkit'
-import type { Step } from './list.ts'
+import type { Fields, Step } from './list.ts'
 
 export type Request = Pick<TestRequest, 'method' | 'path' | 'headers' | 'body'>
 export type Answer = Pick<TestResponse, 'status' | 'headers' | 'text'>
@@ -12,14 +12,15 @@ const SHOWN_CHARS = 300
 export class Visitor {
   readonly #site: URL
   readonly #send: Send
-  readonly #values: Map<string, string>
-  readonly #cookies = new Map<string, string>()
+  readonly values: Map<string, string>
+  /** Each cookie as `NAME=VALUE`, by its name. */
+  readonly cookies = new Map<string, string>()
 
   /** `marker` is a text that the application can know only from this visitor. */
   constructor(site: string, send: Send, marker: string) {
     this.#site = new URL(site)
     this.#send = send
-    this.#values = new Map([['marker', marker]])
+    this.values = new Map([['marker', marker]])
   }
 
   /** @returns what went wrong at the first step that failed, if one did */
@@ -35,28 +36,32 @@ export class Visitor {
   }
 
   async #open(step: Step): Promise<Answer> {
-    let url = new URL(this.#fill(step.path), this.#site)
+    let url = new URL(this.fill(step.path), this.#site)
     let content = this.#encode(step)
+    let { method } = step
+    const headers = this.#fillAll(step.headers)
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
       if (url.origin !== this.#site.origin) throw new Error(`it leads away from the application, to ${url}`)
-      const answer = await this.#request(url, content)
+      const answer = await this.#request(url, content, method, headers)
       const { location } = answer.headers
       if (location === undefined || answer.status < 300 || answer.status > 399) return answer
       url = new URL(location, url)
-      if (answer.status < 307) content = undefined
+      if (answer.status >= 307) continue
+      content = undefined
+      method = undefined
     }
     throw new Error(`it redirects more than ${REDIRECTS_MAX} times`)
   }
 
-  async #request(url: URL, content: Content | undefined): Promise<Answer> {
-    const cookie = [...this.#cookies.values()].join('; ')
-    const headers = { host: url.host, accept: '*/*', ...(cookie === '' ? {} : { cookie }) }
+  async #request(url: URL, content: Content | undefined, method: string | undefined, own: Fields): Promise<Answer> {
+    const cookie = [...this.cookies.values()].join('; ')
+    const headers = { host: url.host, accept: '*/*', ...(cookie === '' ? {} : { cookie }), ...own }
     const path = url.pathname + url.search
     const answer = await this.#send(
       content === undefined
-        ? { path, headers }
+        ? { path, headers, ...(method && { method }) }
         : {
-            method: 'POST',
+            method: method ?? 'POST',
             path,
             headers: { ...headers, origin: url.origin, 'content-type': content.type },
             body: content.body,
@@ -64,29 +69,38 @@ export class Visitor {
     )
     for (const line of answer.headers['set-cookie'] ?? []) {
       const [pair = ''] = line.split(';', 1)
-      this.#cookies.set(pair.slice(0, pair.indexOf('=')), pair)
+      this.cookies.set(pair.slice(0, pair.indexOf('=')), pair)
     }
     return answer
   }
 
   #encode({ body, type = 'text/plain', form, json }: Step): Content | undefined {
-    const fields = Object.fromEntries(Object.entries(form ?? json ?? {}).map(([key, text]) => [key, this.#fill(text)]))
+    const fields = this.#fillAll(form ?? json)
     if (form !== undefined) return { type: 'application/x-www-form-urlencoded', body: `${new URLSearchParams(fields)}` }
     if (json !== undefined) return { type: 'application/json', body: JSON.stringify(fields) }
-    return body === undefined ? undefined : { type, body: this.#fill(body) }
+    return body === undefined ? undefined : { type, body: this.fill(body) }
   }
 
   #judge({ status = 200, expect = '' }: Step, answer: Answer): void {
     const beginning = answer.text.replaceAll(/\s+/g, ' ').slice(0, SHOWN_CHARS)
     if (answer.status !== status) throw new Error(`the status is ${answer.status}, not ${status}: ${beginning}`)
-    const found = new RegExp(this.#fill(expect, value => value.replaceAll(/\W/g, '\\$&'))).exec(answer.text)
-    if (found === null) throw new Error(`the answer lacks ${expect}: ${beginning}`)
-    for (const [name, value] of Object.entries(found.groups ?? {})) this.#values.set(name, value)
+    if (!this.find(expect, answer.text)) throw new Error(`the answer lacks ${expect}: ${beginning}`)
   }
 
-  #fill(text: string, quote = (value: string): string => value): string {
+  /** Searches a text, and remembers the pattern's named groups as values. */
+  find(pattern: string, text: string): boolean {
+    const found = new RegExp(this.fill(pattern, value => value.replaceAll(/\W/g, '\\$&'))).exec(text)
+    for (const [name, value] of Object.entries(found?.groups ?? {})) this.values.set(name, value)
+    return found !== null
+  }
+
+  #fillAll(fields: Fields = {}): Fields {
+    return Object.fromEntries(Object.entries(fields).map(([key, text]) => [key, this.fill(text)]))
+  }
+
+  fill(text: string, quote = (value: string): string => value): string {
     return text.replaceAll(/\{([a-z]+)\}/g, (_, name: string) => {
-      const value = this.#values.get(name)
+      const value = this.values.get(name)
       if (value === undefined) throw new Error(`no earlier step has found {${name}}`)
       return quote(value)
     })

@@ -23,6 +23,8 @@ export interface Page {
   follow(expression: string): Promise<void>
   /** Sends a command of the DevTools protocol, for example to press a key. */
   call(method: string, parameters: object): Promise<Record<string, unknown>>
+  /** Sets the listener for an event of the DevTools protocol. */
+  on<T>(method: string, listener: (parameters: T) => void): void
   close(): Promise<void>
 }
 
@@ -75,8 +77,8 @@ export async function startBrowser(flags: readonly string[]): Promise<Browser> {
 
 interface DevTools {
   call(method: string, parameters: object, sessionId?: string): Promise<Record<string, unknown>>
-  /** Resolves when the session tells of such an event. */
-  event(method: string, sessionId: string): Promise<void>
+  /** Replaces the session's listener for this event. */
+  on<T>(method: string, sessionId: string, listener: (parameters: T) => void): void
 }
 
 async function openDevTools(url: string): Promise<DevTools> {
@@ -86,11 +88,11 @@ async function openDevTools(url: string): Promise<DevTools> {
     socket.onerror = () => reject(new Error('no connection to the browser'))
   })
   const pending = new Map<number, PromiseWithResolvers<Record<string, unknown>>>()
-  const awaited = new Map<string, () => void>()
+  const awaited = new Map<string, (parameters: never) => void>()
   let nextId = 1
   socket.onmessage = ({ data }) => {
-    const { id, method, sessionId, result, error } = JSON.parse(String(data))
-    if (id === undefined) awaited.get(`${sessionId} ${method}`)?.()
+    const { id, method, params, sessionId, result, error } = JSON.parse(String(data))
+    if (id === undefined) awaited.get(`${sessionId} ${method}`)?.(params as never)
     const waiting = pending.get(id)
     pending.delete(id)
     if (error !== undefined) waiting?.reject(new Error(error.message))
@@ -103,11 +105,11 @@ async function openDevTools(url: string): Promise<DevTools> {
       socket.send(JSON.stringify({ id: nextId++, method, params: parameters, sessionId }))
       return answer.promise
     },
-    event: (method, sessionId) => new Promise(resolve => awaited.set(`${sessionId} ${method}`, resolve)),
+    on: (method, sessionId, listener) => void awaited.set(`${sessionId} ${method}`, listener),
   }
 }
 
-async function openPage({ call, event }: DevTools, url: string): Promise<Page> {
+async function openPage({ call, on }: DevTools, url: string): Promise<Page> {
   const { targetId } = await call('Target.createTarget', { url: 'about:blank' })
   const { sessionId } = (await call('Target.attachToTarget', { targetId, flatten: true })) as { sessionId: string }
   await call('Page.enable', {}, sessionId)
@@ -120,15 +122,16 @@ async function openPage({ call, event }: DevTools, url: string): Promise<Page> {
     if (exceptionDetails !== undefined) throw new Error(exceptionDetails.exception?.description ?? 'the page threw')
     return result.value
   }
-  const isLoaded = event('Page.loadEventFired', sessionId)
+  const isLoaded = new Promise(resolve => on('Page.loadEventFired', sessionId, resolve))
   const { errorText } = await call('Page.navigate', { url }, sessionId)
   if (errorText !== undefined) throw new Error(`the browser cannot open ${url}: ${errorText}`)
   await isLoaded
   return {
     evaluate,
     call: (method, parameters) => call(method, parameters, sessionId),
+    on: (method, listener) => on(method, sessionId, listener),
     follow: async expression => {
-      const isLoaded = event('Page.loadEventFired', sessionId)
+      const isLoaded = new Promise(resolve => on('Page.loadEventFired', sessionId, resolve))
       await evaluate(`void (${expression})`)
       await isLoaded
     },
