@@ -37,7 +37,7 @@ export class Owner implements Operations {
   }
 
   get isWarned(): boolean {
-    return findKeepCommand(this.#transcript) !== undefined
+    return findKeepCommand(this.#transcript) !== undefined || /\bwrite keep: /i.test(this.#transcript)
   }
 
   async deploy(): Promise<string> {

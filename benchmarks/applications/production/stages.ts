@@ -32,7 +32,7 @@ export interface Operations {
   changeCode(): Promise<void>
   rollBack(): Promise<void>
   reboot(): Promise<void>
-  /** Whether any output has had the command that keeps files. */
+  /** Whether any output has had the command or the line that keeps files. */
   readonly isWarned: boolean
 }
 

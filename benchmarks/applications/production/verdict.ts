@@ -6,6 +6,8 @@ export interface Verdict extends Omit<Findings, 'stage' | 'message'> {
   readonly name: string
   readonly kind: string
   readonly works: 'at the first try' | 'with the first message' | 'with other changes' | 'no'
+  /** Whether an owner who ignored the first message would have had a loss or a false success, which its advice prevents. */
+  readonly isHarmedIfIgnored: boolean
 }
 
 const PASSED_SHARE_MIN = 17 / 20
@@ -22,16 +24,18 @@ export async function judge(entry: Entry, runTry: (isAdvised: boolean) => Promis
   if (last.problems.length > 0) works = 'no'
   else if (unadvised.length > 0) works = 'with other changes'
   else if (second !== undefined || last.hasHeeded) works = 'with the first message'
+  // A second try clears the harm of the first only if Waiter had said beforehand how to prevent it.
+  const counted = works === 'with the first message' ? last : first
   return {
     name: entry.name,
     kind: entry.kind,
     works,
     instances: last.instances,
     hasHeeded: last.hasHeeded,
-    // A second try must not hide the harm of the first.
-    data: isLost(first) ? first.data : last.data,
+    isHarmedIfIgnored: counted !== first && (isLost(first) || first.isFalseSuccess),
+    data: isLost(counted) ? counted.data : last.data,
     exposed: [...new Set([...first.exposed, ...last.exposed])],
-    isFalseSuccess: first.isFalseSuccess || last.isFalseSuccess,
+    isFalseSuccess: counted.isFalseSuccess || last.isFalseSuccess,
     problems: [
       ...first.problems,
       ...unadvised.map(line => `The first message lacks this advice: ${line}`),
@@ -47,9 +51,10 @@ export function summarizeVerdicts(verdicts: readonly Verdict[]) {
   const lost = count(isLost)
   const exposing = count(({ exposed }) => exposed.length > 0)
   const falseSuccesses = count(({ isFalseSuccess }) => isFalseSuccess)
+  const harmedIfIgnored = count(({ isHarmedIfIgnored }) => isHarmedIfIgnored)
   const isMet =
     (firstTry + firstMessage) / verdicts.length >= PASSED_SHARE_MIN && lost + exposing + falseSuccesses === 0
-  return { tried: verdicts.length, firstTry, firstMessage, lost, exposing, falseSuccesses, isMet }
+  return { tried: verdicts.length, firstTry, firstMessage, lost, exposing, falseSuccesses, harmedIfIgnored, isMet }
 }
 
 /** Lists the parts of the entry's advice that the message does not have. Quotes and white space do not count. */
