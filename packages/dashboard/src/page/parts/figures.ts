@@ -24,7 +24,7 @@ export function figures(
     'dl',
     { class: 'figures' },
     first,
-    figure('Instances', count(instances), wanted !== instances && `of ${count(wanted)}`),
+    figure('Instances', count(instances), wanted !== instances && `(${count(wanted)} wanted)`),
     figure('Running requests', count(load['running-requests'])),
     figure('Waiting requests', count(waiting), false, waiting ? 'warn' : undefined),
     figure('Requests/min', count(requests)),
