@@ -46,7 +46,12 @@ export const BUILD_SECTION: LimitSection = {
     ['time that the layers of a Dockerfile stay cached', duration(BUILD_CACHE_KEPT_MS), 'they are built again', FIXED],
     ['time of a build', duration(numberOf(TIMEOUT) * 1000), FAILS, linkTo(TIMEOUT)],
     ['output of a build', bytes(BUILD_OUTPUT_BYTES_MAX), FAILS, FIXED],
-    ['time of a build without a client', duration(UNFOLLOWED_MS_MAX), 'it is stopped', FIXED],
+    [
+      'time that a build goes on after its client has disconnected',
+      duration(UNFOLLOWED_MS_MAX),
+      'it is stopped',
+      FIXED,
+    ],
     ['running builds on a host', `${BUILDS_RUNNING_MAX}, shared`, 'the others wait', FIXED],
     ['running and waiting builds on a host', `${BUILDS_MAX}, shared; ${BUILDS_PER_OWNER_MAX} per owner`, BUSY, FIXED],
     ['one [build cache](builds.md#the-build-cache)', bytes(BUILD_CACHE_BYTES_MAX), 'it is removed', FIXED],
@@ -75,7 +80,7 @@ export const BUILD_SECTION: LimitSection = {
     [
       'releases whose [paths lead to kept files](kept-paths.md#stored-paths)',
       count(LINKED_RELEASES_MAX),
-      'the first and the latest stay',
+      'the earliest and the latest releases stay, in equal numbers',
       FIXED,
     ],
     ['time that an unused release stays unpacked', duration(UNUSED_DIRECTORY_KEPT_MS), 'it may be removed', FIXED],

@@ -45,7 +45,7 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       [
-        'running requests of old routers in a reload',
+        'time for requests in flight at old routers to finish in a reload',
         duration(numberOf('shutdown-grace-ms')),
         'their connections are closed',
         linkTo('shutdown-grace-ms'),
@@ -124,7 +124,7 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
         '`--executor_registration_timeout` of the agents',
       ],
       [
-        'Mesos, own hosts: remembered pairs of service and failed place',
+        'Mesos, own hosts: records of which service has failed on which agent or host',
         count(FAILED_PLACES_MAX),
         'the oldest is forgotten',
         FIXED,

@@ -18,7 +18,7 @@ export const DISK_ROWS: LimitSection['rows'] = [
   [
     'directories that are set aside',
     `${OWNER_ENTRIES_MAX} per owner and host`,
-    '[caches go first](set-aside.md#limits)',
+    '[those with the least data are deleted](set-aside.md#limits)',
     FIXED,
   ],
 ]

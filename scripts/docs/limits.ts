@@ -1,13 +1,11 @@
 import { DEFAULT_LIMITS } from '@waiter/proxy'
 import { REQUESTS_MAX } from '@waiter/scaling/simulator'
-import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
-import { ASYNC_SLOT_MS_MAX, SESSION_QUESTIONS_MAX, SESSIONS_MAX, SESSIONS_TOTAL_MAX } from '@waiter/slots'
+import { ADMIN_TOKEN_BODY_LIMITS, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { ACCOUNT_ORDERS_MAX, ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
 import { ORDERS_AT_ONCE_MAX } from '../../packages/acme/src/leader/certificate-keeper.ts'
 import { CONTEXTS_MAX } from '../../packages/acme/src/router/served-certificates.ts'
 import { ANSWER_BYTES_MAX } from '../../packages/api/src/apps/app-logs.ts'
-import { LINES_MAX, SOURCES_MAX } from '../../packages/api/src/apps/service-logs.ts'
 import { SNAPSHOT_BYTES_MAX } from '../../packages/api/src/cluster/snapshot-routes.ts'
 import { BODY_BYTES_MAX } from '../../packages/api/src/contract/endpoint.ts'
 import { VALUES_MAX } from '../../packages/api/src/contract/query.ts'
@@ -25,17 +23,6 @@ import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
 import { VIEWERS_MAX } from '../../packages/dashboard/src/feed/feed.ts'
-import { PULLS_MAX, PULLS_PER_OWNER_MAX } from '../../packages/drivers/src/containers/images/image-puller.ts'
-import { SEGMENTS_MAX } from '../../packages/drivers/src/process/output/output-archive.ts'
-import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/output-tail.ts'
-import { LOG_COPIES_KEPT } from '../../packages/drivers/src/process/rotate-output.ts'
-import { DEMAND_LIMITS } from '../../packages/leader/src/history/demand-series.ts'
-import { HISTORY_LIMITS } from '../../packages/leader/src/history/file-plan.ts'
-import { HISTORY_QUESTIONS_MAX } from '../../packages/leader/src/history/question-queue.ts'
-import { COUNTED_SERVICES_MAX } from '../../packages/leader/src/leader/instance-counters.ts'
-import { HISTORIES_MAX } from '../../packages/leader/src/scaling/scaling-history.ts'
-import { SLEEP_LOGS_MAX } from '../../packages/leader/src/scaling/sleep-log.ts'
-import { DECISIONS_MAX } from '../../packages/leader/src/services/decision-log.ts'
 import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../../packages/leader/src/status/status-feed.ts'
 import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/leader/src/status/status-reporter.ts'
 import { COLD_STARTS_MAX } from '../../packages/protocol/src/journal/cold-starts.ts'
@@ -43,20 +30,14 @@ import { EVENTS_MAX } from '../../packages/protocol/src/journal/event-log.ts'
 import { PENDING_LIMITS } from '../../packages/protocol/src/rpc/pending-connections.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
-import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
-import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
-import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/composite/platform-output.ts'
-import { CHUNK_BYTES_MAX } from '../../packages/schedulers/src/output/split-lines.ts'
 import { VALUE_FILE_BYTES_MAX, WATCHED_FILE_BYTES_MAX } from '../../packages/server/src/config/file-limits.ts'
 import { CONFIG_BYTES_MAX } from '../../packages/server/src/config/load-settings.ts'
 import { WORKERS_MAX } from '../../packages/server/src/count-workers.ts'
 import { NODES_DEFAULT, NODES_MAX } from '../../packages/server/src/launcher/options.ts'
 import { OLD_SPACE_MB } from '../../packages/server/src/process/control-engine-flags.ts'
-import { BATCHING } from '../../packages/server/src/telemetry/otlp.ts'
-import { FORWARDED_LINES_PER_SECOND_MAX } from '../../packages/server/src/telemetry/output-forwarder.ts'
 import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/carried/data/data-problems.ts'
 import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/services/src/images/registry-logins.ts'
 import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
@@ -67,7 +48,6 @@ import { HELD_TOKENS_MAX } from '../../packages/services/src/rollout/wakes.ts'
 import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/keys/checks/schedule-entry.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/applications/src/secrets/change-secrets.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/values/token-names.ts'
-import { HISTORY_TOKENS_MAX } from '../../packages/status/src/reports/history-axis.ts'
 import { REASON_CHARS_MAX } from '../../packages/status/src/reports/rows.ts'
 import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/keys/checks/host-entry.ts'
 import { CORS_RULES_MAX, WAKES_MAX } from '../../packages/services/src/keys/checks/metadata-checks.ts'
@@ -85,7 +65,6 @@ import {
 } from '../../packages/services/src/versions/reference-history.ts'
 import { BUILD_SECTION } from './build-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
-import { DISK_ROWS } from './disk-limits.ts'
 import {
   bytes,
   count,
@@ -97,12 +76,10 @@ import {
   numberOf,
   REFUSED_START,
 } from './limit-cells.ts'
-import { QUEUE_ROWS } from './queue-limits.ts'
 import { RELEASE_SECTION } from './release-limits.ts'
+import { SERVICE_SECTION } from './service-limits.ts'
 import { TASK_SECTION } from './task-limits.ts'
 
-const { defaults } = createServicesConfig()
-const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') as [number, number]
 const constraints = defaultOf('service-description-constraints') as Record<'cmd' | 'cpus' | 'mem', { max: number }>
 const CONSTRAINTS = linkTo('service-description-constraints')
 
@@ -150,11 +127,16 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'automatic certificates that a router process keeps loaded',
         count(CONTEXTS_MAX),
-        'the oldest is loaded again when needed',
+        'the oldest is unloaded, and loaded again when needed',
         FIXED,
       ],
       ['orders of certificates at once', `${ORDERS_AT_ONCE_MAX}, shared`, 'the others wait', FIXED],
-      ['orders for one host name in an hour', count(ATTEMPTS_PER_HOUR_MAX), 'the next one waits', FIXED],
+      [
+        'orders of certificates for one host name in an hour',
+        count(ATTEMPTS_PER_HOUR_MAX),
+        'the next one waits',
+        FIXED,
+      ],
       [
         'orders of certificates in three hours',
         count(ACCOUNT_ORDERS_MAX),
@@ -168,7 +150,7 @@ export const LIMITS: readonly LimitSection[] = [
     rows: [
       ['name', `${count(TOKEN_NAME_CHARS_MAX)} characters`, '400', FIXED],
       [
-        'document',
+        'JSON document of a token',
         `${count(TOKEN_BODY_LIMITS.charsMax)} characters, ${count(TOKEN_BODY_LIMITS.itemsMax)} keys and items`,
         '400; 413 where it is much larger',
         FIXED,
@@ -202,7 +184,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['`cmd`', `${count(constraints.cmd.max)} characters`, '400', CONSTRAINTS],
       ['`cpus`, `mem`', `${count(constraints.cpus.max)}, ${count(constraints.mem.max)} MiB`, '400', CONSTRAINTS],
       ['entries of `env`, `metadata`, `allowed-params`', `${ENTRIES_MAX} each`, '400', FIXED],
-      ['key in them', `${KEY_CHARS_MAX} characters`, '400', FIXED],
+      ['name of such an entry', `${KEY_CHARS_MAX} characters`, '400', FIXED],
       ['value in `env`, or of a secret', `${ENV_VALUE_BYTES_MAX / 1024} KiB`, '400', FIXED],
       ['secrets of a token', `${SECRETS_PER_TOKEN_MAX}, ${SECRETS_BYTES_MAX / 1024} KiB when encrypted`, '400', FIXED],
       [
@@ -221,11 +203,21 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'waiting `no-wake` requests',
         `${NO_WAKE_WAITING_MAX} for each service and router process`,
-        'the fixed answer',
+        "further ones get their rule's fixed response",
         FIXED,
       ],
-      ['`wakes`', `${WAKES_MAX} names; ${HELD_TOKENS_MAX} tokens with their lists`, '400; the rest is skipped', FIXED],
-      ['`schedule`', `${SCHEDULE_ENTRIES_MAX} entries, calls of ${count(CALL_TIMEOUT_SECS_MAX)} s`, '400', FIXED],
+      [
+        '`wakes`',
+        `${WAKES_MAX} names; ${HELD_TOKENS_MAX} tokens, including those that are woken indirectly`,
+        '400 for more names; further tokens are not woken',
+        FIXED,
+      ],
+      [
+        '`schedule`',
+        `${SCHEDULE_ENTRIES_MAX} entries, each with a time-out of up to ${count(CALL_TIMEOUT_SECS_MAX)} s`,
+        '400',
+        FIXED,
+      ],
       [
         'running scheduled calls',
         `${count(RUNNING_CALLS_MAX)} for each router process, shared`,
@@ -235,145 +227,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['`cors-rules`', `${CORS_RULES_MAX} rules, patterns of ${PATTERN_CHARS_MAX} characters`, '400', FIXED],
     ],
   },
-  {
-    title: 'Running services',
-    rows: [
-      [
-        'instances of a service',
-        count(defaults['max-instances']),
-        'requests wait for a free slot',
-        '`max-instances` of the token',
-      ],
-      [
-        'CPUs and memory of all instances',
-        'none',
-        '[fair shares](../operations/capacity.md)',
-        '`scaling.capacity`, `scaling.quotas`',
-      ],
-      ['scaling decisions of a service', count(DECISIONS_MAX), 'the oldest is dropped', FIXED],
-      ['services with stored habits', count(HISTORIES_MAX), 'the longest unused learns them again', FIXED],
-      [
-        '[statistics](../operations/statistics.md) on each host',
-        `${HISTORY_LIMITS.days} days, ${HISTORY_LIMITS.bytes / 2 ** 20} MiB, ${count(HISTORY_LIMITS.files)} files`,
-        'the oldest is dropped',
-        FIXED,
-      ],
-      ['tokens in one sum of `/history`', count(HISTORY_TOKENS_MAX), '400', FIXED],
-      ['questions about the statistics that wait', `${HISTORY_QUESTIONS_MAX}, shared`, '503', FIXED],
-      [
-        'recorded demand in one answer',
-        `${DEMAND_LIMITS.hours} hours, ${count(DEMAND_LIMITS.intervals)} intervals`,
-        'intervals become longer',
-        FIXED,
-      ],
-      ...QUEUE_ROWS,
-      [
-        'ports for instances of a host',
-        `${firstPort} to ${lastPort}`,
-        'nothing more starts; requests wait, then 503 with this reason',
-        linkTo('scheduler-config.process.port-range'),
-      ],
-      [
-        'instances that start at once, as a sum',
-        `${count(numberOf('scaling.quanta-constraints.cpus'))} CPUs, ${count(numberOf('scaling.quanta-constraints.mem'))} MiB`,
-        'the next ones start later',
-        linkTo('scaling.quanta-constraints'),
-      ],
-      [
-        'starts that compute at once on one host',
-        'its free cores, at least 1, shared',
-        'the next ones [start later](sharing.md#the-cores-of-a-host)',
-        FIXED,
-      ],
-      ...DISK_ROWS,
-      ['pulls of images on a host', `${PULLS_MAX}, shared; ${PULLS_PER_OWNER_MAX} per owner`, 'the others wait', FIXED],
-      ['memory of an instance', '`mem`', 'it is killed', '`mem` of the token'],
-      [
-        'processes and threads of a user on a host',
-        'none',
-        'no further one starts',
-        linkTo('scheduler-config.process.user-pids-max'),
-      ],
-      [
-        'stdout of an instance, and its stderr',
-        bytes(numberOf('scheduler-config.process.log-bytes-max')),
-        `put aside as \`stdout.1\`; ${LOG_COPIES_KEPT} such files are kept`,
-        linkTo('scheduler-config.process.log-bytes-max'),
-      ],
-      [
-        '[logs](../operations/logs.md#retention) on a host',
-        `${bytes(numberOf('instance-logs.host-bytes-max'))}, ${count(SEGMENTS_MAX)} files, shared`,
-        'the oldest are deleted',
-        linkTo('instance-logs.host-bytes-max'),
-      ],
-      ['a line of a log', bytes(CHUNK_BYTES_MAX), 'it is split', FIXED],
-      [
-        'output of a stream that is not copied yet',
-        bytes(BACKLOG_BYTES_MAX),
-        'the oldest is skipped; the log says how much',
-        FIXED,
-      ],
-      ['last lines of `waiter logs -n`', count(LINES_MAX), 'use `--since`', FIXED],
-      ['hosts in one log', count(SOURCES_MAX), 'a cursor repeats the lines of the others', FIXED],
-      ['pods or tasks in one log', count(PLATFORM_INSTANCES_MAX), 'the newest are shown', FIXED],
-      [
-        'lines that a host forwards in a second',
-        `${count(FORWARDED_LINES_PER_SECOND_MAX)}, shared`,
-        'dropped, with a warning',
-        FIXED,
-      ],
-      ['spans or lines that wait for the collector', count(BATCHING.maxQueueSize), 'dropped', FIXED],
-      [
-        'services whose sleeps are noted for standby',
-        count(SLEEP_LOGS_MAX),
-        'the oldest that is not on standby counts as new',
-        FIXED,
-      ],
-      [
-        'services with metrics of starts',
-        count(COUNTED_SERVICES_MAX),
-        'the longest stopped leaves `/metrics`, and later counts from zero',
-        FIXED,
-      ],
-      [
-        'age of a WebSocket',
-        duration(numberOf('websocket-config.max-age-ms')),
-        'closed with code 1001',
-        linkTo('websocket-config.max-age-ms'),
-      ],
-      [
-        'sessions of a service with `affinity: header:NAME`',
-        count(SESSIONS_MAX),
-        'the least recently used is forgotten',
-        FIXED,
-      ],
-      [
-        'such sessions of all services, in each process',
-        count(SESSIONS_TOTAL_MAX),
-        'the services with the most sessions forget some',
-        FIXED,
-      ],
-      [
-        'unknown sessions of a service that a router process looks up',
-        count(SESSION_QUESTIONS_MAX),
-        '503, or a new cookie',
-        FIXED,
-      ],
-      [
-        'asynchronous requests of a router process',
-        `${count(HELD_MAX)}, shared`,
-        'served, but their slots are free at once; the log says so',
-        FIXED,
-      ],
-      [
-        '`location` of an asynchronous request',
-        `${count(LOCATION_CHARS_MAX)} characters`,
-        'an ordinary response, passed on as it is',
-        FIXED,
-      ],
-      ['slot of an asynchronous request', duration(ASYNC_SLOT_MS_MAX), 'it is free for other requests', FIXED],
-    ],
-  },
+  SERVICE_SECTION,
   RELEASE_SECTION,
   {
     title: 'The API',
@@ -384,8 +238,8 @@ export const LIMITS: readonly LimitSection[] = [
       ['events of a service in `/explain`', count(EVENTS_MAX), 'the oldest is dropped', FIXED],
       ['cold starts of a service in `/explain`', count(COLD_STARTS_MAX), 'the same', FIXED],
       [
-        'senders that a router notes for `/advice`',
-        `${QUIET_LIMITS.senders} of each of ${count(QUIET_LIMITS.services)} services`,
+        'clients of idle services that a router records for `/advice`',
+        `${QUIET_LIMITS.senders} for each of ${count(QUIET_LIMITS.services)} services`,
         'the rarest is dropped; a further service is left out',
         FIXED,
       ],
@@ -401,8 +255,18 @@ export const LIMITS: readonly LimitSection[] = [
         'the oldest shows as idle, with no time or failure',
         FIXED,
       ],
-      ['new figures in `/overview`', `${FIGURE_ROWS_PER_SECOND} services a second`, 'services take turns', FIXED],
-      ['the same, of calm services', `${CALM_ROWS_PER_SECOND} services a second`, 'services take turns', FIXED],
+      [
+        'refreshes of the statistics in `/overview`',
+        `${FIGURE_ROWS_PER_SECOND} services a second`,
+        'services take turns',
+        FIXED,
+      ],
+      [
+        'the same, for services with steady load, no queue and no new errors',
+        `${CALM_ROWS_PER_SECOND} services a second`,
+        'services take turns',
+        FIXED,
+      ],
       ['reason in `/overview`', `${REASON_CHARS_MAX} characters`, 'it is cut', FIXED],
       ['bearer token (`jwt`)', `${count(TOKEN_CHARS_MAX)} characters`, '401', FIXED],
       ['response of an identity provider', bytes(PROVIDER_BODY_BYTES_MAX), 'the login fails', FIXED],
@@ -433,7 +297,12 @@ export const LIMITS: readonly LimitSection[] = [
       ['`source-tokens` of all stopped services', count(REMEMBERED_TOKEN_SETS_MAX), 'the oldest are forgotten', FIXED],
       ['snapshot to restore', bytes(SNAPSHOT_BYTES_MAX), '413', FIXED],
       ['tokens in one `waiter apply`', count(TOKENS_MAX), 'nothing is changed', FIXED],
-      ['`--timeout` of the `waiter` command', duration(TIMEOUT_S_MAX * 1000), 'this value is used', FIXED],
+      [
+        '`--timeout` of the `waiter` command',
+        duration(TIMEOUT_S_MAX * 1000),
+        'a longer one is cut to this value',
+        FIXED,
+      ],
       ['wait of `waiter` for an answer from a pipe', duration(PIPED_ANSWER_MS), 'exit code 1', FIXED],
       ['trace of `waiter simulate`', `${bytes(TRACE_BYTES_MAX)}, ${TRACE_DAYS_MAX} days`, 'it is refused', FIXED],
       ['requests in one `waiter simulate`', count(REQUESTS_MAX), 'it is refused', FIXED],
@@ -452,13 +321,13 @@ export const LIMITS: readonly LimitSection[] = [
         `\`--workers\`, ${linkTo('workers')}`,
       ],
       [
-        'connections to a port for nodes that have not proved to be of the cluster',
+        'connections to a cluster port that have not authenticated yet',
         count(PENDING_LIMITS.max),
         'the oldest is closed',
         FIXED,
       ],
       [
-        'objects of a control process, such as the definitions of all services',
+        'JavaScript heap of a control process, which holds the definitions of all services',
         `${count(OLD_SPACE_MB)} MiB`,
         'it ends, and is started again',
         '`NODE_OPTIONS=--max-old-space-size=…`',
@@ -469,7 +338,7 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'log file of Waiter',
         bytes(numberOf('log.file-bytes-max')),
-        'put aside; one older file is kept',
+        'it is rotated; one older file is kept',
         linkTo('log.file-bytes-max'),
       ],
       [

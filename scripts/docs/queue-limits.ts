@@ -22,7 +22,7 @@ export const QUEUE_ROWS: LimitSection['rows'] = [
   [
     'routes of a service that `auto-tune` remembers',
     count(REMEMBERED_ROUTES_MAX),
-    'idle ones are forgotten at once, not after 5 min',
+    'idle routes are forgotten at once, not after 5 min',
     FIXED,
   ],
   ['clients that take turns on a route, in a router', count(ROUTE_CLIENTS_MAX), 'the rest count as one client', FIXED],

@@ -24,8 +24,8 @@ export const RELEASE_SECTION: LimitSection = {
     ['releases of one owner', count(RELEASES_PER_OWNER_MAX), '403', FIXED],
     ['uploads at once', `${UPLOADS_MAX}, shared; of one owner ${UPLOADS_PER_OWNER_MAX}`, '503', FIXED],
     [
-      'open deployments',
-      `${OPEN_DEPLOYMENTS_MAX} of one token; one user at ${count(QUEUES_PER_USER_MAX)} tokens`,
+      'deployments that run or wait',
+      `${OPEN_DEPLOYMENTS_MAX} per token; ${count(QUEUES_PER_USER_MAX)} tokens per user`,
       '429',
       FIXED,
     ],

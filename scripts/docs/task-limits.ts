@@ -26,7 +26,7 @@ export const TASK_SECTION: LimitSection = {
     ['output of `waiter run` that nobody has read', bytes(TASK_OUTPUT_BYTES_KEPT), 'the command waits', FIXED],
     [
       'kept output of `waiter run --detach` on a host',
-      `${bytes(TASK_OUTPUT_BYTES_KEPT)} of each of a user's last ${DETACHED_KEPT_MAX}`,
+      `${bytes(TASK_OUTPUT_BYTES_KEPT)} for each of a user's last ${DETACHED_KEPT_MAX} commands`,
       'the oldest is dropped',
       FIXED,
     ],
