@@ -7,8 +7,11 @@ import { cliError } from '../../errors.ts'
 import { PLAN_RECORD, type Plan, type Project, planDeployment } from '../plan.ts'
 import { isNewToken } from '../token-body.ts'
 import { type Detected, detectPlan } from './detect-plan.ts'
+import { JUPYTER_LAUNCHER } from './jupyter-launcher.ts'
 import type { OpenedSource } from './open-source.ts'
+import { findOtherLanguage } from './other-languages.ts'
 import { programOf } from './provider.ts'
+import { NOTEBOOK_SERVER } from './python-notebooks.ts'
 
 /** The record of a token whose detected build has never worked. Each deployment tries that build again. */
 const FELL_BACK = '0.3.0'
@@ -39,7 +42,8 @@ export function makePlans(project: Project, source: OpenedSource): Plans {
   const former = attempt(() => planDeployment(project))
   const { cmd, build, keys } = project.file
   const isOnHost = project.dockerfile === undefined && keys['image'] === undefined
-  const detected = detectInAnyEncoding(project, source, former.ok)
+  const usual = detectInAnyEncoding(project, source, former.ok)
+  const detected = usual.ok || former.ok ? usual : (searchWidely(project, source) ?? usual)
   return {
     detected,
     warnings: [...source.warnings].slice(0, WARNINGS_MAX),
@@ -65,6 +69,24 @@ function detectInAnyEncoding(project: Project, source: OpenedSource, hasFormer: 
   return strict
 }
 
+/** Looks for a Python application in a folder that has no plan, so that a folder with a plan keeps it. */
+function searchWidely(project: Project, source: OpenedSource): Plans['detected'] | undefined {
+  if (source.line !== undefined || ['go.mod', 'Cargo.toml'].some(source.has) || findOtherLanguage(source))
+    return undefined
+  const found = attempt(() => detectPlan(project, { ...source, read: source.readLoosely, isWideSearch: true }))
+  return found.ok ? found : undefined
+}
+
+/** A service whose application has gone from its folder must not turn into a server that runs any code. */
+function refuseNotebookServer({ detected, program }: Plans, stored: JsonObject): void {
+  if (!detected.ok || detected.value.plan.provider !== NOTEBOOK_SERVER || program !== undefined) return
+  if (String(stored['cmd']).includes(JUPYTER_LAUNCHER)) return
+  throw cliError(
+    'document',
+    `This folder would run as ${NOTEBOOK_SERVER}, but the token runs another application. To replace that, run waiter deploy --detect. Or choose another token with --name.`,
+  )
+}
+
 /** Whether the user would see another plan for an existing token than for a new one. */
 export function dependsOnToken({ detected, former }: Plans): boolean {
   const shown = ({ build, start }: Plan): unknown => [build, start]
@@ -79,6 +101,7 @@ export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAske
   const record = stored[PLAN_RECORD]
   const mayRecord = findUnknown([findKey(PLAN_RECORD)!], members).length === 0
   const isNew = isNewToken(stored)
+  if (!isNew && !isAsked) refuseNotebookServer(plans, stored)
   if (former !== undefined && !isAsked && record === undefined && !(isNew && mayRecord))
     return keepFormer(former, plans, mayRecord)
   const mayFallBack = former !== undefined && !isAsked && (record === undefined || record === FELL_BACK)

@@ -55,6 +55,7 @@ export function detectPlan(project: Project, source: Source): Detected {
     ...base,
     provider: main?.name ?? ('static' in base.start ? 'Site' : 'Command'),
     script: base.build && composeScript(reuseNodeModules(base.build, source), findings, path, check),
+    defaults: { ...base.defaults, ...main?.defaults },
     buildMem: main?.buildMem,
     files: Object.assign({}, ...findings.map(({ files }) => files)),
     runtimes: file.build === undefined ? findings.flatMap(({ runtime, build }) => (build && runtime) ?? []) : [],

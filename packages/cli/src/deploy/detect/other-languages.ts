@@ -79,6 +79,15 @@ const LANGUAGES: readonly Language[] = [
     ],
   },
   {
+    name: 'Shiny for R',
+    file: /^(?:app|server)\.[Rr]$/,
+    lines: () => [
+      `cmd: Rscript -e 'shiny::runApp(host = Sys.getenv("HOST", "0.0.0.0"), port = as.integer(Sys.getenv("PORT")))'`,
+      'affinity: cookie',
+      'concurrency-level: 100',
+    ],
+  },
+  {
     name: 'Maven',
     file: /^pom\.xml$/,
     lines: ({ has, read }) => [

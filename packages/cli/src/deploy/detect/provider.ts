@@ -18,6 +18,8 @@ export interface Source extends Folder {
   readonly depthInRepository: number
   /** The files around the folder, which are not uploaded. Paths are relative to the folder, and matches to `top`. */
   readonly outside: { read(path: string): string; glob(top: string, patterns: readonly string[]): readonly string[] }
+  /** True for a folder that has no plan otherwise. The providers then also look at notebooks and at all imports. */
+  readonly isWideSearch?: boolean
   isExecutable(path: string): boolean
   /** Tells the user something, whichever plan is chosen, and also if there is none. */
   warn(text: string): void
@@ -55,6 +57,8 @@ export interface Finding {
   readonly siblings?: readonly string[]
   /** Why its build would take a public package in place of the project's own. */
   readonly refusal?: string | undefined
+  /** The values for keys that neither the folder nor the token sets, if they differ from those of any server. */
+  readonly defaults?: JsonObject | undefined
   readonly notes?: readonly string[]
   /** A likely reason why the start will fail, and what to write instead. */
   readonly doubt?: string | undefined

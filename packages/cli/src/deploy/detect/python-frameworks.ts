@@ -1,32 +1,9 @@
 import { quoteWord } from '@waiter/base'
 import { findDjango } from './django.ts'
 import { HOST, type Source } from './provider.ts'
-import type { PythonApp } from './python-app.ts'
+import type { Framework } from './python-app.ts'
+import { findScript, listEntries } from './python-entries.ts'
 
-interface Framework {
-  readonly name: string
-  /** The dependency by which it is recognised. */
-  readonly dependency: RegExp
-  find(source: Source): PythonApp | undefined
-}
-
-const USUAL_NAMES = [
-  'wsgi',
-  'asgi',
-  'streamlit_app',
-  'main',
-  'app',
-  'application',
-  'server',
-  'run',
-  'start',
-  'startup',
-  'Home',
-  '__init__',
-]
-const NO_ENTRY =
-  /(?:^|\/)(?:tests?|docs?|examples?|scripts|migrations|pages)\/|(?:^|\/)(?:test_[^/]*|conftest\.py|setup\.py)$/
-const FILES_READ_MAX = 200
 const ADDRESS = `--host ${HOST} --port "$PORT"`
 
 /** The first entry that the project depends on, and whose application is found, applies. */
@@ -69,19 +46,9 @@ export const PYTHON_FRAMEWORKS: readonly Framework[] = [
   },
 ]
 
-/** Lists the files that may hold the application: those with the usual names first, and the higher ones before the lower. */
-function listEntries({ paths }: Source): readonly string[] {
-  const rank = (path: string): number => {
-    const index = USUAL_NAMES.indexOf(path.slice(path.lastIndexOf('/') + 1, -'.py'.length))
-    return (index < 0 ? 1_000 : index) + path.split('/').length * USUAL_NAMES.length
-  }
-  const files = paths.filter(path => /^(?:[\w-]+\/){0,3}[^/]+\.py$/.test(path) && !NO_ENTRY.test(path))
-  return files.toSorted((a, b) => rank(a) - rank(b)).slice(0, FILES_READ_MAX)
-}
-
 function script(content: RegExp, command: (file: string) => string, place = /^/): Framework['find'] {
   return source => {
-    const file = listEntries(source).find(path => place.test(path) && content.test(source.read(path)))
+    const file = findScript(source, content, place)
     return file === undefined ? undefined : { start: { cmd: command(quoteWord(file)) } }
   }
 }

@@ -1,6 +1,7 @@
 // The name of a module need not be that of its package, and a stranger may have published a package under it.
 // So Waiter only suggests the packages that it finds here, and installs none of them by itself.
 import type { Source } from './provider.ts'
+import { listNotebooks, readCode } from './python-entries.ts'
 
 const FILES_READ_MAX = 200
 const NO_APPLICATION = /(?:^|\/)(?:tests?|docs?|\.?venv|site-packages)\/|(?:^|\/)(?:test_[^/]*|conftest\.py|setup\.py)$/
@@ -38,12 +39,13 @@ const STANDARD = `abc aifc annotationlib argparse array ast asynchat asyncio asy
   zipfile zipimport zlib zoneinfo`.split(/\s+/)
 
 /** Lists the likely packages of the modules that a project imports, and that neither it nor Python has. */
-export function guessImportedPackages({ paths, read }: Source): readonly string[] {
-  const files = paths.filter(path => path.endsWith('.py') && !NO_APPLICATION.test(path))
+export function guessImportedPackages(source: Source): readonly string[] {
+  const files = source.paths.filter(path => path.endsWith('.py') && !NO_APPLICATION.test(path))
   const known = new Set([...STANDARD, ...files.flatMap(path => path.slice(0, -'.py'.length).split('/'))])
   const modules = files
     .slice(0, FILES_READ_MAX)
-    .flatMap(path => [...read(path).matchAll(IMPORT)])
+    .concat(source.isWideSearch ? listNotebooks(source) : [])
+    .flatMap(path => [...readCode(source, path).matchAll(IMPORT)])
     .flatMap(([, from, list = '']) => from ?? list.split(',').flatMap(one => /\w+/.exec(one)?.[0] ?? []))
   const packages = modules
     .filter(name => !known.has(name))

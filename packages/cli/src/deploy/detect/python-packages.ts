@@ -70,7 +70,7 @@ function readIncluded(source: Source, first: string): readonly string[] {
   return lines
 }
 
-function namesOf(requirements: readonly string[]): ReadonlySet<string> {
+export function namesOf(requirements: readonly string[]): ReadonlySet<string> {
   return new Set(requirements.flatMap(line => /^\s*(\w[\w.-]*)/.exec(line)?.[1] ?? []).map(normalizeName))
 }
 

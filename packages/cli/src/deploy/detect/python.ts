@@ -1,10 +1,9 @@
 import { refuseUvMember } from './outer-workspace.ts'
 import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
-import type { PythonApp } from './python-app.ts'
-import { PYTHON_FRAMEWORKS } from './python-frameworks.ts'
 import { guessImportedPackages } from './python-imports.ts'
 import { chooseInstaller } from './python-install.ts'
 import { type PythonPackages, readPythonPackages } from './python-packages.ts'
+import { findApp, inferFromApp } from './python-search.ts'
 import { choosePython } from './python-version.ts'
 
 const PYTHON_LINE = /\b(?:python[\d.]*|[gu]u?[nv]icorn|daphne|hypercorn|waitress-serve|flask|fastapi|streamlit)\b/
@@ -19,16 +18,14 @@ export function findPython(source: Source): Finding | undefined {
     return undefined
   const listed = readPythonPackages(source)
   const script = SCRIPTS.find(source.has)
-  const packages =
-    (listed && chooseInstaller(source, listed)) ??
-    (line === undefined && script !== undefined ? inferPackages(source, script) : undefined)
+  const packages = (listed && chooseInstaller(source, listed)) ?? inferPackages(source, script)
   if (packages === undefined) return undefined
-  const { name, app } = findApp(source, packages)
-  if (listed === undefined && app.start === undefined) return undefined
+  const { name, app, required } = findApp(source, packages.names)
+  if (listed === undefined && (app.start ?? line) === undefined) return undefined
   const server = line === undefined ? app.server : SERVERS.find(one => one === programOf(line))
   const wanted = [
     packages.pipArguments,
-    server !== undefined && !(packages.installed ?? packages.names).has(server) && server,
+    ...new Set([server ?? [], required].flat()).difference(packages.installed ?? packages.names),
   ].filter(Boolean)
   // One hash makes pip demand hashes for all packages of the same call.
   const calls = /^[^#\n]*--(?:hash|require-hashes)\b/m.test(packages.requirements ?? '') ? wanted : [wanted.join(' ')]
@@ -36,7 +33,8 @@ export function findPython(source: Source): Finding | undefined {
   return {
     name,
     source: packages.source,
-    ...(listed === undefined && describeUnlisted(source, packages)),
+    ...describe(app.notes ?? [], listed === undefined ? describeUnlisted(source, packages) : {}),
+    defaults: app.defaults,
     start: app.start,
     refusal: listed?.source === 'pyproject.toml' ? refuseUvMember(source, listed.names) : undefined,
     advice: [
@@ -58,28 +56,27 @@ export function findPython(source: Source): Finding | undefined {
 }
 
 /** Takes the framework from the imports of a project that lists no packages. */
-function inferPackages({ read }: Source, script: string): PythonPackages {
-  const imports = read(script).matchAll(
-    /^\s*(?:from|import) (django|flask|fastapi|streamlit|gradio|bottle|tornado)\b/gm,
-  )
+function inferPackages(source: Source, script: string | undefined): PythonPackages | undefined {
+  if (source.isWideSearch || source.line !== undefined) return inferFromApp(source)
+  if (script === undefined) return undefined
+  const imports = source
+    .read(script)
+    .matchAll(/^\s*(?:from|import) (django|flask|fastapi|streamlit|gradio|dash|bottle|tornado)\b/gm)
   const names = new Set([...imports].map(([, name]) => name!))
   return { source: script, names, pipArguments: [...names].join(' '), files: {} }
 }
 
+function describe(notes: readonly string[], more: Pick<Finding, 'notes' | 'doubt'>): typeof more {
+  return { ...more, notes: [...(more.notes ?? []), ...notes] }
+}
+
 function describeUnlisted(source: Source, { names, pipArguments }: PythonPackages): Pick<Finding, 'notes' | 'doubt'> {
-  const installed = names.size === 0 ? 'nothing' : `only the newest ${pipArguments}`
+  const installed =
+    names.size === 0 ? 'nothing' : `only ${/[=<]/.test(pipArguments) ? '' : 'the newest '}${pipArguments}`
   const note = `The folder has no requirements.txt, so the build installs ${installed}.`
   const imported = guessImportedPackages(source)
   if (imported.every(name => names.has(name))) return { notes: names.size === 0 ? [] : [note] }
   const advice =
     'The code imports more. Check these names, which are guessed from its imports, and write in requirements.txt:'
   return { doubt: [`${note} ${advice}`, ...new Set([...names, ...imported])].join('\n  ') }
-}
-
-function findApp(source: Source, { names }: PythonPackages): { readonly name: string; readonly app: PythonApp } {
-  for (const { name, dependency, find } of PYTHON_FRAMEWORKS) {
-    const app = ['', ...names].some(one => dependency.test(one)) ? find(source) : undefined
-    if (app !== undefined) return { name, app }
-  }
-  return { name: 'Python', app: {} }
 }
