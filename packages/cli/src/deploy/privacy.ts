@@ -1,6 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { JsonObject } from '../documents/json-document.ts'
 import { objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { JUPYTER_LAUNCHER } from './detect/jupyter-launcher.ts'
 import { STATIC_SERVER } from './token-body.ts'
 
 /** Says how far the login protects a service from other users. Returns undefined if it is public, or if there are none. */
@@ -12,7 +13,7 @@ export async function describePrivacy(api: WaiterApi, body: JsonObject): Promise
   })
   const kind = textOf(objectOf(settings, 'authenticator-config'), 'kind')
   if (kind === '' || kind === 'one-user') return undefined
-  const way = String(body['cmd']).includes(`${STATIC_SERVER} --private `)
+  const way = [`${STATIC_SERVER} --private `, JUPYTER_LAUNCHER].some(guarded => String(body['cmd']).includes(guarded))
     ? 'can read its files if they run under the same account'
     : 'may reach it without one'
   return `Requests through Waiter need a login. Programs on the same host ${way}: see docs/operations/security.md.`
