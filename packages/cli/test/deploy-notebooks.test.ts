@@ -2,7 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { makePlans } from '../src/deploy/detect/choose-plan.ts'
 import { JUPYTER_LAUNCHER, JUPYTER_LAUNCHER_TEXT } from '../src/deploy/detect/jupyter-launcher.ts'
+import { openSource } from '../src/deploy/detect/open-source.ts'
+import { readProject } from '../src/deploy/read-project.ts'
 import { createFolder, type Files } from './support/folders.ts'
 import { planFiles } from './support/plans.ts'
 
@@ -58,6 +61,16 @@ t.test('a command that calls the launcher gets it', async t => {
   const plan = await planFiles(t, { 'waiter-app.yaml': `cmd: python ${JUPYTER_LAUNCHER}` })
   t.match(plan, { build: /install jupyterlab$/, defaults: { 'data-directory': true } })
   t.ok(plan.files?.[JUPYTER_LAUNCHER])
+})
+
+t.test('a folder whose plan starts a helper module keeps that plan, and gets a warning', async t => {
+  const files = listing('streamlit', { 'a.py': 'import streamlit', 'b.py': 'import streamlit\nimport a' })
+  const project = await readProject(createFolder(t, files), '.')
+  t.match(makePlans(project, openSource(project)).warnings, [/starts a.py.*If b.py is the application/])
+})
+
+t.test('the note on the password also comes with a build of the user', async t => {
+  t.match((await planFiles(t, { ...LAB, 'waiter-app.yaml': 'build: make' })).notes, [/jupyter-password/])
 })
 
 t.test('the launcher of JupyterLab', async t => {

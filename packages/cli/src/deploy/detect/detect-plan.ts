@@ -50,17 +50,18 @@ export function detectPlan(project: Project, source: Source): Detected {
   const base = planDeployment(project, found)
   const isOverruled = other === undefined ? isGiven : file.build !== undefined
   const { notes = [], doubt } = (isOverruled ? undefined : main) ?? {}
+  const { defaults, serverNotes = [] } = main ?? {}
   const check = site === undefined ? chooseServerCheck(base, main, isGiven) : requireSite(source, site, !isGiven)
   const plan: Plan = {
     ...base,
     provider: main?.name ?? ('static' in base.start ? 'Site' : 'Command'),
     script: base.build && composeScript(reuseNodeModules(base.build, source), findings, path, check),
-    defaults: { ...base.defaults, ...main?.defaults },
+    defaults: { ...base.defaults, ...defaults },
     buildMem: main?.buildMem,
     files: Object.assign({}, ...findings.map(({ files }) => files)),
     runtimes: file.build === undefined ? findings.flatMap(({ runtime, build }) => (build && runtime) ?? []) : [],
     doubt,
-    notes: [...notes.concat(doubt ?? []), ...noteUnbuiltFrontEnd(project, source, base), ...base.notes],
+    notes: [...notes.concat(doubt ?? [], serverNotes), ...noteUnbuiltFrontEnd(project, source, base), ...base.notes],
   }
   const mayBeWrong = other !== undefined || (!isGiven && node?.isTentative === true)
   const obstacle = main && adviseOuterFolder(project, source, main, found)

@@ -60,6 +60,8 @@ export interface Finding {
   /** The values for keys that neither the folder nor the token sets, if they differ from those of any server. */
   readonly defaults?: JsonObject | undefined
   readonly notes?: readonly string[]
+  /** Notes that also apply if the user has written the build. */
+  readonly serverNotes?: readonly string[] | undefined
   /** A likely reason why the start will fail, and what to write instead. */
   readonly doubt?: string | undefined
 }

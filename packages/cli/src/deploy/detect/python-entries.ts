@@ -1,5 +1,6 @@
 // Finds the files that may hold a Python application.
 import { posix } from 'node:path'
+import { APP_FILE } from '../../documents/app-file.ts'
 import { isMap, type JsonValue } from '../../documents/json-document.ts'
 import type { Source } from './provider.ts'
 
@@ -38,7 +39,13 @@ export function listEntries(source: Source): readonly string[] {
 /** Finds the script that starts a server. The `app.run()` at the end of a marimo notebook starts none. */
 export function findScript(source: Source, content: RegExp, place: RegExp): string | undefined {
   const matches = (code: string): boolean => content.test(isMarimoNotebook(code) ? code.replace('app.run()', '') : code)
-  return listEntries(source).find(path => place.test(path) && matches(source.read(path)))
+  const files = listEntries(source).filter(path => place.test(path) && matches(source.read(path)))
+  const [likely] = withHelpersLast(source, files)
+  if (likely !== files[0] && source.line === undefined)
+    source.warn(
+      `The plan starts ${files[0]}, which another script imports. If ${likely} is the application, rename it to main.py, or write its cmd in ${APP_FILE}.`,
+    )
+  return files[0]
 }
 
 /** Moves the modules that one of the files imports to the end, unless they have one of the usual names. */

@@ -33,7 +33,8 @@ export function findPython(source: Source): Finding | undefined {
   return {
     name,
     source: packages.source,
-    ...describe(app.notes ?? [], listed === undefined ? describeUnlisted(source, packages) : {}),
+    ...(listed === undefined && describeUnlisted(source, packages)),
+    serverNotes: app.notes,
     defaults: app.defaults,
     start: app.start,
     refusal: listed?.source === 'pyproject.toml' ? refuseUvMember(source, listed.names) : undefined,
@@ -64,10 +65,6 @@ function inferPackages(source: Source, script: string | undefined): PythonPackag
     .matchAll(/^\s*(?:from|import) (django|flask|fastapi|streamlit|gradio|dash|bottle|tornado)\b/gm)
   const names = new Set([...imports].map(([, name]) => name!))
   return { source: script, names, pipArguments: [...names].join(' '), files: {} }
-}
-
-function describe(notes: readonly string[], more: Pick<Finding, 'notes' | 'doubt'>): typeof more {
-  return { ...more, notes: [...(more.notes ?? []), ...notes] }
 }
 
 function describeUnlisted(source: Source, { names, pipArguments }: PythonPackages): Pick<Finding, 'notes' | 'doubt'> {
