@@ -12,6 +12,8 @@ export async function describePrivacy(api: WaiterApi, body: JsonObject): Promise
     return {}
   })
   const kind = textOf(objectOf(settings, 'authenticator-config'), 'kind')
+  if (kind === 'one-user' && String(body['cmd']).includes(JUPYTER_LAUNCHER))
+    return 'This Waiter has no logins, so anyone who can use its API can read the password of JupyterLab: see docs/operations/security.md.'
   if (kind === '' || kind === 'one-user') return undefined
   const way = [`${STATIC_SERVER} --private `, JUPYTER_LAUNCHER].some(guarded => String(body['cmd']).includes(guarded))
     ? 'can read its files if they run under the same account'
