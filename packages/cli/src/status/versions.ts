@@ -20,6 +20,7 @@ import {
   isJobAwaited,
   poll,
   progressOf,
+  TIMEOUT_S,
   type WaitOptions,
   waitIfWanted,
   wantsWait,
@@ -32,6 +33,8 @@ const ETAG_CHARS = 8
  * it restarts, so one that stays idle was scaled to zero.
  */
 const IDLE_POLLS_MAX = 5
+/** An old instance without sessions is gone after this many polls. */
+const DRAIN_POLLS_MAX = 5
 
 /** `waiter history`: lists a token's versions. */
 export async function history(context: CommandContext, token: string, options: FormatOptions): Promise<number> {
@@ -160,6 +163,13 @@ interface Replacement {
   readonly serviceIds?: readonly string[]
 }
 
+/** Returns the token's own `session-idle-secs` if a session in use would outlast the default time-out. */
+async function readLongSessionSecs(api: WaiterApi, token: string): Promise<number | undefined> {
+  const stored = await api.readToken(token).catch(() => undefined)
+  const secs = Number(stored?.body['session-idle-secs'])
+  return stored?.body['affinity'] !== undefined && secs >= TIMEOUT_S ? secs : undefined
+}
+
 /** Waits until new instances have replaced the old ones. @throws WaiterError if they fail, or after the time-out */
 export async function waitForReplacement(
   io: Io,
@@ -169,7 +179,9 @@ export async function waitForReplacement(
   const isReplacing = (serviceId: string): boolean =>
     serviceIds?.includes(serviceId) ?? oldIds.some(id => id.startsWith(`${serviceId}.`))
   const tell = progressOf(io, token)
+  const sessionSecs = wantsWait(options) ? undefined : await readLongSessionSecs(api, token)
   let idlePolls = 0
+  let drainPolls = 0
   let knownFailures: ReadonlySet<unknown> | undefined
   for await (const { status, instances, events } of poll(
     () => ask(api, 'GET /explain', { name: token }),
@@ -177,11 +189,22 @@ export async function waitForReplacement(
     options,
     ({ deployment }) => isJobAwaited(deployment, options),
   )) {
-    const left = instances.filter(instance => oldIds.includes(instance['instance-id'])).length
+    const old = instances.filter(instance => oldIds.includes(instance['instance-id']))
+    const left = old.length
     idlePolls = status.state === 'idle' ? idlePolls + 1 : 0
     if (left === 0 && (status.instances > 0 || idlePolls > IDLE_POLLS_MAX)) {
       const result = idlePolls > 0 ? 'has become idle' : `runs on ${countOf(status.instances, 'new instance')}`
       io.out(printable(`${token} ${result}.`))
+      return EXIT.ok
+    }
+    const healthy = instances.filter(({ state }) => state === 'healthy').length
+    drainPolls = healthy > 0 && left > 0 && old.every(({ state }) => state === 'stopping') ? drainPolls + 1 : 0
+    if (sessionSecs !== undefined && drainPolls > DRAIN_POLLS_MAX) {
+      io.out(printable(`${token} runs on ${countOf(healthy, 'new instance')}.`))
+      tell(
+        `Existing sessions stay on ${countOf(left, 'old instance')}, with the old values, until they have been idle ` +
+          `for ${sessionSecs} s. To end them now: waiter kill ${token}`,
+      )
       return EXIT.ok
     }
     const failures = events.filter(event => event.kind === 'instance-failed' && isReplacing(event['service-id']))
