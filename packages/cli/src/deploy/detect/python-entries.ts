@@ -51,7 +51,7 @@ export function findScript(source: Source, content: RegExp, place: RegExp): stri
 /** Moves the modules that one of the files imports to the end, unless they have one of the usual names. */
 function withHelpersLast({ read }: Source, files: readonly string[]): readonly string[] {
   const lines = files.flatMap(path => read(path).match(/^[ \t]*(?:from [\w.]+|import [\w., ]+)/gm) ?? [])
-  const imported = new Set(lines.flatMap(line => line.split(/\W+/))).difference(new Set(USUAL_NAMES))
+  const imported = new Set(lines.flatMap(line => line.split(/\W+/)).filter(name => !USUAL_NAMES.includes(name)))
   const rank = (path: string): number => Number(imported.has(posix.basename(path, '.py')))
   return files.toSorted((a, b) => rank(a) - rank(b))
 }

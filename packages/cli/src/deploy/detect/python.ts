@@ -25,7 +25,7 @@ export function findPython(source: Source): Finding | undefined {
   const server = line === undefined ? app.server : SERVERS.find(one => one === programOf(line))
   const wanted = [
     packages.pipArguments,
-    ...new Set([server ?? [], required].flat()).difference(packages.installed ?? packages.names),
+    ...new Set([server ?? [], required].flat().filter(name => !(packages.installed ?? packages.names).has(name))),
   ].filter(Boolean)
   // One hash makes pip demand hashes for all packages of the same call.
   const calls = /^[^#\n]*--(?:hash|require-hashes)\b/m.test(packages.requirements ?? '') ? wanted : [wanted.join(' ')]
