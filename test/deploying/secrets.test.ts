@@ -166,6 +166,19 @@ t.test('a missing secret can be added to a failing token, and a bad one leaves t
   await succeed(t, 'delete picky --in-use')
 })
 
+t.test('a change of a secret does not wait for long sessions', async t => {
+  await apply('sticky', '1', { affinity: 'cookie', 'session-idle-secs': 1800 })
+  await succeed(t, 'secrets set sticky A', 'old')
+  const cookie = (await call('sticky')).headers['set-cookie']!.map(line => line.split(';')[0]).join('; ')
+  const resume = async () =>
+    JSON.parse((await waiter.request({ headers: { 'x-waiter-token': 'sticky', cookie } })).text)
+  await resume()
+  t.match(await succeed(t, 'secrets set sticky A', 'new'), /Existing sessions stay on/)
+  t.strictSame([(await resume()).A, (await envOf('sticky')).A], ['old', 'new'])
+  await succeed(t, 'kill sticky --force')
+  await succeed(t, 'delete sticky --in-use')
+})
+
 t.test('the first secret also reaches the version that serves in place of a withdrawn one', async t => {
   await apply('back', '1', { 'idle-timeout-mins': 31 })
   t.match(await apply('back', '2', { cmd: 'exit 3' }), { stderr: /withdrawn/ })

@@ -136,11 +136,10 @@ async function change(io: Io, target: Target, body: Change, options: WaitOptions
     io.out(printable(`Removed ${countOf(unset.length, 'secret')} of ${token}: ${unset.join(', ')}.`))
   if (set.length + unset.length === 0) io.out(printable(`The secrets of ${token} are unchanged.`))
   if (effect === 'none' || options.wait === false) return EXIT.ok
-  if (effect === 'replace') return await waitForReplacement(io, { api, token, oldIds }, options)
+  const replacement = { api, token, oldIds, mayLeaveSessions: options.waitTimeout === undefined }
+  if (effect === 'replace') return await waitForReplacement(io, replacement, options)
   const exitCode = await waitIfWanted(io, { api, token, etag }, { ...options, wait: true })
   if (effect === 'new-version') return exitCode
   // The version failed before the change. If it still does, the change is not to blame: it may need a further secret.
-  return exitCode === EXIT.ok || oldIds.length === 0
-    ? EXIT.ok
-    : await waitForReplacement(io, { api, token, oldIds }, options)
+  return exitCode === EXIT.ok || oldIds.length === 0 ? EXIT.ok : await waitForReplacement(io, replacement, options)
 }

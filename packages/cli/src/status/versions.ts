@@ -161,6 +161,8 @@ interface Replacement {
   readonly oldIds: readonly string[]
   /** The services in which the new instances start. Default: those of the old instances. */
   readonly serviceIds?: readonly string[]
+  /** True if the wait may end while old instances still serve their sessions. */
+  readonly mayLeaveSessions?: boolean
 }
 
 /** Returns the token's own `session-idle-secs` if a session in use would outlast the default time-out. */
@@ -173,13 +175,13 @@ async function readLongSessionSecs(api: WaiterApi, token: string): Promise<numbe
 /** Waits until new instances have replaced the old ones. @throws WaiterError if they fail, or after the time-out */
 export async function waitForReplacement(
   io: Io,
-  { api, token, oldIds, serviceIds }: Replacement,
+  { api, token, oldIds, serviceIds, mayLeaveSessions }: Replacement,
   options: WaitOptions,
 ): Promise<number> {
   const isReplacing = (serviceId: string): boolean =>
     serviceIds?.includes(serviceId) ?? oldIds.some(id => id.startsWith(`${serviceId}.`))
   const tell = progressOf(io, token)
-  const sessionSecs = wantsWait(options) ? undefined : await readLongSessionSecs(api, token)
+  const sessionSecs = mayLeaveSessions ? await readLongSessionSecs(api, token) : undefined
   let idlePolls = 0
   let drainPolls = 0
   let knownFailures: ReadonlySet<unknown> | undefined
