@@ -59,7 +59,7 @@ t.test('servers get their variables for production, unless the user has set them
   ]
   for (const [files, name, value] of rows) {
     const { cmd } = (await deploy(t, files, HOSTS)).body
-    t.same([run(cmd, name), run(cmd, name, { [name]: 'own' })], [value, 'own'], name)
+    t.strictSame([run(cmd, name), run(cmd, name, { [name]: 'own' })], [value, 'own'], name)
   }
   const { cmd } = (await deploy(t, DJANGO)).body
   t.equal(run(cmd, 'FORWARDED_ALLOW_IPS', { HOST: '127.0.0.1' }), '', 'a server on loopback trusts nobody else')
@@ -68,13 +68,13 @@ t.test('servers get their variables for production, unless the user has set them
 t.test('an existing token keeps its plan until --detect, and then keeps the new one', async t => {
   const files = { ...DJANGO, 'requirements.txt': 'django\nchannels[daphne]\npython-socketio' }
   const kept = await deploy(t, files, {}, { stored: EXISTING })
-  t.same([kept.plan.start, kept.plan.files], [kept.before.start, kept.before.files])
+  t.strictSame([kept.plan.start, kept.plan.files], [kept.before.start, kept.before.files])
   t.equal(kept.body['affinity'], undefined)
   t.match(kept.said, /--detect would mend this: .*WebSockets.*HTTPS.*Write affinity: cookie/s)
   const mended = await deploy(t, files, {}, { stored: EXISTING, isAsked: true })
   t.match(mended.body, { affinity: 'cookie', cmd: /daphne -b/ })
   const again = await deploy(t, files, {}, { stored: mended.body, routerUrl: 'http://127.0.0.1:9091' })
-  t.same([again.body, again.plan.files], [mended.body, mended.plan.files])
+  t.strictSame([again.body, again.plan.files], [mended.body, mended.plan.files])
   t.notMatch(again.said, /--detect/)
 })
 
@@ -102,7 +102,7 @@ t.test('a new token gets what its sessions need', async t => {
   for (const [files, keys, expected] of rows) {
     const entries = Object.entries((await deploy(t, files, keys)).body)
     const found = Object.fromEntries(entries.filter(([key]) => /affinity|session|warm/.test(key)))
-    t.same(found, expected, JSON.stringify([files, keys]))
+    t.strictSame(found, expected, JSON.stringify([files, keys]))
   }
 })
 

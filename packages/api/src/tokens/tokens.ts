@@ -14,7 +14,7 @@ import {
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
-import { warnOfStaleBuild } from '../builds/stale-build.ts'
+import { warnOfStaleBuild } from './stale-build.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
 import { noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
