@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { hasFixedCode, needsRepair } from '../src/applications/host/kept/fixed-state.ts'
+import { hasFixedCode, needsRepair, planFixedPaths } from '../src/applications/host/kept/fixed-state.ts'
 import { carryOut } from '../src/applications/host/kept/keep-orders.ts'
 import { crashAt, forEachCrash } from './support/crashes.ts'
 
@@ -112,6 +112,33 @@ t.test('a path that leaves keep returns with its files, also after a crash at an
         { 'x.db': 'rows', 'x.db-wal': 'latest rows' },
         { ...CODE.one, ...DATA, note: 'stays with its release' },
       ],
+    )
+    return hasCrashed
+  })
+})
+
+t.test('a kept path moves in without a change of code, also after a crash at any file operation', async t => {
+  forEachCrash(t, (root, count) => {
+    const { data, fixed, left, start, repair } = begin(root)
+    const paths = ['lib', ...KEEP]
+    const bringPaths = (): void => {
+      repair()
+      const code = planFixedPaths(data, paths)
+      if (code === undefined) return
+      carryOut(data, { kind: 'draft-paths', code })
+      carryOut(data, { kind: 'change' })
+    }
+    start('one')
+    carryOut(data, { kind: 'fill', path: 'lib', from: fixed })
+    write(fixed, { 'lib/unkept': 'in the way' })
+    write(data, { '.kept/lib/lib/new': 'kept' })
+    const hasCrashed = crashAt(count, bringPaths)
+    bringPaths()
+    const moved = readAll(fixed)
+    start('two', paths)
+    t.strictSame(
+      [moved, readAll(left), readAll(join(fixed, 'lib'))],
+      [{ ...CODE.one, ...DATA, 'lib/new': 'kept' }, { 'lib/unkept': 'in the way' }, { 'old.js': 'old', new: 'kept' }],
     )
     return hasCrashed
   })

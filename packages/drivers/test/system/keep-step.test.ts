@@ -154,6 +154,17 @@ t.test('a directory that a change of code has set aside can be kept afterwards',
   t.equal(run(await start(two, { ...FIXED, keep: ['up', 'more'] }), 'cat more/deep/db'), 'a')
 })
 
+t.test('a path through the fixed directory leads to files that a process outside it has begun to keep', async t => {
+  const { one, two, start } = await begin(t)
+  const fixed = await start(two, FIXED)
+  run(fixed, 'printf a >wiki/db')
+  const append = (file: string): string => `printf b >>${fixed}/${file}; cat ${file} ${fixed}/code`
+  t.equal(run(await start(one, { keep: ['up', 'wiki'] }), append('wiki/db')), 'ab2', 'a version without the key')
+  const keys = { ...FIXED, keep: ['up', 'wiki', 'var/db'] }
+  t.equal(run(await start(one, keys, { isReleaseStep: true }), append('var/db/rows')), 'b2', 'a release step')
+  t.equal(run(await start(one, keys), 'cat code wiki/db wiki/shipped var/db/rows'), '1absb')
+})
+
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {
   const { one, two, start, readAside, dataDirectory } = await begin(t)
   const fixed = await start(one, { ...FIXED, version: 'first' })

@@ -4,23 +4,22 @@
  * All that needs space happens in a draft, whose rename to `NEXT` decides the change. From then on, whichever version
  * starts next finishes it. The files that are still in `NEXT` say how far it has come.
  */
-import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { KEPT_FOLDER, liesIn } from '@waiter/services/data'
+import { KEPT_FOLDER, liesIn, overlaps } from '@waiter/services/data'
 import { copyCode, locateCodeFiles, readCodeFiles, removeCode } from './code-files.ts'
 import { CODE_FILE, type FixedCode, NEXT, readFixedCode } from './fixed-state.ts'
 import {
   DRAFT,
   FIXED_FOLDER,
   isInFixed,
+  isMovable,
   LEFT_FOLDER,
-  locateHolder,
   locateInFixed,
   locateKept,
   NOTES_FOLDER,
   REPLACED_FOLDER,
 } from './kept-layout.ts'
-import { lookBelow } from './look-below.ts'
 import { endingsOf, flush, hasPlainParents, look, makeEmpty, makeWritable, merge, move, moveAside } from './trees.ts'
 
 const NEW_CODE = 'code'
@@ -33,10 +32,19 @@ export function draftCode(release: string, dataDirectory: string, code: FixedCod
   writeFileSync(join(draft, CODE_FILE), JSON.stringify(code))
 }
 
+/** Drafts a change of the kept paths that leaves the code in place. */
+export function draftPaths(dataDirectory: string, code: FixedCode): void {
+  const file = join(makeEmpty(join(dataDirectory, DRAFT)), CODE_FILE)
+  writeFileSync(file, JSON.stringify(code))
+  // This time tells when the code has arrived.
+  const { atime, mtime } = statSync(join(dataDirectory, KEPT_FOLDER, CODE_FILE))
+  utimesSync(file, atime, mtime)
+}
+
 function requireMovable(dataDirectory: string, path: string): void {
-  const [holder, kept] = [lookBelow(dataDirectory, locateHolder('', path)), locateKept(dataDirectory, path)]
-  if (!holder?.isDirectory() || (look(kept) ?? holder).dev !== lookBelow(dataDirectory, '.')?.dev)
-    throw new Error(`${kept} lies behind a link or a mount, so it cannot move. Set fixed-directory: false`)
+  if (isMovable(dataDirectory, path)) return
+  const kept = locateKept(dataDirectory, path)
+  throw new Error(`${kept} lies behind a link or a mount, so it cannot move. Set fixed-directory: false`)
 }
 
 export function changeCode(dataDirectory: string): void {
@@ -53,11 +61,10 @@ export function repair(dataDirectory: string): void {
   if (look(fixed)?.isDirectory() === false) moveAside(fixed, join(dataDirectory, LEFT_FOLDER, FIXED_FOLDER))
   mkdirSync(fixed, { recursive: true, mode: 0o700 })
   if (coming !== undefined) {
-    if (look(locateCodeFiles(next)) !== undefined) {
-      clear(dataDirectory, coming)
-      flush(fixed)
-      renameSync(locateCodeFiles(next), locateCodeFiles(kept))
-    }
+    const replacesCode = look(locateCodeFiles(next)) !== undefined
+    clear(dataDirectory, coming, replacesCode)
+    flush(fixed)
+    if (replacesCode) renameSync(locateCodeFiles(next), locateCodeFiles(kept))
     renameSync(join(next, CODE_FILE), join(kept, CODE_FILE))
     flush(kept)
   }
@@ -68,16 +75,19 @@ export function repair(dataDirectory: string): void {
 }
 
 /** Leaves only the paths that both versions keep. If the release stays, so do the other files that it has written. */
-function clear(dataDirectory: string, coming: FixedCode): void {
+function clear(dataDirectory: string, coming: FixedCode, replacesCode: boolean): void {
   const [fixed, left] = [join(dataDirectory, FIXED_FOLDER), join(dataDirectory, LEFT_FOLDER)]
   const { release, paths = [] } = readFixedCode(dataDirectory) ?? {}
   for (const path of paths) if (!coming.paths.includes(path)) moveOut(dataDirectory, path)
-  removeCode(fixed, readCodeFiles(join(dataDirectory, KEPT_FOLDER)))
   const staying = withJournals(
     fixed,
     coming.paths.filter(path => isInFixed(dataDirectory, path)),
   )
   const needed = withJournals(fixed, coming.paths)
+  // The list of the code's files may be older than a kept path, and then names files that are data now.
+  const isObsolete = (path: string): boolean =>
+    !staying.some(one => liesIn(path, one)) && (replacesCode || needed.some(one => overlaps(path, one)))
+  removeCode(fixed, new Map([...readCodeFiles(join(dataDirectory, KEPT_FOLDER))].filter(([path]) => isObsolete(path))))
   const visit = (parent: string): void => {
     makeWritable(join(fixed, parent))
     for (const name of readdirSync(join(fixed, parent))) {

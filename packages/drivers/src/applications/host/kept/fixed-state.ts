@@ -1,7 +1,7 @@
 // What a fixed directory contains. Root may call these functions.
 import { join } from 'node:path'
 import { isKeepable, KEPT_FOLDER, KEPT_PATHS_MAX } from '@waiter/services/data'
-import { FIXED_FOLDER, isFilled, isInFixed } from './kept-layout.ts'
+import { FIXED_FOLDER, isFilled, isInFixed, isMovable } from './kept-layout.ts'
 import { lookBelow, readJsonBelow } from './look-below.ts'
 
 export const CODE_FILE = '%%code'
@@ -43,6 +43,15 @@ export function hasFixedCode(dataDirectory: string, { release, paths }: FixedCod
   const present = readFixedCode(dataDirectory)
   const isSame = present?.release === release && present.paths.join('\n') === paths.join('\n')
   return isSame && lookBelow(dataDirectory, FIXED_FOLDER)?.isDirectory() === true
+}
+
+/** Returns the state in which a fixed directory has these kept paths. Undefined if there is none, or nothing can move in. */
+export function planFixedPaths(dataDirectory: string, wanted: readonly string[]): FixedCode | undefined {
+  const present = readFixedCode(dataDirectory)
+  if (present === undefined || !lookBelow(dataDirectory, FIXED_FOLDER)?.isDirectory()) return undefined
+  const paths = wanted.filter(path => isMovable(dataDirectory, path))
+  if (paths.every(path => present.paths.includes(path))) return undefined
+  return { ...present, earlierVersion: present.version, paths }
 }
 
 /** Returns true if a change was interrupted, or if something has replaced a link in `.kept`, as an old backup does. */

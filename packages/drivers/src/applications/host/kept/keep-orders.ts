@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'n
 import { join } from 'node:path'
 import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { hasWritten, readCodeFiles } from './code-files.ts'
-import { changeCode, draftCode, repair } from './fixed-files.ts'
+import { changeCode, draftCode, draftPaths, repair } from './fixed-files.ts'
 import type { FixedCode } from './fixed-state.ts'
 import { addToKept, fill, link, rescue } from './kept-files.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
@@ -17,6 +17,7 @@ export type KeepOrder =
   | { readonly kind: 'add'; readonly path: string; readonly from: string }
   | { readonly kind: 'note'; readonly releases: LinkedReleases }
   | { readonly kind: 'draft'; readonly release: string; readonly code: FixedCode }
+  | { readonly kind: 'draft-paths'; readonly code: FixedCode }
   | { readonly kind: 'change' | 'repair' }
   | { readonly kind: 'drop'; readonly folder: string }
 
@@ -35,6 +36,7 @@ export function carryOut(dataDirectory: string, order: KeepOrder): Survey | unde
   else if (order.kind === 'add') addToKept(order.from, dataDirectory, order.path)
   else if (order.kind === 'note') note(dataDirectory, order.releases)
   else if (order.kind === 'draft') draftCode(order.release, dataDirectory, order.code)
+  else if (order.kind === 'draft-paths') draftPaths(dataDirectory, order.code)
   else if (order.kind === 'change') changeCode(dataDirectory)
   else if (order.kind === 'repair') repair(dataDirectory)
   else if (order.kind === 'drop') remove(join(dataDirectory, order.folder))

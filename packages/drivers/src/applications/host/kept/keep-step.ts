@@ -11,7 +11,7 @@ import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { labelFixed } from './fixed-label.ts'
-import { type FixedCode, hasFixedCode } from './fixed-state.ts'
+import { type FixedCode, hasFixedCode, planFixedPaths } from './fixed-state.ts'
 import { hasUnfinishedWork, KeepWork, listUnrescued } from './keep-work.ts'
 import type { Keeping } from './keeping.ts'
 import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
@@ -63,6 +63,7 @@ export class KeepStep implements StartStep {
     // The files of a release step are stored from the release directory, and a step that fails must change no code.
     const isFixed =
       usesFixedDirectory(definition.effective) && !isReleaseStep && (await this.#bringCode(keeping, release, start))
+    if (isAlone && !isFixed) await this.#bringPaths(keeping, start)
     this.#labelFixed(keeping)
     return { environment, workingDirectory: isFixed ? join(dataDirectory, FIXED_FOLDER) : release }
   }
@@ -144,7 +145,7 @@ export class KeepStep implements StartStep {
   }
 
   /** Returns false for a task that must run in its release directory, because the fixed one keeps other code. */
-  async #bringCode(keeping: Keeping, release: string, { isInstance }: PendingStart): Promise<boolean> {
+  async #bringCode(keeping: Keeping, release: string, start: PendingStart): Promise<boolean> {
     const { definition, dataDirectory, paths, isAlone } = keeping
     const code: FixedCode = {
       // The marker also tells the files of a release step from the release without them.
@@ -158,10 +159,19 @@ export class KeepStep implements StartStep {
       await this.#hold(keeping, 'bring the code into the fixed directory', work => work.changeCode(release, code))
       return true
     } catch (error) {
-      // The owner needs a task to make room.
-      const isFull = error instanceof WaiterError && error.code === 'WTR_NO_SPACE'
-      if (isInstance || !isFull || hasUnfinishedWork(dataDirectory)) throw error
+      if (!mayStartDespite(error, keeping, start)) throw error
       return false
+    }
+  }
+
+  /** A process that runs in its release directory may use a path that an earlier version has stored in the fixed one. */
+  async #bringPaths(keeping: Keeping, start: PendingStart): Promise<void> {
+    const paths = listBesideCode(keeping.paths)
+    if (planFixedPaths(keeping.dataDirectory, paths) === undefined) return
+    try {
+      await this.#hold(keeping, KEEP_FILES, work => work.changePaths(paths))
+    } catch (error) {
+      if (!mayStartDespite(error, keeping, start)) throw error
     }
   }
 
@@ -177,6 +187,12 @@ export class KeepStep implements StartStep {
       }),
     )
   }
+}
+
+/** On a full disk, the owner needs a task to make room. */
+function mayStartDespite(error: unknown, { dataDirectory }: Keeping, start: PendingStart): boolean {
+  const isFull = error instanceof WaiterError && error.code === 'WTR_NO_SPACE'
+  return isFull && !start.isInstance && !start.isReleaseStep && !hasUnfinishedWork(dataDirectory)
 }
 
 function describe(definition: ServiceDefinition): Pick<Keeping, 'definition' | 'tenant' | 'paths'> {

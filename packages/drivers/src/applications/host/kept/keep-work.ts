@@ -7,7 +7,7 @@ import { copyFiles } from '../aside/tar.ts'
 import type { Claim } from '../releases/claims.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { findFixedId } from './fixed-label.ts'
-import { type FixedCode, hasFixedCode, needsRepair, readFixedCode } from './fixed-state.ts'
+import { type FixedCode, hasFixedCode, needsRepair, planFixedPaths, readFixedCode } from './fixed-state.ts'
 import { flushTree } from './flush-tree.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import { runKeepWorker } from './keep-worker.ts'
@@ -96,6 +96,16 @@ export class KeepWork {
     }
     await this.run([{ kind: 'change' }])
     this.#host.log.info({ token: tenant.token, release: code.release }, 'brought a release into a fixed directory')
+  }
+
+  /** Moves kept paths into the fixed directory, and leaves its code in place. */
+  async changePaths(paths: readonly string[]): Promise<void> {
+    const { dataDirectory } = this.#keeping
+    const code = planFixedPaths(dataDirectory, paths)
+    if (code === undefined) return
+    await this.#order([{ kind: 'draft-paths', code }])
+    await flushTree(dataDirectory)
+    await this.run([{ kind: 'change' }])
   }
 
   async #setAside(folders: readonly string[]): Promise<void> {

@@ -58,6 +58,13 @@ export function isInFixed(dataDirectory: string, path: string): boolean {
   return readLinkBelow(dataDirectory, locateKept('', path)) === locateInFixed('../..', path)
 }
 
+/** Returns true if a rename can bring the kept files into the fixed directory. */
+export function isMovable(dataDirectory: string, path: string): boolean {
+  const holder = lookBelow(dataDirectory, locateHolder('', path))
+  if (!holder?.isDirectory()) return false
+  return (lookBelow(dataDirectory, locateKept('', path)) ?? holder).dev === lookBelow(dataDirectory, '.')?.dev
+}
+
 export function isLinked(release: string, dataDirectory: string, path: string): boolean {
   return readLinkBelow(release, withoutSlash(path)) === locateKept(dataDirectory, path)
 }
