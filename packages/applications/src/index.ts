@@ -37,6 +37,7 @@ export {
   placeInImage,
   preferEarlierPaths,
   suggestKeptPaths,
+  widenToEarlierPath,
   widenToPlaces,
 } from './data/written-files.ts'
 export {

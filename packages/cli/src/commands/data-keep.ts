@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { explainMissedChoice, isSurelyMissed } from '@waiter/applications'
+import { explainMissedChoice, isSurelyMissed, widenToEarlierPath } from '@waiter/applications'
 import { liesIn } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -44,12 +44,14 @@ export async function addKeptPaths(
   const before = withoutSystemKeys(stored.body as JsonObject)
   const kept = Array.isArray(before['keep']) ? before['keep'].map(String) : []
   const named = given.map(path => path.replace(/^\.\//, ''))
-  const added = named.filter(path => !kept.some(one => liesIn(path, one)))
-  if (kept.length + added.length === 0)
+  const missing = named.filter(path => !kept.some(one => liesIn(path, one)))
+  if (kept.length + missing.length === 0)
     throw cliError('usage', 'name the paths to keep, such as HOME or uploads. waiter status suggests some')
   const tell = progressOf(io, token)
   // The look also tells the leader which host has the files.
-  await ask(api, 'POST /temporary-files', { token, from: from?.join(',') })
+  const { taken = [] } = await ask(api, 'POST /temporary-files', { token, from: from?.join(',') })
+  const earlier = taken.map(({ path }) => path)
+  const added = widenPaths(missing, earlier, kept, tell)
   let { etag } = stored
   if (added.length > 0) {
     const needed = { 'run-as-user': await api.whoAmI(), 'single-instance': true }
@@ -64,6 +66,23 @@ export async function addKeptPaths(
   if (from !== undefined) await awaitNextTry(api, token)
   const code = await waitIfWanted(io, { api, token, etag }, { wait: true })
   return { api, paths: named.length > 0 ? named : kept, code }
+}
+
+/** A host refuses to start a token that keeps only a part of an earlier kept path. */
+function widenPaths(
+  paths: readonly string[],
+  earlier: readonly string[],
+  kept: readonly string[],
+  tell: (text: string) => void,
+): readonly string[] {
+  const widened = new Set<string>()
+  for (const path of paths) {
+    const wider = widenToEarlierPath(path, earlier, kept)
+    if (wider !== path)
+      tell(printable(`Keeping all of ${wider}, which contains ${path}, because the token has kept ${wider} before.`))
+    widened.add(wider)
+  }
+  return [...widened]
 }
 
 /** Only the host knows whether a path still needs its first copy, so this is checked after the start. */
