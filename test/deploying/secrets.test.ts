@@ -166,8 +166,12 @@ t.test('a missing secret can be added to a failing token, and a bad one leaves t
   await succeed(t, 'delete picky --in-use')
 })
 
-t.test('a change of a secret does not wait for long sessions', async t => {
-  await apply('sticky', '1', { affinity: 'cookie', 'session-idle-secs': 1800 })
+t.test('a change of a secret does not wait for sessions if the token says so', async t => {
+  await apply('sticky', '1', {
+    affinity: 'cookie',
+    'session-idle-secs': 1800,
+    metadata: { 'secrets-wait': 'new-instances' },
+  })
   await succeed(t, 'secrets set sticky A', 'old')
   const cookie = (await call('sticky')).headers['set-cookie']!.map(line => line.split(';')[0]).join('; ')
   const resume = async () =>

@@ -24,6 +24,7 @@ const DJANGO = {
   'requirements.txt': 'django',
   'manage.py': 'import django',
   'shop/wsgi.py': '',
+  'shop/asgi.py': 'application = ProtocolTypeRouter({"http": get_asgi_application()})',
   'shop/settings.py': 'ALLOWED_HOSTS = []\nASGI_APPLICATION = "shop.asgi.application"',
 }
 const HOSTS = { hosts: ['*.example.org', 'example.com/shop'] }
@@ -54,6 +55,7 @@ t.test('servers get their variables for production, unless the user has set them
     [node('@angular/ssr'), 'NG_TRUST_PROXY_HEADERS', 'x-forwarded-for,x-forwarded-host,x-forwarded-proto'],
     [node('@astrojs/node'), 'HOST', '0.0.0.0'],
     [{ 'requirements.txt': 'dash', 'app.py': 'app = Dash()\napp.run()' }, 'HOST', '0.0.0.0'],
+    [{ ...node('@sveltejs/adapter-node'), Procfile: 'web: node build' }, 'PROTOCOL_HEADER', ''],
     [node('next-auth'), 'AUTH_TRUST_HOST', 'true'],
     [node('next-auth', 'import "next-auth/providers/resend"'), 'AUTH_TRUST_HOST', ''],
   ]
@@ -95,6 +97,8 @@ t.test('a new token gets what its sessions need', async t => {
     [node('@modelcontextprotocol/sdk', 'serve({ sessionIdGenerator: undefined })'), {}, {}],
     [flask('app.config["SECRET_KEY"] = os.urandom(24)'), {}, login],
     [flask('# app.secret_key = os.urandom(24)', '# gradio'), {}, {}],
+    [flask('app.secret_key = os.environ.get("KEY") or os.urandom(24)'), {}, login],
+    [flask('app.secret_key = os.environ.get("KEY") or os.urandom(24)'), { env: { KEY: 'x' } }, {}],
     [{ 'app.py': 'import streamlit' }, {}, page],
     [{ Procfile: 'web: php -S $HOST:$PORT', 'index.php': '<?php session_start();' }, {}, login],
     [{ Procfile: 'web: java -jar a.jar', 'pom.xml': 'spring-boot-starter-security' }, {}, login],
@@ -106,11 +110,78 @@ t.test('a new token gets what its sessions need', async t => {
   }
 })
 
+t.test('Auth.js trusts no host if any file may mail a link', async t => {
+  const many = Object.fromEntries(Array.from({ length: 500 }, (_, index) => [`${index}.js`, '']))
+  const rows: readonly (readonly [Files, boolean])[] = [
+    [{ 'auth.tsx': "providers: [{ id: 'mail', type: 'email' }]" }, false],
+    [{ ...many, 'app/.server/auth.jsx': `${'\n'.repeat(200_000)}sendVerificationRequest` }, false],
+    [{ 'auth.ts': "providers: [Credentials({ credentials: { email: { label: 'a', type: 'email' } } })]" }, true],
+  ]
+  for (const [files, trusts] of rows) {
+    const { body, said } = await deploy(t, { ...node('next-auth'), ...files })
+    t.strictSame([String(body['cmd']).includes('AUTH_TRUST_HOST'), said.includes('AUTH_URL')], [trusts, !trusts])
+  }
+})
+
+t.test('the added defaults are named, unless the user overrides them', async t => {
+  t.match((await deploy(t, DJANGO)).said, /cmd also gets: .*DJANGO_EXTRA_HOSTS; FORWARDED_ALLOW_IPS=\*/)
+  t.strictSame((await deploy(t, flask(), { env: { FORWARDED_ALLOW_IPS: '10.0.0.1' } })).said, '')
+})
+
+t.test('Gunicorn stays if Daphne would serve no pages', async t => {
+  for (const files of [
+    { 'requirements.txt': 'django\nchannels==2.4.0\ndaphne' },
+    { 'shop/asgi.py': 'application = ProtocolTypeRouter({"http": AsgiHandler()})' },
+    { 'shop/asgi.py': 'get_asgi_application()\napplication = ProtocolTypeRouter({"websocket": chat})' },
+  ]) {
+    const { body, said } = await deploy(t, { ...DJANGO, 'requirements.txt': 'django\nchannels[daphne]', ...files })
+    t.match([body['cmd'], said], [/gunicorn/, /get_asgi_application/])
+  }
+})
+
+t.test('only a chosen affinity marks the token, and the mark stays', async t => {
+  const files = node('express-session')
+  const mark = { 'secrets-wait': 'new-instances' }
+  const { body } = await deploy(t, files, { metadata: { team: 'web' } })
+  t.strictSame(body['metadata'], { ...mark, team: 'web' })
+  t.strictSame((await deploy(t, files, { metadata: { a: 'b' } }, { stored: body })).body['metadata'], {
+    ...mark,
+    a: 'b',
+  })
+  t.strictSame((await deploy(t, files, {}, { stored: body })).body['metadata'], mark)
+  t.strictSame((await deploy(t, files, { affinity: 'cookie' })).body['metadata'], undefined)
+})
+
+t.test('only streams raise the level', async t => {
+  t.strictSame((await deploy(t, node('express-session'))).body['concurrency-level'], 80)
+  t.strictSame((await deploy(t, node('express-session socket.io'))).body['concurrency-level'], 100)
+})
+
+t.test('a dashboard without a list of packages keeps its sessions after --init', async t => {
+  for (const [cmd, code] of [
+    ['shiny run app.py', 'from shiny import App'],
+    ['marimo run app.py', 'import marimo'],
+    ['voila a.ipynb', ''],
+    ['python app.py', 'import gradio as gr'],
+  ] as const) {
+    const settings = JSON.stringify({
+      build: 'python3 -m venv .venv',
+      cmd: `export PATH="$PWD/.venv/bin:$PATH"; ${cmd}`,
+    })
+    t.strictSame((await deploy(t, { 'app.py': code, 'waiter-app.yaml': settings })).body['affinity'], 'cookie', cmd)
+  }
+})
+
 t.test('what no default can mend gets its lines, until they are written', async t => {
   const secure = 'session({ cookie: { secure: true } })'
   const own = { ...DJANGO, Procfile: 'web: gunicorn shop.wsgi' }
   const rows: readonly (readonly [Files, string, JsonObject | string])[] = [
     [node('socket.io'), 'write max-instances: 1', { 'max-instances': 1 }],
+    [
+      { ...node('@sveltejs/adapter-node'), Procfile: 'web: node build' },
+      'PROTOCOL_HEADER: x',
+      { env: { ORIGIN: 'x' } },
+    ],
     [node('ws'), 'ws keeps connected clients', { 'single-instance': true }],
     [flask('', 'Flask_SocketIO[x]>=5\r\n'), 'flask-socketio keeps', { 'max-instances': 1 }],
     [node('express-session', secure), "app.set('trust proxy', 1)", 'server.js'],

@@ -6,12 +6,13 @@ import { type CommandContext, type FormatOptions, formatOf, print } from '../con
 import { readMemberReleases } from '../lookup/known-defaults.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
-import type { WaiterApi } from '../http/waiter-api.ts'
+import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { type Copy, findToken } from '../lookup/find.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
+import { SECRETS_WAIT } from '../secrets/secrets-wait.ts'
 import { ask } from './status-api.ts'
 import { clip, renderTime, widthOf, wrap } from './text.ts'
 import {
@@ -20,7 +21,6 @@ import {
   isJobAwaited,
   poll,
   progressOf,
-  TIMEOUT_S,
   type WaitOptions,
   waitIfWanted,
   wantsWait,
@@ -165,11 +165,15 @@ interface Replacement {
   readonly mayLeaveSessions?: boolean
 }
 
-/** Returns the token's own `session-idle-secs` if a session in use would outlast the default time-out. */
-async function readLongSessionSecs(api: WaiterApi, token: string): Promise<number | undefined> {
-  const stored = await api.readToken(token).catch(() => undefined)
-  const secs = Number(stored?.body['session-idle-secs'])
-  return stored?.body['affinity'] !== undefined && secs >= TIMEOUT_S ? secs : undefined
+/**
+ * Decides whether to wait for the sessions on old instances. Returns undefined for a token without `affinity`. To a
+ * script, exit code 0 means that the old values are gone, unless the token says otherwise.
+ */
+async function chooseSessionRule(io: Io, api: WaiterApi, token: string): Promise<'leave' | 'wait' | undefined> {
+  const body = (await api.readToken(token).catch(() => undefined))?.body
+  if (body?.['affinity'] === undefined) return undefined
+  const isMarked = objectOf(body, 'metadata')[SECRETS_WAIT.name] === SECRETS_WAIT.value
+  return isMarked || io.columns !== undefined ? 'leave' : 'wait'
 }
 
 /** Waits until new instances have replaced the old ones. @throws WaiterError if they fail, or after the time-out */
@@ -181,7 +185,7 @@ export async function waitForReplacement(
   const isReplacing = (serviceId: string): boolean =>
     serviceIds?.includes(serviceId) ?? oldIds.some(id => id.startsWith(`${serviceId}.`))
   const tell = progressOf(io, token)
-  const sessionSecs = mayLeaveSessions ? await readLongSessionSecs(api, token) : undefined
+  const sessionRule = mayLeaveSessions ? await chooseSessionRule(io, api, token) : undefined
   let idlePolls = 0
   let drainPolls = 0
   let knownFailures: ReadonlySet<unknown> | undefined
@@ -201,11 +205,16 @@ export async function waitForReplacement(
     }
     const healthy = instances.filter(({ state }) => state === 'healthy').length
     drainPolls = healthy > 0 && left > 0 && old.every(({ state }) => state === 'stopping') ? drainPolls + 1 : 0
-    if (sessionSecs !== undefined && drainPolls > DRAIN_POLLS_MAX) {
+    if (sessionRule === 'wait' && drainPolls === DRAIN_POLLS_MAX)
+      io.err(
+        `${token}: Waiting for the sessions on old instances to end, because those have the old values. To wait only ` +
+          `for new instances in future: waiter update ${token} --metadata.${SECRETS_WAIT.name} ${SECRETS_WAIT.value}`,
+      )
+    if (sessionRule === 'leave' && drainPolls > DRAIN_POLLS_MAX) {
       io.out(printable(`${token} runs on ${countOf(healthy, 'new instance')}.`))
       tell(
         `Existing sessions stay on ${countOf(left, 'old instance')}, with the old values, until they have been idle ` +
-          `for ${sessionSecs} s. To end them now: waiter kill ${token}`,
+          `for session-idle-secs. To end them now: waiter kill ${token}`,
       )
       return EXIT.ok
     }

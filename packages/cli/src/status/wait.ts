@@ -37,7 +37,7 @@ export interface Outcome extends Partial<Omit<DeploymentReport, 'state'>> {
   readonly reason: string
 }
 
-export const TIMEOUT_S = 300
+const TIMEOUT_S = 300
 const MS_PER_SECOND = 1_000
 /** The pause between two calls doubles up to the maximum. */
 const POLLING: BackoffLimits = { firstMs: 50, maxMs: 500 }

@@ -9,6 +9,9 @@ const CODE =
 const NOT_THE_SERVER =
   /(?:^|\/)(?:\.[^/]+|node_modules|vendor|site-packages|tests?|__tests__|spec|docs?|examples?|migrations|static|assets)\/|(?:^|\/)(?:test_|conftest\.)|[._](?:test|spec|min)\.\w+$|^public\/.*js$/
 const FILES_READ_MAX = 500
+const SCRIPT = /\.(?:[cm]?[jt]s|[jt]sx|astro)$/
+const SCRIPTS_READ_MAX = 10_000
+const PROGRAMS = /\b(?:gunicorn|uvicorn|streamlit|voila|(?:shiny|marimo|solara|chainlit)(?= run )|panel(?= serve ))\b/g
 const CHARACTERS_MAX = 200_000
 /** The adapters that build a server are usually among the `devDependencies`. */
 const BUNDLED = /^@(?:sveltejs|astrojs|angular|auth)\//
@@ -22,8 +25,8 @@ export function openApplication(source: Source, cmd: string, provider = ''): App
     ...manifests
       .flatMap(manifest => Object.keys(mapAt(manifest, 'devDependencies')))
       .filter(name => BUNDLED.test(name)),
-    ...listPythonPackages(source),
-    ...(cmd.match(/\b(?:gunicorn|uvicorn|streamlit)\b/g) ?? []),
+    ...listPythonPackages(source, cmd),
+    ...(cmd.match(PROGRAMS) ?? []),
     provider.toLowerCase(),
   ]
   const files = paths
@@ -42,14 +45,24 @@ export function openApplication(source: Source, cmd: string, provider = ''): App
     }
     return undefined
   }
-  return { packages, paths, cmd, read, search }
+  const scripts = paths.filter(path => SCRIPT.test(path) && !/(?:^|\/)(?:node_modules|\.yarn)\//.test(path))
+  const mayHave: Application['mayHave'] = test =>
+    scripts.length > SCRIPTS_READ_MAX || scripts.some(path => test(read(path)))
+  return { packages, paths, cmd, read, search, mayHave }
 }
 
-function listPythonPackages(source: Source): readonly string[] {
+/** Without a list of packages, the imports of the command's script show the framework. */
+function listImports({ read }: Source, cmd: string): readonly string[] {
+  const script = /\b(?:python[\d.]*|gradio) (?:-u )?'?(?:\.\/)?([\w./-]+\.py)\b/.exec(cmd)?.[1]
+  const imports = script === undefined ? [] : [...read(script).matchAll(/^(?:from|import) (\w+)/gm)]
+  return imports.map(([, name]) => (name === 'fasthtml' ? 'python-fasthtml' : name!.replaceAll('_', '-')))
+}
+
+function listPythonPackages(source: Source, cmd: string): readonly string[] {
   try {
     // These ways to name Channels install Daphne, too.
-    const hasDaphne = /^channels(?:\[daphne\]|[=~]=[23]\.)/im.test(source.read('requirements.txt'))
-    return [...(readPythonPackages(source)?.names ?? []), ...(hasDaphne ? ['daphne'] : [])]
+    const hasDaphne = /^channels(?:\[daphne\]|[=~]=3\.)/im.test(source.read('requirements.txt'))
+    return [...(readPythonPackages(source)?.names ?? listImports(source, cmd)), ...(hasDaphne ? ['daphne'] : [])]
   } catch (error) {
     // A plan that needs the list has already failed with this error.
     if (error instanceof WaiterError) return []

@@ -36,6 +36,7 @@ export const DJANGO_NEEDS: readonly Need[] = [
     file: MANAGE,
     cmd: WRAPPED,
     edit: {
+      name: `the token's host names in ${HOSTS}`,
       problem: "Django refuses the token's host names unless ALLOWED_HOSTS lists them",
       mark: HOSTS,
       apply: (cmd, deployment) => exportDefault(HOSTS, listHosts(deployment).join(',')) + cmd,
@@ -47,8 +48,9 @@ export const DJANGO_NEEDS: readonly Need[] = [
   {
     package: /^daphne$/,
     cmd: OWN_COMMAND,
-    code: ASGI,
+    when: servesPagesByAsgi,
     edit: {
+      name: 'Daphne in place of Gunicorn',
       problem: 'Gunicorn serves no WebSockets',
       mark: 'waiter_channels',
       apply: (cmd, _, application) => {
@@ -69,6 +71,14 @@ export const DJANGO_NEEDS: readonly Need[] = [
     advise: () =>
       "Gunicorn serves no WebSockets. Add daphne to the project's packages, and run waiter deploy --detect.",
   },
+  {
+    package: /^channels$/,
+    cmd: OWN_COMMAND,
+    code: ASGI,
+    when: application => !servesPagesByAsgi(application),
+    advise: () =>
+      'For WebSockets, Waiter needs Channels 3 or later, and "http": get_asgi_application() in the router that ASGI_APPLICATION names. Then run waiter deploy --detect.',
+  },
   { file: MANAGE, package: /^django$/, advise: adviseHosts },
   {
     file: MANAGE,
@@ -88,6 +98,17 @@ export const DJANGO_NEEDS: readonly Need[] = [
     },
   },
 ]
+
+/** A router without `http` serves no pages, and Channels 2 has an older interface than the handler of static files. */
+function servesPagesByAsgi(application: Application): boolean {
+  const { search, read } = application
+  const module = search(ASGI)?.match[1]
+  if (module === undefined || /^channels[=~]=[12]\./im.test(read('requirements.txt'))) return false
+  const code = read(`${findDjangoDirectory(application)}${module.replaceAll('.', '/')}.py`).replaceAll(/#.*/g, '')
+  return (
+    code.includes('get_asgi_application(') && (!code.includes('ProtocolTypeRouter(') || /["']http["']\s*:/.test(code))
+  )
+}
 
 function listHosts({ hosts }: Deployment): readonly string[] {
   return hosts.map(host => host.replace(/^\*/, ''))

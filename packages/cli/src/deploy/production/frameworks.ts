@@ -2,7 +2,10 @@ import { APP_FILE } from '../../documents/app-file.ts'
 import { type Application, exportDefault, type Need, setVariable } from './need.ts'
 
 const AUTH_JS = /^(?:next-auth|@auth\/(?:core|express|sveltekit|qwik|solid-start)|auth-astro)$/
-const MAILED_LOGIN = /\/providers\/(?:email|nodemailer|resend|sendgrid|postmark|mailgun|loops|forwardemail)\b/
+const MAILED_LOGIN =
+  /\/providers\/(?:email|nodemailer|resend|sendgrid|postmark|mailgun|loops|forwardemail)\b|\bsendVerificationRequest\b/
+/** A field of a password form has this type too, but is the value of a key: `email: { type: 'email' }`. */
+const EMAIL_TYPE = /\btype(?<!:\s{0,20}\{[^{}]{0,200})["']?\s*:\s*["'`]email["'`]/
 const SECURE_COOKIE = /\bcookies?\b[^;]{0,300}?\bsecure\s*:(?!\s*(?:false|["']auto))/i
 /** The end of the address in the command that Waiter has chosen. */
 const OWN_THREADS = /:"\$PORT" --threads 8 /
@@ -21,6 +24,7 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     package:
       /^(?:gunicorn|uvicorn|gradio|nicegui|python-fasthtml|fastapi|(?:fast)?mcp|shiny|marimo|datasette|chainlit)$/,
     edit: {
+      name: 'FORWARDED_ALLOW_IPS=* (trusts the forwarding headers from any address, unless $HOST is 127.0.0.1)',
       problem: 'the server takes HTTPS for HTTP if a router has another address',
       mark: 'FORWARDED_ALLOW_IPS',
       // Both servers trust 127.0.0.1 anyway, and Uvicorn finds the client more strictly without the star.
@@ -31,6 +35,7 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     package: /^flask-sock(?:etio)?$/,
     cmd: OWN_THREADS,
     edit: {
+      name: '256 threads',
       problem: "eight WebSockets take all of Gunicorn's threads",
       mark: '--threads 256',
       apply: cmd => cmd.replace('--threads 8 ', '--threads 256 '),
@@ -56,7 +61,11 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
   },
   {
     package: /^@sveltejs\/adapter-node$/,
-    edit: setVariable('PROTOCOL_HEADER', 'x-forwarded-proto', 'SvelteKit refuses forms that come over HTTP'),
+    // This is no default, because the header says http behind an HTTPS proxy that is not in `trusted-proxies`.
+    advise: ({ cmd, read }, _, isSet) =>
+      ['ORIGIN', 'PROTOCOL_HEADER'].some(name => isSet(name) || (cmd + read('package.json')).includes(`${name}=`))
+        ? undefined
+        : `SvelteKit assumes HTTPS. If visitors use plain HTTP, it refuses their forms until you write in ${APP_FILE}:\n  env: { PROTOCOL_HEADER: x-forwarded-proto }`,
   },
   {
     package: /^@astrojs\/node$/,
@@ -75,10 +84,10 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
   // A client that names a token in a header can send any host, which must not get into a mailed link.
   {
     package: AUTH_JS,
-    unlessCode: MAILED_LOGIN,
+    when: application => !mayMailLinks(application),
     edit: setVariable('AUTH_TRUST_HOST', 'true', 'Auth.js trusts no host'),
   },
-  { package: AUTH_JS, code: MAILED_LOGIN, advise: askForUrl('Auth.js', 'AUTH_URL', 'NEXTAUTH_URL') },
+  { package: AUTH_JS, when: mayMailLinks, advise: askForUrl('Auth.js', 'AUTH_URL', 'NEXTAUTH_URL') },
   {
     package: /^better-auth$/,
     secrets: () => [['BETTER_AUTH_SECRET', 'AUTH_SECRET']],
@@ -132,6 +141,10 @@ function listKeyVariables({ search }: Application): readonly (readonly string[])
   const reads = (name: string): RegExp =>
     new RegExp(`(?:\\benv\\.|(?:(?:environ|env)(?:\\.get|\\.str)?[[(]|\\bconfig\\()\\s*["'])${name}\\b`)
   return KEY_NAMES.filter(name => search(reads(name))).map(name => [name])
+}
+
+function mayMailLinks({ mayHave }: Application): boolean {
+  return mayHave(text => MAILED_LOGIN.test(text) || (/provider|next-auth|@auth\//i.test(text) && EMAIL_TYPE.test(text)))
 }
 
 function hasCredentials(paths: readonly string[]): boolean {

@@ -4,6 +4,7 @@ import { quoteWord } from '@waiter/base'
 import { hostEntriesOf, tokenUrls } from '@waiter/services'
 import { APP_FILE } from '../../documents/app-file.ts'
 import { isMap, type JsonObject, mergeDeep } from '../../documents/json-document.ts'
+import { SECRETS_WAIT } from '../../secrets/secrets-wait.ts'
 import type { Source } from '../detect/provider.ts'
 import type { Plan } from '../plan.ts'
 import { isNewToken, withoutFolderKeys } from '../token-body.ts'
@@ -40,25 +41,26 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
   if ('static' in plan.start) return { plan, notes: [] }
   const { stored, isAsked } = circumstances
   const application = openApplication(source, 'cmd' in plan.start ? plan.start.cmd : '', plan.provider)
-  const needs = findNeeds(application)
   const deployment = describeDeployment(circumstances, plan.defaults)
+  const variables = listVariables(deployment, circumstances)
+  const needs = findNeeds(application, variables)
   const isFresh = isAsked || isNewToken(stored)
   const edits = needs.flatMap(({ edit }) =>
     edit && 'cmd' in plan.start && !plan.start.cmd.includes(edit.mark) ? edit : [],
   )
   const taken = edits.filter(({ mark }) => isFresh || String(stored['cmd']).includes(mark))
-  const variables = listVariables(deployment, circumstances)
-  const problems = edits
-    .filter(edit => !taken.includes(edit) && !variables.includes(edit.mark.replaceAll(/\W/g, '')))
-    .map(({ problem }) => problem)
+  const effective = edits.filter(({ mark }) => !variables.includes(mark.replaceAll(/\W/g, '')))
+  const added = effective.filter(edit => taken.includes(edit)).map(({ name }) => name)
+  const problems = effective.filter(edit => !taken.includes(edit)).map(({ problem }) => problem)
   const sessions = keepSessions(needs, deployment.keys, isFresh)
   return {
     plan: {
       ...applyEdits(plan, taken, deployment, application),
-      defaults: { ...plan.defaults, ...sessions.defaults },
+      defaults: mergeDeep(plan.defaults, sessions.defaults ?? {}),
       fallback: plan.fallback && meetNeeds(source, plan.fallback, circumstances).plan,
     },
     notes: [
+      ...(added.length === 0 ? [] : [`For production, cmd also gets: ${added.join('; ')}.`]),
       ...(problems.length === 0
         ? []
         : [`The token keeps its plan. waiter deploy --detect would mend this: ${problems.join('; ')}.`]),
@@ -71,10 +73,17 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
 /** Returns what a folder without a plan will need besides the lines that Waiter has printed for it. */
 export function adviseAhead(source: Source, lines: string, circumstances: Circumstances): readonly string[] {
   const application = openApplication(source, lines)
-  return advise(findNeeds(application), application, describeDeployment(circumstances, {}), circumstances)
+  const deployment = describeDeployment(circumstances, {})
+  return advise(
+    findNeeds(application, listVariables(deployment, circumstances)),
+    application,
+    deployment,
+    circumstances,
+  )
 }
 
-function findNeeds({ packages, paths, cmd, search }: Application): readonly Need[] {
+function findNeeds(application: Application, variables: readonly string[]): readonly Need[] {
+  const { packages, paths, cmd, search } = application
   return NEEDS.flatMap(need => {
     const name = need.package === undefined ? '' : packages.find(one => need.package?.test(one))
     const applies =
@@ -83,7 +92,8 @@ function findNeeds({ packages, paths, cmd, search }: Application): readonly Need
       (need.file === undefined || paths.some(path => need.file?.test(path))) &&
       (need.cmd?.test(cmd) ?? true) &&
       (need.code === undefined || search(need.code) !== undefined) &&
-      (need.unlessCode === undefined || search(need.unlessCode) === undefined)
+      (need.unlessCode === undefined || search(need.unlessCode) === undefined) &&
+      (need.when?.(application, variable => variables.includes(variable)) ?? true)
     return applies ? { name, ...need } : []
   })
 }
@@ -138,7 +148,9 @@ function keepSessions(needs: readonly Need[], keys: JsonObject, isFresh: boolean
   const { affinity, idleSecs } = sessions
   // A key of the token would override what its profile has chosen.
   const mayChoose = keys['profile'] === undefined
-  const level = { 'concurrency-level': Math.max(SESSION_LEVEL, Number(keys['concurrency-level']) || 0) }
+  const level = needs.some(need => need.sessions?.hasStreams) && {
+    'concurrency-level': Math.max(SESSION_LEVEL, Number(keys['concurrency-level']) || 0),
+  }
   if (isSingle(keys))
     return {
       notes,
@@ -150,7 +162,8 @@ function keepSessions(needs: readonly Need[], keys: JsonObject, isFresh: boolean
     return { notes: [...notes, split] }
   }
   const note = `With ${name}, only one instance knows a session, so the token gets affinity: ${affinity}. After an update, open sessions stay on the old version.`
-  return { defaults: { ...level, affinity, 'session-idle-secs': idleSecs }, notes: [note, ...notes] }
+  const metadata = { [SECRETS_WAIT.name]: SECRETS_WAIT.value }
+  return { defaults: { ...level, affinity, 'session-idle-secs': idleSecs, metadata }, notes: [note, ...notes] }
 }
 
 /** Sessions of a second kind are split too, because a token has only one `affinity`. */

@@ -11,6 +11,8 @@ export interface Application {
   read(path: string): string
   /** Returns the first match in the code of its server, without tests and comment lines. */
   search(pattern: RegExp): { readonly path: string; readonly match: RegExpExecArray } | undefined
+  /** Tests the whole text of all JavaScript and TypeScript files, unlike `search`. Returns true if they are too many to tell. */
+  mayHave(test: (text: string) => boolean): boolean
 }
 
 export interface Deployment {
@@ -22,6 +24,8 @@ export interface Deployment {
 
 /** A change to the server's command. */
 export interface Edit {
+  /** How messages call it. */
+  readonly name: string
   /** What goes wrong without it, as a clause. */
   readonly problem: string
   /** A text that the changed command contains. A token whose command has it gets the change at every deployment. */
@@ -35,6 +39,8 @@ export interface Sessions {
   readonly affinity: 'cookie' | `header:${string}`
   /** The longest pause within a session. */
   readonly idleSecs: number
+  /** Set if each client keeps a stream open. */
+  readonly hasStreams?: true
 }
 
 /** An entry of a table. It applies if all of its conditions hold. */
@@ -47,6 +53,7 @@ export interface Need {
   readonly cmd?: RegExp
   readonly code?: RegExp
   readonly unlessCode?: RegExp
+  when?(application: Application, isSet: (variable: string) => boolean): boolean
 
   readonly edit?: Edit
   /** Set if only one instance knows a session. */
@@ -66,6 +73,7 @@ export function exportDefault(name: string, value: string): string {
 
 export function setVariable(name: string, value: string | ((deployment: Deployment) => string), problem: string): Edit {
   return {
+    name: typeof value === 'string' ? `${name}=${value}` : name,
     problem,
     mark: `\${${name}-`,
     apply: (cmd, deployment) => exportDefault(name, typeof value === 'string' ? value : value(deployment)) + cmd,

@@ -1,11 +1,12 @@
 import type { Need, Sessions } from './need.ts'
 
 /** An open page holds a stream, which keeps its instance. The time only has to cover a lost connection. */
-const PAGE: Sessions = { affinity: 'cookie', idleSecs: 300 }
+const PAGE: Sessions = { affinity: 'cookie', idleSecs: 300, hasStreams: true }
 const LOGIN: Sessions = { affinity: 'cookie', idleSecs: 1800 }
 const SOCKET_IO = /^(?:socket\.io|@nestjs\/platform-socket\.io|flask-socketio|python-socketio)$/
 const RANDOM_KEY =
   /(?:secret_key["'\]]*\s*=|\bsecret\s*:)[^\n]{0,100}\b(?:urandom|token_(?:hex|urlsafe|bytes)|uuid4|get_random_secret_key|randomBytes|randomUUID)\(/i
+const VARIABLE = /(?:process\.env\.|(?:env(?:iron)?(?:\.get|\.str)?[[(]|\bconfig\()\s*["'])(\w+)/g
 const WORKERS = /\b(?:gunicorn|uvicorn) (?!.*--preload).*?(?:-w ?|--workers[ =])(?!1\b)/
 
 /** A token has one `affinity`, which the first entry that applies chooses. */
@@ -16,7 +17,8 @@ export const SESSION_NEEDS: readonly Need[] = [
       /^connect-(?:redis|mongo|pg|session-|sqlite|dynamodb|memcached|typeorm)|session-store|^express-\w+-session$|^koa-redis$/,
     sessions: LOGIN,
   },
-  { package: /^(?:gradio|nicegui|python-fasthtml|chainlit)$/, sessions: LOGIN },
+  { package: /^(?:gradio|nicegui|chainlit)$/, sessions: { ...LOGIN, hasStreams: true } },
+  { package: /^python-fasthtml$/, sessions: LOGIN },
   { package: /^flask-session$/, code: /SESSION_TYPE.{1,60}(?:filesystem|cachelib)/, sessions: LOGIN },
   { package: /^cherrypy$/, code: /\bcherrypy\.session\b/, sessions: LOGIN },
   {
@@ -28,6 +30,8 @@ export const SESSION_NEEDS: readonly Need[] = [
   {
     name: 'code that makes a random secret key',
     code: RANDOM_KEY,
+    // The random key may be only the fallback for a variable.
+    when: ({ search }, isSet) => ![...search(RANDOM_KEY)!.match[0].matchAll(VARIABLE)].some(([, name]) => isSet(name!)),
     sessions: LOGIN,
     advise: ({ search, cmd }) => {
       const { path, match } = search(RANDOM_KEY)!
@@ -58,7 +62,7 @@ export const SESSION_NEEDS: readonly Need[] = [
     package: /^(?:@modelcontextprotocol\/(?:sdk|server|node)|(?:fast|fastapi-)?mcp)$/,
     code: /mcp-session-id|sessionIdGenerator(?!:\s*undefined)|\b(?:FastMCP|FastApiMCP|MCPServer|StreamableHTTPSessionManager)\(/i,
     unlessCode: /\bstateless(?:_http)?\s*=\s*True/,
-    sessions: { affinity: 'header:mcp-session-id', idleSecs: 1800 },
+    sessions: { affinity: 'header:mcp-session-id', idleSecs: 1800, hasStreams: true },
   },
   {
     package: SOCKET_IO,
