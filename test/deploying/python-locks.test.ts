@@ -22,6 +22,10 @@ for (const { name, lock } of TOOLS)
     }
     published.set(twin[0], real[1])
     t.match(await build(locked, pypi), /no fitting file with a hash.*failed$/s, 'a changed file is refused')
+    t.match(await build(locked), /own source.*no fitting file with a hash.*failed$/s, 'also from a mirror')
+    if (name !== 'uv') return
+    const ownWheels = { PIP_NO_INDEX: '1', PIP_FIND_LINKS: createFolder(t, Object.fromEntries(published)) }
+    t.match(await build(locked, ownWheels), /checks no hashes.*private$/s, 'but not on a host without an index')
   })
 
 t.test('pip gets the conditions, and a server beside hashes', needing('python3'), async t => {

@@ -57,6 +57,26 @@ t.test('a folder that is something else does not become a notebook server', asyn
   await t.resolves(planFiles(t, LAB, { stored: { ...start } }))
 })
 
+t.test('a notebook server loses its password only with --detect', async t => {
+  const { start } = await planFiles(t, LAB)
+  const settings = { 'waiter-app.yaml': `cmd: exec python ${JUPYTER_LAUNCHER}` }
+  for (const stored of [{ ...start }, { ...start, 'deploy-plan': 'JupyterLab' }])
+    for (const added of [{ 'index.html': '' }, { 'voila.json': '{}' }, { 'x.py': PANEL }, { Procfile: 'web: x' }]) {
+      const files = { ...LAB, ...added }
+      await t.rejects(planFiles(t, files, { stored }), /without Jupyter's password/)
+      await t.resolves(planFiles(t, files, { stored, detect: true }))
+      t.strictSame((await planFiles(t, { ...files, ...settings }, { stored })).start, start)
+    }
+})
+
+t.test('an import of Dash does not turn a site into a server', async t => {
+  const dash = 'import dash\napp = dash.Dash()\napp.run()'
+  const stored = { release: 'r', 'deploy-plan': 'Site' }
+  t.strictSame((await planFiles(t, { 'app.py': dash, 'index.html': '' }, { stored })).start, { static: '.' })
+  for (const code of [dash, `${dash}\nos.environ["PORT"]`])
+    t.match(await planFiles(t, { 'app.py': code }), { provider: 'Dash', build: /install dash$/ })
+})
+
 t.test('a command that calls the launcher gets it', async t => {
   const plan = await planFiles(t, { 'waiter-app.yaml': `cmd: python ${JUPYTER_LAUNCHER}` })
   t.match(plan, { build: /install jupyterlab$/, defaults: { 'data-directory': true } })

@@ -35,7 +35,7 @@ function testRows(title: string, rows: readonly Row[]): void {
   t.test(title, async t => {
     for (const [files, provider, start, build = /^/] of rows) {
       const plan = await planFiles(t, files)
-      t.strictSame([plan.record, shorten(plan)], [provider, start], JSON.stringify(files))
+      t.strictSame([plan.provider, shorten(plan)], [provider, start], JSON.stringify(files))
       t.match(plan.build ?? '', build)
     }
   })

@@ -63,7 +63,7 @@ export async function chooseProject(
   if (!plans.detected.ok && plans.former === undefined)
     for (const line of adviseNewToken(token, project, plans.detected.error.message)) context.io.err(`${token}: ${line}`)
   const planFor = (known: KnownToken): Plan => choosePlan(plans, known, options.detect === true)
-  const mustAsk = options.detect !== true && dependsOnToken(plans)
+  const mustAsk = options.detect !== true && (dependsOnToken(plans) || plans.kept !== undefined)
   const known = mustAsk ? await openTarget(context, token).catch(error => withoutCluster(error, NEW_TOKEN)) : NEW_TOKEN
   if (refusal === undefined) return { token, project, plan: planFor(known), planFor }
   const note = `The Dockerfile is not used. ${refusal}`

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { checkDockerfile, describeDockerfileProblem, REBUILT_AT } from '@waiter/applications'
+import { checkDockerfile, describeDockerfileProblem } from '@waiter/applications'
 import { quoteWord } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
 import type { Symptom } from '@waiter/services'
@@ -22,6 +22,7 @@ import { type Plan, RELEASE_CMD } from './plan.ts'
 import { fitToProduction } from './production/fit-to-production.ts'
 import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
+import { markRebuild, warnOfCachedLayers } from './rebuild.ts'
 import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { withVolumes } from './volumes.ts'
 import { explainWindowsLineEnds } from './windows-line-ends.ts'
@@ -70,6 +71,7 @@ export async function deployFolder(
     openTarget(context, token),
     readGitCommit(project.directory, io.environment),
   ])
+  if (options.rebuild === true) warnOfCachedLayers(opened, plan)
   const planned = { ...opened, project, plan: planFor(opened), flagKeys, commit }
   let target = await settlePlan({ ...planned, plan: await fitToProduction(planned, options.detect === true) })
   reportPlan(report, target.plan)
@@ -95,13 +97,6 @@ export async function deployFolder(
     }
   }
   return await serve(target, { description, commit, prepare }, options, report)
-}
-
-/** The token keeps the mark, because the next deployment would otherwise return to the earlier build of the same files. */
-function markRebuild(io: Io, token: string, { build, start }: Plan): JsonObject {
-  if (build !== undefined || 'dockerfile' in start) return { metadata: { [REBUILT_AT]: new Date().toISOString() } }
-  io.err(`${token}: This folder has no build, so --rebuild has no effect.`)
-  return {}
 }
 
 /** Without this reminder, the next deployment would create a second token with the folder's name. */

@@ -2,12 +2,14 @@
 import { isDeepStrictEqual } from 'node:util'
 import { err, ok, type Result, WaiterError } from '@waiter/base'
 import { findKey, findUnknown, type MemberRelease } from '@waiter/services'
+import { APP_FILE } from '../../documents/app-file.ts'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { cliError } from '../../errors.ts'
 import { PLAN_RECORD, type Plan, type Project, planDeployment } from '../plan.ts'
 import { isNewToken } from '../token-body.ts'
 import { type Detected, detectPlan } from './detect-plan.ts'
 import { JUPYTER_LAUNCHER } from './jupyter-launcher.ts'
+import { describeKeptBuild, REVISED_BUILD } from './kept-build.ts'
 import type { OpenedSource } from './open-source.ts'
 import { findOtherLanguage } from './other-languages.ts'
 import { programOf } from './provider.ts'
@@ -20,6 +22,8 @@ const RUNTIME = /^(?:exec\s+)?(php|java|ruby|bundle|dotnet|deno|bun)\s/
 
 export interface Plans {
   readonly detected: Result<Detected, WaiterError>
+  /** The plan with the build that an existing token keeps, if a new token gets another. */
+  readonly kept: Detected | undefined
   /** The plan of 0.3.0, if it had one. */
   readonly former: Plan | undefined
   /** The program that the settings or the Procfile start. */
@@ -44,8 +48,10 @@ export function makePlans(project: Project, source: OpenedSource): Plans {
   const isOnHost = project.dockerfile === undefined && keys['image'] === undefined
   const usual = detectInAnyEncoding(project, source, former.ok)
   const detected = usual.ok || former.ok ? usual : (searchWidely(project, source) ?? usual)
+  const kept = detectInAnyEncoding(project, { ...source, keepsBuild: true }, former.ok)
   return {
     detected,
+    kept: kept.ok && detected.ok ? describeKeptBuild(kept.value, detected.value.plan) : undefined,
     warnings: [...source.warnings].slice(0, WARNINGS_MAX),
     former: former.ok ? former.value : undefined,
     program: source.line && programOf(source.line),
@@ -94,12 +100,42 @@ export function dependsOnToken({ detected, former }: Plans): boolean {
 }
 
 /** @param isAsked true with `--detect` @throws WaiterError that says what to write, if the folder has no plan for this token */
-export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAsked: boolean): Plan {
+export function choosePlan(plans: Plans, known: KnownToken, isAsked: boolean): Plan {
+  const { stored, members } = known
+  const wasRevised = String(stored[PLAN_RECORD]).endsWith(REVISED_BUILD)
+  const hasNoBuild = isNewToken(stored) || stored[PLAN_RECORD] === FELL_BACK
+  const kept = isAsked || wasRevised || (hasNoBuild && canRecord(members)) ? undefined : plans.kept
+  const plan = chooseRules(kept === undefined ? plans : { ...plans, detected: ok(kept) }, known, isAsked)
+  if (!isAsked) keepNotebookServer(plan, stored)
+  const isRevised = wasRevised || (plans.kept !== undefined && kept === undefined)
+  if (!isRevised || plan.record === undefined || plan.record === FELL_BACK) return plan
+  return { ...plan, record: plan.record + REVISED_BUILD }
+}
+
+/** Any other application would show the folder's notebooks without JupyterLab's password. */
+function keepNotebookServer({ start, source }: Plan, stored: JsonObject): void {
+  if (!String(stored['cmd']).includes(JUPYTER_LAUNCHER)) return
+  if ('cmd' in start && start.cmd.includes(JUPYTER_LAUNCHER)) return
+  throw cliError(
+    'document',
+    [
+      `The token runs ${NOTEBOOK_SERVER}, but with ${source} this folder would run as another application, without Jupyter's password.`,
+      `To keep ${NOTEBOOK_SERVER}, write in ${APP_FILE}: cmd: exec python ${JUPYTER_LAUNCHER}`,
+      'To replace it, run waiter deploy --detect.',
+    ].join('\n'),
+  )
+}
+
+function canRecord(members: readonly MemberRelease[]): boolean {
+  return findUnknown([findKey(PLAN_RECORD)!], members).length === 0
+}
+
+function chooseRules(plans: Plans, { stored, members }: KnownToken, isAsked: boolean): Plan {
   const { detected, runtime } = plans
   const former = plans.needsProviders && detected.ok ? undefined : plans.former
   if (detected.ok && detected.value.refusal?.stopsFormer) throw cliError('document', detected.value.refusal.text)
   const record = stored[PLAN_RECORD]
-  const mayRecord = findUnknown([findKey(PLAN_RECORD)!], members).length === 0
+  const mayRecord = canRecord(members)
   const isNew = isNewToken(stored)
   if (!isNew && !isAsked) refuseNotebookServer(plans, stored)
   if (former !== undefined && !isAsked && record === undefined && !(isNew && mayRecord))

@@ -20,6 +20,8 @@ export interface Source extends Folder {
   readonly outside: { read(path: string): string; glob(top: string, patterns: readonly string[]): readonly string[] }
   /** True for a folder that has no plan otherwise. The providers then also look at notebooks and at all imports. */
   readonly isWideSearch?: boolean
+  /** True for an existing token without `--detect`. Any change of its build or its added files would make a new version. */
+  readonly keepsBuild?: boolean
   isExecutable(path: string): boolean
   /** Tells the user something, whichever plan is chosen, and also if there is none. */
   warn(text: string): void

@@ -7,7 +7,7 @@ import { type PythonPackages, readManifestPackages } from './python-packages.ts'
 import { installPublicLock, runTool } from './python-tools.ts'
 
 /** Settings that `--init` has written call this script, too. */
-const SCRIPT = '.waiter/install-packages.sh'
+export const INSTALL_SCRIPT = '.waiter/install-packages.sh'
 const INDEX_OPTION = /^\s*(-i|-f|--index-url|--extra-index-url|--find-links)[ =]*(\S+)/gm
 
 /** Changes how the packages are installed, if pip alone would lose what a lock file or the project's indexes say. */
@@ -18,8 +18,8 @@ export function chooseInstaller(source: Source, packages: PythonPackages): Pytho
       (own === undefined ? listPublicSteps(source, packages) : listSteps(source, packages, own)) ??
       keepScript(source, packages)
     if (steps === undefined) return packages
-    const files = { ...packages.files, ...steps.files, [SCRIPT]: `${steps.lines.join('\n')}\n` }
-    if (source.build !== undefined && !source.build.includes(SCRIPT)) {
+    const files = { ...packages.files, ...steps.files, [INSTALL_SCRIPT]: `${steps.lines.join('\n')}\n` }
+    if (source.build !== undefined && !source.build.includes(INSTALL_SCRIPT)) {
       if (own !== undefined && /(?<!\buv )\bpip3? install\b[^&;]* -r/.test(source.build))
         source.warn(
           `The project has a package index of its own, but its build lets pip take those names from any index. Remove build from the settings, and run waiter deploy --detect.`,
@@ -30,7 +30,7 @@ export function chooseInstaller(source: Source, packages: PythonPackages): Pytho
       source.warn(
         `The project has a package index of its own and no lock file, so ${own.tool} chooses the packages by its settings in each build.`,
       )
-    return { ...packages, prepare: `sh ${SCRIPT}`, pipArguments: '', files, ...steps.listing }
+    return { ...packages, prepare: `sh ${INSTALL_SCRIPT}`, pipArguments: '', files, ...steps.listing }
   } catch (error) {
     if (!(error instanceof WaiterError)) throw error
     source.warn(`${error.message}. So Waiter cannot tell whether the project has a package index of its own.`)
@@ -46,6 +46,7 @@ interface Steps {
 }
 
 function listPublicSteps(source: Source, packages: PythonPackages): Steps | undefined {
+  if (source.keepsBuild && !source.build?.includes(INSTALL_SCRIPT)) return undefined
   const found = findLock(source)
   const isListedElsewhere = packages.requirements !== undefined || packages.source === 'setup.py'
   if (found === undefined || isListedElsewhere || packages.pipArguments === '') return undefined
@@ -54,7 +55,7 @@ function listPublicSteps(source: Source, packages: PythonPackages): Steps | unde
 
 /** The settings may still call the script when the project has given up its lock file. */
 function keepScript({ build }: Source, { prepare, pipArguments }: PythonPackages): Steps | undefined {
-  if (!build?.includes(SCRIPT)) return undefined
+  if (!build?.includes(INSTALL_SCRIPT)) return undefined
   return { lines: [joinSteps(prepare, pipArguments && `.venv/bin/pip install ${pipArguments}`) ?? ''] }
 }
 

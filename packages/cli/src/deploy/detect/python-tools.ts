@@ -52,6 +52,7 @@ export function installPublicLock(
   const { check, install, list } = COMMANDS[tool]
   const project = { tool, lock, takesMirror: false }
   const pip = '.venv/bin/pip install'
+  const logged = `touch ${LOG}.done; } 2>&1 | tee ${LOG}`
   const finish = [
     ...(isPackage === true && tool !== 'uv' ? [`${pip} --no-deps -e .`] : []),
     // Pipenv locks only what the developer's platform and Python need.
@@ -62,14 +63,18 @@ export function installPublicLock(
     `trap 'rm -f ${EXPORT}* ${LOG}*' EXIT`,
     `if .venv/bin/pip config list | grep -qE '[.]((extra-)?index-url|find-links|no-index)='; then`,
     `echo "This host has its own source of packages, so ${tool} reads ${lock}, and pip installs from that source."`,
-    `${runTool(project, [...check, list], tool === 'poetry' ? 'poetry poetry-plugin-export' : tool)} &&`,
+    `{ ${runTool(project, [...check, list], tool === 'poetry' ? 'poetry poetry-plugin-export' : tool)} &&`,
     `sed -E '\\,${INDEX_LINE}|${UNHASHED_LINE},d' ${EXPORT} >${EXPORT}.hashed && ${pip} --no-deps -r ${EXPORT}.hashed &&`,
-    `{ ! grep -E '${UNHASHED_LINE}' ${EXPORT} >${EXPORT}.other || ${pip} --no-deps -r ${EXPORT}.other; } && ${finish}`,
+    `{ ! grep -E '${UNHASHED_LINE}' ${EXPORT} >${EXPORT}.other || ${pip} --no-deps -r ${EXPORT}.other; } && ${logged}`,
     'else',
     `echo "${tool} installs the packages of ${lock}."`,
-    `{ ${runTool(project, [...check, install])} && touch ${LOG}.done; } 2>&1 | tee ${LOG}`,
+    `{ ${runTool(project, [...check, install])} && ${logged}`,
+    'fi',
     `[ -f ${LOG}.done ] && ${finish}`,
-    `grep -qiE '${WRONG_HASH}' ${LOG} && { echo "A package has no fitting file with a hash from ${lock}. If you trust the files on PyPI, remove ${lock} and run ${tool} lock."; exit 1; }`,
+    // A host without any index often has wheels that were built there, and that no lock file can know.
+    `if grep -qiE '${WRONG_HASH}' ${LOG} && ! .venv/bin/pip config list | grep -qiE "[.]no-index='(1|true|yes|on)'"; then`,
+    `echo "A package has no fitting file with a hash from ${lock}. If this host uses a mirror, have its operator check the file. If you trust the file, remove ${lock} and run ${tool} lock with the same index, or list the packages in a requirements.txt."`,
+    'exit 1',
     'fi',
     `echo "${lock} could not be installed as it is. Trying pip, which takes the locked versions, but checks no hashes."`,
     ...(prepare === undefined ? [] : [`${prepare} || exit`]),

@@ -1,5 +1,6 @@
 import { refuseUvMember } from './outer-workspace.ts'
 import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
+import { imports } from './python-entries.ts'
 import { guessImportedPackages } from './python-imports.ts'
 import { chooseInstaller } from './python-install.ts'
 import { type PythonPackages, readPythonPackages } from './python-packages.ts'
@@ -28,7 +29,8 @@ export function findPython(source: Source): Finding | undefined {
     ...new Set([server ?? [], required].flat().filter(name => !(packages.installed ?? packages.names).has(name))),
   ].filter(Boolean)
   // One hash makes pip demand hashes for all packages of the same call.
-  const calls = /^[^#\n]*--(?:hash|require-hashes)\b/m.test(packages.requirements ?? '') ? wanted : [wanted.join(' ')]
+  const hasHashes = /^[^#\n]*--(?:hash|require-hashes)\b/m.test(packages.requirements ?? '')
+  const calls = hasHashes && !source.keepsBuild ? wanted : [wanted.join(' ')]
   const python = choosePython(source)
   return {
     name,
@@ -42,7 +44,7 @@ export function findPython(source: Source): Finding | undefined {
       'Waiter installs the packages of this Python project, but has not found its server.',
       `cmd: python ${script ?? 'FILE.py'}`,
     ],
-    beforeBuild: python.report,
+    beforeBuild: source.keepsBuild ? undefined : python.report,
     // A command that the user has written may rely on packages of the host.
     build: joinSteps(
       `${python.program} -m venv${line === undefined ? '' : ' --system-site-packages'} .venv`,
@@ -60,11 +62,21 @@ export function findPython(source: Source): Finding | undefined {
 function inferPackages(source: Source, script: string | undefined): PythonPackages | undefined {
   if (source.isWideSearch || source.line !== undefined) return inferFromApp(source)
   if (script === undefined) return undefined
-  const imports = source
+  const found = source
     .read(script)
-    .matchAll(/^\s*(?:from|import) (django|flask|fastapi|streamlit|gradio|dash|bottle|tornado)\b/gm)
-  const names = new Set([...imports].map(([, name]) => name!))
+    .matchAll(/^\s*(?:from|import) (django|flask|fastapi|streamlit|gradio|bottle|tornado)\b/gm)
+  const names = new Set([...found].map(([, name]) => name!))
+  // Further packages must not turn a folder that has another plan, such as a site, into a server.
+  if (!source.keepsBuild && findApp(source, names).app.start !== undefined) {
+    if (imports(source.read(script), 'dash')) names.add('dash')
+    if (names.has('django') && hasImageField(source)) names.add('pillow')
+  }
   return { source: script, names, pipArguments: [...names].join(' '), files: {} }
+}
+
+/** Django refuses such a model without Pillow, which the project's code need not import. */
+function hasImageField({ paths, read }: Source): boolean {
+  return paths.some(path => /(?:^|\/)models(?:\/\w+)?\.py$/.test(path) && /\bImageField\(/.test(read(path)))
 }
 
 function describeUnlisted(source: Source, { names, pipArguments }: PythonPackages): Pick<Finding, 'notes' | 'doubt'> {
