@@ -58,7 +58,7 @@ t.test('the first deployment checks that the host has the runtime of its command
   t.equal((await planFiles(t, { 'waiter-app.yaml': 'cmd: PATH=/opt/bin php a.php' })).script, undefined)
 })
 
-t.test('Django in a subdirectory gets its warning, and the files that its written command needs', async t => {
+t.test('Django in a subdirectory gets the files that its written command needs', async t => {
   const files = {
     'requirements.txt': 'django',
     'src/manage.py': 'import django\nos.environ.setdefault("DJANGO_SETTINGS_MODULE", "shop.settings")',
@@ -67,7 +67,6 @@ t.test('Django in a subdirectory gets its warning, and the files that its writte
   }
   const plan = await planFiles(t, files)
   t.ok(plan.checksHostName)
-  t.match(plan.notes.join(), 'keep: [src/db.sqlite3]')
   const written = { ...files, 'waiter-app.yaml': JSON.stringify({ cmd: compose(plan, {})['cmd'] }) }
   t.strictSame((await planFiles(t, written, { stored: OLD_TOKEN })).files, plan.files)
 })

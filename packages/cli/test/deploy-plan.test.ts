@@ -131,21 +131,6 @@ t.test('notes name the parts of a folder that will not work', async t => {
   )
 })
 
-t.test('a note warns if the next release would lose the database of Django', async t => {
-  const manage = "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')"
-  const cases = [
-    ["'NAME': BASE_DIR / 'db.sqlite3',", true],
-    ['"NAME": os.path.join(BASE_DIR, "db.sqlite3"),', true],
-    ["# 'NAME': BASE_DIR / 'db.sqlite3',", false],
-    ["'NAME': Path(os.environ.get('WAITER_DATA', BASE_DIR)) / 'db.sqlite3',", false],
-    ["'NAME': BASE_DIR / 'db.sqlite3',\nDATABASES['default'].update(dj_database_url.config())", false],
-  ] as const
-  for (const [settings, warns] of cases) {
-    const { notes } = await planOf(t, { Procfile: 'web: a', 'manage.py': manage, 'shop/settings.py': settings })
-    t.equal(/db\.sqlite3 beside the code/.test(notes.join()), warns, settings)
-  }
-})
-
 t.test('servers of a Procfile that ignore $PORT get it as an argument', async t => {
   const argumentsOf = (web: string): string =>
     execFileSync('/bin/sh', ['-c', `echo ${composeProcfileCommand(web)}`], { env: { PORT: '7' } }).toString()

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { openSource } from '../src/deploy/detect/open-source.ts'
-import { adviseNewToken } from '../src/deploy/production/fit-to-production.ts'
+import { adviseNewToken, adviseOnData } from '../src/deploy/production/fit-to-production.ts'
 import { type Circumstances, meetNeeds } from '../src/deploy/production/meet-needs.ts'
 import { readProject } from '../src/deploy/read-project.ts'
 import { composeBody } from '../src/deploy/token-body.ts'
@@ -202,12 +202,84 @@ t.test('what no default can mend gets its lines, until they are written', async 
   }
 })
 
+t.test('one keep line covers databases, uploads and JSON files', async t => {
+  const django = (code: string): Files => ({ ...DJANGO, 'shop/settings.py': code })
+  const name = "'NAME': BASE_DIR / 'db.sqlite3',"
+  const media = django(`BASE_DIR = Path(__file__).resolve().parent.parent\n${name}\nMEDIA_ROOT = BASE_DIR / 'media/'`)
+  const json = node('express', "const file = path.join(__dirname, 'data', 'a.json') // All\nfs.writeFileSync(file, '')")
+  const inner = "DATABASE_URI = 'sqlite:///' + os.path.join(os.path.dirname(app.root_path), os.getenv('DB', 'a.db'))"
+  const rows: readonly (readonly [Files, string | undefined, JsonObject?])[] = [
+    [media, 'db.sqlite3, media'],
+    [media, 'db.sqlite3, media', { keep: ['db.sqlite3'] }],
+    [media, undefined, { keep: ['db.sqlite3', 'media/'] }],
+    [media, undefined, { keep: [] }],
+    [media, 'media', { env: { DATABASE_URL: 'postgres://db/shop' } }],
+    [{ ...media, 'media/site.css': '' }, 'db.sqlite3'],
+    [django('"NAME": os.path.join(BASE_DIR, "db.sqlite3"),'), 'db.sqlite3'],
+    [django(`# ${name}`), undefined],
+    [django("'NAME': Path(os.environ.get('WAITER_DATA', BASE_DIR)) / 'db.sqlite3',"), undefined],
+    [{ Procfile: 'web: a', 'src/manage.py': 'import django', 'src/shop/settings.py': name }, 'src/db.sqlite3'],
+    [{ ...flask(), 'shop/__init__.py': inner }, 'a.db'],
+    [{ ...flask(), 'shop/__init__.py': inner }, 'b.db', { env: { DB: 'b.db' } }],
+    [flask(), 'a.db', { env: { DATABASE_URL: 'sqlite:///./a.db' } }],
+    [flask('A = "a.json"\nopen(A, "w")\nopen("b.json")\napp.config["UPLOAD_FOLDER"] = "up"'), 'a.json, up'],
+    [flask('A = A + A\nUPLOAD_DIR = A\nUPLOAD_PATH = "/srv"\nUPLOAD_FOLDER = "../up"\nMEDIA_ROOT = f((('), undefined],
+    [{ Procfile: 'web: php -S a', 'index.php': '', 'data/.gitkeep': '', 'cache/.gitkeep': '' }, 'data'],
+    [json, 'data'],
+    [{ ...json, 'data/countries.json': '' }, 'data/a.json'],
+    [
+      { ...json, Dockerfile: 'FROM node\nWORKDIR /app\nCOPY . .', 'waiter-app.yaml': 'dockerfile: Dockerfile' },
+      '/app/data',
+    ],
+    [node('multer', "multer({ dest: process.env.UP || 'up/' })"), 'up'],
+  ]
+  for (const [files, expected, keys] of rows)
+    t.strictSame(
+      /keep: \[(.*)\]/.exec((await deploy(t, files, keys)).said)?.[1],
+      expected,
+      JSON.stringify([files, keys]),
+    )
+  const directory = createFolder(t, media)
+  t.match(adviseOnData(await readProject(directory, '.'), await planFolder(directory)), 'keep: [db.sqlite3, media]')
+})
+
+t.test('a release step is advised if nothing creates the tables', async t => {
+  const django = { ...DJANGO, 'shop/settings.py': 'DATABASES = {}' }
+  const command = (line: string) => flask(`@app.cli.command()\ndef init_db(drop):\n    ${line}\n    db.create_all()`)
+  const rows: readonly (readonly [Files, string?])[] = [
+    [{ ...django, Procfile: 'web: gunicorn shop.wsgi' }, 'python manage.py migrate --noinput'],
+    [{ ...django, Procfile: 'web: gunicorn shop.wsgi\nrelease: ./step' }],
+    [{ ...django, Procfile: 'web: ./start.sh', 'start.sh': 'python manage.py migrate' }],
+    [django],
+    [{ ...flask('', 'flask-migrate'), 'migrations/env.py': '' }, 'FLASK_APP=app:app flask db upgrade'],
+    [{ ...flask('', 'alembic'), 'alembic.ini': '' }, 'alembic upgrade head'],
+    [{ ...node('prisma'), 'prisma/migrations/1/migration.sql': '' }, 'npx prisma migrate deploy'],
+    [command('if drop: db.drop_all()'), 'FLASK_APP=app:app flask init-db'],
+    [command('db.drop_all()')],
+  ]
+  for (const [files, step] of rows) {
+    t.strictSame(/release-cmd: (.*)/.exec((await deploy(t, files)).said)?.[1], step, JSON.stringify(files))
+    t.notMatch((await deploy(t, files, { 'release-cmd': 'true' })).said, 'release-cmd')
+  }
+  const models = { ...django, 'cart/models.py': 'class Item(models.Model): pass' }
+  t.match((await deploy(t, models)).said, 'makemigrations cart')
+  t.notMatch((await deploy(t, { ...models, 'cart/migrations/0001_initial.py': '' })).said, 'makemigrations')
+})
+
+t.test('the advised Apache applies rewrite rules, and keeps the data', async t => {
+  const files = { 'index.php': '', '.htaccess': 'RewriteRule ^data - [F]', 'data/.keep': '' }
+  const message = await planFiles(t, files).catch(error => error.message)
+  t.match(message, /a2enmod rewrite.*VOLUME \/var\/www\/html\/data$/s)
+  t.strictSame(adviseNewToken('shop', await readProject(createFolder(t, files), '.'), message), [])
+})
+
 t.test('the printed lines are valid settings, and their servers listen in a pod', async t => {
   const rails = { 'bin/rails': '', 'config/credentials.yml.enc': '' }
   const rows: readonly (readonly [Files, string])[] = [
     [rails, '-b 0.0.0.0 -p 80 --pid /own/server.pid'],
     [{ 'config.ru': '', Gemfile: 'puma' }, 'tcp://0.0.0.0:80'],
     [{ 'app.rb': '', Gemfile: '' }, '-o 0.0.0.0 -p 80'],
+    [{ 'manager.php': '' }, '-S 0.0.0.0:80'],
     [{ artisan: '' }, '--host 0.0.0.0 --port 80'],
     [{ 'index.php': '' }, '-S 0.0.0.0:80'],
   ]

@@ -19,7 +19,7 @@ import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
 import { nameHiddenFiles } from './hidden-files.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
-import { fitToProduction } from './production/fit-to-production.ts'
+import { adviseOnData, fitToProduction } from './production/fit-to-production.ts'
 import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
 import { markRebuild, warnOfCachedLayers } from './rebuild.ts'
@@ -49,6 +49,8 @@ export async function deployFolder(
   report['token'] = token
   reportPlan(report, plan)
   io.err(describePlan(token, folder, project, plan))
+  const advice = (options.init ?? options.dryRun) && adviseOnData(project, plan)
+  if (advice) io.err(`${token}: ${advice}`)
   if (options.init === true) {
     const file = join(folder, APP_FILE)
     // A server's level depends on whether the token gets `auto-tune`, which only the deployment can tell.

@@ -113,9 +113,6 @@ export function planDeployment(project: Project, found?: Found): Plan {
     base !== undefined &&
       `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
-    hasDjangoDatabaseInRelease(folder, django) &&
-      file.keys['keep'] === undefined &&
-      `Django keeps db.sqlite3 beside the code, so each release loses what the last one wrote, unless the token keeps it. For that, write keep: [${django}db.sqlite3] in ${APP_FILE}.`,
     'cmd' in start &&
       found === undefined &&
       file.build === undefined &&
@@ -150,14 +147,6 @@ function planDockerfile({ path }: { readonly path: string }): Plan {
     checksHostName: false,
     notes: [],
   }
-}
-
-/** Returns true if the settings have the database of `django-admin startproject`, and no variable replaces it. */
-function hasDjangoDatabaseInRelease(folder: Folder, directory: string): boolean {
-  const read = (path: string): string => (folder.has(directory + path) ? folder.read(directory + path) : '')
-  const module = /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+)/.exec(read('manage.py'))?.[1]
-  const settings = module === undefined ? '' : read(`${module.replaceAll('.', '/')}.py`)
-  return /^[^#\n]*BASE_DIR[ /,]+["']db\.sqlite3/m.test(settings) && !/WAITER_DATA|database_url/i.test(settings)
 }
 
 /** Returns the beginning of a shell command that puts these entries before the `PATH`. */

@@ -169,23 +169,28 @@ interface Replacement {
  * Decides whether to wait for the sessions on old instances. Returns undefined for a token without `affinity`. To a
  * script, exit code 0 means that the old values are gone, unless the token says otherwise.
  */
-async function chooseSessionRule(io: Io, api: WaiterApi, token: string): Promise<'leave' | 'wait' | undefined> {
+async function chooseSessionRule(
+  io: Io,
+  { api, token, mayLeaveSessions }: Replacement,
+): Promise<'leave' | 'wait' | undefined> {
+  if (!mayLeaveSessions) return undefined
   const body = (await api.readToken(token).catch(() => undefined))?.body
   if (body?.['affinity'] === undefined) return undefined
   const isMarked = objectOf(body, 'metadata')[SECRETS_WAIT.name] === SECRETS_WAIT.value
   return isMarked || io.columns !== undefined ? 'leave' : 'wait'
 }
 
+function isDraining(old: readonly { readonly state: string }[], healthy: number): boolean {
+  return healthy > 0 && old.length > 0 && old.every(({ state }) => state === 'stopping')
+}
+
 /** Waits until new instances have replaced the old ones. @throws WaiterError if they fail, or after the time-out */
-export async function waitForReplacement(
-  io: Io,
-  { api, token, oldIds, serviceIds, mayLeaveSessions }: Replacement,
-  options: WaitOptions,
-): Promise<number> {
+export async function waitForReplacement(io: Io, replacement: Replacement, options: WaitOptions): Promise<number> {
+  const { api, token, oldIds, serviceIds } = replacement
   const isReplacing = (serviceId: string): boolean =>
     serviceIds?.includes(serviceId) ?? oldIds.some(id => id.startsWith(`${serviceId}.`))
   const tell = progressOf(io, token)
-  const sessionRule = mayLeaveSessions ? await chooseSessionRule(io, api, token) : undefined
+  const sessionRule = await chooseSessionRule(io, replacement)
   let idlePolls = 0
   let drainPolls = 0
   let knownFailures: ReadonlySet<unknown> | undefined
@@ -204,7 +209,7 @@ export async function waitForReplacement(
       return EXIT.ok
     }
     const healthy = instances.filter(({ state }) => state === 'healthy').length
-    drainPolls = healthy > 0 && left > 0 && old.every(({ state }) => state === 'stopping') ? drainPolls + 1 : 0
+    drainPolls = isDraining(old, healthy) ? drainPolls + 1 : 0
     if (sessionRule === 'wait' && drainPolls === DRAIN_POLLS_MAX)
       io.err(
         `${token}: Waiting for the sessions on old instances to end, because those have the old values. To wait only ` +

@@ -1,6 +1,6 @@
 // Waiter builds no Ruby, PHP or Java by itself, but knows the lines that do.
 import { APP_FILE } from '../../documents/app-file.ts'
-import { describeExposed } from './php-server.ts'
+import { describeExposed, findOnlyScript } from './php-server.ts'
 import { type Finding, HOST, type Source } from './provider.ts'
 
 interface Language {
@@ -109,6 +109,14 @@ const LANGUAGES: readonly Language[] = [
     name: 'Java',
     file: /^[\w.-]+\.jar$/,
     lines: ({ paths }) => [`cmd: ${JAVA} ${paths.find(path => /^[\w.-]+\.jar$/.test(path))}`],
+  },
+  {
+    name: 'PHP',
+    file: /^[^/]+\.php$/,
+    lines: source => {
+      const script = findOnlyScript(source)
+      return script === undefined ? [] : [`build: cp ${script} index.php`, `cmd: php -S ${HOST}:$PORT -t .`]
+    },
   },
 ]
 

@@ -15,7 +15,30 @@ export function describeExposed({ paths, outside }: Source, command: string): st
     path => path.startsWith(root) && posix.basename(path) === '.htaccess' && DENIES.test(outside.read(path)),
   )
   if (guards.length === 0) return undefined
-  return `PHP's built-in server ignores ${guards.slice(0, FILES_SHOWN_MAX).join(', ')}, so it lets visitors download what is protected there. Run this application with Apache, for example by a Dockerfile that begins with FROM php:apache.`
+  const dockerfile = [
+    'FROM php:apache',
+    // Without this module, Apache skips the rules in `<IfModule mod_rewrite.c>`, including those that deny access.
+    'RUN a2enmod rewrite',
+    'COPY --chown=www-data . /var/www/html',
+    ...(root === '' ? [] : [`RUN sed -i 's|/var/www/html|&/${root}|' /etc/apache2/sites-available/000-default.conf`]),
+    ...listEmptyDirectories(paths).map(name => `VOLUME /var/www/html/${name}`),
+  ]
+  return `PHP's built-in server ignores ${guards.slice(0, FILES_SHOWN_MAX).join(', ')}, so it lets visitors download what is protected there. Run this application with Apache, for example by this Dockerfile, to which you add the PHP extensions and packages that it needs:\n  ${dockerfile.join('\n  ')}`
+}
+
+/** Lists the top directories that have only a placeholder, which a PHP application ships for its data. */
+export function listEmptyDirectories(paths: readonly string[]): readonly string[] {
+  const names = new Set(paths.flatMap(path => /^(\w[\w-]*)\/\.(?:gitkeep|keep|gitignore)$/.exec(path)?.[1] ?? []))
+  return [...names]
+    .filter(name => !/^(?:cache|logs?|te?mp|tests?|vendor)$/.test(name))
+    .filter(name => paths.every(path => !path.startsWith(`${name}/`) || path.startsWith(`${name}/.`)))
+}
+
+/** Returns the file of an application that consists of one PHP script, in a folder with nothing else to run. */
+export function findOnlyScript({ paths, manifest, line, isExecutable }: Source): string | undefined {
+  if ((manifest ?? line) !== undefined) return undefined
+  const [script = '', other] = paths.filter(path => /\.(?:php|py|go|rs)$/.test(path) || isExecutable(path))
+  return other === undefined && /^\w[\w.-]*\.php$/.test(script) ? script : undefined
 }
 
 /** The user's own command runs as it is written. */

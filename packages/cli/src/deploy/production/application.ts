@@ -9,6 +9,7 @@ const CODE =
 const NOT_THE_SERVER =
   /(?:^|\/)(?:\.[^/]+|node_modules|vendor|site-packages|tests?|__tests__|spec|docs?|examples?|migrations|static|assets)\/|(?:^|\/)(?:test_|conftest\.)|[._](?:test|spec|min)\.\w+$|^public\/.*js$/
 const FILES_READ_MAX = 500
+const HITS_MAX = 200
 const SCRIPT = /\.(?:[cm]?[jt]s|[jt]sx|astro)$/
 const SCRIPTS_READ_MAX = 10_000
 const PROGRAMS = /\b(?:gunicorn|uvicorn|streamlit|voila|(?:shiny|marimo|solara|chainlit)(?= run )|panel(?= serve ))\b/g
@@ -45,10 +46,12 @@ export function openApplication(source: Source, cmd: string, provider = ''): App
     }
     return undefined
   }
+  const searchAll: Application['searchAll'] = pattern =>
+    files.flatMap(({ path, text }) => [...text.matchAll(pattern)].map(match => ({ path, match }))).slice(0, HITS_MAX)
   const scripts = paths.filter(path => SCRIPT.test(path) && !/(?:^|\/)(?:node_modules|\.yarn)\//.test(path))
   const mayHave: Application['mayHave'] = test =>
     scripts.length > SCRIPTS_READ_MAX || scripts.some(path => test(read(path)))
-  return { packages, paths, cmd, read, search, mayHave }
+  return { packages, paths, cmd, read, search, searchAll, mayHave }
 }
 
 /** Without a list of packages, the imports of the command's script show the framework. */

@@ -1,9 +1,12 @@
+import { isMap } from '../../documents/json-document.ts'
 import { ask } from '../../status/status-api.ts'
 import { openSource } from '../detect/open-source.ts'
 import type { Source } from '../detect/provider.ts'
 import type { Plan } from '../plan.ts'
 import type { FolderTarget } from '../publish.ts'
 import type { ReadProject } from '../read-project.ts'
+import { openApplication } from './application.ts'
+import { adviseKeep } from './data-paths.ts'
 import { adviseAhead, type Circumstances, meetNeeds } from './meet-needs.ts'
 
 /** Adds the defaults for production to a plan, and tells the user what no default can mend. */
@@ -32,6 +35,14 @@ export async function fitToProduction(
 export function adviseNewToken(token: string, project: ReadProject, cmd: string): readonly string[] {
   const circumstances = { token, stored: {}, given: [project.file.keys], secrets: [], routerUrl: '', isAsked: false }
   return adviseAhead(openCode(project), cmd, circumstances)
+}
+
+/** Returns the advice on data for `--init` and `--dry-run`, which do not read the token. */
+export function adviseOnData(project: ReadProject, { start, provider }: Plan): string | undefined {
+  if ('static' in start) return undefined
+  const { keys } = project.file
+  const application = openApplication(openCode(project), 'cmd' in start ? start.cmd : '', provider)
+  return adviseKeep(application, keys, name => isMap(keys['env']) && name in keys['env'])
 }
 
 function openCode(project: ReadProject): Source {

@@ -9,13 +9,20 @@ import type { Source } from '../detect/provider.ts'
 import type { Plan } from '../plan.ts'
 import { isNewToken, withoutFolderKeys } from '../token-body.ts'
 import { openApplication } from './application.ts'
+import { adviseKeep } from './data-paths.ts'
 import { DJANGO_NEEDS } from './django.ts'
 import { FRAMEWORK_NEEDS } from './frameworks.ts'
 import type { Application, Deployment, Edit, Need } from './need.ts'
 import { SESSION_NEEDS } from './sessions.ts'
-import { SQLITE_NEED } from './sqlite.ts'
+import { TABLE_NEEDS } from './tables.ts'
 
-const NEEDS: readonly Need[] = [...DJANGO_NEEDS, ...FRAMEWORK_NEEDS, ...SESSION_NEEDS, SQLITE_NEED]
+const NEEDS: readonly Need[] = [
+  ...DJANGO_NEEDS,
+  ...FRAMEWORK_NEEDS,
+  ...SESSION_NEEDS,
+  ...TABLE_NEEDS,
+  { advise: (application, { keys }, isSet) => adviseKeep(application, keys, isSet) },
+]
 const SEVERAL = 'Several instances may run under load'
 /** Each open stream holds a slot. */
 const SESSION_LEVEL = 100

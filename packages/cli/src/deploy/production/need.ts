@@ -1,6 +1,11 @@
 // What an application needs behind HTTPS, with a router on another address, and with several instances.
 import type { JsonObject } from '../../documents/json-document.ts'
 
+export interface Hit {
+  readonly path: string
+  readonly match: RegExpExecArray
+}
+
 /** An application, as the entries of the tables see it. */
 export interface Application {
   /** Its dependencies from npm and PyPI, and the name of its provider, all in lower case. */
@@ -10,7 +15,9 @@ export interface Application {
   readonly cmd: string
   read(path: string): string
   /** Returns the first match in the code of its server, without tests and comment lines. */
-  search(pattern: RegExp): { readonly path: string; readonly match: RegExpExecArray } | undefined
+  search(pattern: RegExp): Hit | undefined
+  /** Returns the first 200 matches of a global pattern in the same code. */
+  searchAll(pattern: RegExp): readonly Hit[]
   /** Tests the whole text of all JavaScript and TypeScript files, unlike `search`. Returns true if they are too many to tell. */
   mayHave(test: (text: string) => boolean): boolean
 }

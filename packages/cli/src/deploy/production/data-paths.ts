@@ -1,0 +1,105 @@
+// Names the `keep` line for an application's databases, uploads and JSON files, before it has written to them.
+import { posix } from 'node:path'
+import { isKeepable, KEPT_PATHS_MAX, liesIn } from '@waiter/services/data'
+import { APP_FILE } from '../../documents/app-file.ts'
+import { isMap, type JsonObject } from '../../documents/json-document.ts'
+import { findDjangoDirectory } from '../detect/django.ts'
+import { listEmptyDirectories } from '../detect/php-server.ts'
+import type { Application } from './need.ts'
+import { evaluateAfter, ROOT } from './path-expression.ts'
+import { findByUrl, guessDatabase } from './sqlite.ts'
+
+// Each of these patterns ends where the expression for a path begins.
+const DATABASE =
+  /["']NAME["']\s*:|DATABASE_UR[IL]["'\]]* *=|\b(?:sqlite3?\.connect|create_engine|Database(?:Sync)?)\(|(?=\bf["']sqlite:)/g
+const UPLOADS =
+  /\b(?:MEDIA_ROOT|uploads?_?(?:folder|dir|path))["'\]]* *=|\b(?:multer\w*|diskStorage)\(\{\s*dest(?:ination)?:|\bdestination\b[^;]{0,80}?\b(?:cb|callback)\(null,/gi
+const WRITTEN =
+  /\b(?:(?:write|append)File(?:Sync)?|JSONFile\w*|FileSync|TinyDB)\(|\bopen\((?=[^\n]{1,120}, *["'][wa]["'])/g
+const DATA_DIRECTORY = /\bdata_?(?:dir|folder) *=/gi
+const TOOL = /(?:^|\/)(?:scripts?|tools?|build)[/.]|\.config\./
+const CODE = /\.(?:py|[cm]?[jt]sx?|php|rb|html|ejs|css)$/
+
+type Evaluate = (pattern: RegExp) => readonly string[]
+
+export function adviseKeep(
+  application: Application,
+  keys: JsonObject,
+  isSet: (name: string) => boolean,
+): string | undefined {
+  const { packages, search } = application
+  const kept = [keys['keep'] ?? []].flat().map(String)
+  const hasDecided = kept.length === 0 && (keys['keep'] ?? keys['data-directory']) !== undefined
+  if (hasDecided || search(/WAITER_DATA/) || packages.some(name => /^(?:datasette|jupyterlab)$/.test(name)))
+    return undefined
+  const env = Object.entries(isMap(keys['env']) ? keys['env'] : {}).map(
+    ([name, value]) => [`env.${name}`, String(value)] as const,
+  )
+  const django = findDjangoDirectory(application)
+  const known = new Map<string, string>(env)
+  if (django !== undefined) known.set('BASE_DIR', posix.join(ROOT, django))
+  const evaluate: Evaluate = pattern =>
+    application.searchAll(pattern).flatMap(hit => (TOOL.test(hit.path) ? [] : (evaluateAfter(hit, known) ?? [])))
+  const url = isSet('DATABASE_URL') ? (known.get('env.DATABASE_URL') ?? '') : undefined
+  // A user who has written a list knows of the database, but may have forgotten the uploads.
+  const found = [
+    ...(kept.length > 0 ? [] : [...findDatabases(application, evaluate, url), ...findWritten(application, evaluate)]),
+    ...(search(/\bstorages\.backends|cloudinary/) ? [] : evaluate(UPLOADS).flatMap(toRelative)),
+  ]
+  const missing = chooseEntries(application, found).filter(
+    path => !kept.some(one => liesIn(path, one) || liesIn(one, path)),
+  )
+  if (missing.length === 0) return undefined
+  return `The application seems to store data beside its code, so each release loses what the last one wrote. If it writes there, write in ${APP_FILE}:\n  keep: [${[...kept, ...missing].slice(0, KEPT_PATHS_MAX).join(', ')}]`
+}
+
+/** @param url the token's `DATABASE_URL`, which is empty if it is a secret */
+function findDatabases(application: Application, evaluate: Evaluate, url: string | undefined): readonly string[] {
+  const locate = (value: string): readonly string[] =>
+    toRelative(value.startsWith('sqlite') && !value.includes(ROOT) ? (findByUrl(application, value) ?? '') : value)
+  if (url !== undefined) return locate(url)
+  if (!application.search(/sqlite/i)) return []
+  const found = evaluate(DATABASE).filter(value => /\.(?:db|sqlite3?)$/.test(value))
+  return found.length > 0 ? found.flatMap(locate) : toRelative(guessDatabase(application) ?? '')
+}
+
+/** A directory without uploaded files is kept as a whole, because the application creates all that is in it. */
+function findWritten({ paths, search }: Application, evaluate: Evaluate): readonly string[] {
+  const isEmpty = (directory: string): boolean =>
+    directory !== '.' && !paths.some(path => liesIn(path, directory) && !posix.basename(path).startsWith('.'))
+  const files = evaluate(WRITTEN)
+    .flatMap(toRelative)
+    .filter(path => /\.json$/.test(path) && !/package|manifest/.test(path))
+  return [
+    ...(paths.includes('index.php') ? listEmptyDirectories(paths) : []),
+    ...files.map(path => (isEmpty(posix.dirname(path)) ? posix.dirname(path) : path)),
+    ...(search(/\b(?:mkdir|makedirs)/) ? evaluate(DATA_DIRECTORY).flatMap(toRelative).filter(isEmpty) : []),
+  ]
+}
+
+/** Returns the path within the release, or nothing if it lies elsewhere. */
+function toRelative(value: string): readonly string[] {
+  const path = posix.normalize(value.includes(ROOT) ? `.${value.split(ROOT).at(-1)}` : value).replace(/\/$/, '')
+  return /^\.?\w[\w./-]*$/.test(path) ? [path] : []
+}
+
+/** Leaves out directories with code, which later releases could not change, and paths that lie in others. */
+function chooseEntries({ paths, cmd, read }: Application, found: readonly string[]): readonly string[] {
+  const data = [...new Set(found)].filter(one => !paths.some(path => CODE.test(path) && liesIn(path, one)))
+  const outer = data.filter(path => isKeepable(path) && !data.some(other => other !== path && liesIn(path, other)))
+  // If Waiter advises a Dockerfile in place of a command, relative paths would be wrong.
+  if (cmd !== '') return /^ +FROM /m.test(cmd) ? [] : outer
+  // An image can keep only directories, and its volumes are kept anyway.
+  const stage = read('Dockerfile')
+    .split(/^FROM /m)
+    .at(-1)!
+  const [directory, other] = stage.match(/(?<=^WORKDIR )\S+/gm) ?? []
+  if (
+    !directory?.startsWith('/') ||
+    other ||
+    /^VOLUME /m.test(stage) ||
+    !/^COPY (?:--chown\S+ )?\. \.\/?\s*$/m.test(stage)
+  )
+    return []
+  return outer.filter(path => posix.extname(path) === '').map(path => posix.join(directory, path))
+}
