@@ -36,7 +36,7 @@ const JUPYTER: PythonApp = {
   notes: [
     'JupyterLab runs any code, so it asks for a password of its own. After the deployment, this prints it:\n' +
       `  waiter run --beside -- 'cat "$WAITER_DATA/${JUPYTER_PASSWORD_FILE}"'\n` +
-      '  To choose the password yourself, set the secret JUPYTER_TOKEN.',
+      '  If you deploy with --name, write that name after run. To choose the password yourself, set the secret JUPYTER_TOKEN.',
     'The notebooks are kept in $WAITER_DATA/notebooks. A deployment overwrites no file that you have changed there.',
   ],
   defaults: {
