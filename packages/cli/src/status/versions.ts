@@ -12,7 +12,7 @@ import { type Copy, findToken } from '../lookup/find.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
-import { SECRETS_WAIT } from '../secrets/secrets-wait.ts'
+import { SECRETS_WAIT } from './secrets-wait.ts'
 import { ask } from './status-api.ts'
 import { clip, renderTime, widthOf, wrap } from './text.ts'
 import {
