@@ -290,3 +290,9 @@ t.test('the printed lines are valid settings, and their servers listen in a pod'
   }
   t.match(adviseNewToken('shop', await readProject(createFolder(t, rails), '.'), 'rails'), [/shop RAILS_MASTER_KEY/])
 })
+
+t.test('debug=True gets a warning only if the command runs that line', async t => {
+  const files = flask('if __name__ == "__main__": app.run(debug=True)')
+  t.match((await deploy(t, { ...files, Procfile: 'web: python app.py' })).said, /debug=True/)
+  t.notMatch((await deploy(t, files)).said, /debug=True/)
+})

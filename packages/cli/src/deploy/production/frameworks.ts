@@ -21,6 +21,12 @@ const KEY_NAMES = [
 
 export const FRAMEWORK_NEEDS: readonly Need[] = [
   {
+    package: /^(?:dash|flask)$/,
+    cmd: /\bpython[\d.]* \S+\.py\b/,
+    code: /\.run(?:_server)?\([^\n]{0,200}\bdebug\s*=\s*True/,
+    advise: () => 'The application runs with debug=True, so error pages show visitors the code. Remove that argument.',
+  },
+  {
     package:
       /^(?:gunicorn|uvicorn|gradio|nicegui|python-fasthtml|fastapi|(?:fast)?mcp|shiny|marimo|datasette|chainlit)$/,
     edit: {
