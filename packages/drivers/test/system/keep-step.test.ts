@@ -39,10 +39,15 @@ async function begin(t: Test) {
     await runner.close()
     await new KeepStep(runner.host, dataDir, NOTES as never).rescue(define(release), dataDirectory)
   }
-  const start = async (release: string, keys: object = {}, kind: Partial<PendingStart> = { isInstance: true }) => {
+  const start = async (
+    release: string,
+    keys: object = {},
+    kind: Partial<PendingStart> = { isInstance: true },
+    step = new KeepStep(runner.host, dataDir, NOTES as never),
+  ) => {
     const definition = define(release, keys)
     const data = { appliesTo: () => true, prepare: async () => ({ dataDirectory }) }
-    const steps = [runner.startStep, data, new KeepStep(runner.host, dataDir, NOTES as never)]
+    const steps = [runner.startStep, data, step]
     return (
       await runStartSteps(
         steps.filter(step => step.appliesTo(definition)),
@@ -62,7 +67,19 @@ async function begin(t: Test) {
     })
   const aside = new HostAside(runner.host, dataDir, NOTES as never)
   const list = () => aside.listAside('shop', ['ann'])
-  return { one, two, list, start, shutDown, removeReleases, readAside, dataDirectory, directories, host: runner.host }
+  return {
+    one,
+    two,
+    list,
+    start,
+    shutDown,
+    removeReleases,
+    readAside,
+    dataDir,
+    dataDirectory,
+    directories,
+    host: runner.host,
+  }
 }
 
 t.test('a path through an earlier release leads to the kept files for as long as they exist', async t => {
@@ -219,3 +236,18 @@ t.test(
     await t.rejects(start(one), /EACCES/)
   },
 )
+
+t.test('a choice among copies ends the pause after a slow attempt', async t => {
+  const { one, start, host, dataDir } = await begin(t)
+  const record = { places: [{ host: 'another', path: 'up' }], chosen: [] as string[] }
+  let nowMs = 0
+  const clock = { nowMs: () => nowMs, schedule: () => () => undefined }
+  const read = async () => {
+    nowMs += 20_000
+    return record
+  }
+  const step = new KeepStep({ ...host, clock } as never, dataDir, { ...NOTES, read, find: () => record } as never)
+  await t.rejects(start(one, {}, undefined, step), /until you choose/)
+  record.chosen = ['none']
+  t.equal(run(await start(one, {}, undefined, step), 'ls up/; cat code'), '1')
+})

@@ -179,7 +179,9 @@ export class KeepStep implements StartStep {
     const { directories } = this.#host
     const { definition, tenant } = keeping
     const attempts = keeping.hasEnded ? this.#rescues : this.#attempts
-    return attempts.run(definition.id, action, signal =>
+    // A user who has chosen a copy must not wait for the pause after the attempt that asked for the choice.
+    const key = [definition.id, ...(this.#notes.find(tenant)?.chosen ?? [])].join(' ')
+    return attempts.run(key, action, signal =>
       directories.claims.hold(`kept-${nameTenant(tenant.token, tenant.user)}`, signal, async claim => {
         const work = new KeepWork(this.#host, keeping, claim, signal)
         await work.finishEarlier()

@@ -1,4 +1,4 @@
-import { BoundedMap, type Millis, type ServiceId, type WaiterError } from '@waiter/base'
+import { BoundedMap, type Millis, type WaiterError } from '@waiter/base'
 import { describeHostTrouble, type ReleaseHost } from './release-host.ts'
 
 /** How long one attempt to download a release, and to unpack or load it, may take. */
@@ -18,13 +18,16 @@ export class FetchAttempts {
     this.#host = host
   }
 
-  /** @param action completes the sentence "The host … cannot" */
-  async run<T>(serviceId: ServiceId, action: string, attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  /**
+   * @param key names the service, and any input whose change ends the pause
+   * @param action completes the sentence "The host … cannot"
+   */
+  async run<T>(key: string, action: string, attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock } = this.#host
     const beganMs = clock.nowMs()
-    const failure = this.#failures.get(serviceId)
+    const failure = this.#failures.get(key)
     if (failure !== undefined && beganMs < failure.untilMs) throw failure.error
-    this.#failures.delete(serviceId)
+    this.#failures.delete(key)
     const late = new AbortController()
     const cancelTimer = clock.schedule(FETCH_MS_MAX, () => late.abort(new Error('it takes too long')))
     try {
@@ -32,7 +35,7 @@ export class FetchAttempts {
     } catch (cause) {
       const error = describeHostTrouble(this.#host, action, cause)
       const pauseMs = Math.min(PAUSE_MS_MAX, (clock.nowMs() - beganMs) * PAUSE_FACTOR)
-      this.#failures.set(serviceId, { error, untilMs: clock.nowMs() + pauseMs })
+      this.#failures.set(key, { error, untilMs: clock.nowMs() + pauseMs })
       throw error
     } finally {
       cancelTimer()
