@@ -12,7 +12,7 @@ import {
   TEXT,
 } from '../list.ts'
 
-/** What a visitor does in the browser, in the order of these keys. */
+/** A step in the browser. Its actions run in the order of these keys. */
 export interface Action {
   readonly open?: string
   readonly fill?: Fields

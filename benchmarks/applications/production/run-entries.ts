@@ -26,7 +26,7 @@ export interface RunOptions {
   readonly isVerbose: boolean
 }
 
-/** What `try-main.ts` is to do. */
+/** The input of `try-main.ts`. */
 export interface Order extends TryOptions {
   readonly entry: Entry
   readonly program: string

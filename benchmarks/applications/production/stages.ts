@@ -17,7 +17,7 @@ export interface Visitors extends AsyncDisposable {
   findExposed(): Promise<readonly string[]>
 }
 
-/** What the application's owner does. A method throws a `ReportedError` if Waiter tells the owner that it failed. */
+/** Acts as the application's owner. A method throws a `ReportedError` if Waiter tells the owner that it failed. */
 export interface Operations {
   /** @returns Waiter's output */
   deploy(): Promise<string>

@@ -107,7 +107,7 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     SECURE_COOKIE,
   ),
   askForTrust(/^koa-(?:generic-)?session$/, /\bproxy\s*[:=]\s*true/, 'app.proxy = true', /\bsecure\s*:(?!\s*false)/),
-  // Its cookies are secure by default.
+  // This package sets secure cookies by default.
   askForTrust(/^@fastify\/session$/, /\btrustProxy\b|\bsecure:\s*(?:false|["']auto)/, 'Fastify({ trustProxy: true })'),
   {
     cmd: /\bjava /,

@@ -1,4 +1,4 @@
-// What an application needs behind HTTPS, with a router on another address, and with several instances.
+// Describes an application's needs behind HTTPS, with a router on another address, and with several instances.
 import type { JsonObject } from '../../documents/json-document.ts'
 
 export interface Hit {
@@ -8,7 +8,7 @@ export interface Hit {
 
 /** An application, as the entries of the tables see it. */
 export interface Application {
-  /** Its dependencies from npm and PyPI, and the name of its provider, all in lower case. */
+  /** The application's dependencies from npm and PyPI, and the name of its provider, all in lower case. */
   readonly packages: readonly string[]
   readonly paths: readonly string[]
   /** The command of its server. It is empty for an image. */
@@ -33,7 +33,7 @@ export interface Deployment {
 export interface Edit {
   /** How messages call it. */
   readonly name: string
-  /** What goes wrong without it, as a clause. */
+  /** A clause that names the fault which this edit mends. */
   readonly problem: string
   /** A text that the changed command contains. A token whose command has it gets the change at every deployment. */
   readonly mark: string
