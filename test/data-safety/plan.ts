@@ -10,7 +10,9 @@ export type HostEvent = (typeof EVENTS)[number]
 /** The one place that is a file. Each write renames a new file over it. */
 export const SETTINGS = 'settings.json'
 const KEEPABLE = ['uploads', 'data', 'HOME', 'var/db', '.tmp', SETTINGS]
-const PLACES = [...KEEPABLE, 'uploads', 'data', 'tmp', 'WAITER_DATA']
+/** `var` contains another kept path, to which a rollback returns. */
+const KEPT_LATER = [...KEEPABLE, 'var', 'var']
+const PLACES = [...KEEPABLE, 'uploads', 'data', 'tmp', 'var/up', 'WAITER_DATA']
 
 const WEIGHTS = {
   write: 4,
@@ -76,7 +78,7 @@ export function planSeed(seed: number): SeedPlan {
   const keep = random.below(4) === 0 ? [] : KEEPABLE.filter(path => path === 'uploads' || random.below(2) === 0)
   const drawStep = (actions: readonly Action[]): Step => {
     const action = pick(random, actions)
-    return { action, place: pick(random, action === 'keep' ? KEEPABLE : PLACES), coin: random.below(2) === 0 }
+    return { action, place: pick(random, action === 'keep' ? KEPT_LATER : PLACES), coin: random.below(2) === 0 }
   }
   const drawRound = (first: Action) => [[first], ACTIONS, ACTIONS].map(drawStep)
   const host = planHost(hostOf(seed))

@@ -35,9 +35,7 @@ export {
   listLastingVolumes,
   placeBesideCode,
   placeInImage,
-  preferEarlierPaths,
   suggestKeptPaths,
-  widenToEarlierPath,
   widenToPlaces,
 } from './data/written-files.ts'
 export {

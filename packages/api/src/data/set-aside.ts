@@ -1,7 +1,6 @@
 // Decides who gets the files that hosts have set aside, and carries them to the client or to another host.
 import {
   findOwnerAt,
-  preferEarlierPaths,
   recentPlacesOf,
   type TakenCopy,
   type TemporaryFilesRecord,
@@ -40,9 +39,7 @@ export async function listEntries(
   const taken = [...notes.values()].flatMap(one => one.taken ?? [])
   const suggestKeep = ({ user = '', content }: AsideEntry): readonly string[] => {
     const noted = notes.get(user)
-    const paths = widenToPlaces(content.keep, noted ? recentPlacesOf(noted, Date.now()) : [], record?.keep ?? [])
-    const earlier = (noted?.taken ?? []).map(({ path }) => path)
-    return [...new Set(paths.flatMap(path => preferEarlierPaths(path, earlier)))]
+    return widenToPlaces(content.keep, noted ? recentPlacesOf(noted, Date.now()) : [], record?.keep ?? [])
   }
   const lists = await hosts.askAll(async (disk, _, host) =>
     (await disk.listAside(token, [...users])).map(entry => ({

@@ -10,7 +10,7 @@ import {
   type TemporaryFilesNotice,
   type WrittenPlace,
 } from '@waiter/services/data'
-import { preferEarlierPaths, splitAroundKept } from './written-files.ts'
+import { splitAroundKept } from './written-files.ts'
 
 const DAY_MS = 86_400_000
 /** A place is forgotten when no instance has written to it for this long. */
@@ -87,11 +87,7 @@ export function addPlaces(
 ): TemporaryFilesRecord {
   const known = recentPlacesOf(record, nowMs)
   const isSame = (place: NoticedPlace, { path }: WrittenPlace): boolean => place.host === host && place.path === path
-  const earlier = (record.taken ?? []).map(({ path }) => path)
-  const keepable = seen
-    .flatMap(place => splitAroundKept(place, earlier))
-    .map(({ path, files }) => ({ path: path && preferEarlierPaths(path, earlier)[0]!, files }))
-  const news = keepable.filter(one => !known.some(place => isSame(place, one) && nowMs - place['seen-at'] < DAY_MS))
+  const news = seen.filter(one => !known.some(place => isSame(place, one) && nowMs - place['seen-at'] < DAY_MS))
   if (news.length === 0) return record
   const added = news.map(({ path, files }) => ({ path, files: pickExamples(files), host, 'seen-at': nowMs }))
   const others = known.filter(place => !news.some(one => isSame(place, one)))

@@ -5,6 +5,7 @@ import {
   isKeepable,
   isWaiterFile,
   KEPT_PATHS_MAX,
+  liesIn,
   overlaps,
   type TemporaryFilesNotice,
 } from '@waiter/services/data'
@@ -64,7 +65,7 @@ export function warnOfUnkeptPaths(
   before: readonly string[],
   after: readonly string[],
 ): string | undefined {
-  const paths = before.filter(path => !isWaiterFile(path) && !after.some(one => overlaps(one, path)))
+  const paths = before.filter(path => !isWaiterFile(path) && !after.some(one => liesIn(path, one)))
   return paths.length === 0
     ? undefined
     : `${explainUnkept(paths)} To keep them again: ${renderKeepCommand(token, paths)}`
@@ -88,9 +89,11 @@ function listUnkept(
   const unkept: UnkeptPath[] = []
   const known = [...(record.keep ?? [])]
   for (const { path, since } of earlier.sort((a, b) => b.since - a.since)) {
-    if (nowMs - since > ASIDE_KEPT_MS || isWaiterFile(path) || known.some(one => overlaps(one, path))) continue
+    if (nowMs - since > ASIDE_KEPT_MS || isWaiterFile(path) || known.some(one => liesIn(path, one))) continue
     known.push(path)
     unkept.push({ path, since })
   }
-  return unkept.slice(0, KEPT_PATHS_MAX)
+  return unkept
+    .filter(one => !unkept.some(other => other !== one && liesIn(one.path, other.path)))
+    .slice(0, KEPT_PATHS_MAX)
 }

@@ -73,25 +73,6 @@ export function widenToPlaces(
   return [...new Set(paths.map(path => free.find(one => liesIn(path, one)) ?? path))]
 }
 
-/**
- * Replaces a suggested path by the earlier kept paths that it overlaps. A host refuses to start a token that keeps `var`
- * if its data directory has `var/db`.
- */
-export function preferEarlierPaths(path: string, earlier: readonly string[]): readonly string[] {
-  const overlapping = earlier.filter(one => overlaps(one, path))
-  return overlapping.length === 0 ? [path] : overlapping
-}
-
-/**
- * Replaces a path that a user has named by the earlier kept path that contains it. The named path stays if the wider
- * one overlaps another path that the token keeps or has kept, because the owner has then given one of the two up.
- */
-export function widenToEarlierPath(path: string, earlier: readonly string[], keep: readonly string[]): string {
-  const wider = earlier.find(one => liesIn(path, one) && !liesIn(one, path))
-  if (wider === undefined) return path
-  return [...keep, ...earlier.filter(one => one !== wider)].some(one => overlaps(one, wider)) ? path : wider
-}
-
 /** Splits a place that contains a kept path, because no entry of `keep` may contain another. */
 export function splitAroundKept(place: WrittenPlace, keep: readonly string[]): readonly WrittenPlace[] {
   const containsKept = (path: string): boolean => keep.some(one => liesIn(one, path) && !liesIn(path, one))

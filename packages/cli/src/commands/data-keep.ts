@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { explainMissedChoice, isSurelyMissed, widenToEarlierPath } from '@waiter/applications'
+import { explainMissedChoice, isSurelyMissed } from '@waiter/applications'
+import { readVolumePlace } from '@waiter/services'
 import { liesIn } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -44,18 +45,17 @@ export async function addKeptPaths(
   const before = withoutSystemKeys(stored.body as JsonObject)
   const kept = Array.isArray(before['keep']) ? before['keep'].map(String) : []
   const named = given.map(path => path.replace(/^\.\//, ''))
-  const missing = named.filter(path => !kept.some(one => liesIn(path, one)))
-  if (kept.length + missing.length === 0)
+  const added = named.filter(path => !kept.some(one => liesIn(path, one)))
+  if (kept.length + added.length === 0)
     throw cliError('usage', 'name the paths to keep, such as HOME or uploads. waiter status suggests some')
   const tell = progressOf(io, token)
   // The look also tells the leader which host has the files.
-  const { taken = [] } = await ask(api, 'POST /temporary-files', { token, from: from?.join(',') })
-  const earlier = taken.map(({ path }) => path)
-  const added = widenPaths(missing, earlier, kept, tell)
+  await ask(api, 'POST /temporary-files', { token, from: from?.join(',') })
   let { etag } = stored
   if (added.length > 0) {
     const needed = { 'run-as-user': await api.whoAmI(), 'single-instance': true }
-    const body = { ...needed, ...before, keep: [...kept, ...added], 'data-directory': true }
+    const keep = await joinPaths(api, token, kept, added)
+    const body = { ...needed, ...before, keep, 'data-directory': true }
     etag = (await api.writeToken(token, body, stored.etag)).etag
     tell(`Updated the token in ${api.cluster.name}.`)
     for (const change of computeChanges(before, body)) io.err(`  ${renderChange(change)}`)
@@ -68,21 +68,20 @@ export async function addKeptPaths(
   return { api, paths: named.length > 0 ? named : kept, code }
 }
 
-/** A host refuses to start a token that keeps only a part of an earlier kept path. */
-function widenPaths(
-  paths: readonly string[],
-  earlier: readonly string[],
+/**
+ * A new path replaces the kept paths that lie in it, if their files can move into it. They cannot in an image or a pod,
+ * so there both paths stay in the list, and the server refuses it.
+ */
+async function joinPaths(
+  api: WaiterApi,
+  token: string,
   kept: readonly string[],
-  tell: (text: string) => void,
-): readonly string[] {
-  const widened = new Set<string>()
-  for (const path of paths) {
-    const wider = widenToEarlierPath(path, earlier, kept)
-    if (wider !== path)
-      tell(printable(`Keeping all of ${wider}, which contains ${path}, because the token has kept ${wider} before.`))
-    widened.add(wider)
-  }
-  return [...widened]
+  added: readonly string[],
+): Promise<readonly string[]> {
+  const staying = kept.filter(path => path.startsWith('/') || !added.some(one => liesIn(path, one)))
+  const directories = staying.length < kept.length ? await ask(api, 'GET /data-directories', { token }) : []
+  const isInPod = directories.some(({ host }) => readVolumePlace(host) !== undefined)
+  return [...(isInPod ? kept : staying), ...added]
 }
 
 /** Only the host knows whether a path still needs its first copy, so this is checked after the start. */

@@ -251,3 +251,19 @@ t.test('a choice among copies ends the pause after a slow attempt', async t => {
   record.chosen = ['none']
   t.equal(run(await start(one, {}, undefined, step), 'ls up/; cat code'), '1')
 })
+
+for (const keys of [{}, FIXED])
+  t.test(`a kept path can be widened and narrowed with ${JSON.stringify(keys)}`, async t => {
+    const { one, two, start } = await begin(t)
+    const [narrow, wide] = [
+      { ...keys, keep: ['wiki/db'] },
+      { ...keys, keep: ['wiki'] },
+    ]
+    const several = { 'single-instance': false }
+    run(await start(one, narrow), 'printf a >wiki/db/rows; printf p >wiki/page')
+    await t.rejects(start(two, { ...wide, ...several }), /only while no other process/)
+    t.equal(run(await start(two, wide), 'printf b >>wiki/db/rows; cat wiki/db/rows wiki/page'), 'abp')
+    t.equal(run(await start(one, { ...narrow, ...several }), 'printf c >>wiki/db/rows; cat wiki/db/rows'), 'abc')
+    t.equal(run(await start(two, narrow), 'printf d >>wiki/db/rows; cat wiki/db/rows wiki/shipped'), 'abcds')
+    t.equal(run(await start(two, wide), 'cat wiki/db/rows wiki/page'), 'abcdp')
+  })

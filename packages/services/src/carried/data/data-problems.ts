@@ -98,6 +98,11 @@ export const DATA_PROBLEMS = {
       `${token} has kept ${earlier} before, so ${path} would begin without those files.`,
       `Write ${earlier} in keep again. If you no longer need its files, move ${place} elsewhere.`,
     ),
+  nestedInUse: (token: string, inner: string, outer: string): DataProblem =>
+    problem(
+      `${token} has one version that keeps ${outer}, and one that keeps ${inner}. Waiter moves the files between them only while no other process of the token runs.`,
+      `Let the old version stop first: waiter update ${quoteWord(token)} --single-instance true`,
+    ),
   noDirectory: (token: string, path: string): DataProblem =>
     problem(
       `${token} cannot keep ${path}, because ${path} is no directory in the image.`,

@@ -55,11 +55,12 @@ export function removeCode(root: string, files: CodeFiles, parent = ''): void {
   }
 }
 
-/** Returns true if the path is or contains a file that is not the code's. */
-export function hasWritten(root: string, files: CodeFiles, path: string): boolean {
+/** Returns true if the path is or contains a file that is neither the code's nor in one of the `kept` paths. */
+export function hasWritten(root: string, files: CodeFiles, path: string, kept: readonly string[]): boolean {
+  if (kept.includes(path)) return false
   const place = join(root, path)
   const stats = look(place)
-  if (stats?.isDirectory()) return readdirSync(place).some(name => hasWritten(root, files, join(path, name)))
+  if (stats?.isDirectory()) return readdirSync(place).some(name => hasWritten(root, files, join(path, name), kept))
   return stats?.isFile() === true && files.get(path) !== stampOf(place, stats)
 }
 

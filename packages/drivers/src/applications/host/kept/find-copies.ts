@@ -39,6 +39,7 @@ export async function findCopies(
   tenant: Tenant,
   path: string,
   chosen: readonly string[] = [],
+  counts: (file: string) => boolean = () => true,
 ): Promise<readonly FoundCopy[]> {
   const instances = (await readInstances(sources, tenant)).filter(({ container }) => container === undefined)
   const copies: FoundCopy[] = []
@@ -64,7 +65,7 @@ export async function findCopies(
     for (const name of sources.directories.listOf(nameTenant(tenant.token, tenant.user))) {
       const directory = sources.directories.pathOf(name)
       const sinceMs = sources.directories.findCompletionMs(name) ?? 0
-      const files = await listFiles(directory, withoutSlash(path))
+      const files = (await listFiles(directory, withoutSlash(path))).filter(file => counts(file.path))
       if (files.some(file => file.changedAtMs > sinceMs))
         add(directory, files, instances, nameVersion(sources.directories.originOf(name), instances))
     }

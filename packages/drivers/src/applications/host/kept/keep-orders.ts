@@ -4,14 +4,15 @@ import { join } from 'node:path'
 import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { hasWritten, readCodeFiles } from './code-files.ts'
 import { changeCode, draftCode, draftPaths, repair } from './fixed-files.ts'
-import type { FixedCode } from './fixed-state.ts'
+import { type FixedCode, listKeptInFixed } from './fixed-state.ts'
 import { addToKept, fill, link, rescue } from './kept-files.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
 import { LINKED_FILE, type LinkedReleases } from './linked-releases.ts'
+import { regroup } from './nested-files.ts'
 import { endingsOf, flush, remove } from './trees.ts'
 
 export type KeepOrder =
-  | { readonly kind: 'survey'; readonly paths: readonly string[] }
+  | { readonly kind: 'survey' | 'regroup'; readonly paths: readonly string[] }
   | { readonly kind: 'fill'; readonly path: string; readonly from: string | undefined }
   | { readonly kind: 'link' | 'rescue'; readonly path: string; readonly release: string; readonly isOptional?: boolean }
   | { readonly kind: 'add'; readonly path: string; readonly from: string }
@@ -31,6 +32,7 @@ export interface Survey {
 export function carryOut(dataDirectory: string, order: KeepOrder): Survey | undefined {
   if (order.kind === 'survey') return survey(dataDirectory, order.paths)
   if (order.kind === 'fill') fill(dataDirectory, order.path, order.from)
+  else if (order.kind === 'regroup') regroup(dataDirectory, order.paths)
   else if (order.kind === 'link') link(order.release, dataDirectory, order.path, order.isOptional)
   else if (order.kind === 'rescue') rescue(order.release, dataDirectory, order.path)
   else if (order.kind === 'add') addToKept(order.from, dataDirectory, order.path)
@@ -48,7 +50,7 @@ function survey(dataDirectory: string, paths: readonly string[]): Survey {
   const names = existsSync(kept) ? readdirSync(kept) : []
   const code = readCodeFiles(kept)
   const isWritten = (path: string): boolean =>
-    endingsOf(join(fixed, path)).some(end => hasWritten(fixed, code, path + end))
+    endingsOf(join(fixed, path)).some(end => hasWritten(fixed, code, path + end, listKeptInFixed(dataDirectory)))
   return { names, written: paths.filter(path => isWritten(withoutSlash(path))) }
 }
 

@@ -3,7 +3,7 @@ import { noteTaken } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
-import { KEPT_HOME, usesFixedDirectory } from '@waiter/services/data'
+import { KEPT_HOME, nameKept, usesFixedDirectory } from '@waiter/services/data'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import type { Claim } from '../releases/claims.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
@@ -15,8 +15,9 @@ import { type FixedCode, hasFixedCode, planFixedPaths } from './fixed-state.ts'
 import { hasUnfinishedWork, KeepWork, listUnrescued } from './keep-work.ts'
 import type { Keeping } from './keeping.ts'
 import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
+import { findNestedMove } from './nested-state.ts'
 import { planFills } from './plan-fills.ts'
-import { listBesideCode, listLinked, planLinks, planRescues } from './plan-links.ts'
+import { listBesideCode, listLinked, listRegrouped, planLinks, planRescues } from './plan-links.ts'
 
 const KEEP_FILES = 'keep the files that keep names'
 
@@ -95,21 +96,26 @@ export class KeepStep implements StartStep {
     const unfilled = paths.filter(path => !isFilled(dataDirectory, path))
     const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [])]
     const isInterrupted = hasUnfinishedWork(dataDirectory) || listUnrescued(directories.aside, keeping).length > 0
-    if (due.length === 0 && !isInterrupted) return
+    const needsMove = findNestedMove(dataDirectory, listRegrouped(keeping)) !== undefined
+    if (due.length === 0 && !isInterrupted && !needsMove) return
     await this.#hold(keeping, KEEP_FILES, async (work, claim) => {
       const sources = { dataDir: this.#dataDir, directories, hostId, notes: this.#notes, tokenOf: this.#notes.tokenOf }
-      const survey = unfilled.length === 0 ? undefined : await work.run([{ kind: 'survey', paths: unfilled }])
+      const look = async () =>
+        unfilled.length === 0 ? undefined : await work.run([{ kind: 'survey', paths: unfilled }])
+      let survey = await look()
+      const missing = unfilled.filter(path => !survey?.names.includes(nameKept(path)))
+      // Each one sets aside what it replaces before the next can replace the same file.
+      for (const order of planRescues(directories, keeping, missing)) await work.run([order])
+      if (await work.regroup()) survey = await look()
       const fills = survey === undefined ? [] : await planFills(sources, keeping, survey, claim)
       if (fills.some(({ path }) => path !== KEPT_HOME)) await this.#recallReleases(keeping)
-      const filled = paths.filter(path => !fills.some(order => order.path === path))
-      // Each one sets aside what it replaces before the next can replace the same file.
-      for (const order of planRescues(directories, { ...keeping, paths: filled })) await work.run([order])
       await work.run(planLinks(directories, keeping, fills))
       if (fills.length === 0) return
       const copies = fills.map(order => ({ ...order, dataDirectory }))
       log.info({ token: tenant.token, copies }, 'began to keep paths in a data directory')
       const taken = fills.map(fill => fill.taken)
       await this.#notes.update(tenant, record => noteTaken(record, taken))
+      await work.regroup()
     })
   }
 

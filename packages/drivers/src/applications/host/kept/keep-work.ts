@@ -1,5 +1,7 @@
 import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { dataUnavailable } from '@waiter/schedulers'
+import { DATA_PROBLEMS } from '@waiter/services'
 import { nameKept } from '@waiter/services/data'
 import { type AsideRecord, writerOf } from '../aside/aside-records.ts'
 import type { SetAside } from '../aside/set-aside.ts'
@@ -15,9 +17,11 @@ import type { Keeping } from './keeping.ts'
 import { DRAFT, FIXED_FOLDER, isFilled, LEFT_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
 import { findLeftCopy, isWrittenBy } from './left-copies.ts'
 import { lookBelow } from './look-below.ts'
+import { findNestedMove, hasUnfinishedMove } from './nested-state.ts'
+import { listRegrouped } from './plan-links.ts'
 
 export function hasUnfinishedWork(dataDirectory: string): boolean {
-  return needsRepair(dataDirectory) || listDisplaced(dataDirectory).length > 0
+  return needsRepair(dataDirectory) || hasUnfinishedMove(dataDirectory) || listDisplaced(dataDirectory).length > 0
 }
 
 /** Lists the releases that were set aside with replaced links, as after a loss of power. The latest comes last. */
@@ -47,6 +51,7 @@ export class KeepWork {
   async finishEarlier(): Promise<void> {
     await this.#setAside([REPLACED_FOLDER])
     await this.run(needsRepair(this.#keeping.dataDirectory) ? [{ kind: 'repair' }] : [])
+    if (hasUnfinishedMove(this.#keeping.dataDirectory)) await this.run([{ kind: 'regroup', paths: [] }])
     const { aside } = this.#host.directories
     for (const record of listUnrescued(aside, this.#keeping)) {
       for (const path of aside.rescues.read(record.id) ?? []) await this.#rescueFrom(record, path)
@@ -77,6 +82,19 @@ export class KeepWork {
     const answer = await this.#order(orders)
     await this.#setAside([REPLACED_FOLDER, LEFT_FOLDER])
     return answer
+  }
+
+  /** Gives each kept path the files that earlier versions have kept under a wider or a narrower one. Returns true if any moved. */
+  async regroup(): Promise<boolean> {
+    const keeping = this.#keeping
+    const { dataDirectory, tenant } = keeping
+    const paths = listRegrouped(keeping)
+    const move = findNestedMove(dataDirectory, paths)
+    if (move === undefined) return false
+    if (!keeping.isAlone) throw dataUnavailable(DATA_PROBLEMS.nestedInUse(tenant.token, move.inner, move.outer))
+    await this.run([{ kind: 'regroup', paths }])
+    this.#host.log.info({ token: tenant.token, paths }, 'moved kept files between a wider and a narrower path')
+    return true
   }
 
   /** Brings a release into the fixed directory. If it does not fit on the disk, the earlier code stays. */

@@ -1,18 +1,21 @@
 // The file operations behind `keep`. They run as the service's user, and each can be repeated after a crash at any line.
 import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { beginsAsDirectory, KEPT_HOME, withoutSlash } from '@waiter/services/data'
 import { OUTPUT_NAMES } from '../../../process/spawn/spawn-shell.ts'
 import {
   DRAFT,
   isLinked,
   isLinkReplaced,
+  listNoted,
+  listParents,
   locateHolder,
   locateKept,
   locateNote,
   locateRealKept,
   REPLACED_FOLDER,
 } from './kept-layout.ts'
+import { listInnerPaths } from './nested-state.ts'
 import {
   copy,
   endingsOf,
@@ -36,6 +39,11 @@ export function fill(dataDirectory: string, path: string, from: string | undefin
     for (const name of readdirSync(from))
       if (!OUTPUT_NAMES.some(output => name === output || name.startsWith(`${output}.`)))
         copy(join(from, name), join(draft, name))
+  // The files that are already kept under a narrower path take these places.
+  for (const inner of listInnerPaths(dataDirectory, path)) {
+    const place = relative(dirname(path), inner)
+    if (hasPlainParents(draft, place)) for (const end of endingsOf(join(draft, place))) remove(join(draft, place + end))
+  }
   flush(draft)
   renameSync(draft, locateHolder(dataDirectory, path))
   for (const directory of [dirname(draft), dataDirectory]) flush(directory)
@@ -55,15 +63,30 @@ function copyFromRelease(release: string | undefined, path: string, draft: strin
 export function link(release: string, dataDirectory: string, path: string, isOptional = false): void {
   if (isLinked(release, dataDirectory, path)) return
   const plain = withoutSlash(path)
+  for (const wider of listParents(plain).toReversed()) unlink(release, dataDirectory, wider)
   if (isOptional && !hasPlainParents(release, plain)) return
   if (!hasPlainParents(release, plain))
     throw new Error(`${dirname(plain)} is a file or a symbolic link in the release. Name the real path in keep`)
   const [place, note] = [join(release, plain), locateNote(release, path)]
   for (const directory of [dirname(place), dirname(note)]) mkdirSync(directory, { recursive: true })
+  for (const inner of listNoted(release).filter(one => one.startsWith(`${plain}/`))) {
+    if (isLinked(release, dataDirectory, inner)) rmSync(join(release, inner))
+    rmSync(locateNote(release, inner))
+  }
   if (look(place)?.isSymbolicLink()) rmSync(place)
   moveAside(place, `${note}%%before`)
   writeFileSync(note, '')
   symlinkSync(locateKept(dataDirectory, path), place)
+}
+
+/** Takes back the link of a wider path, so that the release has its own files there again. */
+function unlink(release: string, dataDirectory: string, path: string): void {
+  const [place, note] = [join(release, path), locateNote(release, path)]
+  if (isLinked(release, dataDirectory, path)) rmSync(place)
+  if (look(place) !== undefined || !hasPlainParents(release, path)) return
+  // With the note, the directory would count as a replaced link.
+  rmSync(note, { force: true })
+  moveAside(`${note}%%before`, place)
 }
 
 /** Merges what a directory has at a kept path into the kept files. */

@@ -2,11 +2,12 @@
  * The places of kept paths, here for `var/db`. No kept path has a stored name with `%%`.
  *
  * ```
- * DATA/.kept/var%db/db         the files, or a relative link to them in the fixed directory
+ * DATA/.kept/var%db/db         the files, or a relative link to them in the fixed directory or in a wider path
  * DATA/.kept/%%draft/          an incomplete copy
  * DATA/.kept/%%releases        the release directories through which the application may have stored a path
  * DATA/.kept/%%code, %%files   which code the fixed directory has, and the files of that code
  * DATA/.kept/%%next/           a change of that code which has begun
+ * DATA/.kept/%%move            a move between a wider and a narrower path which has begun
  * DATA/.kept.replaced/         kept files that were overwritten, until the host has set them aside
  * DATA/.kept.left/             what an earlier release wrote in the fixed directory, until then
  * DATA/waiter-app/             the fixed directory
@@ -14,7 +15,7 @@
  * RELEASE/.waiter-kept/var%db  notes that this link was made
  * ```
  */
-import { basename, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { isKeepable, KEPT_FOLDER, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
 import { listBelow, lookBelow, readLinkBelow } from './look-below.ts'
 
@@ -34,6 +35,8 @@ export function locateKept(dataDirectory: string, path: string): string {
 
 /** Returns where the files themselves are. */
 export function locateRealKept(dataDirectory: string, path: string): string {
+  const wider = isForwarded(dataDirectory, path) ? findWiderHolder(dataDirectory, path) : undefined
+  if (wider !== undefined) return join(locateRealKept(dataDirectory, wider), relative(wider, path))
   return (isInFixed(dataDirectory, path) ? locateInFixed : locateKept)(dataDirectory, path)
 }
 
@@ -58,6 +61,26 @@ export function isInFixed(dataDirectory: string, path: string): boolean {
   return readLinkBelow(dataDirectory, locateKept('', path)) === locateInFixed('../..', path)
 }
 
+/** Returns true if the path's files have moved into a wider kept path, and have left a link behind. */
+export function isForwarded(dataDirectory: string, path: string): boolean {
+  const link = readLinkBelow(dataDirectory, locateKept('', path))
+  const locateIn = (wider: string): string => join('..', nameKept(wider), relative(dirname(wider), path))
+  return listParents(path).some(wider => link === locateIn(wider))
+}
+
+/** Finds the nearest path above this one that has kept files of its own. */
+export function findWiderHolder(dataDirectory: string, path: string): string | undefined {
+  return listParents(path).find(
+    wider => wider !== KEPT_HOME && isMovable(dataDirectory, wider) && !isForwarded(dataDirectory, wider),
+  )
+}
+
+/** @example listParents('a/b/c') // ['a/b', 'a'] */
+export function listParents(path: string): readonly string[] {
+  const parent = dirname(path)
+  return parent === dirname(parent) ? [] : [parent, ...listParents(parent)]
+}
+
 /** Returns true if a rename can bring the kept files into the fixed directory. */
 export function isMovable(dataDirectory: string, path: string): boolean {
   const holder = lookBelow(dataDirectory, locateHolder('', path))
@@ -69,12 +92,18 @@ export function isLinked(release: string, dataDirectory: string, path: string): 
   return readLinkBelow(release, withoutSlash(path)) === locateKept(dataDirectory, path)
 }
 
+/** Lists the kept paths for which a release has been given a link. */
+export function listNoted(release: string): readonly string[] {
+  return listBelow(release, NOTES_FOLDER, NOTES_MAX)
+    .flatMap(name => (name.includes('%%') ? [] : name.replaceAll('%', '/')))
+    .filter(path => isKeepable(path) && path !== KEPT_HOME && !path.startsWith('/'))
+}
+
 /** Lists the kept paths whose links were replaced after a time. */
 export function listReplacedLinks(release: string, sinceMs: number): readonly string[] {
   try {
-    return listBelow(release, NOTES_FOLDER, NOTES_MAX)
-      .flatMap(name => (name.includes('%%') ? [] : name.replaceAll('%', '/')))
-      .filter(path => isKeepable(path) && path !== KEPT_HOME && !path.startsWith('/') && isLinkReplaced(release, path))
+    return listNoted(release)
+      .filter(path => isLinkReplaced(release, path))
       .filter(path => (lookBelow(release, path)?.ctimeMs ?? 0) > sinceMs)
   } catch (error) {
     // A directory that the application has closed must still be removable.

@@ -25,14 +25,23 @@ export function isWrittenBy({ definition, tenant }: Keeping, origin: Origin): bo
   return origin.token === tenant.token && origin.user === tenant.user
 }
 
-export async function findLeftCopies(aside: SetAside, keeping: Keeping, path: string): Promise<readonly LeftCopy[]> {
+export async function findLeftCopies(
+  aside: SetAside,
+  keeping: Keeping,
+  path: string,
+  counts: (file: string) => boolean,
+): Promise<readonly LeftCopy[]> {
   const copies: LeftCopy[] = []
   for (const record of await aside.records.all()) {
     // The HOME of a task, which has no output to leave in place, is no copy.
     const fits = path === KEPT_HOME ? record.place === 'home' && record.except !== undefined : record.place === 'code'
     const copy = fits && !record.isReplaced && isWrittenBy(keeping, record) && (await findLeftCopy(aside, record, path))
     // Almost every HOME has some cache, which must not force a choice.
-    if (copy && (path !== KEPT_HOME || copy.found.written.some(isData))) copies.push(copy)
+    if (
+      copy &&
+      copy.found.written.some(file => (path === KEPT_HOME ? isData(file) : isFile(file) && counts(file.path)))
+    )
+      copies.push(copy)
   }
   return copies
 }

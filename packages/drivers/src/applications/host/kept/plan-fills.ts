@@ -9,7 +9,9 @@ import { type CopySources, findCopies } from './find-copies.ts'
 import { describeFixedCopy } from './fixed-label.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
+import { isMovable } from './kept-layout.ts'
 import { fetchLeftCopy, findLeftCopies } from './left-copies.ts'
+import { listInnerPaths } from './nested-state.ts'
 
 export type Fill = Extract<KeepOrder, { kind: 'fill' }> & {
   readonly taken: TakenCopy
@@ -27,18 +29,24 @@ export async function planFills(
   const { tenant, dataDirectory, release } = keeping
   const paths = keeping.paths.filter(path => !names.includes(nameKept(path)))
   if (paths.length === 0) return []
-  requireNoOverlap(join(dataDirectory, KEPT_FOLDER), names, tenant.token, paths)
+  const immovable = names.filter(name => !isMovable(dataDirectory, name.replaceAll('%', '/')))
+  requireNoOverlap(join(dataDirectory, KEPT_FOLDER), immovable, tenant.token, paths)
   const { places = [], chosen = [] } = (await sources.notes.read(tenant)) ?? {}
   const { directories } = sources
   const orders: Fill[] = []
   for (const path of paths) {
+    const inner = listInnerPaths(dataDirectory, path)
+    if (inner.length > 0 && !keeping.isAlone)
+      throw dataUnavailable(DATA_PROBLEMS.nestedInUse(tenant.token, inner[0]!, path))
+    // Old copies of what is already kept must not force a choice.
+    const counts = (file: string): boolean => !inner.some(one => liesIn(file.replace(/-(?:wal|shm|journal)$/, ''), one))
     const elsewhere = places.filter(one => one.host !== sources.hostId && one.path !== null && liesIn(one.path, path))
     const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
     const inFixed =
       path !== KEPT_HOME && written.includes(path) ? [await describeFixedCopy(directories.aside, keeping, path)] : []
-    const inPlace = [...(await findCopies(sources, tenant, path, chosen)), ...inFixed]
+    const inPlace = [...(await findCopies(sources, tenant, path, chosen, counts)), ...inFixed]
     // This comes second, so that a directory which moves meanwhile is not missed.
-    const left = await findLeftCopies(directories.aside, keeping, path)
+    const left = await findLeftCopies(directories.aside, keeping, path, counts)
     const copies = [...inPlace.filter(({ id }) => !left.some(one => one.id === id)), ...left]
     const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts, chosen })
     if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
@@ -59,7 +67,7 @@ export async function planFills(
 }
 
 /**
- * A path that contains an earlier one, or lies in it, would begin without the files that were kept so far.
+ * Where kept files cannot move, a path that contains an earlier one, or lies in it, would begin without them.
  *
  * @param names the entries of the folder
  */

@@ -1,14 +1,15 @@
 // Finds out what the release directories of a tenant need. It runs as root, and changes nothing.
 import { basename } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { KEPT_HOME, withoutSlash } from '@waiter/services/data'
+import { KEPT_HOME, liesIn, withoutSlash } from '@waiter/services/data'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { KeepOrder } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
-import { isLinked, isLinkReplaced } from './kept-layout.ts'
+import { isFilled, isForwarded, isLinked, isLinkReplaced, listParents } from './kept-layout.ts'
 import { addLinked, type LinkedReleases, readLinked } from './linked-releases.ts'
 import { lookBelow } from './look-below.ts'
+import { listInnerPaths } from './nested-state.ts'
 import type { Fill } from './plan-fills.ts'
 
 export function listBesideCode(paths: readonly string[]): readonly string[] {
@@ -18,12 +19,31 @@ export function listBesideCode(paths: readonly string[]): readonly string[] {
     .sort()
 }
 
+/** Lists the paths that must have their own files. A process that runs beside others reaches the rest through links. */
+export function listRegrouped({ dataDirectory, paths, isAlone, hasEnded }: Keeping): readonly string[] {
+  return hasEnded ? [] : listBesideCode(paths).filter(path => isAlone || !isForwarded(dataDirectory, path))
+}
+
+/** Lists the paths with kept files that are one of these paths, lie in one, or contain one. */
+function listRelated(dataDirectory: string, paths: readonly string[]): readonly string[] {
+  const related = paths.flatMap(path => [...listParents(path), path, ...listInnerPaths(dataDirectory, path)])
+  return [...new Set(related)].filter(path => paths.includes(path) || isFilled(dataDirectory, path))
+}
+
 /** Lists the replaced links, the oldest first, so that the latest write wins. */
-export function planRescues(directories: ReleaseDirectories, { tenant, paths }: Keeping): readonly KeepOrder[] {
+export function planRescues(
+  directories: ReleaseDirectories,
+  keeping: Keeping,
+  unfilled: readonly string[] = [],
+): readonly KeepOrder[] {
+  const { tenant, dataDirectory } = keeping
+  const paths = listRelated(dataDirectory, listBesideCode(keeping.paths)).filter(
+    path => !listBesideCode(unfilled).includes(path),
+  )
   const found = directories.listOf(nameTenant(tenant.token, tenant.user)).flatMap(name => {
     const release = directories.pathOf(name)
     return (
-      listBesideCode(paths)
+      paths
         .filter(path => isLinkReplaced(release, path))
         .map(path => ({ release, path, atMs: lookBelow(release, path)?.ctimeMs ?? 0 }))
         // The stored files of a release step may have a replaced link, which was rescued when the step had run.
@@ -65,7 +85,9 @@ export function planLinks(
   const releases = listLinked(directories, keeping, fills)
   const link = (release: string, wanted: readonly string[]): readonly KeepOrder[] =>
     paths.flatMap(path =>
-      wanted.includes(path) && !isLinked(release, dataDirectory, path) ? { kind: 'link', path, release } : [],
+      wanted.some(one => liesIn(path, one)) && !isLinked(release, dataDirectory, path)
+        ? { kind: 'link', path, release }
+        : [],
     )
   const others = isAlone ? directories.listOf(tenant).filter(name => name !== basename(own)) : []
   const pathsOf = new Map(releases)

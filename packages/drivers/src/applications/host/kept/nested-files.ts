@@ -1,0 +1,82 @@
+/**
+ * Moves files between kept paths of which one lies in the other. It runs as the service's user, while no instance runs.
+ * Each move is written down first, so that whichever version starts after a crash finishes it.
+ */
+import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { beginsAsDirectory, KEPT_FOLDER, overlaps } from '@waiter/services/data'
+import { changeCode, draftPaths } from './fixed-files.ts'
+import { CODE_FILE, readFixedCode } from './fixed-state.ts'
+import { DRAFT, isForwarded, locateKept, REPLACED_FOLDER } from './kept-layout.ts'
+import { readLinkBelow } from './look-below.ts'
+import { findNestedMove, hasUnfinishedMove, MOVE_FILE, type NestedMove } from './nested-state.ts'
+import { flush, hasPlainParents, look, makeWritable, merge } from './trees.ts'
+
+const MOVES_MAX = 1_000
+
+/** Gives each path the files that were kept under a wider or a narrower one. */
+export function regroup(dataDirectory: string, paths: readonly string[]): void {
+  for (let count = 0; count < MOVES_MAX; count++) {
+    if (hasUnfinishedMove(dataDirectory)) finishMove(dataDirectory)
+    const move = findNestedMove(dataDirectory, paths)
+    if (move === undefined) return
+    beginMove(dataDirectory, move)
+  }
+  throw new Error(`${join(dataDirectory, KEPT_FOLDER)} keeps changing. End the process that writes there`)
+}
+
+function beginMove(dataDirectory: string, move: NestedMove): void {
+  const { inner, outer } = move
+  leaveFixedDirectory(dataDirectory, outer)
+  if (!hasPlainParents(dataDirectory, locateInOuter(move)))
+    throw new Error(`${inner} lies behind a file or a symbolic link in ${outer}. Write the earlier path in keep again`)
+  const file = join(dataDirectory, MOVE_FILE)
+  writeFileSync(`${file}.new`, JSON.stringify(move), { flush: true })
+  renameSync(`${file}.new`, file)
+  flush(dirname(file))
+}
+
+/** Takes the files back to `.kept`. The same start then brings the paths that it keeps into the fixed directory. */
+function leaveFixedDirectory(dataDirectory: string, outer: string): void {
+  const code = readFixedCode(dataDirectory)
+  if (!code?.paths.some(path => overlaps(path, outer))) return
+  const paths = code.paths.filter(path => !overlaps(path, outer))
+  draftPaths(dataDirectory, { ...code, earlierVersion: code.version, paths })
+  for (const path of [join(DRAFT, CODE_FILE), DRAFT]) flush(join(dataDirectory, path))
+  changeCode(dataDirectory)
+}
+
+function finishMove(dataDirectory: string): void {
+  const file = join(dataDirectory, MOVE_FILE)
+  const move: NestedMove = JSON.parse(readFileSync(file, 'utf8'))
+  const { inner, direction } = move
+  const [own, inOuter] = [locateKept(dataDirectory, inner), join(dataDirectory, locateInOuter(move))]
+  const [from, to] = direction === 'in' ? [own, inOuter] : [inOuter, own]
+  const isLink = (place: string): boolean =>
+    place === own ? isForwarded(dataDirectory, inner) : leadsToInner(dataDirectory, move)
+  if (!isLink(from)) {
+    for (const place of [from, to]) {
+      mkdirSync(dirname(place), { recursive: true })
+      makeWritable(dirname(place))
+    }
+    if (isLink(to)) rmSync(to)
+    merge(from, to, join(dataDirectory, REPLACED_FOLDER, inner))
+    if (to === own && look(own) === undefined && beginsAsDirectory(inner)) mkdirSync(own)
+    flush(dirname(to))
+    // Links in releases, and paths that the application has stored, still lead to the old place.
+    symlinkSync(relative(dirname(from), to), from)
+  }
+  flush(dirname(from))
+  rmSync(file)
+  flush(dirname(file))
+}
+
+function locateInOuter({ inner, outer }: NestedMove): string {
+  return join(locateKept('', outer), relative(outer, inner))
+}
+
+/** Only the end of the link counts, because the directory with the link may have moved to another depth. */
+function leadsToInner(dataDirectory: string, move: NestedMove): boolean {
+  const end = `/${relative(KEPT_FOLDER, locateKept('', move.inner))}`
+  return readLinkBelow(dataDirectory, locateInOuter(move))?.endsWith(end) === true
+}
