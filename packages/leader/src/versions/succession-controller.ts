@@ -111,7 +111,8 @@ export class SuccessionController {
       const { predecessor } = succession
       const holdUntilMs = succession.holdsPredecessorUntilMs(settings)
       if (predecessor !== undefined && holdUntilMs > predecessor.needs.hold.untilMs) {
-        predecessor.needs.hold = { untilMs: holdUntilMs, size: predecessor.requested }
+        // Counting the instances that are being removed would start replacements for them.
+        predecessor.needs.hold = { untilMs: holdUntilMs, size: predecessor.requested - predecessor.pendingRemovals }
         this.#state.touch(predecessor)
       }
     }

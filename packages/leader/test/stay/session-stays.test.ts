@@ -252,3 +252,12 @@ t.test('a single-instance update ends sessions at once', async t => {
   await w.pass(2 * SECOND, 500)
   t.strictSame(w.versions(), ['2'])
 })
+
+t.test('instances that stay only for sessions do not count in the size that is held for a rollback', async t => {
+  const { w, app, ids, marked } = await scaleIn(t)
+  const rollout = { definition: service('new'), sourceTokens: [], predecessorId: app.id, share: 1, withdrawIfBad: true }
+  w.leader.succeed({ ...rollout, token: 'shop', version: '2' })
+  await use(w, app, ids, 20 * SECOND)
+  t.strictSame(markedOf(w, app), marked)
+  t.hasStrict(w.leader.status.explain([app.id])[0]?.status, { healthy: 3, wanted: 1 })
+})
