@@ -182,3 +182,14 @@ t.test('a session begins although the router has had to parse its token again', 
   reply(claim.queryId, 'a')
   t.equal((await answer).text, 'a')
 })
+
+t.test('visitors reach both instances although each fetches a manifest without its cookie', async t => {
+  const { ask, assign } = await begin(t, 'cookie')
+  assign(['a', 'b'])
+  let reached = ''
+  for (let visitor = 0; visitor < 4; visitor++) {
+    reached += (await ask()).text
+    t.equal((await ask({ 'sec-fetch-dest': 'manifest' })).status, 200)
+  }
+  t.equal(reached, 'baba')
+})

@@ -103,7 +103,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   #reserve(nowMs: number): Slot | undefined {
     const { machine } = this.parts.runtime
     if (this.pinnedTo !== undefined) return machine.reservePinned(this.pinnedTo, nowMs)
-    return machine.holds(this) ? undefined : machine.reserve(nowMs)
+    // Browsers fetch a web app manifest without cookies. If it took a turn, every second instance would get no visitors.
+    const keepsTurn = this.parts.session !== undefined && this.parts.exchange.head.get('sec-fetch-dest') === 'manifest'
+    return machine.holds(this) ? undefined : machine.reserve(nowMs, keepsTurn)
   }
 
   #sort(nowMs: number): void {

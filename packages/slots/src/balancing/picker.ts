@@ -14,7 +14,8 @@ export interface Picker {
   remove(entry: InstanceEntry): void
   /** Updates an instance whose number of used slots has changed and that still has a free slot. */
   touch(entry: InstanceEntry): void
-  pick(): InstanceEntry | undefined
+  /** @param keepsTurn if true, a picker that takes instances in turn does not move on to the next one */
+  pick(keepsTurn?: boolean): InstanceEntry | undefined
   /** Records a response's latency; `Infinity` means a failure. Pickers that ignore latency omit this method. */
   observe?(entry: InstanceEntry, latencyMs: number, isListed: boolean): void
 }

@@ -24,7 +24,8 @@ export class RoundRobinPicker implements Picker {
 
   touch(): void {}
 
-  pick(): InstanceEntry | undefined {
+  pick(keepsTurn = false): InstanceEntry | undefined {
+    if (keepsTurn) return this.#thisRound.pick() ?? this.#nextRound.pick() ?? this.#expired.pick()
     const entry = this.#thisRound.pick() ?? this.#beginRound()
     if (entry === undefined) return this.#expired.pick()
     this.#thisRound.remove(entry)

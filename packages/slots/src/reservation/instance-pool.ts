@@ -147,10 +147,10 @@ export class InstancePool {
   }
 
   /** Takes a slot of the best instance that has one. */
-  take(): InstanceEntry | undefined {
+  take(keepsTurn = false): InstanceEntry | undefined {
     const tested = this.#tested
     const entry =
-      tested !== undefined && tested.freeSlots > 0 ? tested : (this.#picker.pick() ?? this.#lastChoice?.pick())
+      tested !== undefined && tested.freeSlots > 0 ? tested : (this.#picker.pick(keepsTurn) ?? this.#lastChoice?.pick())
     if (entry !== undefined) this.#use(entry)
     return entry
   }

@@ -97,13 +97,15 @@ export class ReservationMachine {
   /**
    * Grants a slot if one is free and no request is waiting. Otherwise it returns undefined, and the caller should
    * `enqueue`.
+   *
+   * @param keepsTurn if true, round-robin gives the next request the same instance
    */
-  reserve(nowMs: number): Slot | undefined {
+  reserve(nowMs: number, keepsTurn = false): Slot | undefined {
     if (!this.#queue.isEmpty || this.#failure !== undefined) return undefined
-    let slot = this.#pool.take()
+    let slot = this.#pool.take(keepsTurn)
     if (slot === undefined && nowMs >= this.#pool.nextReadmitMs) {
       this.#pool.readmitDue(nowMs)
-      slot = this.#pool.take()
+      slot = this.#pool.take(keepsTurn)
     }
     slot?.noteBegin(nowMs)
     return slot
