@@ -50,7 +50,10 @@ t.test('build: no turns the build off', async t => {
   t.equal((await planFiles(t, { ...FLASK, 'waiter-app.yaml': 'build: no' })).build, undefined)
 })
 
-t.test('no advice serves what .htaccess protects', async t => {
-  await t.rejects(planFiles(t, PHP), { message: /^(?!.*cmd:).*ignores data\/\.htaccess/s })
-  await t.rejects(planFiles(t, { ...PHP, 'public/index.php': '' }), { message: /public networks.*-t public/s })
+t.test('a redirect to HTTPS that would never end gets the right condition', async t => {
+  const notesOf = async (condition: string) =>
+    (await planFiles(t, { ...PHP, '.htaccess': `${condition}\nRewriteRule ^ https://shop.test [R]` })).notes
+  const [note = ''] = await notesOf('RewriteCond %{HTTPS} off')
+  t.match(note, 'endless loop')
+  t.strictSame(await notesOf(note.split('\n')[1]!), [])
 })

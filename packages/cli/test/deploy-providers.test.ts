@@ -298,7 +298,6 @@ t.test('a folder that Waiter cannot run by itself gets the lines to write, and t
     [{ Gemfile: "gem 'jekyll'" }, /static: _site/],
     [{ Gemfile: '', 'app.rb': '' }, /cmd: bundle exec ruby app.rb/],
     [{ artisan: '', ...node('vite', { build: 'vite build' }) }, /npm run build.*cmd: php artisan serve/s],
-    [{ 'public/index.php': '' }, /example:\n {2}cmd: php -S \S+:\$PORT -t public/],
     [{ 'pom.xml': '', mvnw: '' }, /build: sh mvnw .*-Dserver.port=\$PORT/s],
     [{ 'build.gradle.kts': '' }, /build: gradle .*build\/libs/s],
     [{ 'shop.jar': '' }, /-jar shop.jar/],

@@ -266,11 +266,17 @@ t.test('a release step is advised if nothing creates the tables', async t => {
   t.notMatch((await deploy(t, { ...models, 'cart/migrations/0001_initial.py': '' })).said, 'makemigrations')
 })
 
-t.test('the advised Apache applies rewrite rules, and keeps the data', async t => {
-  const files = { 'index.php': '', '.htaccess': 'RewriteRule ^data - [F]', 'data/.keep': '' }
-  const message = await planFiles(t, files).catch(error => error.message)
-  t.match(message, /a2enmod rewrite.*VOLUME \/var\/www\/html\/data$/s)
-  t.strictSame(adviseNewToken('shop', await readProject(createFolder(t, files), '.'), message), [])
+t.test('PHP runs with Apache, unless the folder is a site', async t => {
+  const php = { 'index.php': '<?php session_start();', 'data/.keep': '' }
+  t.match(await deploy(t, php), { body: { cmd: /apache\.sh \.$/, affinity: 'cookie' }, said: 'keep: [data]' })
+  t.match(await planFiles(t, { ...php, 'public/index.php': '' }), { start: { cmd: /apache\.sh public$/ } })
+  t.match(await planFiles(t, { 'manager.php': '' }), { start: { cmd: /apache\.sh \. manager\.php$/ } })
+  const vite = { scripts: { build: 'vite build' }, devDependencies: { vite: '*' } }
+  for (const site of [{ 'index.html': '' }, { 'package.json': vite }]) {
+    t.ok('static' in (await planFiles(t, { ...php, ...site })).start)
+    const { files } = await planFiles(t, { ...php, ...site, 'waiter-app.yaml': 'cmd: exec sh .waiter/apache.sh .' })
+    t.ok(files?.['.waiter/apache.sh'])
+  }
 })
 
 t.test('the printed lines are valid settings, and their servers listen in a pod', async t => {
@@ -279,9 +285,7 @@ t.test('the printed lines are valid settings, and their servers listen in a pod'
     [rails, '-b 0.0.0.0 -p 80 --pid /own/server.pid'],
     [{ 'config.ru': '', Gemfile: 'puma' }, 'tcp://0.0.0.0:80'],
     [{ 'app.rb': '', Gemfile: '' }, '-o 0.0.0.0 -p 80'],
-    [{ 'manager.php': '' }, '-S 0.0.0.0:80'],
     [{ artisan: '' }, '--host 0.0.0.0 --port 80'],
-    [{ 'index.php': '' }, '-S 0.0.0.0:80'],
   ]
   for (const [files, expected] of rows) {
     const message = await planFiles(t, files).catch(error => error.message)

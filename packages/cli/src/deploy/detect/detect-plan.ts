@@ -1,6 +1,7 @@
 import { APP_FILE } from '../../documents/app-file.ts'
 import { cliError } from '../../errors.ts'
 import { exportPath, type Found, type Plan, type Project, planDeployment } from '../plan.ts'
+import { APACHE_LAUNCHER } from './apache-launcher.ts'
 import { FIND_RUSTUP, findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'
 import { noteUnbuiltFrontEnd } from './front-end.ts'
@@ -9,7 +10,7 @@ import { findNode } from './node.ts'
 import { reuseNodeModules } from './npm-reuse.ts'
 import { findOtherLanguage } from './other-languages.ts'
 import { adviseOuterFolder } from './outer-folder.ts'
-import { warnOfExposed } from './php-server.ts'
+import { findPhp, warnOfExposed } from './php-server.ts'
 import { type Finding, joinSteps, type Provider, type Source } from './provider.ts'
 import { findPython } from './python.ts'
 
@@ -97,13 +98,14 @@ function startsServer({ read }: Source): boolean {
 }
 
 function findOther(source: Source, node: Finding | undefined, isSite: boolean): Finding | undefined {
+  if (source.line?.includes(APACHE_LAUNCHER)) return findPhp(source)
   let advising: Finding | undefined
   for (const provider of PROVIDERS) {
     // The scripts of a project in another language, such as `gradlew`, are not its server.
     if (provider === findExecutable && advising !== undefined) break
     const found = provider(source)
     if (found === undefined || (isSite && !(found.start !== undefined && 'static' in found.start))) continue
-    if (found.start !== undefined || source.line !== undefined) return found
+    if (source.line !== undefined || (found.start !== undefined && provider !== findOtherLanguage)) return found
     // Beside a site, the files of another language may be mere tools.
     const isTool = found.hasAssets !== true && (node?.start !== undefined || source.has('index.html'))
     if (!isTool && (advising === undefined || provider === findOtherLanguage)) advising = found

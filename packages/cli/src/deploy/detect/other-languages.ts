@@ -1,6 +1,6 @@
-// Waiter builds no Ruby, PHP or Java by itself, but knows the lines that do.
+// Waiter builds no Ruby, Laravel or Java by itself, but knows the lines that do.
 import { APP_FILE } from '../../documents/app-file.ts'
-import { describeExposed, findOnlyScript } from './php-server.ts'
+import { COMPOSER, findPhp } from './php-server.ts'
 import { type Finding, HOST, type Source } from './provider.ts'
 
 interface Language {
@@ -14,7 +14,6 @@ interface Language {
 const BUNDLE = 'bundle config set --local path vendor/bundle && bundle install'
 /** In development, Sinatra answers only local host names. */
 const RACK_ENV = 'env: { RACK_ENV: production }'
-const COMPOSER = 'composer install --no-dev --no-interaction'
 /** Spring Boot, Quarkus and Micronaut each have their own name for the port. */
 const JAVA = 'java -Dserver.port=$PORT -Dquarkus.http.port=$PORT -Dmicronaut.server.port=$PORT -jar'
 const JAVA_MEM = 'mem: 1024'
@@ -69,16 +68,6 @@ const LANGUAGES: readonly Language[] = [
     ],
   },
   {
-    name: 'PHP',
-    file: /^(?:(?:public|web)\/)?index\.php$/,
-    lines: ({ has, read }) => [
-      ...(/"require"\s*:\s*\{[^}]*"[\w.-]+\/[\w.-]+"/.test(read('composer.json')) && !has('vendor/autoload.php')
-        ? [`build: ${COMPOSER}`]
-        : []),
-      `cmd: php -S ${HOST}:$PORT -t ${['public', 'web'].find(name => has(`${name}/index.php`)) ?? '.'}`,
-    ],
-  },
-  {
     name: 'Shiny for R',
     file: /^(?:app|server)\.[Rr]$/,
     lines: () => [
@@ -110,14 +99,6 @@ const LANGUAGES: readonly Language[] = [
     file: /^[\w.-]+\.jar$/,
     lines: ({ paths }) => [`cmd: ${JAVA} ${paths.find(path => /^[\w.-]+\.jar$/.test(path))}`],
   },
-  {
-    name: 'PHP',
-    file: /^[^/]+\.php$/,
-    lines: source => {
-      const script = findOnlyScript(source)
-      return script === undefined ? [] : [`build: cp ${script} index.php`, `cmd: php -S ${HOST}:$PORT -t .`]
-    },
-  },
 ]
 
 export function findOtherLanguage(source: Source): Finding | undefined {
@@ -126,17 +107,15 @@ export function findOtherLanguage(source: Source): Finding | undefined {
     const path = source.paths.find(one => file.test(one))
     const listed = path === undefined ? [] : lines(source)
     if (path === undefined || listed.length === 0) continue
-    if (source.line === undefined) return { ...language, source: path, advice: advise(source, listed) }
+    if (source.line === undefined) return { ...language, source: path, advice: advise(listed) }
     const build = listed.find(line => line.startsWith('build: '))
     const note = `Waiter does not build ${language.name} projects by itself. If yours needs it, write in ${APP_FILE}:\n  ${build}`
     return build === undefined ? undefined : { ...language, source: path, notes: [note] }
   }
-  return undefined
+  return findPhp(source)
 }
 
-function advise(source: Source, lines: readonly string[]): readonly string[] {
-  const exposed = describeExposed(source, lines.join('\n'))
-  if (exposed !== undefined) return [exposed]
+function advise(lines: readonly string[]): readonly string[] {
   const caution = lines.some(line => line.startsWith('cmd: php '))
     ? " PHP's built-in server is not meant for public networks, and sends any file of the directory that it serves."
     : ''

@@ -1,29 +1,68 @@
 import { posix } from 'node:path'
-import type { Source } from './provider.ts'
+import { APP_FILE } from '../../documents/app-file.ts'
+import { APACHE_FILES, APACHE_LAUNCHER } from './apache-launcher.ts'
+import { type Finding, joinSteps, type Source } from './provider.ts'
 
+export const COMPOSER = 'composer install --no-dev --no-interaction'
 const DENIES =
   /^[ \t]*(?:Require\s+(?!all\s+granted)|Deny\s+from|Redirect(?:Match)?\s+40[34]|RewriteRule\s.*[[,](?:F|R=40[34])[,\]])/im
 const FILES_SHOWN_MAX = 5
 
-/** If a command runs PHP's built-in server in a directory that relies on Apache's protection, says what that exposes. */
-export function describeExposed({ paths, outside }: Source, command: string): string | undefined {
-  const options = /\bphp[\d.]* (?:.* )?-S .*/.exec(command)?.[0]
-  if (options === undefined) return undefined
-  const root = posix.normalize(`${/ -t +["']?([^\s"']+)/.exec(options)?.[1] ?? '.'}/`).replace(/^\.\//, '')
-  // `outside` reads any encoding, so an accent in a comment hides no rule.
-  const guards = paths.filter(
-    path => path.startsWith(root) && posix.basename(path) === '.htaccess' && DENIES.test(outside.read(path)),
+/** Runs PHP with Apache, because applications rely on `.htaccess` to protect their files and to route requests. */
+export function findPhp(source: Source): Finding | undefined {
+  const { has, read, line } = source
+  const index = ['public/index.php', 'web/index.php', 'index.php'].find(has) ?? findOnlyScript(source)
+  const hasPackages =
+    /"require"\s*:\s*\{[^}]*"[\w.-]+\/[\w.-]+"/.test(read('composer.json')) && !has('vendor/autoload.php')
+  const apache: Finding = {
+    name: 'PHP',
+    source: index ?? APP_FILE,
+    build: joinSteps(`sh ${APACHE_LAUNCHER} --check`, hasPackages && COMPOSER),
+    files: APACHE_FILES,
+    runtime: `Apache with mod_php${hasPackages ? ', and Composer' : ''}`,
+  }
+  if (line?.includes(APACHE_LAUNCHER)) return { ...apache, serverNotes: warnOfRedirectLoop(source) }
+  if (index === undefined) return undefined
+  if (line !== undefined) {
+    const note = `Waiter installs no PHP packages for your own command. If it needs them, write in ${APP_FILE}:\n  build: ${COMPOSER}`
+    return hasPackages ? { name: 'PHP', source: index, notes: [note] } : undefined
+  }
+  const { dir, base } = posix.parse(index)
+  const cmd = `exec sh ${APACHE_LAUNCHER} ${dir || '.'}${base === 'index.php' ? '' : ` ${base}`}`
+  return { ...apache, start: { cmd }, serverNotes: warnOfRedirectLoop(source) }
+}
+
+/** Only mod_ssl can set what these conditions test, and the routers connect without TLS. */
+function warnOfRedirectLoop(source: Source): readonly string[] {
+  const redirect =
+    /^[ \t]*RewriteCond\s+%\{(?:HTTPS|SERVER_PORT|REQUEST_SCHEME)\}\s+(?:!|=?off|\^?80|=?http\b).*\s+(?:RewriteCond.*\s+)*RewriteRule\s+\S+\s+"?https:/im
+  return findAccessFiles(source, '', text => redirect.test(text) && !/^[^#\n]*X-Forwarded-Proto/im.test(text)).map(
+    path =>
+      `${path} redirects to HTTPS in an endless loop, because Apache gets plain HTTP from Waiter. Replace its condition with:\n  RewriteCond %{HTTP:X-Forwarded-Proto} =http`,
   )
-  if (guards.length === 0) return undefined
-  const dockerfile = [
-    'FROM php:apache',
-    // Without this module, Apache skips the rules in `<IfModule mod_rewrite.c>`, including those that deny access.
-    'RUN a2enmod rewrite',
-    'COPY --chown=www-data . /var/www/html',
-    ...(root === '' ? [] : [`RUN sed -i 's|/var/www/html|&/${root}|' /etc/apache2/sites-available/000-default.conf`]),
-    ...listEmptyDirectories(paths).map(name => `VOLUME /var/www/html/${name}`),
-  ]
-  return `PHP's built-in server ignores ${guards.slice(0, FILES_SHOWN_MAX).join(', ')}, so it lets visitors download what is protected there. Run this application with Apache, for example by this Dockerfile, to which you add the PHP extensions and packages that it needs:\n  ${dockerfile.join('\n  ')}`
+}
+
+/** Warns if the user's command runs PHP's built-in server in a directory that relies on Apache's protection. */
+export function warnOfExposed(source: Source): void {
+  const options = /\bphp[\d.]* (?:.* )?-S .*/.exec(source.line ?? '')?.[0]
+  if (options === undefined) return
+  const root = / -t +["']?([^\s"']+)/.exec(options)?.[1] ?? '.'
+  const guards = findAccessFiles(source, posix.normalize(`${root}/`).replace(/^\.\//, ''), text => DENIES.test(text))
+  if (guards.length === 0) return
+  source.warn(
+    `PHP's built-in server ignores ${guards.join(', ')}, so it lets visitors download what is protected there. To run Apache, write in ${APP_FILE}:\n  cmd: exec sh ${APACHE_LAUNCHER} ${root}`,
+  )
+}
+
+function findAccessFiles(
+  { paths, outside }: Source,
+  prefix: string,
+  test: (text: string) => boolean,
+): readonly string[] {
+  // `outside` reads any encoding, so an accent in a comment hides no rule.
+  return paths
+    .filter(path => path.startsWith(prefix) && posix.basename(path) === '.htaccess' && test(outside.read(path)))
+    .slice(0, FILES_SHOWN_MAX)
 }
 
 /** Lists the top directories that have only a placeholder, which a PHP application ships for its data. */
@@ -35,14 +74,8 @@ export function listEmptyDirectories(paths: readonly string[]): readonly string[
 }
 
 /** Returns the file of an application that consists of one PHP script, in a folder with nothing else to run. */
-export function findOnlyScript({ paths, manifest, line, isExecutable }: Source): string | undefined {
+function findOnlyScript({ paths, manifest, line, isExecutable }: Source): string | undefined {
   if ((manifest ?? line) !== undefined) return undefined
   const [script = '', other] = paths.filter(path => /\.(?:php|py|go|rs)$/.test(path) || isExecutable(path))
   return other === undefined && /^\w[\w.-]*\.php$/.test(script) ? script : undefined
-}
-
-/** The user's own command runs as it is written. */
-export function warnOfExposed(source: Source): void {
-  const exposed = describeExposed(source, source.line ?? '')
-  if (exposed !== undefined) source.warn(exposed)
 }

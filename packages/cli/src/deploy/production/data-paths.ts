@@ -87,8 +87,7 @@ function toRelative(value: string): readonly string[] {
 function chooseEntries({ paths, cmd, read }: Application, found: readonly string[]): readonly string[] {
   const data = [...new Set(found)].filter(one => !paths.some(path => CODE.test(path) && liesIn(path, one)))
   const outer = data.filter(path => isKeepable(path) && !data.some(other => other !== path && liesIn(path, other)))
-  // If Waiter advises a Dockerfile in place of a command, relative paths would be wrong.
-  if (cmd !== '') return /^ +FROM /m.test(cmd) ? [] : outer
+  if (cmd !== '') return outer
   // An image can keep only directories, and its volumes are kept anyway.
   const stage = read('Dockerfile')
     .split(/^FROM /m)

@@ -41,7 +41,12 @@ export const SESSION_NEEDS: readonly Need[] = [
       return `${path} makes a new secret key in each process, so each restart ends all logins${workers}. Use ${value} there, and set that secret.`
     },
   },
-  { name: 'PHP', cmd: /\bphp[\d.]* /, code: /\bsession_start\(|\$_SESSION\b|SESSION_DRIVER', 'file'/, sessions: LOGIN },
+  {
+    name: 'PHP',
+    cmd: /\bphp[\d.]* |\.waiter\/apache\.sh/,
+    code: /\bsession_start\(|\$_SESSION\b|SESSION_DRIVER', 'file'/,
+    sessions: LOGIN,
+  },
   {
     name: 'Java',
     file: /^(?:pom\.xml|build\.gradle(?:\.kts)?)$/,
