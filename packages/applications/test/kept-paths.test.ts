@@ -12,7 +12,7 @@ import { createServicesConfig, findKey } from '@waiter/services'
 import { expandDataVariable } from '@waiter/services/data'
 import t from 'tap'
 import { findKeepProblems } from '../../services/src/platforms/keep-problems.ts'
-import { addUnkeptPaths } from '../src/data/unkept-paths.ts'
+import { addUnkeptPaths, warnOfUnkeptPaths } from '../src/data/unkept-paths.ts'
 import { addPlaces, describeTemporaryFiles, recentPlacesOf } from '../src/index.ts'
 
 const DAY_MS = 86_400_000
@@ -187,4 +187,16 @@ t.test('a recovery keeps the directory that the status has advised', async t => 
   const places = [{ path: '.tmp', files: [] }]
   t.strictSame(widenToPlaces(['.tmp/a', '.tmp/b', 'c'], places, []), ['.tmp', 'c'])
   t.strictSame(widenToPlaces(['.tmp/a'], places, ['.tmp/b']), ['.tmp/a'])
+})
+
+t.test('a version that keeps only a part of an earlier path gets a warning, and a wider one does not', async t => {
+  const advise = (before: string, after: string) => {
+    const record = { owner: 'ann', keep: [after], previous: { owner: 'ann', keep: [before] } }
+    return [
+      addUnkeptPaths(undefined, { name: 'shop', record }, 0)?.command,
+      warnOfUnkeptPaths('shop', [before], [after]),
+    ]
+  }
+  t.match(advise('var', 'var/db'), [/^waiter data keep shop var$/, /no longer keeps var\./])
+  t.strictSame(advise('var/db', 'var'), [undefined, undefined])
 })
