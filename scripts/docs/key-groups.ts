@@ -35,7 +35,15 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
   },
   {
     title: 'Data and sessions',
-    names: ['keep', 'fixed-directory', 'single-instance', 'stream-close-secs', 'affinity', 'session-idle-secs'],
+    names: [
+      'keep',
+      'auto-keep',
+      'fixed-directory',
+      'single-instance',
+      'stream-close-secs',
+      'affinity',
+      'session-idle-secs',
+    ],
   },
   {
     title: 'Access',

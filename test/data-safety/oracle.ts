@@ -18,6 +18,7 @@ interface View {
 
 export interface Settings {
   readonly keep?: readonly string[]
+  readonly 'auto-keep'?: boolean
   readonly 'data-directory'?: boolean
   readonly 'fixed-directory'?: boolean
 }

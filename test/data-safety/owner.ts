@@ -11,6 +11,9 @@ import type { Site } from './site.ts'
 
 const APP = readFileSync(join(import.meta.dirname, 'app.pl'), 'utf8')
 const MIGRATE = 'perl app.pl migrate'
+/** With `auto-keep`, no deployment may leave the files in these places behind. */
+const CLEAR_DATA = ['uploads', 'data', 'var/db']
+const CHOICES_MAX = 5
 
 /** Does to one token what its plan says, and lets the oracle check each step. */
 export class Owner {
@@ -149,10 +152,10 @@ export class Owner {
     if (lacking.length > 0) this.site.fault(`The archive lacks files: ${describe(lacking)}`)
   }
 
-  /** Writes the next code, and returns the command that deploys it. As advised, the file repeats the token's `keep`. */
+  /** Writes the next code, and returns the command that deploys it. Without `auto-keep`, the file must repeat `keep`. */
   #prepareDeployment(): readonly string[] {
     const { directory, plan } = this.site
-    const { keep = [] } = this.#oracle.settings
+    const { keep = [] } = plan.isNew ? plan : this.#oracle.settings
     writeFiles(join(directory, 'app'), {
       'app.pl': APP,
       code: String(++this.#codes),
@@ -171,25 +174,58 @@ export class Owner {
   }
 
   async #deployAndCheck(): Promise<void> {
-    const { code, text } = await this.#expect(this.#prepareDeployment())
+    let before: readonly Write[] = []
+    const { code, text } = await this.#deploy(() => {
+      before = this.#oracle.readable.filter(({ place }) => this.#oracle.keeps(place) || CLEAR_DATA.includes(place))
+    })
+    if (code !== 0 && !this.#isDiskFull) this.site.fault(`waiter deploy failed: ${text.trim()}`)
     this.#lastDeployment = text
     if (code !== 0 || this.#isDiskFull) return
     await this.#check()
     if (this.#oracle.code !== String(this.#codes))
       this.site.fault(`Code ${this.#codes} is deployed, but does not serve.`)
+    this.#requireCarried(before)
+  }
+
+  /** Deploys the next code. If `auto-keep` stops the deployment for a choice, the owner takes the first one. */
+  async #deploy(beforeTry?: () => void) {
+    const words = this.#prepareDeployment()
+    for (let tries = 1; ; tries++) {
+      beforeTry?.()
+      const result = await this.site.waiter(words)
+      const choice = /would start without data.*?waiter (data keep [^#\n]+)/s.exec(result.text)?.[1]
+      if (result.text.includes('From this version on')) this.site.count('automatic keeps')
+      if (choice === undefined || this.#isDiskFull || tries > CHOICES_MAX) return result
+      this.site.count('stopped deployments')
+      await this.#follow(choice.trim())
+      await this.#check()
+    }
+  }
+
+  #requireCarried(before: readonly Write[]): void {
+    const { isNew } = this.site.plan
+    if (isNew !== (this.#oracle.settings['auto-keep'] === true))
+      this.site.fault('Exactly the new tokens must have auto-keep.')
+    const left = before.filter(write => this.#oracle.missing.has(write))
+    if (isNew && left.length > 0) this.site.fault(`Files are left behind despite auto-keep: ${describe(left)}`)
   }
 
   /** A token that existed before its first deployment has a first version without code. */
   async #rollBack({ coin }: Step): Promise<void> {
     const [, ...earlier] = await this.site.callApi<HistoryEntry[]>('GET', '/token-versions')
     const target = earlier.filter(({ version }) => version !== null).at(coin ? 0 : -1)
-    if (target !== undefined) await this.#expect(['rollback', this.#token, '--to', target.etag])
+    if (target === undefined) return
+    const kept = this.#oracle.readable.filter(({ place }) => this.#oracle.keeps(place))
+    await this.#expect(['rollback', this.#token, '--to', target.etag])
+    if (this.#isDiskFull) return
+    await this.#check()
+    this.#requireCarried(kept)
   }
 
   async #beginMigration(): Promise<void> {
     if (this.site.plan.migration === 'none') return
     writeFileSync(this.#hold, '')
-    this.#interrupted = this.site.waiter(this.#prepareDeployment()).catch(error => this.site.fault(error.message))
+    this.#interrupted = this.#deploy().catch(error => this.site.fault(error.message))
     const line = `begin ${this.#codes}`
     await eventually(() => this.site.readJournal().includes(line) || undefined, `the migration of code ${this.#codes}`)
     this.site.count('interrupted migrations')

@@ -47,7 +47,7 @@ export interface HostPlan {
 
 export interface SeedPlan extends HostPlan {
   readonly seed: number
-  /** Whether `waiter deploy` creates the token. With kept paths, it then writes `fixed-directory`. */
+  /** Whether `waiter deploy` creates the token. It then writes `auto-keep`, and with kept paths `fixed-directory`. */
   readonly isNew: boolean
   /** Whether Waiter withdraws bad versions. Commands then watch each new one for some seconds. */
   readonly withdraws: boolean

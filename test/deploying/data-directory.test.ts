@@ -119,7 +119,7 @@ t.test('files in HOME and beside the code are named, and kept on request, across
   const folder = t.testdir()
   const deploy = async (text: string) => {
     writeFiles(folder, {
-      'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128 },
+      'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128, 'auto-keep': false },
       'server.js': `${NOTES}//${text}`,
     })
     return await run(`deploy ${folder} --name notes --watch-secs 0 --env AT=$WAITER_DATA/a`)
@@ -172,7 +172,7 @@ t.test('the commands that a deployment and a rollback print lead to the right co
   const folder = t.testdir()
   const deploy = (text: string) => {
     writeFiles(folder, {
-      'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128 },
+      'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128, 'auto-keep': false },
       'server.js': `${NOTES}//${text}`,
     })
     return run(`deploy ${folder} --name wiki --watch-secs 0`)
@@ -195,6 +195,34 @@ t.test('the commands that a deployment and a rollback print lead to the right co
   await add()
   t.match((await deploy('3')).stderr, /waiter data keep wiki of-task\.db/, 'a file that is older than the instance')
   await run('delete wiki --in-use')
+})
+
+t.test('a new token keeps what it has written through deployments and a rollback, or the deployment stops', async t => {
+  const folder = t.testdir()
+  const deploy = (text: string, keys: object = {}) => {
+    writeFiles(folder, {
+      'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128, ...keys },
+      'server.js': `${NOTES}//${text}`,
+    })
+    return run(`deploy ${folder} --name diary --watch-secs 0`)
+  }
+  const add = async () => JSON.parse((await get('diary', '/add')).text).beside
+  await deploy('1', { 'max-instances': 3 })
+  await add()
+  await get('diary', '/other')
+  t.match(await deploy('2', { 'max-instances': 3 }), {
+    code: 1,
+    stderr: /late\.db.*max-instances: 3.*\n +keep: \[\]\n.*has not written diary/s,
+  })
+  t.match(await deploy('2'), { code: 0, stderr: /the token keeps late\.db, var and.*data keep diary HOME/s })
+  t.equal(await add(), 'xx')
+  t.equal((await run('rollback diary --wait')).code, 0)
+  t.equal(await add(), 'xxx')
+  t.match(await deploy('3', { keep: ['uploads'] }), { code: 0, stderr: /still keeps late\.db, var/ })
+  t.equal(await add(), 'xxxx')
+  t.match(await deploy('4', { keep: [], 'data-directory': false, 'single-instance': false }), { code: 0 })
+  t.equal(await add(), 'x', 'the printed lines undo it')
+  await run('delete diary --in-use')
 })
 
 t.test('on several hosts, a token stays with its directory', async t => {

@@ -25,10 +25,12 @@ export {
   recentPlacesOf,
   replaceAsideNotes,
   type TakenCopy,
+  renderKeepCommand,
   type TemporaryFilesRecord,
   type Tenant,
   temporaryFilesKeyOf,
 } from './data/temporary-files.ts'
+export { type BlockedPath, type FoundPath, type KeepObstacle, planAutoKeep } from './data/plan-auto-keep.ts'
 export { addUnkeptPaths, type DirectoryWithPast, noteUnkeptPaths, warnOfUnkeptPaths } from './data/unkept-paths.ts'
 export {
   isGeneratedAsset,

@@ -15,7 +15,7 @@ import { splitAroundKept } from './written-files.ts'
 const DAY_MS = 86_400_000
 /** A place is forgotten when no instance has written to it for this long. */
 const PLACE_KEPT_MS = 30 * DAY_MS
-const EXAMPLES_MAX = 3
+export const EXAMPLES_MAX = 3
 const FILES_SHOWN_MAX = 5
 const FILE_CHARS_MAX = 120
 const ASIDE_NOTES_MAX = 20

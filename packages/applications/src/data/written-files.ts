@@ -26,6 +26,10 @@ export function isGeneratedAsset(path: string, changedAtMs: Millis, healthyAtMs:
   return changedAtMs <= healthyAtMs && ASSET.test(path)
 }
 
+export function isCode(file: string): boolean {
+  return CODE.test(nameOf(file))
+}
+
 /** Returns those of an image's `VOLUME`s that are not for caches, logs or sockets. */
 export function listLastingVolumes(volumes: readonly string[]): readonly string[] {
   const paths = [...new Set(volumes.map(withoutSlash))]
@@ -39,7 +43,7 @@ export function listLastingVolumes(volumes: readonly string[]): readonly string[
  * @param others the files that the application has not changed
  */
 export function placeBesideCode(written: readonly string[], others: readonly string[]): readonly WrittenPlace[] {
-  const withCode = new Set(others.filter(file => CODE.test(nameOf(file))).flatMap(listParents))
+  const withCode = new Set(others.filter(isCode).flatMap(listParents))
   return group(written, file => listParents(file).find(parent => !withCode.has(parent)) ?? withoutJournal(file))
 }
 
@@ -57,7 +61,7 @@ export function suggestKeptPaths(files: {
     code === undefined
       ? databases.filter(path => !/-(?:wal|journal)$/.test(path))
       : placeBesideCode([...databases, ...data], code).flatMap(({ path }) => path ?? [])
-  return paths.filter(path => isKeepable(path) && !CODE.test(nameOf(path))).slice(0, KEPT_PATHS_MAX)
+  return paths.filter(path => isKeepable(path) && !isCode(path)).slice(0, KEPT_PATHS_MAX)
 }
 
 /** Prefers the directories that a host has noticed while it could see the code, so that later files there are kept too. */

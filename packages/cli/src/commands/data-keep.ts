@@ -60,7 +60,7 @@ export async function addKeptPaths(
     tell(`Updated the token in ${api.cluster.name}.`)
     for (const change of computeChanges(before, body)) io.err(`  ${renderChange(change)}`)
     tell('The data directory is on one host and is not replicated. Back it up yourself.')
-    if ([before['deploy-keys']].flat().includes('keep'))
+    if ([before['deploy-keys']].flat().includes('keep') && (before['auto-keep'] !== true || kept.length === 0))
       tell('Add the paths to keep in waiter-app.yaml too, or the next deployment removes them.')
   }
   if (from !== undefined) await awaitNextTry(api, token)

@@ -35,7 +35,7 @@ export async function readClusterSettings(api: WaiterApi): Promise<Json> {
 }
 
 /** Adds what the token's profile and the cluster's configuration set. `/settings` also lists the built-in defaults. */
-function inherit(body: JsonObject, settings: Json): Json {
+export function inherit(body: JsonObject, settings: Json): Json {
   const defaults = Object.entries(objectOf(settings, 'service-description-defaults'))
   const profile = objectOf(objectOf(settings, 'profile-config'), textOf(body, 'profile'))
   return {

@@ -11,6 +11,7 @@ import type { Io } from '../io.ts'
 import { deriveTokenName } from '../lookup/token-name.ts'
 import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
+import { explainUnlisted } from './auto-keep/explain.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
 import { makeReleaseOrFallBack, settlePlan } from './fall-back.ts'
@@ -80,6 +81,8 @@ export async function deployFolder(
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
   const description = composeFor(target, target.stored)
   requireBuildable(project, description)
+  const unlisted = explainUnlisted(description, project.file.keys, target.stored)
+  if (unlisted !== undefined) target.tell(unlisted)
   const prepare = async (): Promise<NewVersion> => {
     const hidden = await nameHiddenFiles(target, description)
     if (hidden.length > 0) report['hidden-files'] = hidden
@@ -98,7 +101,7 @@ export async function deployFolder(
         isImage ? listImageHints(body, symptom) : listHints(project, target.plan, body, symptom),
     }
   }
-  return await serve(target, { description, commit, prepare }, options, report)
+  return await serve(target, { description, commit, files: [...project.chosen.files], prepare }, options, report)
 }
 
 /** Without this reminder, the next deployment would create a second token with the folder's name. */

@@ -5,6 +5,7 @@ import type { GitCommit } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { refusal } from '../http/problems.ts'
 import { packArchive, uploadArchive } from './archive.ts'
+import { withStoredPaths } from './auto-keep/keys.ts'
 import { runBuild } from './build.ts'
 import type { Plan } from './plan.ts'
 import type { ReadProject } from './read-project.ts'
@@ -91,5 +92,9 @@ export function composeFor(
 ): JsonObject {
   const fileKeys = project.file.keys
   const body = composeBody({ token, plan, fileKeys, flagKeys, stored, port, user, routerUrl: api.cluster.url })
-  return fitToCluster(body, { stored, given: [fileKeys, flagKeys], isStatic: 'static' in plan.start })
+  return fitToCluster(withStoredPaths(body, stored), {
+    stored,
+    given: [fileKeys, flagKeys],
+    isStatic: 'static' in plan.start,
+  })
 }

@@ -7,6 +7,7 @@ import type { JsonObject } from '../documents/json-document.ts'
 import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
+import { keepsWrittenFiles, keepWrittenFiles } from './auto-keep/keep-written.ts'
 import { awaitCertificates } from './await-certificates.ts'
 import { FIXED_PORT, PortFinder } from './fixed-port.ts'
 import type { KeyFlags } from './flag-keys.ts'
@@ -51,6 +52,8 @@ export interface Deployment {
   /** The token as far as it is known before `prepare`. The rights are checked with it. */
   readonly description: JsonObject
   readonly commit?: GitCommit | undefined
+  /** The files of the folder. */
+  readonly files?: readonly string[]
   /** Uploads and builds the code, or pulls the image. It does not change the token. */
   prepare(): Promise<NewVersion>
 }
@@ -61,7 +64,7 @@ export interface Deployment {
  */
 export async function serve(
   target: Target & { readonly stored: JsonObject },
-  { description, commit, prepare }: Deployment,
+  { description, commit, files = [], prepare }: Deployment,
   options: DeployOptions,
   report: Report,
 ): Promise<number> {
@@ -72,11 +75,16 @@ export async function serve(
   const turn = await explainingEnd(io, unchanged, () => beginTurn(target, { description, commit: commit?.id }))
   const step = <Result>(state: string, run: () => Promise<Result>) => explainingEnd(io, state, run, turn.end)
   try {
-    const notice = await step(unchanged, () => nameTemporaryFiles(target, description))
+    const isKeeping = keepsWrittenFiles(target, description)
+    const notice = isKeeping ? undefined : await step(unchanged, () => nameTemporaryFiles(target, description))
     if (notice !== undefined) report['temporary-files'] = notice
     const version = await step(unchanged, prepare)
     await step(unwritten, () => withRetries(target.tell, turn.wait))
-    const write = () => writeVersion(target, turn, { ...version, commit })
+    const keep = () => withRetries(target.tell, () => keepWrittenFiles(target, version.compose, files))
+    const kept = isKeeping ? await step(unwritten, keep) : undefined
+    if (kept?.notice !== undefined) report['temporary-files'] = kept.notice
+    if (kept?.paths.length) report['kept-paths'] = kept.paths
+    const write = () => writeVersion(target, turn, { compose: (kept ?? version).compose, commit })
     const written = await explainingEnd(io, mayGoOn, write, turn.end, unwritten)
     return await step(mayGoOn, () => follow(target, turn, { ...version, ...written }, options, report))
   } finally {

@@ -1,6 +1,6 @@
 import type { MemberRelease } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
-import type { WaiterApi } from '../http/waiter-api.ts'
+import type { Json, WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 
 /** The token and the cluster of a deployment. */
@@ -10,6 +10,8 @@ export interface Target {
   readonly token: string
   readonly user: string
   readonly members: readonly MemberRelease[]
+  /** The cluster's `/settings`. Empty if it has not answered. */
+  readonly settings: Json
   /** Prints one line of progress. */
   tell(text: string): void
   /** Settles the defaults that depend on the cluster, and tells the user once about each that it leaves out. */

@@ -22,6 +22,15 @@ export async function nameTemporaryFiles(
       tell(`Waiter could not check for files that this deployment would lose: ${error.message}`)
     return undefined
   })
+  return await warnOfFiles({ api, token, tell, stored }, answer, keep)
+}
+
+/** Names those of the files that the hosts have found which `keep` does not cover. */
+export async function warnOfFiles(
+  { api, token, tell, stored }: Pick<Target, 'api' | 'token' | 'tell'> & { readonly stored: JsonObject },
+  answer: { readonly notice: TemporaryFilesNotice | null; readonly unchecked: number } | undefined,
+  keep: readonly string[] | undefined,
+): Promise<TemporaryFilesNotice | undefined> {
   const notice = describeTemporaryFiles(token, answer?.notice?.places ?? [], keep)
   if (notice === undefined) {
     if ((answer?.unchecked ?? 0) > 0 && keep?.length !== 0)

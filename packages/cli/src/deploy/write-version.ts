@@ -50,7 +50,7 @@ export async function openTarget(
     }
     return origin.isStatic === true ? body : withTunedLevel(body, chosen, settings)
   }
-  return { io, api, token, user, members, tell, fitToCluster, stored: bodyOf(stored, user) ?? {} }
+  return { io, api, token, user, members, settings, tell, fitToCluster, stored: bodyOf(stored, user) ?? {} }
 }
 
 /**

@@ -24,6 +24,13 @@ export const METADATA_ENTRIES = {
     aboutInObjects:
       'The service starts without a request, and never stops. Default: true if min-instances is at least 1.',
   },
+  'auto-keep': {
+    since: '0.5.0',
+    isTokenOnly: true,
+    isNotForObjects: true,
+    check: booleanValue,
+    about: 'Deployments and rollbacks [keep the files](kept-paths.md#automatic-keeping) written beside the code.',
+  },
   'cors-rules': {
     since: '0.1.0',
     check: checkCorsRules,

@@ -1,5 +1,6 @@
 import { type PreviousToken, type SourceToken, writesOf } from '../model/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
+import { carryKeptPaths } from '../versions/carry-kept-paths.ts'
 import { type FindRollout, keyWithoutSecrets, type RolloutRecord, usesFallback } from '../versions/rollout-record.ts'
 
 /**
@@ -10,7 +11,8 @@ import { type FindRollout, keyWithoutSecrets, type RolloutRecord, usesFallback }
  */
 export function findLeftWrites({ latest, fallback }: RolloutRecord, write: PreviousToken): readonly string[] {
   const key = keyWithoutSecrets(write)
-  const isRestored = (one: PreviousToken): boolean => keyWithoutSecrets(one) === key
+  const isRestored = (one: PreviousToken): boolean =>
+    [one, carryKeptPaths(one, latest.token)].some(form => keyWithoutSecrets(form) === key)
   if (isRestored(latest.token) || isOfFirstSecret(write, latest.token)) return []
   const earlier = writesOf(write).slice(1)
   const restored = earlier.findIndex(isRestored)

@@ -7,6 +7,7 @@ import { tokenEtag } from '../tokens/token-etag.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { pickEditable } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
+import { carryKeptPaths } from './carry-kept-paths.ts'
 import { descriptionKey, keyWithoutSecrets, type RolloutRecord } from './rollout-record.ts'
 
 /** One write of a token. */
@@ -90,9 +91,9 @@ export interface RollbackInput {
 
 /**
  * The token keys that keep their current values in a rollback, so that a rollback does not change who controls the
- * token, under which names it is reached, or whether it is in maintenance.
+ * token, under which names it is reached, whether it is in maintenance, or whether its files are kept.
  */
-const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'hosts', 'maintenance'])
+const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'hosts', 'maintenance', 'auto-keep'])
 
 /**
  * Returns the token body to write for a rollback. The default target is the newest write that describes a different
@@ -114,7 +115,9 @@ export function planRollback({ token, latest, rollout, to, viewer }: RollbackInp
     )
   }
   // Drop `traffic-split`, because it would send a share of the requests to the version that the user is rolling back.
-  const restored = Object.entries(editableOf(target)).filter(([key]) => !KEPT_KEYS.has(key) && key !== 'traffic-split')
+  const restored = Object.entries(editableOf(carryKeptPaths(target, latest))).filter(
+    ([key]) => !KEPT_KEYS.has(key) && key !== 'traffic-split',
+  )
   const kept = Object.entries(editableOf(latest)).filter(([key]) => KEPT_KEYS.has(key))
   return ok({ ...Object.fromEntries([...restored, ...kept]), ...keepInternal(latest) })
 }
@@ -138,7 +141,9 @@ function findLastGood(
   )
   const isUnwanted = (record: PreviousToken): boolean =>
     unwanted.has(descriptionKey(record)) || unwanted.has(keyWithoutSecrets(record))
-  return versions.find(record => !isUnwanted(record) && !isUnwanted({ ...record, ...keepInternal(latest) }))
+  return versions.find(
+    record => !isUnwanted(record) && !isUnwanted({ ...carryKeptPaths(record, latest), ...keepInternal(latest) }),
+  )
 }
 
 function findNamed(earlier: readonly PreviousToken[], name: string): PreviousToken | undefined {

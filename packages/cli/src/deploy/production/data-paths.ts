@@ -17,6 +17,7 @@ const UPLOADS =
 const WRITTEN =
   /\b(?:(?:write|append)File(?:Sync)?|JSONFile\w*|FileSync|TinyDB)\(|\bopen\((?=[^\n]{1,120}, *["'][wa]["'])/g
 const DATA_DIRECTORY = /\bdata_?(?:dir|folder) *=/gi
+const SERVER_DRIVER = /^(?:psycopg|asyncpg|pg$|postgres|(?:py)?mysql|mariadb)/
 const TOOL = /(?:^|\/)(?:scripts?|tools?|build)[/.]|\.config\./
 const CODE = /\.(?:py|[cm]?[jt]sx?|php|rb|html|ejs|css)$/
 
@@ -27,11 +28,49 @@ export function adviseKeep(
   keys: JsonObject,
   isSet: (name: string) => boolean,
 ): string | undefined {
+  const kept = [keys['keep'] ?? []].flat().map(String)
+  const { databases = [], written = [], uploads = [] } = findData(application, keys, isSet)
+  // A user who has written a list knows of the database, but may have forgotten the uploads.
+  const found = [...(kept.length > 0 ? [] : [...databases, ...written]), ...uploads]
+  const missing = chooseEntries(application, found).filter(
+    path => !kept.some(one => liesIn(path, one) || liesIn(one, path)),
+  )
+  if (missing.length === 0) return undefined
+  const risk =
+    keys['auto-keep'] === true
+      ? 'which a restart of the host sets aside until a later deployment keeps it'
+      : 'so each release loses what the last one wrote'
+  return `The application seems to store data beside its code, ${risk}. If it writes there, write in ${APP_FILE}:\n  keep: [${[...kept, ...missing].slice(0, KEPT_PATHS_MAX).join(', ')}]`
+}
+
+/**
+ * Lists an SQLite database and the uploads that go with it. An uploaded file may be one that the application only reads,
+ * and that the next release replaces, so an uploaded database counts only if a release step migrates it.
+ */
+export function listSurePaths(
+  application: Application,
+  keys: JsonObject,
+  isSet: (name: string) => boolean,
+): readonly string[] {
+  const { databases = [], uploads = [] } = findData(application, keys, isSet)
+  const isNew = (one: string): boolean =>
+    !application.paths.some(path => liesIn(path, one) && !posix.basename(path).startsWith('.'))
+  const isMigrated = /\b(?:migrate|upgrade)\b/.test(String(keys['release-cmd']))
+  const sure = chooseEntries(application, databases).filter(path => isMigrated || isNew(path))
+  // An application with the driver of a database server may use SQLite only on a laptop.
+  if (sure.length === 0 || application.packages.some(name => SERVER_DRIVER.test(name))) return []
+  return chooseEntries(application, [...sure, ...uploads.filter(isNew)]).slice(0, KEPT_PATHS_MAX)
+}
+
+function findData(
+  application: Application,
+  keys: JsonObject,
+  isSet: (name: string) => boolean,
+): { readonly [kind in 'databases' | 'written' | 'uploads']?: readonly string[] } {
   const { packages, search } = application
   const kept = [keys['keep'] ?? []].flat().map(String)
   const hasDecided = kept.length === 0 && (keys['keep'] ?? keys['data-directory']) !== undefined
-  if (hasDecided || search(/WAITER_DATA/) || packages.some(name => /^(?:datasette|jupyterlab)$/.test(name)))
-    return undefined
+  if (hasDecided || search(/WAITER_DATA/) || packages.some(name => /^(?:datasette|jupyterlab)$/.test(name))) return {}
   const env = Object.entries(isMap(keys['env']) ? keys['env'] : {}).map(
     ([name, value]) => [`env.${name}`, String(value)] as const,
   )
@@ -41,16 +80,11 @@ export function adviseKeep(
   const evaluate: Evaluate = pattern =>
     application.searchAll(pattern).flatMap(hit => (TOOL.test(hit.path) ? [] : (evaluateAfter(hit, known) ?? [])))
   const url = isSet('DATABASE_URL') ? (known.get('env.DATABASE_URL') ?? '') : undefined
-  // A user who has written a list knows of the database, but may have forgotten the uploads.
-  const found = [
-    ...(kept.length > 0 ? [] : [...findDatabases(application, evaluate, url), ...findWritten(application, evaluate)]),
-    ...(search(/\bstorages\.backends|cloudinary/) ? [] : evaluate(UPLOADS).flatMap(toRelative)),
-  ]
-  const missing = chooseEntries(application, found).filter(
-    path => !kept.some(one => liesIn(path, one) || liesIn(one, path)),
-  )
-  if (missing.length === 0) return undefined
-  return `The application seems to store data beside its code, so each release loses what the last one wrote. If it writes there, write in ${APP_FILE}:\n  keep: [${[...kept, ...missing].slice(0, KEPT_PATHS_MAX).join(', ')}]`
+  return {
+    databases: findDatabases(application, evaluate, url),
+    written: findWritten(application, evaluate),
+    uploads: search(/\bstorages\.backends|cloudinary/) ? [] : evaluate(UPLOADS).flatMap(toRelative),
+  }
 }
 
 /** @param url the token's `DATABASE_URL`, which is empty if it is a secret */

@@ -1,12 +1,13 @@
 import { isMap } from '../../documents/json-document.ts'
 import { ask } from '../../status/status-api.ts'
+import { withAutoKeep } from '../auto-keep/new-token.ts'
 import { openSource } from '../detect/open-source.ts'
 import type { Source } from '../detect/provider.ts'
 import type { Plan } from '../plan.ts'
 import type { FolderTarget } from '../publish.ts'
 import type { ReadProject } from '../read-project.ts'
 import { openApplication } from './application.ts'
-import { adviseKeep } from './data-paths.ts'
+import { adviseKeep, listSurePaths } from './data-paths.ts'
 import { adviseAhead, type Circumstances, meetNeeds } from './meet-needs.ts'
 
 /** Adds the defaults for production to a plan, and tells the user what no default can mend. */
@@ -26,7 +27,13 @@ export async function fitToProduction(
     routerUrl: api.cluster.url,
     isAsked,
   }
-  const { plan, notes } = meetNeeds(openCode(project), target.plan, circumstances)
+  const { start, provider } = target.plan
+  const code = openCode(project)
+  const keeping = await withAutoKeep(target, keys => {
+    const isSet = (name: string): boolean => secrets.includes(name) || (isMap(keys['env']) && name in keys['env'])
+    return listSurePaths(openApplication(code, 'cmd' in start ? start.cmd : '', provider), keys, isSet)
+  })
+  const { plan, notes } = meetNeeds(code, keeping, circumstances)
   for (const note of notes) tell(note)
   return plan
 }

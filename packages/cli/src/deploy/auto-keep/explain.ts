@@ -1,0 +1,75 @@
+import { type BlockedPath, type FoundPath, type KeepObstacle, renderKeepCommand } from '@waiter/applications'
+import { formatBytes, quoteWord } from '@waiter/base'
+import { KEPT_PATHS_MAX, liesIn, listDroppedPaths } from '@waiter/services/data'
+import { APP_FILE } from '../../documents/app-file.ts'
+import type { JsonObject } from '../../documents/json-document.ts'
+import { printable, printableLine } from '../../output/printable.ts'
+import { readRecord } from '../deploy-keys.ts'
+import { AUTO_KEEP, UNDO } from './keys.ts'
+
+const SHOWN_MAX = 5
+
+export interface Circumstances {
+  readonly token: string
+  /** The paths that the token keeps already. `keep: []` would drop them, so it is advised only if there are none. */
+  readonly keep: readonly string[]
+  readonly uploaded: readonly string[]
+  readonly conflict: string | undefined
+}
+
+export function explainAdded(added: readonly FoundPath[], { keep, uploaded }: Circumstances): string {
+  const paths = added.map(({ path }) => path)
+  const hidden = uploaded.filter(file => !/(?:^|\/)\.[^/]*$/.test(file) && paths.some(path => liesIn(file, path)))
+  return [
+    `The application has written files beside its code, such as ${nameSome(added.flatMap(({ files }) => files))}.`,
+    `From this version on, the token keeps ${nameSome(paths)} and runs a single instance.`,
+    ...(hidden.length === 0 ? [] : [`The server's files take the place of your ${nameSome(hidden)}.`]),
+    keep.length === 0
+      ? UNDO
+      : `To undo that, write in ${APP_FILE}:\n  ${AUTO_KEEP}: false\n  keep: ${JSON.stringify(keep)}`,
+  ].join(' ')
+}
+
+/** A user who has removed a path from the folder's list must learn that the token still keeps it. */
+export function explainUnlisted(body: JsonObject, fileKeys: JsonObject, stored: JsonObject): string | undefined {
+  const paths = listDroppedPaths(body, fileKeys)
+  const hasList = 'keep' in fileKeys || readRecord(stored).includes('keep')
+  if (body[AUTO_KEEP] !== true || !hasList || paths.length === 0) return undefined
+  return `The token still keeps ${nameSome(paths)}. To keep only the paths under keep in ${APP_FILE}, write there: ${AUTO_KEEP}: false`
+}
+
+export function explainBlocked(blocked: readonly BlockedPath[], circumstances: Circumstances): string {
+  const leave = circumstances.keep.length === 0 ? 'keep: []' : `${AUTO_KEEP}: false`
+  const lines = [
+    `The new release would start without data that the application has written, such as ${nameSome(blocked.flatMap(({ files }) => files))}.`,
+    ...new Set(blocked.slice(0, SHOWN_MAX).map(one => explainObstacle(one, circumstances))),
+    `Then deploy again. If these files need no keeping, write in ${APP_FILE} instead:\n  ${leave}`,
+  ]
+  return printable(lines.join('\n'))
+}
+
+function explainObstacle({ path, copies, obstacle }: BlockedPath, { token, conflict }: Circumstances): string {
+  const command = renderKeepCommand(token, [path])
+  const choices = copies
+    .toSorted((a, b) => b['written-at'].localeCompare(a['written-at']))
+    .slice(0, SHOWN_MAX)
+    .map(
+      copy =>
+        `\n  ${command} --from ${quoteWord(copy.id)}  # ${formatBytes(copy.bytes)}, written ${copy['written-at']} on ${copy.node}`,
+    )
+  const texts: Record<KeepObstacle, string> = {
+    setting: `Kept files need a single instance with a data directory, but the token has ${conflict}. To keep them, remove that setting.`,
+    code: `${path} also has code, which no later release could change if the path were kept. Move the code out of ${path}, or list the files with data under keep in ${APP_FILE}, beside ${AUTO_KEEP}: false.`,
+    name: `The name ${path} is not allowed in keep. Let the application write to another path.`,
+    'too-many': `A token can keep at most ${KEPT_PATHS_MAX} paths. List the directories with data under keep in ${APP_FILE}.`,
+    copies: `The data is in several directories. Choose the copy of ${path} to keep (the newest may be empty):${choices.join('')}`,
+    'kept-before': `The data directory has an earlier copy of ${path}. To go on with that copy:\n  ${command}\nTo list the other copies and bring one back:\n  waiter data recover ${quoteWord(token)}`,
+    'silent-host': 'A host that may have the files has not answered. Wait until it is back.',
+  }
+  return texts[obstacle]
+}
+
+function nameSome(names: readonly string[]): string {
+  const more = names.length > SHOWN_MAX ? ` and ${names.length - SHOWN_MAX} more` : ''
+  return printableLine(names.slice(0, SHOWN_MAX).join(', ')) + more
+}

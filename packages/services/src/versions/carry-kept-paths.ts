@@ -1,0 +1,28 @@
+// With `auto-keep`, neither a deployment nor a rollback drops a kept path.
+import { overlaps } from '../keys/checks/kept-paths.ts'
+import type { PreviousToken } from '../model/token.ts'
+
+type Keys = { readonly [key in 'keep' | 'image']?: unknown }
+
+/** Kept paths depend on these keys, and `single-instance` admits no other numbers of instances. */
+const COMPANIONS = ['data-directory', 'fixed-directory', 'single-instance', 'min-instances', 'max-instances']
+
+/** Lists the paths that one version keeps and the next does not. The paths of a process mean nothing in an image. */
+export function listDroppedPaths(present: Keys, next: Keys): readonly string[] {
+  if ((present.image ?? next.image) !== undefined) return []
+  const pathsOf = ({ keep }: Keys): readonly string[] => (Array.isArray(keep) ? keep.map(String) : [])
+  return pathsOf(present).filter(path => !pathsOf(next).some(one => overlaps(one, path)))
+}
+
+/** Returns an earlier version as a rollback from the latest one restores it. */
+export function carryKeptPaths(earlier: PreviousToken, latest: PreviousToken): PreviousToken {
+  if (latest['auto-keep'] !== true || earlier.release === undefined) return earlier
+  if (listDroppedPaths(latest, earlier).length === 0) return earlier
+  return {
+    ...Object.fromEntries([
+      ...Object.entries(earlier).filter(([key]) => !COMPANIONS.includes(key)),
+      ...Object.entries(latest).filter(([key]) => COMPANIONS.includes(key)),
+    ]),
+    keep: [...(latest.keep ?? []), ...listDroppedPaths(earlier, latest)],
+  }
+}
