@@ -74,6 +74,7 @@ export async function readNotices(
 
 /**
  * Has the hosts look at a token's running instances. `unchecked` counts those whose hosts have not answered in time.
+ * `taken` has the paths that the token has kept so far, if there are any.
  *
  * @param chosen the copies to keep
  */
@@ -82,7 +83,11 @@ export async function lookForFiles(
   parts: ApiParts,
   token: string,
   chosen: readonly string[] | undefined,
-): Promise<{ readonly notice: TemporaryFilesNotice | null; readonly unchecked: number }> {
+): Promise<{
+  readonly notice: TemporaryFilesNotice | null
+  readonly unchecked: number
+  readonly taken?: TemporaryFilesRecord['taken']
+}> {
   const record = await readOwnToken(call, parts, token)
   const tenant = findTenant(call, parts, token, record)
   if (tenant === undefined) return { notice: null, unchecked: 0 }
@@ -99,7 +104,7 @@ export async function lookForFiles(
     const seen = Object.values(look?.instances ?? {}).reduce((sum, count) => sum + count, 0)
     const unchecked = Math.max(0, instances - seen)
     if (unchecked === 0 || times >= LOOK.timesMax)
-      return { notice: describeTemporaryFiles(token, places, record.keep) ?? null, unchecked }
+      return { notice: describeTemporaryFiles(token, places, record.keep) ?? null, unchecked, taken: stored.taken }
     await pause(LOOK.everyMs)
   }
 }

@@ -63,14 +63,17 @@ const temporaryFiles = () =>
     command: maybeText(),
   })
 
+const takenCopies = () => z.array(z.strictObject({ path: z.string(), copy: z.string(), newest: z.boolean() }))
+
 export const temporaryFilesSchema: z.ZodType = z.lazy(() =>
   z.strictObject({
     notice: temporaryFiles().nullable(),
     unchecked: z.int().meta({ description: 'The number of instances whose hosts have not answered in time.' }),
+    taken: takenCopies().optional().describe('The paths that the token has kept so far, each with its first copy.'),
     choice: z
       .strictObject({
         used: z.boolean().describe('False if no first copy was made since the choice.'),
-        taken: z.array(z.strictObject({ path: z.string(), copy: z.string(), newest: z.boolean() })),
+        taken: takenCopies(),
       })
       .optional(),
   }),

@@ -1,5 +1,6 @@
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { type Json, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
+import { readPlatforms } from '../lookup/platforms.ts'
 
 /** The server settings that determine how a token behaves on that server. */
 export interface ServerRules {
@@ -46,13 +47,6 @@ export function readServerRules(settings: Json): ServerRules {
     authenticator,
     scalingPolicy: String(policy),
   }
-}
-
-function readPlatforms(scheduler: Json): ReadonlyMap<string, string> {
-  const named = objectOf(scheduler, 'platforms')
-  const entries = Object.keys(named).map(name => [name, textOf(objectOf(named, name), 'kind')] as const)
-  const kind = textOf(scheduler, 'kind').replace(/^shell$/, 'process')
-  return new Map(entries.length > 0 ? entries : [[kind, kind]])
 }
 
 function asList(value: unknown): readonly unknown[] {

@@ -98,6 +98,7 @@ interface Answers {
   'POST /temporary-files': {
     readonly notice: TemporaryFilesNotice | null
     readonly unchecked: number
+    readonly taken?: ChoiceOutcome['taken']
     readonly choice?: ChoiceOutcome
   }
   'GET /hidden-files': { readonly files: Readonly<Record<string, string>>; readonly complete: boolean }

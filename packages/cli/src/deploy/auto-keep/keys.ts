@@ -1,9 +1,9 @@
 // The keys of a token that decide whether a deployment may keep paths by itself.
 import { listDroppedPaths } from '@waiter/services/data'
-import { readServerRules } from '../../compare/server-rules.ts'
 import { APP_FILE } from '../../documents/app-file.ts'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { type Json, objectOf, textOf } from '../../http/waiter-api.ts'
+import { readPlatforms } from '../../lookup/platforms.ts'
 import { inherit } from '../auto-tune.ts'
 import { keepOf } from '../temporary-files.ts'
 
@@ -26,8 +26,9 @@ export function withStoredPaths(body: JsonObject, stored: JsonObject): JsonObjec
 /** Returns true for a process on Waiter's own hosts. @param settings the cluster's `/settings` */
 export function isOwnProcess(body: JsonObject, settings: Json): boolean {
   const wanted = inherit(body, settings)
-  const { platforms } = readServerRules(settings)
-  const usual = textOf(objectOf(settings, 'scheduler-config'), 'default-platform')
+  const scheduler = objectOf(settings, 'scheduler-config')
+  const platforms = readPlatforms(scheduler)
+  const usual = textOf(scheduler, 'default-platform')
   const kind = platforms.get(textOf(wanted, 'scheduler')) ?? platforms.get(usual) ?? [...platforms.values()][0]
   return kind === 'process' && wanted['image'] === undefined
 }

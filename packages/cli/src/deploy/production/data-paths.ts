@@ -28,6 +28,8 @@ export function adviseKeep(
   keys: JsonObject,
   isSet: (name: string) => boolean,
 ): string | undefined {
+  // A later deployment with this key looks at the files that the application has really written.
+  if (keys['auto-keep'] === true && keys['release'] !== undefined && application.cmd !== '') return undefined
   const kept = [keys['keep'] ?? []].flat().map(String)
   const { databases = [], written = [], uploads = [] } = findData(application, keys, isSet)
   // A user who has written a list knows of the database, but may have forgotten the uploads.
@@ -38,7 +40,7 @@ export function adviseKeep(
   if (missing.length === 0) return undefined
   const risk =
     keys['auto-keep'] === true
-      ? 'which a restart of the host sets aside until a later deployment keeps it'
+      ? 'which the next deployment will keep, but a reboot before then would set aside'
       : 'so each release loses what the last one wrote'
   return `The application seems to store data beside its code, ${risk}. If it writes there, write in ${APP_FILE}:\n  keep: [${[...kept, ...missing].slice(0, KEPT_PATHS_MAX).join(', ')}]`
 }
@@ -58,7 +60,8 @@ export function listSurePaths(
   const isMigrated = /\b(?:migrate|upgrade)\b/.test(String(keys['release-cmd']))
   const sure = chooseEntries(application, databases).filter(path => isMigrated || isNew(path))
   // An application with the driver of a database server may use SQLite only on a laptop.
-  if (sure.length === 0 || application.packages.some(name => SERVER_DRIVER.test(name))) return []
+  const mayUseServer = !isSet('DATABASE_URL') && application.packages.some(name => SERVER_DRIVER.test(name))
+  if (sure.length === 0 || mayUseServer) return []
   return chooseEntries(application, [...sure, ...uploads.filter(isNew)]).slice(0, KEPT_PATHS_MAX)
 }
 
