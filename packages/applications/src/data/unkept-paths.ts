@@ -65,10 +65,15 @@ export function warnOfUnkeptPaths(
   before: readonly string[],
   after: readonly string[],
 ): string | undefined {
-  const paths = before.filter(path => !isWaiterFile(path) && !after.some(one => liesIn(path, one)))
+  const paths = before.filter(path => !isWaiterFile(path) && !after.some(one => replaces(one, path)))
   return paths.length === 0
     ? undefined
     : `${explainUnkept(paths)} To keep them again: ${renderKeepCommand(token, paths)}`
+}
+
+/** An image cannot return to a wider path, so there a narrower one counts too. */
+function replaces(kept: string, earlier: string): boolean {
+  return (earlier.startsWith('/') ? overlaps : liesIn)(earlier, kept)
 }
 
 function explainUnkept(paths: readonly string[]): string {
@@ -89,7 +94,7 @@ function listUnkept(
   const unkept: UnkeptPath[] = []
   const known = [...(record.keep ?? [])]
   for (const { path, since } of earlier.sort((a, b) => b.since - a.since)) {
-    if (nowMs - since > ASIDE_KEPT_MS || isWaiterFile(path) || known.some(one => liesIn(path, one))) continue
+    if (nowMs - since > ASIDE_KEPT_MS || isWaiterFile(path) || known.some(one => replaces(one, path))) continue
     known.push(path)
     unkept.push({ path, since })
   }

@@ -267,3 +267,45 @@ for (const keys of [{}, FIXED])
     t.equal(run(await start(two, narrow), 'printf d >>wiki/db/rows; cat wiki/db/rows wiki/shipped'), 'abcds')
     t.equal(run(await start(two, wide), 'cat wiki/db/rows wiki/page'), 'abcdp')
   })
+
+const [NARROW, WIDE] = [{ keep: ['wiki/db'] }, { keep: ['wiki'] }]
+
+t.test('a path that was stored during a rollback leads to the kept files once they are kept again', async t => {
+  const { one, two, start, list } = await begin(t)
+  run(await start(two), 'printf a >up/db')
+  const unkept = await start(one, { keep: undefined })
+  run(unkept, 'mkdir up; printf b >up/other')
+  t.equal(run(await start(two), `cat ${unkept}/up/db`), 'a')
+  t.match(await list(), [{ content: { examples: ['up/other'] } }])
+})
+
+t.test('the links of a narrower path do no harm after it was widened', async t => {
+  const { one, two, start, dataDirectory } = await begin(t)
+  const first = await start(one, NARROW)
+  run(first, `printf a >wiki/db/a; tar cf ${dataDirectory}/links.tar wiki`)
+  run(await start(two, WIDE), `printf p >wiki/page; tar xf ${dataDirectory}/links.tar`)
+  run(first, 'rm wiki/db; mkdir wiki/db; printf b >wiki/db/b')
+  const second = await start(two, WIDE)
+  await start(two, NARROW, {})
+  t.equal(run(second, 'cat wiki/db/* wiki/page'), 'abp')
+})
+
+t.test('a narrower path that cannot get its files does not start, and the wider one starts again', async t => {
+  const { one, start, dataDirectory } = await begin(t)
+  run(await start(one, WIDE), 'mkdir wiki/db; printf a >wiki/db/a; ln -s db wiki/latest')
+  await t.rejects(start(one, { keep: ['wiki/latest'] }), /symbolic link/)
+  if (identity !== null) {
+    chownSync(join(dataDirectory, '.kept/wiki/wiki/db'), 0, 0)
+    await t.rejects(start(one, NARROW), /EACCES/)
+  }
+  run(dataDirectory, 'mv .kept/wiki/wiki big; ln -s "$PWD/big" .kept/wiki/wiki')
+  await t.rejects(start(one, { keep: ['wiki/latest'] }), /has kept wiki before/)
+  t.equal(run(await start(one, WIDE), 'cat wiki/latest/a'), 'a')
+})
+
+t.test('a fixed directory gets the code around a path that a release step has narrowed', async t => {
+  const { two, start } = await begin(t)
+  run(await start(two, { ...WIDE, ...FIXED }), 'mkdir wiki/db')
+  await start(two, { ...NARROW, ...FIXED }, { isReleaseStep: true })
+  t.equal(run(await start(two, { ...NARROW, ...FIXED }), 'cat wiki/shipped'), 's')
+})

@@ -35,7 +35,8 @@ export function draftCode(release: string, dataDirectory: string, code: FixedCod
 /** Drafts a change of the kept paths that leaves the code in place. */
 export function draftPaths(dataDirectory: string, code: FixedCode): void {
   const file = join(makeEmpty(join(dataDirectory, DRAFT)), CODE_FILE)
-  writeFileSync(file, JSON.stringify(code))
+  const dropsPath = readFixedCode(dataDirectory)?.paths.some(path => !code.paths.includes(path))
+  writeFileSync(file, JSON.stringify(dropsPath ? { ...code, isPartial: true } : code))
   // This time tells when the code has arrived.
   const { atime, mtime } = statSync(join(dataDirectory, KEPT_FOLDER, CODE_FILE))
   utimesSync(file, atime, mtime)

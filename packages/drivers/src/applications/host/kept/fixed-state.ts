@@ -16,10 +16,14 @@ export interface FixedCode {
   readonly earlierVersion?: string | undefined
   /** The kept paths that are real in the directory, sorted and without a slash at the end. */
   readonly paths: readonly string[]
+  /** True if a kept path has left the directory, so that the release's files at that path are missing. */
+  readonly isPartial?: boolean | undefined
 }
 
 export function readFixedCode(dataDirectory: string, folder: string = KEPT_FOLDER): FixedCode | undefined {
-  const { release, version, earlierVersion, paths } = Object(readJsonBelow(dataDirectory, join(folder, CODE_FILE)))
+  const { release, version, earlierVersion, paths, isPartial } = Object(
+    readJsonBelow(dataDirectory, join(folder, CODE_FILE)),
+  )
   if (typeof release !== 'string' || typeof version !== 'string' || !Array.isArray(paths)) return undefined
   // An owner gives a kept path up by moving its folder out of `.kept`.
   const isKept = (path: unknown): boolean =>
@@ -30,6 +34,7 @@ export function readFixedCode(dataDirectory: string, folder: string = KEPT_FOLDE
     version: version.slice(0, VERSION_CHARS_MAX),
     earlierVersion: earlier,
     paths: paths.slice(0, KEPT_PATHS_MAX).filter(isKept),
+    ...(isPartial === true && { isPartial }),
   }
 }
 
@@ -42,7 +47,7 @@ export function listKeptInFixed(dataDirectory: string): readonly string[] {
 export function hasFixedCode(dataDirectory: string, { release, paths }: FixedCode): boolean {
   const present = readFixedCode(dataDirectory)
   const isSame = present?.release === release && present.paths.join('\n') === paths.join('\n')
-  return isSame && lookBelow(dataDirectory, FIXED_FOLDER)?.isDirectory() === true
+  return isSame && !present.isPartial && lookBelow(dataDirectory, FIXED_FOLDER)?.isDirectory() === true
 }
 
 /** Returns the state in which a fixed directory has these kept paths. Undefined if there is none, or nothing can move in. */

@@ -17,7 +17,7 @@ import type { Keeping } from './keeping.ts'
 import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
 import { findNestedMove } from './nested-state.ts'
 import { planFills } from './plan-fills.ts'
-import { listBesideCode, listLinked, listRegrouped, planLinks, planRescues } from './plan-links.ts'
+import { findUnlinkedWrites, listBesideCode, listLinked, listRegrouped, planLinks, planRescues } from './plan-links.ts'
 
 const KEEP_FILES = 'keep the files that keep names'
 
@@ -94,7 +94,8 @@ export class KeepStep implements StartStep {
     const { tenant, paths, dataDirectory } = keeping
     const { directories, hostId, log } = this.#host
     const unfilled = paths.filter(path => !isFilled(dataDirectory, path))
-    const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [])]
+    const writes = await findUnlinkedWrites(directories, keeping)
+    const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [], writes)]
     const isInterrupted = hasUnfinishedWork(dataDirectory) || listUnrescued(directories.aside, keeping).length > 0
     const needsMove = findNestedMove(dataDirectory, listRegrouped(keeping)) !== undefined
     if (due.length === 0 && !isInterrupted && !needsMove) return
@@ -109,7 +110,7 @@ export class KeepStep implements StartStep {
       if (await work.regroup()) survey = await look()
       const fills = survey === undefined ? [] : await planFills(sources, keeping, survey, claim)
       if (fills.some(({ path }) => path !== KEPT_HOME)) await this.#recallReleases(keeping)
-      await work.run(planLinks(directories, keeping, fills))
+      await work.run(planLinks(directories, keeping, fills, writes))
       if (fills.length === 0) return
       const copies = fills.map(order => ({ ...order, dataDirectory }))
       log.info({ token: tenant.token, copies }, 'began to keep paths in a data directory')

@@ -15,7 +15,7 @@ import {
   locateRealKept,
   REPLACED_FOLDER,
 } from './kept-layout.ts'
-import { listInnerPaths } from './nested-state.ts'
+import { leadsToHolder, listInnerPaths, listPathsBelow } from './nested-state.ts'
 import {
   copy,
   endingsOf,
@@ -34,27 +34,24 @@ import {
 export function fill(dataDirectory: string, path: string, from: string | undefined): void {
   if (look(locateHolder(dataDirectory, path)) !== undefined) return
   const draft = makeEmpty(join(dataDirectory, DRAFT))
-  if (path !== KEPT_HOME) copyFromRelease(from, path, draft)
+  if (path !== KEPT_HOME) copyFromRelease(from, path, draft, listInnerPaths(dataDirectory, path))
   else if (from !== undefined)
     for (const name of readdirSync(from))
       if (!OUTPUT_NAMES.some(output => name === output || name.startsWith(`${output}.`)))
         copy(join(from, name), join(draft, name))
-  // The files that are already kept under a narrower path take these places.
-  for (const inner of listInnerPaths(dataDirectory, path)) {
-    const place = relative(dirname(path), inner)
-    if (hasPlainParents(draft, place)) for (const end of endingsOf(join(draft, place))) remove(join(draft, place + end))
-  }
   flush(draft)
   renameSync(draft, locateHolder(dataDirectory, path))
   for (const directory of [dirname(draft), dataDirectory]) flush(directory)
 }
 
-function copyFromRelease(release: string | undefined, path: string, draft: string): void {
+/** @param inner narrower paths, which are left out because their kept files will take these places */
+function copyFromRelease(release: string | undefined, path: string, draft: string, inner: readonly string[]): void {
   const [plain, name] = [withoutSlash(path), basename(path)]
   const source = release !== undefined && hasPlainParents(release, plain) ? join(release, plain) : undefined
+  const leftOut = inner.map(one => join(release ?? '', one)).flatMap(one => endingsOf(one).map(end => one + end))
   const found = source === undefined ? undefined : look(source)
   if (source !== undefined && found !== undefined && !found.isSymbolicLink())
-    for (const suffix of endingsOf(source)) copy(source + suffix, join(draft, name + suffix))
+    for (const suffix of endingsOf(source)) copy(source + suffix, join(draft, name + suffix), leftOut)
   // The link to a file leads nowhere until the application creates it.
   else if (beginsAsDirectory(path)) mkdirSync(join(draft, name))
 }
@@ -63,7 +60,7 @@ function copyFromRelease(release: string | undefined, path: string, draft: strin
 export function link(release: string, dataDirectory: string, path: string, isOptional = false): void {
   if (isLinked(release, dataDirectory, path)) return
   const plain = withoutSlash(path)
-  for (const wider of listParents(plain).toReversed()) unlink(release, dataDirectory, wider)
+  for (const wider of listParents(plain).toReversed()) unlink(release, wider)
   if (isOptional && !hasPlainParents(release, plain)) return
   if (!hasPlainParents(release, plain))
     throw new Error(`${dirname(plain)} is a file or a symbolic link in the release. Name the real path in keep`)
@@ -80,19 +77,24 @@ export function link(release: string, dataDirectory: string, path: string, isOpt
 }
 
 /** Takes back the link of a wider path, so that the release has its own files there again. */
-function unlink(release: string, dataDirectory: string, path: string): void {
+function unlink(release: string, path: string): void {
+  if (!hasPlainParents(release, path)) return
   const [place, note] = [join(release, path), locateNote(release, path)]
-  if (isLinked(release, dataDirectory, path)) rmSync(place)
-  if (look(place) !== undefined || !hasPlainParents(release, path)) return
+  if (look(note) !== undefined && look(place)?.isSymbolicLink()) rmSync(place)
   // With the note, the directory would count as a replaced link.
   rmSync(note, { force: true })
-  moveAside(`${note}%%before`, place)
+  if (look(place) === undefined) moveAside(`${note}%%before`, place)
 }
 
 /** Merges what a directory has at a kept path into the kept files. */
 export function addToKept(from: string, dataDirectory: string, path: string): void {
   const [plain, draft] = [withoutSlash(path), join(makeEmpty(join(dataDirectory, DRAFT)), basename(path))]
   for (const end of endingsOf(join(from, plain))) share(join(from, plain) + end, draft + end)
+  // An archive may have the link of a narrower path, which would replace the files that it leads to.
+  for (const inner of listPathsBelow(dataDirectory, path)) {
+    const place = relative(dirname(path), inner)
+    if (leadsToHolder(dirname(draft), place, inner)) rmSync(join(dirname(draft), place))
+  }
   merge(draft, locateRealKept(dataDirectory, path), join(dataDirectory, REPLACED_FOLDER, plain))
 }
 

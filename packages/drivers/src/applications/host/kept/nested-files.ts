@@ -8,11 +8,11 @@ import { beginsAsDirectory, KEPT_FOLDER, overlaps } from '@waiter/services/data'
 import { changeCode, draftPaths } from './fixed-files.ts'
 import { CODE_FILE, readFixedCode } from './fixed-state.ts'
 import { DRAFT, isForwarded, locateKept, REPLACED_FOLDER } from './kept-layout.ts'
-import { readLinkBelow } from './look-below.ts'
-import { findNestedMove, hasUnfinishedMove, MOVE_FILE, type NestedMove } from './nested-state.ts'
+import { findNestedMove, hasUnfinishedMove, leadsToHolder, MOVE_FILE, type NestedMove } from './nested-state.ts'
 import { flush, hasPlainParents, look, makeWritable, merge } from './trees.ts'
 
 const MOVES_MAX = 1_000
+const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EXDEV', 'EBUSY']
 
 /** Gives each path the files that were kept under a wider or a narrower one. */
 export function regroup(dataDirectory: string, paths: readonly string[]): void {
@@ -28,8 +28,14 @@ export function regroup(dataDirectory: string, paths: readonly string[]): void {
 function beginMove(dataDirectory: string, move: NestedMove): void {
   const { inner, outer } = move
   leaveFixedDirectory(dataDirectory, outer)
-  if (!hasPlainParents(dataDirectory, locateInOuter(move)))
+  const place = locateInOuter(move)
+  const isOwnersLink = look(join(dataDirectory, place))?.isSymbolicLink() && !leadsToHolder(dataDirectory, place, inner)
+  if (isOwnersLink || !hasPlainParents(dataDirectory, place))
     throw new Error(`${inner} lies behind a file or a symbolic link in ${outer}. Write the earlier path in keep again`)
+  noteMove(dataDirectory, move)
+}
+
+function noteMove(dataDirectory: string, move: NestedMove): void {
   const file = join(dataDirectory, MOVE_FILE)
   writeFileSync(`${file}.new`, JSON.stringify(move), { flush: true })
   renameSync(`${file}.new`, file)
@@ -46,14 +52,27 @@ function leaveFixedDirectory(dataDirectory: string, outer: string): void {
   changeCode(dataDirectory)
 }
 
+/** A move that the system refuses is undone, so that the earlier version can start again. */
 function finishMove(dataDirectory: string): void {
+  const move: NestedMove = JSON.parse(readFileSync(join(dataDirectory, MOVE_FILE), 'utf8'))
+  try {
+    moveFiles(dataDirectory, move)
+  } catch (error) {
+    if (!REFUSALS.includes((error as NodeJS.ErrnoException).code)) throw error
+    const back: NestedMove = { ...move, direction: move.direction === 'in' ? 'out' : 'in' }
+    noteMove(dataDirectory, back)
+    moveFiles(dataDirectory, back)
+    throw error
+  }
+}
+
+function moveFiles(dataDirectory: string, move: NestedMove): void {
   const file = join(dataDirectory, MOVE_FILE)
-  const move: NestedMove = JSON.parse(readFileSync(file, 'utf8'))
   const { inner, direction } = move
   const [own, inOuter] = [locateKept(dataDirectory, inner), join(dataDirectory, locateInOuter(move))]
   const [from, to] = direction === 'in' ? [own, inOuter] : [inOuter, own]
   const isLink = (place: string): boolean =>
-    place === own ? isForwarded(dataDirectory, inner) : leadsToInner(dataDirectory, move)
+    place === own ? isForwarded(dataDirectory, inner) : leadsToHolder(dataDirectory, locateInOuter(move), inner)
   if (!isLink(from)) {
     for (const place of [from, to]) {
       mkdirSync(dirname(place), { recursive: true })
@@ -73,10 +92,4 @@ function finishMove(dataDirectory: string): void {
 
 function locateInOuter({ inner, outer }: NestedMove): string {
   return join(locateKept('', outer), relative(outer, inner))
-}
-
-/** Only the end of the link counts, because the directory with the link may have moved to another depth. */
-function leadsToInner(dataDirectory: string, move: NestedMove): boolean {
-  const end = `/${relative(KEPT_FOLDER, locateKept('', move.inner))}`
-  return readLinkBelow(dataDirectory, locateInOuter(move))?.endsWith(end) === true
 }

@@ -4,8 +4,16 @@
  */
 import { join, relative } from 'node:path'
 import { isKeepable, KEPT_FOLDER, KEPT_HOME, liesIn } from '@waiter/services/data'
-import { findWiderHolder, isFilled, isForwarded, isMovable, locateRealKept } from './kept-layout.ts'
-import { listBelow, lookBelow } from './look-below.ts'
+import {
+  findWiderHolder,
+  isFilled,
+  isForwarded,
+  isInFixed,
+  isMovable,
+  locateKept,
+  locateRealKept,
+} from './kept-layout.ts'
+import { listBelow, lookBelow, readLinkBelow } from './look-below.ts'
 
 export const MOVE_FILE: string = join(KEPT_FOLDER, '%%move')
 const NAMES_MAX = 1_000
@@ -34,20 +42,39 @@ function findMoveOf(dataDirectory: string, path: string): NestedMove | undefined
   }
   const outer = findWiderHolder(dataDirectory, path)
   if (outer === undefined) return undefined
-  const place = join(locateRealKept(dataDirectory, outer), relative(outer, path))
+  const place = relative(dataDirectory, join(locateRealKept(dataDirectory, outer), relative(outer, path)))
   // A new path that the wider one lacks gets a first copy like any other.
-  const exists = hasFolder || lookBelow(dataDirectory, relative(dataDirectory, place)) !== undefined
+  const exists =
+    hasFolder || (lookBelow(dataDirectory, place) !== undefined && !leadsToHolder(dataDirectory, place, path))
   return exists ? { inner: path, outer, direction: 'out' } : undefined
 }
 
 /** Lists the paths below this one that have kept files of their own. Each comes before those that lie in it. */
 export function listInnerPaths(dataDirectory: string, path: string): readonly string[] {
+  return listPathsBelow(dataDirectory, path).filter(
+    one => isMovable(dataDirectory, one) && !isForwarded(dataDirectory, one),
+  )
+}
+
+/** Lists the paths below this one that the token has ever kept. */
+export function listPathsBelow(dataDirectory: string, path: string): readonly string[] {
   if (path === KEPT_HOME) return []
   return listBelow(dataDirectory, KEPT_FOLDER, NAMES_MAX)
     .map(name => name.replaceAll('%', '/'))
     .filter(one => isKeepable(one) && liesIn(one, path) && !liesIn(path, one))
-    .filter(one => isMovable(dataDirectory, one) && !isForwarded(dataDirectory, one))
     .sort()
+}
+
+/** Returns true for a link to a path's own place in `.kept`. Only its end counts, because the link may have moved. */
+export function leadsToHolder(root: string, link: string, path: string): boolean {
+  return readLinkBelow(root, link)?.endsWith(`/${relative(KEPT_FOLDER, locateKept('', path))}`) === true
+}
+
+/** Returns true if the owner has put a path's files behind a mount, or behind a link that is not Waiter's. */
+export function isElsewhere(dataDirectory: string, path: string): boolean {
+  const isLink = readLinkBelow(dataDirectory, locateKept('', path)) !== undefined
+  const isOurs = isInFixed(dataDirectory, path) || isForwarded(dataDirectory, path)
+  return !isMovable(dataDirectory, path) || (isLink && !isOurs)
 }
 
 export function hasUnfinishedMove(dataDirectory: string): boolean {

@@ -9,9 +9,8 @@ import { type CopySources, findCopies } from './find-copies.ts'
 import { describeFixedCopy } from './fixed-label.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
-import { isMovable } from './kept-layout.ts'
 import { fetchLeftCopy, findLeftCopies } from './left-copies.ts'
-import { listInnerPaths } from './nested-state.ts'
+import { isElsewhere, listInnerPaths } from './nested-state.ts'
 
 export type Fill = Extract<KeepOrder, { kind: 'fill' }> & {
   readonly taken: TakenCopy
@@ -29,7 +28,7 @@ export async function planFills(
   const { tenant, dataDirectory, release } = keeping
   const paths = keeping.paths.filter(path => !names.includes(nameKept(path)))
   if (paths.length === 0) return []
-  const immovable = names.filter(name => !isMovable(dataDirectory, name.replaceAll('%', '/')))
+  const immovable = names.filter(name => isElsewhere(dataDirectory, name.replaceAll('%', '/')))
   requireNoOverlap(join(dataDirectory, KEPT_FOLDER), immovable, tenant.token, paths)
   const { places = [], chosen = [] } = (await sources.notes.read(tenant)) ?? {}
   const { directories } = sources
@@ -40,7 +39,9 @@ export async function planFills(
       throw dataUnavailable(DATA_PROBLEMS.nestedInUse(tenant.token, inner[0]!, path))
     // Old copies of what is already kept must not force a choice.
     const counts = (file: string): boolean => !inner.some(one => liesIn(file.replace(/-(?:wal|shm|journal)$/, ''), one))
-    const elsewhere = places.filter(one => one.host !== sources.hostId && one.path !== null && liesIn(one.path, path))
+    const elsewhere = places.filter(
+      one => one.host !== sources.hostId && one.path !== null && liesIn(one.path, path) && counts(one.path),
+    )
     const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
     const inFixed =
       path !== KEPT_HOME && written.includes(path) ? [await describeFixedCopy(directories.aside, keeping, path)] : []

@@ -1,15 +1,15 @@
 // Finds out what the release directories of a tenant need. It runs as root, and changes nothing.
 import { basename } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { KEPT_HOME, liesIn, withoutSlash } from '@waiter/services/data'
+import { KEPT_HOME, liesIn, overlaps, withoutSlash } from '@waiter/services/data'
+import { listFiles } from '../../../process/ended/list-files.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { KeepOrder } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
-import { isFilled, isForwarded, isLinked, isLinkReplaced, listParents } from './kept-layout.ts'
+import { isFilled, isForwarded, isLinked, isLinkReplaced, listNoted, listParents } from './kept-layout.ts'
 import { addLinked, type LinkedReleases, readLinked } from './linked-releases.ts'
 import { lookBelow } from './look-below.ts'
-import { listInnerPaths } from './nested-state.ts'
 import type { Fill } from './plan-fills.ts'
 
 export function listBesideCode(paths: readonly string[]): readonly string[] {
@@ -24,12 +24,6 @@ export function listRegrouped({ dataDirectory, paths, isAlone, hasEnded }: Keepi
   return hasEnded ? [] : listBesideCode(paths).filter(path => isAlone || !isForwarded(dataDirectory, path))
 }
 
-/** Lists the paths with kept files that are one of these paths, lie in one, or contain one. */
-function listRelated(dataDirectory: string, paths: readonly string[]): readonly string[] {
-  const related = paths.flatMap(path => [...listParents(path), path, ...listInnerPaths(dataDirectory, path)])
-  return [...new Set(related)].filter(path => paths.includes(path) || isFilled(dataDirectory, path))
-}
-
 /** Lists the replaced links, the oldest first, so that the latest write wins. */
 export function planRescues(
   directories: ReleaseDirectories,
@@ -37,14 +31,17 @@ export function planRescues(
   unfilled: readonly string[] = [],
 ): readonly KeepOrder[] {
   const { tenant, dataDirectory } = keeping
-  const paths = listRelated(dataDirectory, listBesideCode(keeping.paths)).filter(
-    path => !listBesideCode(unfilled).includes(path),
-  )
+  const paths = listBesideCode(keeping.paths)
+  // An earlier release may have the link of a wider or a narrower path.
+  const isKept = (path: string): boolean =>
+    paths.includes(path)
+      ? !listBesideCode(unfilled).includes(path)
+      : paths.some(one => overlaps(one, path)) && isFilled(dataDirectory, path)
   const found = directories.listOf(nameTenant(tenant.token, tenant.user)).flatMap(name => {
     const release = directories.pathOf(name)
     return (
-      paths
-        .filter(path => isLinkReplaced(release, path))
+      listNoted(release)
+        .filter(path => isKept(path) && isLinkReplaced(release, path))
         .map(path => ({ release, path, atMs: lookBelow(release, path)?.ctimeMs ?? 0 }))
         // The stored files of a release step may have a replaced link, which was rescued when the step had run.
         .filter(({ atMs }) => atMs > (directories.findCompletionMs(name) ?? 0))
@@ -53,17 +50,37 @@ export function planRescues(
   return found.sort((a, b) => a.atMs - b.atMs).map(({ release, path }) => ({ kind: 'rescue', release, path }))
 }
 
-/** Returns the list of linked releases as this start leaves it. A release that gives a first copy joins it. */
+/** A kept path, with the names of the release directories through which its files may have stored paths. */
+type WrittenIn = Pick<Fill, 'path' | 'writtenIn'>
+
+/** Finds the earlier releases in which the application wrote at a kept path while the token did not keep it. */
+export async function findUnlinkedWrites(
+  directories: ReleaseDirectories,
+  keeping: Keeping,
+): Promise<readonly WrittenIn[]> {
+  const { tenant, paths, dataDirectory, isAlone } = keeping
+  const found: WrittenIn[] = []
+  for (const name of isAlone ? directories.listOf(nameTenant(tenant.token, tenant.user)) : []) {
+    const [release, sinceMs] = [directories.pathOf(name), directories.findCompletionMs(name) ?? 0]
+    for (const path of listBesideCode(paths)) {
+      const files = isLinked(release, dataDirectory, path) ? [] : await listFiles(release, path)
+      if (files.some(({ changedAtMs }) => changedAtMs > sinceMs)) found.push({ path, writtenIn: [name] })
+    }
+  }
+  return found
+}
+
+/** Returns the list of linked releases as this start leaves it. A release with written files joins it. */
 export function listLinked(
   directories: ReleaseDirectories,
   keeping: Keeping,
-  fills: readonly Fill[] = [],
+  writes: readonly WrittenIn[] = [],
 ): LinkedReleases {
   const { dataDirectory, release, paths } = keeping
   const tenant = nameTenant(keeping.tenant.token, keeping.tenant.user)
   const pathsOf = (name: string): readonly string[] =>
     listBesideCode(
-      name === basename(release ?? '') ? paths : fills.flatMap(one => (one.writtenIn.includes(name) ? one.path : [])),
+      name === basename(release ?? '') ? paths : writes.flatMap(one => (one.writtenIn.includes(name) ? one.path : [])),
     )
   const present = directories.signposts.listNames(tenant).map(name => [name, pathsOf(name)] as const)
   return addLinked(readLinked(dataDirectory, tenant), present)
@@ -77,17 +94,21 @@ export function planLinks(
   directories: ReleaseDirectories,
   keeping: Keeping,
   fills: readonly Fill[],
+  writes: readonly WrittenIn[],
 ): readonly KeepOrder[] {
   const { dataDirectory, release: own, isAlone } = keeping
   const paths = listBesideCode(keeping.paths)
   if (own === undefined || paths.length === 0) return fills
   const tenant = nameTenant(keeping.tenant.token, keeping.tenant.user)
-  const releases = listLinked(directories, keeping, fills)
+  const releases = listLinked(directories, keeping, [...fills, ...writes])
+  // The link of a wider path stays while another process may be using it.
+  const leadsToKept = (release: string, path: string): boolean =>
+    [path, ...(!isAlone && isForwarded(dataDirectory, path) ? listParents(path) : [])].some(one =>
+      isLinked(release, dataDirectory, one),
+    )
   const link = (release: string, wanted: readonly string[]): readonly KeepOrder[] =>
     paths.flatMap(path =>
-      wanted.some(one => liesIn(path, one)) && !isLinked(release, dataDirectory, path)
-        ? { kind: 'link', path, release }
-        : [],
+      wanted.some(one => liesIn(path, one)) && !leadsToKept(release, path) ? { kind: 'link', path, release } : [],
     )
   const others = isAlone ? directories.listOf(tenant).filter(name => name !== basename(own)) : []
   const pathsOf = new Map(releases)

@@ -24,10 +24,10 @@ import { dirname, join } from 'node:path'
 const ENDINGS: readonly string[] = ['-wal', '-journal', '']
 
 /** Copies durably. A link is copied as a link, and sockets, pipes and devices are left out. */
-export function copy(from: string, to: string): void {
+export function copy(from: string, to: string, leftOut: readonly string[] = []): void {
   const stats = look(from)
-  if (stats === undefined || !copyEntry(from, to, stats)) return
-  if (stats.isDirectory()) for (const name of readdirSync(from)) copy(join(from, name), join(to, name))
+  if (stats === undefined || leftOut.includes(from) || !copyEntry(from, to, stats)) return
+  if (stats.isDirectory()) for (const name of readdirSync(from)) copy(join(from, name), join(to, name), leftOut)
   utimesSync(to, stats.atime, stats.mtime)
   flush(to)
 }
