@@ -11,7 +11,14 @@ export {
   REBUILT_AT,
   readRebuiltAt,
 } from './builds/plan-build.ts'
-export { type ChoiceOutcome, type Copy, chooseCopy, explainMissedChoice, isSurelyMissed } from './data/choose-copy.ts'
+export {
+  type ChoiceOutcome,
+  type Copy,
+  chooseCopy,
+  explainMissedChoice,
+  isAnsweredBy,
+  isSurelyMissed,
+} from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export { findOwnerAt } from './data/owner-at.ts'
 export {

@@ -2,6 +2,7 @@ import {
   chooseCopy,
   explainMissedChoice,
   findOwnerAt,
+  isAnsweredBy,
   isGeneratedAsset,
   isSurelyMissed,
   placeBesideCode,
@@ -187,6 +188,7 @@ t.test('a recovery keeps the directory that the status has advised', async t => 
   const places = [{ path: '.tmp', files: [] }]
   t.strictSame(widenToPlaces(['.tmp/a', '.tmp/b', 'c'], places, []), ['.tmp', 'c'])
   t.strictSame(widenToPlaces(['.tmp/a'], places, ['.tmp/b']), ['.tmp/a'])
+  t.strictSame(widenToPlaces([], places, [], ['.tmp/a', 'built.css']), ['.tmp'], 'also without a database')
 })
 
 t.test('a version that keeps only a part of an earlier path gets a warning, and a wider one does not', async t => {
@@ -199,4 +201,15 @@ t.test('a version that keeps only a part of an earlier path gets a warning, and 
   }
   t.match(advise('var', 'var/db'), [/^waiter data keep shop var$/, /no longer keeps var\./])
   t.strictSame(advise('var/db', 'var'), [undefined, undefined])
+})
+
+t.test('a command can tell whether the host will accept its choice, and so can wait for a long copy', async t => {
+  const copy = { bytes: 2_000, changedAt: '2026-01-01T00:00:00Z', isInUse: false }
+  for (const ids of [[], ['a1', 'b2']]) {
+    const input = { token: 'shop', path: 'up', copies: ids.map(id => ({ ...copy, id })), otherHosts: ['far'] }
+    const { message } = chooseCopy({ ...input, chosen: [] }).problem
+    for (const word of ['a1', 'b2', '1', 'c3', 'newest', 'none'])
+      t.equal(isAnsweredBy(message, [word]), chooseCopy({ ...input, chosen: [word] }).kind === 'start', word)
+  }
+  t.notOk(isAnsweredBy('The disk is full.', ['none']))
 })

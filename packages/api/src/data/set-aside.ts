@@ -39,7 +39,12 @@ export async function listEntries(
   const taken = [...notes.values()].flatMap(one => one.taken ?? [])
   const suggestKeep = ({ user = '', content }: AsideEntry): readonly string[] => {
     const noted = notes.get(user)
-    return widenToPlaces(content.keep, noted ? recentPlacesOf(noted, Date.now()) : [], record?.keep ?? [])
+    return widenToPlaces(
+      content.keep,
+      noted ? recentPlacesOf(noted, Date.now()) : [],
+      record?.keep ?? [],
+      content.examples,
+    )
   }
   const lists = await hosts.askAll(async (disk, _, host) =>
     (await disk.listAside(token, [...users])).map(entry => ({

@@ -3,6 +3,7 @@ import type { DataProblem } from '@waiter/services'
 import { NEWEST_COPY, NO_COPY, type TakenCopy } from './temporary-files.ts'
 
 const COPIES_SHOWN_MAX = 8
+const QUESTION = 'until you choose the copy of'
 
 /** The files that earlier instances have left under a path, in one home directory or one release. */
 export interface Copy {
@@ -65,9 +66,16 @@ function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): Da
   const words = copies.length === 0 ? NO_COPY : `COPY, where COPY is one of these names, ${NEWEST_COPY} or ${NO_COPY}`
   return {
     code: 'data-unavailable',
-    message: `No instance of ${token} starts until you choose the copy of ${path} to keep: ${listed.join(', ')}.`,
+    message: `No instance of ${token} starts ${QUESTION} ${path} to keep: ${listed.join(', ')}.`,
     advice: `${caution}To choose: waiter data keep ${quoteWord(token)} --from ${words}.`,
   }
+}
+
+/** Returns true if a message asks for a choice that the words make. A host repeats it until the copy is complete. */
+export function isAnsweredBy(message: string, chosen: readonly string[]): boolean {
+  const isOffered = (word: string): boolean =>
+    word === NO_COPY || (word === NEWEST_COPY ? /\d bytes?, /.test(message) : message.includes(` ${word} (`))
+  return message.includes(QUESTION) && chosen.some(isOffered)
 }
 
 /** The copies that the host really took when the token started after a user's choice. */

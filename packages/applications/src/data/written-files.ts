@@ -64,17 +64,25 @@ export function suggestKeptPaths(files: {
   return paths.filter(path => isKeepable(path) && !isCode(path)).slice(0, KEPT_PATHS_MAX)
 }
 
-/** Prefers the directories that a host has noticed while it could see the code, so that later files there are kept too. */
+/**
+ * Prefers the directories that a host has noticed while it could see the code, so that later files there are kept too.
+ *
+ * @param files further files, which are kept only if they lie in such a place
+ */
 export function widenToPlaces(
   paths: readonly string[],
   places: readonly WrittenPlace[],
   keep: readonly string[],
+  files: readonly string[] = [],
 ): readonly string[] {
   const free = places
     .flatMap(({ path }) => path ?? [])
     .filter(path => isKeepable(path) && !keep.some(one => overlaps(one, path)))
     .sort()
-  return [...new Set(paths.map(path => free.find(one => liesIn(path, one)) ?? path))]
+  const findPlace = (path: string): string | undefined => free.find(one => liesIn(path, one))
+  const widened = paths.map(path => findPlace(path) ?? path)
+  const others = files.flatMap(file => findPlace(file) ?? []).filter(path => !widened.some(one => overlaps(one, path)))
+  return [...new Set([...widened, ...others])]
 }
 
 /** Splits a place that contains a kept path, because no entry of `keep` may contain another. */

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { explainMissedChoice, isSurelyMissed } from '@waiter/applications'
-import { readVolumePlace } from '@waiter/services'
+import { explainMissedChoice, isAnsweredBy, isSurelyMissed } from '@waiter/applications'
+import { findMemberLacking, readVolumePlace } from '@waiter/services'
 import { liesIn } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -8,12 +8,13 @@ import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { chooseTarget } from '../lookup/find.ts'
+import { readMemberReleases } from '../lookup/known-defaults.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { ask } from '../status/status-api.ts'
 import { progressOf, startVersion, waitIfWanted } from '../status/wait.ts'
 
-const RECHECK = { everyMs: 200, timesMax: 100 }
+const RECHECK = { everyMs: 200, timesMax: 100, whileCopyingMax: 4_500 }
 
 export interface KeepOptions {
   readonly from?: readonly string[]
@@ -63,14 +64,20 @@ export async function addKeptPaths(
     if ([before['deploy-keys']].flat().includes('keep') && (before['auto-keep'] !== true || kept.length === 0))
       tell('Add the paths to keep in waiter-app.yaml too, or the next deployment removes them.')
   }
-  if (from !== undefined) await awaitNextTry(api, token)
+  if (from !== undefined)
+    await awaitNextTry(
+      api,
+      token,
+      from.flatMap(words => words.split(',')),
+      tell,
+    )
   const code = await waitIfWanted(io, { api, token, etag }, { wait: true })
   return { api, paths: named.length > 0 ? named : kept, code }
 }
 
 /**
- * A new path replaces the kept paths that lie in it, if their files can move into it. They cannot in an image or a pod,
- * so there both paths stay in the list, and the server refuses it.
+ * A new path replaces the kept paths that lie in it, if their files can move into it. They cannot in an image, in a pod
+ * or on a host of 0.4.0, so there both paths stay in the list, and the server refuses it.
  */
 async function joinPaths(
   api: WaiterApi,
@@ -79,7 +86,9 @@ async function joinPaths(
   added: readonly string[],
 ): Promise<readonly string[]> {
   const staying = kept.filter(path => path.startsWith('/') || !added.some(one => liesIn(path, one)))
-  const directories = staying.length < kept.length ? await ask(api, 'GET /data-directories', { token }) : []
+  if (staying.length === kept.length || findMemberLacking(await readMemberReleases(api), '0.5.0'))
+    return [...kept, ...added]
+  const directories = await ask(api, 'GET /data-directories', { token })
   const isInPod = directories.some(({ host }) => readVolumePlace(host) !== undefined)
   return [...(isInPod ? kept : staying), ...added]
 }
@@ -103,9 +112,16 @@ async function requireTaken(
 }
 
 /** A token that has waited for the choice counts as failed until its host has tried again, and has made the copy. */
-async function awaitNextTry(api: WaiterApi, token: string): Promise<void> {
-  for (let times = 0; times < RECHECK.timesMax; times++) {
-    if ((await startVersion(api, token)).state !== 'failed') return
+async function awaitNextTry(
+  api: WaiterApi,
+  token: string,
+  chosen: readonly string[],
+  tell: (text: string) => void,
+): Promise<void> {
+  for (let times = 0; times < RECHECK.whileCopyingMax; times++) {
+    const { state, reason } = await startVersion(api, token)
+    if (state !== 'failed' || (times >= RECHECK.timesMax && !isAnsweredBy(reason, chosen))) return
+    if (times === RECHECK.timesMax) tell('Waiting for the host to copy the chosen files.')
     await delay(RECHECK.everyMs)
   }
 }
