@@ -300,3 +300,38 @@ t.test('debug=True gets a warning only if the command runs that line', async t =
   t.match((await deploy(t, { ...files, Procfile: 'web: python app.py' })).said, /debug=True/)
   t.notMatch((await deploy(t, files)).said, /debug=True/)
 })
+
+t.test('an application starts in its subdirectory if only that has its templates', async t => {
+  const files = {
+    'api/main.py':
+      'import fastapi\napp = FastAPI()\nJinja2Templates(directory="pages")\ncreate_engine("sqlite:///./a.db")',
+    'api/pages/a.html': '',
+    'api/requirements.txt': 'fastapi',
+  }
+  t.match(await deploy(t, files), {
+    body: { cmd: 'cd ./api && uvicorn main:app --host' },
+    said: 'keep: [api/a.db]',
+    plan: { doubt: '-r api/requirements.txt' },
+  })
+  t.match((await deploy(t, { ...files, 'pages/a.html': '' })).body['cmd'], '--app-dir api')
+  t.match((await deploy(t, files, {}, { stored: EXISTING })).body['cmd'], '--app-dir api')
+})
+
+t.test("a Procfile's Panel accepts WebSockets from the token's hosts", async t => {
+  const originsOf = async (origin: string) => {
+    const { body } = await deploy(
+      t,
+      { Procfile: `web: python -m panel serve a.py --allow-websocket-origin=${origin}` },
+      HOSTS,
+    )
+    return run(body['cmd'], 'BOKEH_ALLOW_WS_ORIGIN')
+  }
+  t.match(await originsOf('old.test'), /^example\.com,.*,old\.test$/)
+  t.equal(await originsOf('"*"'), '')
+})
+
+t.test('run_server needs an older Dash', async t => {
+  const files = { 'app.py': 'app = Dash()\napp.run_server()' }
+  t.match((await deploy(t, { ...files, 'requirements.txt': 'dash' })).said, 'dash<3')
+  t.notMatch((await deploy(t, { ...files, 'requirements.txt': 'dash<3' })).said, 'dash<3')
+})

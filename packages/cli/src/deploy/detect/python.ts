@@ -79,10 +79,15 @@ function hasImageField({ paths, read }: Source): boolean {
   return paths.some(path => /(?:^|\/)models(?:\/\w+)?\.py$/.test(path) && /\bImageField\(/.test(read(path)))
 }
 
-function describeUnlisted(source: Source, { names, pipArguments }: PythonPackages): Pick<Finding, 'notes' | 'doubt'> {
+function describeUnlisted(
+  source: Source,
+  { source: script, names, pipArguments }: PythonPackages,
+): Pick<Finding, 'notes' | 'doubt'> {
   const installed =
     names.size === 0 ? 'nothing' : `only ${/[=<]/.test(pipArguments) ? '' : 'the newest '}${pipArguments}`
   const note = `The folder has no requirements.txt, so the build installs ${installed}.`
+  const inner = `${script.split('/')[0]}/requirements.txt`
+  if (source.has(inner)) return { doubt: `${note} To install all packages, write in requirements.txt:\n  -r ${inner}` }
   const imported = guessImportedPackages(source)
   if (imported.every(name => names.has(name))) return { notes: names.size === 0 ? [] : [note] }
   const advice =

@@ -8,6 +8,7 @@ import { listEmptyDirectories } from '../detect/php-server.ts'
 import type { Application } from './need.ts'
 import { evaluateAfter, ROOT } from './path-expression.ts'
 import { findByUrl, guessDatabase } from './sqlite.ts'
+import { findWorkingDirectory } from './working-directory.ts'
 
 // Each of these patterns ends where the expression for a path begins.
 const DATABASE =
@@ -80,9 +81,17 @@ function findData(
   const django = findDjangoDirectory(application)
   const known = new Map<string, string>(env)
   if (django !== undefined) known.set('BASE_DIR', posix.join(ROOT, django))
+  const directory = findWorkingDirectory(application)
+  const fromTop = (value: string): string =>
+    directory === undefined || value.includes(ROOT)
+      ? value
+      : value.replace(/^(?:sqlite[\w+]*:\/{3})?(?=[\w.][^:]*$)/, `$&${directory}/`)
   const evaluate: Evaluate = pattern =>
-    application.searchAll(pattern).flatMap(hit => (TOOL.test(hit.path) ? [] : (evaluateAfter(hit, known) ?? [])))
-  const url = isSet('DATABASE_URL') ? (known.get('env.DATABASE_URL') ?? '') : undefined
+    application
+      .searchAll(pattern)
+      .flatMap(hit => (TOOL.test(hit.path) ? [] : (evaluateAfter(hit, known) ?? [])))
+      .map(fromTop)
+  const url = isSet('DATABASE_URL') ? fromTop(known.get('env.DATABASE_URL') ?? '') : undefined
   return {
     databases: findDatabases(application, evaluate, url),
     written: findWritten(application, evaluate),

@@ -27,6 +27,28 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     advise: () => 'The application runs with debug=True, so error pages show visitors the code. Remove that argument.',
   },
   {
+    package: /^dash$/,
+    cmd: /\bpython[\d.]* \S+\.py\b/,
+    code: /\.run_server\(/,
+    when: ({ paths, read }) =>
+      !paths.some(path => /^(?:pyproject\.toml|Pipfile)$/.test(path)) &&
+      !/^dash(?![\w-]).*(?:<|[=~]= *[012]\b)/im.test(read('requirements.txt')),
+    advise: () =>
+      'The code calls run_server, which Dash 3 has removed. Call run instead, or write in requirements.txt:\n  dash<3',
+  },
+  {
+    cmd: /\b(?:panel|bokeh) serve /,
+    when: ({ cmd }) => !cmd.includes('BOKEH_ALLOW_WS_ORIGIN') && listOrigins(cmd).every(one => /^[\w.:-]+$/.test(one)),
+    edit: {
+      name: 'BOKEH_ALLOW_WS_ORIGIN',
+      problem: 'the page stays empty at host names that --allow-websocket-origin does not list',
+      mark: 'BOKEH_ALLOW_WS_ORIGIN-',
+      // The variable replaces the origins of the command.
+      apply: (cmd, { hosts }) =>
+        exportDefault('BOKEH_ALLOW_WS_ORIGIN', [...hosts, ...listOrigins(cmd)].join(',')) + cmd,
+    },
+  },
+  {
     package:
       /^(?:gunicorn|uvicorn|gradio|nicegui|python-fasthtml|fastapi|(?:fast)?mcp|shiny|marimo|datasette|chainlit)$/,
     edit: {
@@ -147,6 +169,10 @@ function listKeyVariables({ search }: Application): readonly (readonly string[])
   const reads = (name: string): RegExp =>
     new RegExp(`(?:\\benv\\.|(?:(?:environ|env)(?:\\.get|\\.str)?[[(]|\\bconfig\\()\\s*["'])${name}\\b`)
   return KEY_NAMES.filter(name => search(reads(name))).map(name => [name])
+}
+
+function listOrigins(cmd: string): readonly string[] {
+  return [...cmd.matchAll(/--allow-websocket-origin[ =]["']?([^\s"']+)/g)].map(([, origin]) => origin!)
 }
 
 function mayMailLinks({ mayHave }: Application): boolean {

@@ -15,10 +15,12 @@ import { FRAMEWORK_NEEDS } from './frameworks.ts'
 import type { Application, Deployment, Edit, Need } from './need.ts'
 import { SESSION_NEEDS } from './sessions.ts'
 import { TABLE_NEEDS } from './tables.ts'
+import { WORKING_DIRECTORY_NEED } from './working-directory.ts'
 
 const NEEDS: readonly Need[] = [
   ...DJANGO_NEEDS,
   ...FRAMEWORK_NEEDS,
+  WORKING_DIRECTORY_NEED,
   ...SESSION_NEEDS,
   ...TABLE_NEEDS,
   { advise: (application, { keys }, isSet) => adviseKeep(application, keys, isSet) },
