@@ -61,6 +61,11 @@ export class RoutedSession implements RequestSession {
     return this.#sought.key
   }
 
+  /** Browsers fetch a web app manifest without cookies. If it took a turn, every second instance would get no visitors. */
+  get keepsTurn(): boolean {
+    return this.#sought.parts.exchange.head.get('sec-fetch-dest') === 'manifest'
+  }
+
   takeSlot(request: QueuedRequest, slot: Slot): string | undefined {
     if (this.instanceId !== undefined) {
       // A borrowed slot shortens the queue without a call to the runtime.

@@ -103,9 +103,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   #reserve(nowMs: number): Slot | undefined {
     const { machine } = this.parts.runtime
     if (this.pinnedTo !== undefined) return machine.reservePinned(this.pinnedTo, nowMs)
-    // Browsers fetch a web app manifest without cookies. If it took a turn, every second instance would get no visitors.
-    const keepsTurn = this.parts.session !== undefined && this.parts.exchange.head.get('sec-fetch-dest') === 'manifest'
-    return machine.holds(this) ? undefined : machine.reserve(nowMs, keepsTurn)
+    return machine.holds(this) ? undefined : machine.reserve(nowMs, this.parts.session?.keepsTurn)
   }
 
   #sort(nowMs: number): void {

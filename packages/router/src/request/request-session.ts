@@ -8,6 +8,8 @@ export interface RequestSession {
   readonly instanceId: InstanceId | undefined
   /** True if the session had its instance before this request. */
   readonly isEstablished: boolean
+  /** True if the request must not advance the round-robin of new sessions. */
+  readonly keepsTurn: boolean
   /** Identifies a session that a header of the request names. */
   readonly key?: string | undefined
   /**
