@@ -271,6 +271,9 @@ t.test('PHP runs with Apache, unless the folder is a site', async t => {
   t.match(await deploy(t, php), { body: { cmd: /apache\.sh \.$/, affinity: 'cookie' }, said: 'keep: [data]' })
   t.match(await planFiles(t, { ...php, 'public/index.php': '' }), { start: { cmd: /apache\.sh public$/ } })
   t.match(await planFiles(t, { 'manager.php': '' }), { start: { cmd: /apache\.sh \. manager\.php$/ } })
+  const packaged = { ...php, 'composer.json': { require: { 'a/b': '1' }, config: { 'vendor-dir': 'lib/' } } }
+  t.match((await planFiles(t, packaged)).build, 'composer install')
+  t.notMatch((await planFiles(t, { ...packaged, 'lib/autoload.php': '' })).build, 'composer')
   const vite = { scripts: { build: 'vite build' }, devDependencies: { vite: '*' } }
   for (const site of [{ 'index.html': '' }, { 'package.json': vite }]) {
     t.ok('static' in (await planFiles(t, { ...php, ...site })).start)

@@ -12,8 +12,9 @@ const FILES_SHOWN_MAX = 5
 export function findPhp(source: Source): Finding | undefined {
   const { has, read, line } = source
   const index = ['public/index.php', 'web/index.php', 'index.php'].find(has) ?? findOnlyScript(source)
+  const vendor = /"vendor-dir"\s*:\s*"([^"]+)"/.exec(read('composer.json'))?.[1] ?? 'vendor'
   const hasPackages =
-    /"require"\s*:\s*\{[^}]*"[\w.-]+\/[\w.-]+"/.test(read('composer.json')) && !has('vendor/autoload.php')
+    /"require"\s*:\s*\{[^}]*"[\w.-]+\/[\w.-]+"/.test(read('composer.json')) && !has(posix.join(vendor, 'autoload.php'))
   const apache: Finding = {
     name: 'PHP',
     source: index ?? APP_FILE,
