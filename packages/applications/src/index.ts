@@ -38,7 +38,13 @@ export {
   temporaryFilesKeyOf,
 } from './data/temporary-files.ts'
 export { type BlockedPath, type FoundPath, type KeepObstacle, planAutoKeep } from './data/plan-auto-keep.ts'
-export { addUnkeptPaths, type DirectoryWithPast, noteUnkeptPaths, warnOfUnkeptPaths } from './data/unkept-paths.ts'
+export {
+  addUnkeptPaths,
+  type DirectoryWithPast,
+  listUnkept,
+  noteUnkeptPaths,
+  warnOfUnkeptPaths,
+} from './data/unkept-paths.ts'
 export {
   isGeneratedAsset,
   listLastingVolumes,

@@ -18,7 +18,7 @@ const twice = (path: string, more: Partial<AsideRow> = {}) => ({
   ...at(path),
   entries: [copy('1', path), copy('2', path, more)],
 })
-const NOTHING = { places: [], entries: [], keep: [], taken: [], uploaded: [] }
+const NOTHING = { places: [], entries: [], keep: [], taken: [], dropped: [], uploaded: [] }
 const SEVERAL = { conflict: 'min-instances: 2' }
 const FULL = { keep: Array.from({ length: 20 }, (_, index) => `p${index}`) }
 
@@ -42,6 +42,8 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['a dropped copy', twice('a.db', { state: 'dropped' }), 'a.db 1'],
   ['two hosts', { entries: [copy('1', 'a.db'), copy('2', 'b.db', { host: 'b' })] }, 'a.db 1, b.db: copies'],
   ['a copy in the data directory', { entries: [copy('1', 'a.db')], taken: ['a.db'] }, 'a.db: kept-before'],
+  ['a path that a restore has dropped', { dropped: ['data'] }, 'data'],
+  ['newer files at such a path', { entries: [copy('1', 'a.db')], dropped: ['a.db'] }, 'a.db: kept-before'],
   ['a silent host', { ...at('a.db'), isComplete: false }, 'a.db: silent-host'],
   ['too many paths', { ...at('a.db'), ...FULL }, 'a.db: too-many'],
   ['a name that keep refuses', at('a%.db'), 'a%.db: name'],

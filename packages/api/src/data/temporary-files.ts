@@ -26,7 +26,7 @@ import {
 import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, mayLookInside, userOf } from '../api-context.ts'
-import { rememberUnkeptPaths } from '../operations/remember-unkept.ts'
+import { readUnkeptPaths, rememberUnkeptPaths } from '../operations/remember-unkept.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 
 /** The overview must answer also while the store has no leader. */
@@ -74,7 +74,7 @@ export async function readNotices(
 
 /**
  * Has the hosts look at a token's running instances. `unchecked` counts those whose hosts have not answered in time.
- * `taken` has the paths that the token has kept so far, if there are any.
+ * `taken` has the paths that the token has kept so far, and `unkept` those that it has stopped keeping lately.
  *
  * @param chosen the copies to keep
  */
@@ -87,12 +87,14 @@ export async function lookForFiles(
   readonly notice: TemporaryFilesNotice | null
   readonly unchecked: number
   readonly taken?: TemporaryFilesRecord['taken']
+  readonly unkept?: readonly string[]
 }> {
   const record = await readOwnToken(call, parts, token)
   const tenant = findTenant(call, parts, token, record)
   if (tenant === undefined) return { notice: null, unchecked: 0 }
   // A deployment follows, which pushes the oldest version out of the history.
   await rememberUnkeptPaths(parts.options.store, token, record)
+  const unkept = await readUnkeptPaths(parts.options.store, token, record)
   if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen }))
   const instances = await countInstancesToAsk(parts, token)
   const id = randomUUID()
@@ -104,7 +106,12 @@ export async function lookForFiles(
     const seen = Object.values(look?.instances ?? {}).reduce((sum, count) => sum + count, 0)
     const unchecked = Math.max(0, instances - seen)
     if (unchecked === 0 || times >= LOOK.timesMax)
-      return { notice: describeTemporaryFiles(token, places, record.keep) ?? null, unchecked, taken: stored.taken }
+      return {
+        notice: describeTemporaryFiles(token, places, record.keep) ?? null,
+        unchecked,
+        taken: stored.taken,
+        ...(unkept.length > 0 && { unkept }),
+      }
     await pause(LOOK.everyMs)
   }
 }

@@ -70,6 +70,7 @@ export const temporaryFilesSchema: z.ZodType = z.lazy(() =>
     notice: temporaryFiles().nullable(),
     unchecked: z.int().meta({ description: 'The number of instances whose hosts have not answered in time.' }),
     taken: takenCopies().optional().describe('The paths that the token has kept so far, each with its first copy.'),
+    unkept: z.array(z.string()).optional().describe('The paths that the token has stopped keeping in the last week.'),
     choice: z
       .strictObject({
         used: z.boolean().describe('False if no first copy was made since the choice.'),

@@ -1,12 +1,14 @@
 // Decides which of the files beside the code a deployment keeps by itself, for a token with `auto-keep`.
 import {
   type AsideRow,
+  beginsAsDirectory,
   isKeepable,
   KEPT_HOME,
   KEPT_PATHS_MAX,
   liesIn,
   overlaps,
   type WrittenPlace,
+  withoutSlash,
 } from '@waiter/services/data'
 import { EXAMPLES_MAX } from './temporary-files.ts'
 import { isCode, placeBesideCode, splitAroundKept } from './written-files.ts'
@@ -26,6 +28,8 @@ export interface AutoKeepInput {
   readonly keep: readonly string[]
   /** The paths that the data directory has already. */
   readonly taken: readonly string[]
+  /** The paths that the token has stopped keeping lately, as by a restore. A restore may also have emptied `taken`. */
+  readonly dropped: readonly string[]
   /** The files of the new release. */
   readonly uploaded: readonly string[]
   /** A setting that rules out a single instance with a data directory, such as `min-instances: 2`. */
@@ -70,26 +74,29 @@ export function planAutoKeep(input: AutoKeepInput): AutoKeepPlan {
 function findObstacle(
   { path, copies }: FoundPath,
   added: readonly FoundPath[],
-  { conflict, uploaded, keep, taken, isComplete }: AutoKeepInput,
+  { conflict, uploaded, keep, taken, dropped, isComplete }: AutoKeepInput,
 ): KeepObstacle | undefined {
   if (conflict !== undefined) return 'setting'
   if (hasCode(path, uploaded)) return 'code'
   if (!isKeepable(path)) return 'name'
   if (keep.length + added.length >= KEPT_PATHS_MAX) return 'too-many'
-  if (copies.length > 0 && taken.some(one => liesIn(path, one))) return 'kept-before'
+  if (copies.length > 0 && [...taken, ...dropped].some(one => liesIn(path, one))) return 'kept-before'
   // The data directory is on one host, which cannot fetch the copies of another.
   const hosts = new Set([...copies, ...added.flatMap(one => one.copies)].map(({ host }) => host))
   if (copies.length > 1 || hosts.size > 1) return 'copies'
   return copies.length === 0 && !isComplete ? 'silent-host' : undefined
 }
 
-function findPaths({ places, entries, keep, uploaded }: AutoKeepInput): readonly FoundPath[] {
+function findPaths({ places, entries, keep, dropped, uploaded }: AutoKeepInput): readonly FoundPath[] {
   const present = entries.filter(({ place, state }) => place === 'code' && state !== 'dropped')
   // A host that has crashed, or is slow to look, has noticed nothing, but it still lists the directory.
   const listed = present
     .flatMap(entry => entry.keep.map(path => ({ path, files: entry.examples.filter(file => isAt(file, path)) })))
     .filter(isClearlyData)
-  const unkept = mergePlaces([...places, ...listed])
+  const earlier = dropped
+    .filter(path => !keep.some(one => overlaps(one, path)) && !hasCode(path, uploaded))
+    .map(path => ({ path, files: [beginsAsDirectory(path) ? `${withoutSlash(path)}/` : path] }))
+  const unkept = mergePlaces([...places, ...listed, ...earlier])
     .flatMap(place => splitAroundKept(place, keep))
     .flatMap(place => narrow(place, uploaded))
   return mergePlaces(unkept)

@@ -80,7 +80,7 @@ function explainUnkept(paths: readonly string[]): string {
   return `This version no longer keeps ${paths.join(', ')}. The kept files are safe in the data directory, but the application runs without them, now or after a restart.`
 }
 
-function listUnkept(
+export function listUnkept(
   record: PreviousToken,
   directory: DirectoryWithPast | undefined,
   nowMs: Millis,

@@ -99,6 +99,7 @@ interface Answers {
     readonly notice: TemporaryFilesNotice | null
     readonly unchecked: number
     readonly taken?: ChoiceOutcome['taken']
+    readonly unkept?: readonly string[]
     readonly choice?: ChoiceOutcome
   }
   'GET /hidden-files': { readonly files: Readonly<Record<string, string>>; readonly complete: boolean }

@@ -54,6 +54,7 @@ export async function keepWrittenFiles(
     entries: entries.filter(({ owner }) => owner === stored['owner']),
     isComplete: problems.length === 0,
     taken: (look.taken ?? []).map(({ path }) => path),
+    dropped: look.unkept ?? [],
     runningInstances: services[0]?.instances ?? 0,
   })
   // The same release runs in the same directory, so it leaves nothing behind.
