@@ -1,6 +1,7 @@
 import type { AsideRow } from '@waiter/services/data'
 import t from 'tap'
 import { type AutoKeepInput, planAutoKeep } from '../src/data/plan-auto-keep.ts'
+import { placeBesideCode } from '../src/data/written-files.ts'
 
 const at = (path: string, ...files: string[]) => ({ places: [{ path, files: files.length === 0 ? [path] : files }] })
 const copy = (id: string, path: string, more: Partial<AsideRow> = {}) =>
@@ -18,6 +19,7 @@ const twice = (path: string, more: Partial<AsideRow> = {}) => ({
   ...at(path),
   entries: [copy('1', path), copy('2', path, more)],
 })
+const seen = (written: string[], uploaded: string[]) => ({ places: placeBesideCode(written, uploaded), uploaded })
 const NOTHING = { places: [], entries: [], keep: [], taken: [], dropped: [], uploaded: [] }
 const SEVERAL = { conflict: 'min-instances: 2' }
 const FULL = { keep: Array.from({ length: 20 }, (_, index) => `p${index}`) }
@@ -44,6 +46,16 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['a copy in the data directory', { entries: [copy('1', 'a.db')], taken: ['a.db'] }, 'a.db: kept-before'],
   ['a path that a restore has dropped', { dropped: ['data'] }, 'data'],
   ['newer files at such a path', { entries: [copy('1', 'a.db')], dropped: ['a.db'] }, 'a.db: kept-before'],
+  ['a path that the owner has dropped in order to scale', { dropped: ['data'], ...SEVERAL }, ''],
+  ['a database beside its migrations', seen(['prisma/dev.db'], ['prisma/migrations/1.sql']), 'prisma/dev.db'],
+  ['a database beside a program', seen(['out/a.db'], ['out/server']), 'out/a.db'],
+  ['uploads below shipped images', seen(['public/up/a.png'], ['public/logo.svg']), 'public/up'],
+  ['uploads beside a shipped image', seen(['a/pics/1.png', 'a/pics/b/2.png'], ['a/pics/none.png']), 'a/pics'],
+  ['uploads beside a guard', seen(['uploads/1', 'uploads/2', 'uploads/3'], ['uploads/index.php']), 'uploads'],
+  ['settings beside shipped ones', seen(['config/run.json'], ['config/default.json']), 'config/run.json'],
+  ["an installer's settings", seen(['config.php'], ['index.php']), 'config.php'],
+  ['generated files', seen(['dist/db.js', 'public/data.js', 'package-lock.json', 'swagger-output.json'], []), ''],
+  ['a list that may be incomplete', seen([...FULL.keep.slice(1), 'a.db'], []), 'a.db: too-many'],
   ['a silent host', { ...at('a.db'), isComplete: false }, 'a.db: silent-host'],
   ['too many paths', { ...at('a.db'), ...FULL }, 'a.db: too-many'],
   ['a name that keep refuses', at('a%.db'), 'a%.db: name'],

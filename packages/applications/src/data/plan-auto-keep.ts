@@ -11,12 +11,15 @@ import {
   withoutSlash,
 } from '@waiter/services/data'
 import { EXAMPLES_MAX } from './temporary-files.ts'
-import { isCode, placeBesideCode, splitAroundKept } from './written-files.ts'
+import { hasDataName, isCode, mustStayInRelease, placeBesideCode, splitAroundKept } from './written-files.ts'
 
-/** Only files with such a name may stop a deployment, or take instances from a service that runs several. */
-const CLEARLY_DATA = /\.(?:db|sqlite3?|duckdb)(?:-wal)?$|(?:^|\/)\.?(?:data|db|database|uploads?|media|storage)[/.]/i
-const CACHE = /(?<![a-z])cache[ds]?(?![a-z])/i
+const CACHE = /(?<![a-z])cache[ds]?(?![a-z])|^storage\/framework\//i
 const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webmanifest)$|manifest\.json$/
+/** Tools rewrite these files when a server starts. */
+const TOOL_FILE =
+  /(?:^|\/)(?:[\w.]+[-.]lock(?:\.\w+)?|[jt]sconfig\.json|\.htaccess|(?:swagger|openapi)[\w-]*\.\w+|schema\.g(?:raph)?ql)$/
+/** What a PHP installer writes. Without it, the next release would offer the installer to any visitor. */
+const INSTALLED_SETTINGS = /(?:config|settings)[\w.-]*\.php$/i
 
 export interface AutoKeepInput {
   /** The places at which hosts have noticed files. */
@@ -74,12 +77,13 @@ export function planAutoKeep(input: AutoKeepInput): AutoKeepPlan {
 function findObstacle(
   { path, copies }: FoundPath,
   added: readonly FoundPath[],
-  { conflict, uploaded, keep, taken, dropped, isComplete }: AutoKeepInput,
+  { places, conflict, uploaded, keep, taken, dropped, isComplete }: AutoKeepInput,
 ): KeepObstacle | undefined {
   if (conflict !== undefined) return 'setting'
   if (hasCode(path, uploaded)) return 'code'
   if (!isKeepable(path)) return 'name'
-  if (keep.length + added.length >= KEPT_PATHS_MAX) return 'too-many'
+  // Hosts report no more places than that, so a full list may be incomplete.
+  if (Math.max(keep.length + added.length, places.length) >= KEPT_PATHS_MAX) return 'too-many'
   if (copies.length > 0 && [...taken, ...dropped].some(one => liesIn(path, one))) return 'kept-before'
   // The data directory is on one host, which cannot fetch the copies of another.
   const hosts = new Set([...copies, ...added.flatMap(one => one.copies)].map(({ host }) => host))
@@ -87,13 +91,14 @@ function findObstacle(
   return copies.length === 0 && !isComplete ? 'silent-host' : undefined
 }
 
-function findPaths({ places, entries, keep, dropped, uploaded }: AutoKeepInput): readonly FoundPath[] {
+function findPaths({ places, entries, keep, dropped, uploaded, conflict }: AutoKeepInput): readonly FoundPath[] {
   const present = entries.filter(({ place, state }) => place === 'code' && state !== 'dropped')
   // A host that has crashed, or is slow to look, has noticed nothing, but it still lists the directory.
   const listed = present
     .flatMap(entry => entry.keep.map(path => ({ path, files: entry.examples.filter(file => isAt(file, path)) })))
     .filter(isClearlyData)
-  const earlier = dropped
+  // An owner who now asks for several instances has dropped the paths on purpose.
+  const earlier = (conflict === undefined ? dropped : [])
     .filter(path => !keep.some(one => overlaps(one, path)) && !hasCode(path, uploaded))
     .map(path => ({ path, files: [beginsAsDirectory(path) ? `${withoutSlash(path)}/` : path] }))
   const unkept = mergePlaces([...places, ...listed, ...earlier])
@@ -130,16 +135,21 @@ function isAt(file: string, path: string): boolean {
 }
 
 function hasCode(path: string, uploaded: readonly string[]): boolean {
-  return uploaded.some(file => liesIn(file, path) && isCode(file))
+  return uploaded.some(file => liesIn(file, path) && mustStayInRelease(file))
 }
 
+/** Only such files may stop a deployment, or take instances from a service that runs several. */
 function isClearlyData({ files }: Pick<WrittenPlace, 'files'>): boolean {
-  return files.some(file => CLEARLY_DATA.test(file) && !CACHE.test(file))
+  return files.some(file => isData(file) && !CACHE.test(file))
+}
+
+function isData(file: string): boolean {
+  return (hasDataName(file) || INSTALLED_SETTINGS.test(file)) && !(isCode(file) && BUILD_OUTPUT.test(file))
 }
 
 /** A kept copy of such a file would outlive the release from which it was made. */
 function isDerived(file: string): boolean {
   // A directory of data may begin with a cache, and hosts name only its first files.
   const [outside = ''] = file.split(/(?<=^(?:data|storage)\/)/)
-  return CACHE.test(outside) || (!CLEARLY_DATA.test(file) && (isCode(file) || BUILD_OUTPUT.test(file)))
+  return CACHE.test(outside) || (!isData(file) && (isCode(file) || BUILD_OUTPUT.test(file) || TOOL_FILE.test(file)))
 }

@@ -14,7 +14,14 @@ import {
 const SYSTEM = /^\/(?:dev|proc|sys|run|etc|usr|bin|sbin|lib|waiter|var\/(?:run|lock|spool|lib\/(?:nginx|apt|dpkg)))\//
 const RUNTIME = /^\/(?:var\/)?run(?:\/|$)/
 /** A directory with such a file cannot be kept, because no later release could change the file. */
-const CODE = /\.(?:[cm]?[jt]sx?|py|rb|php|go|rs|java|jar|sh|html?|css|vue|svelte|ejs|pug|hbs|erb|tmpl)$|^package\.json$/
+const CODE =
+  /\.(?:[cm]?[jt]sx?|py|rb|php|go|rs|java|jar|sh|html?|css|vue|svelte|ejs|pug|hbs|erb|tmpl|twig|phtml|j2|jinja2?|prisma)$|^package\.json$/
+/** Files that are not code by their name, but that each release must be able to change. */
+const PART_OF_RELEASE = /\.sql$|^(?:bin|build|config|dist)\//
+/** Files that only keep a directory in Git, or keep a web server from listing it. */
+const PLACEHOLDER = /(?:^|\/)\.[^/]*$|(?:^|\/)(?:data|uploads?|storage)\/(?:.*\/)?index\.(?:html?|php)$/i
+const DATA_DIRECTORY = /^\.?(?:data|db|database|uploads?|media|storage)$/i
+const DATABASE = /\.(?:db|sqlite3?|duckdb)$/i
 /** What a server bundles, compiles or lists from its code when it starts. */
 const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
 
@@ -30,6 +37,17 @@ export function isCode(file: string): boolean {
   return CODE.test(nameOf(file))
 }
 
+/** Returns true for a file of a release that no kept directory may hide. */
+export function mustStayInRelease(file: string): boolean {
+  return (isCode(file) || PART_OF_RELEASE.test(file)) && !PLACEHOLDER.test(file)
+}
+
+/** Returns true for a database, a file such as `data.json`, or any file in a directory such as `uploads`. */
+export function hasDataName(file: string): boolean {
+  const names = [...file.split('/').slice(0, -1), isCode(file) ? '' : nameOf(file).replace(/(?<=.)\..*/, '')]
+  return DATABASE.test(withoutJournal(file)) || names.some(name => DATA_DIRECTORY.test(name))
+}
+
 /** Returns those of an image's `VOLUME`s that are not for caches, logs or sockets. */
 export function listLastingVolumes(volumes: readonly string[]): readonly string[] {
   const paths = [...new Set(volumes.map(withoutSlash))]
@@ -37,14 +55,22 @@ export function listLastingVolumes(volumes: readonly string[]): readonly string[
 }
 
 /**
- * Groups the files that an application has written beside its code. Each goes to its highest directory without code, or
- * else stands for itself.
+ * Groups the files that an application has written beside its code. Each goes to its highest directory that has no code, and
+ * that either has no other files of the release or is named like `uploads`. Failing that, a file goes to its own directory
+ * if that has no code, because more files of its kind will follow. A database then stands for itself.
  *
  * @param others the files that the application has not changed
  */
 export function placeBesideCode(written: readonly string[], others: readonly string[]): readonly WrittenPlace[] {
-  const withCode = new Set(others.filter(isCode).flatMap(listParents))
-  return group(written, file => listParents(file).find(parent => !withCode.has(parent)) ?? withoutJournal(file))
+  const withCode = new Set(others.filter(mustStayInRelease).flatMap(listParents))
+  const shipped = new Set(others.filter(file => !PLACEHOLDER.test(file)).flatMap(listParents))
+  const findDirectory = (file: string): string | undefined => {
+    const free = listParents(file).filter(parent => !withCode.has(parent))
+    const whole = free.find(parent => !shipped.has(parent) || DATA_DIRECTORY.test(nameOf(parent)))
+    return whole ?? (DATABASE.test(withoutJournal(file)) ? undefined : free.at(-1))
+  }
+  const directories = new Set(written.map(findDirectory))
+  return group(written, file => listParents(file).find(parent => directories.has(parent)) ?? withoutJournal(file))
 }
 
 /**

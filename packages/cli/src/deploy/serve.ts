@@ -7,6 +7,7 @@ import type { JsonObject } from '../documents/json-document.ts'
 import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
+import { explainUnkeptFallback } from './auto-keep/explain.ts'
 import { keepsWrittenFiles, keepWrittenFiles } from './auto-keep/keep-written.ts'
 import { awaitCertificates } from './await-certificates.ts'
 import { FIXED_PORT, PortFinder } from './fixed-port.ts'
@@ -86,7 +87,11 @@ export async function serve(
     if (kept?.paths.length) report['kept-paths'] = kept.paths
     const write = () => writeVersion(target, turn, { compose: (kept ?? version).compose, commit })
     const written = await explainingEnd(io, mayGoOn, write, turn.end, unwritten)
-    return await step(mayGoOn, () => follow(target, turn, { ...version, ...written }, options, report))
+    const listHints: NewVersion['listHints'] = (body, symptom) => [
+      ...version.listHints(body, symptom),
+      ...(kept?.paths.length ? [explainUnkeptFallback(token, kept.paths)] : []),
+    ]
+    return await step(mayGoOn, () => follow(target, turn, { ...version, listHints, ...written }, options, report))
   } finally {
     await turn.end()
   }

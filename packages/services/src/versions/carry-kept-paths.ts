@@ -1,5 +1,5 @@
 // With `auto-keep`, neither a deployment nor a rollback drops a kept path.
-import { overlaps } from '../keys/checks/kept-paths.ts'
+import { liesIn } from '../keys/checks/kept-paths.ts'
 import type { PreviousToken } from '../model/token.ts'
 
 type Keys = { readonly [key in 'keep' | 'image']?: unknown }
@@ -11,7 +11,12 @@ const COMPANIONS = ['data-directory', 'fixed-directory', 'single-instance', 'min
 export function listDroppedPaths(present: Keys, next: Keys): readonly string[] {
   if ((present.image ?? next.image) !== undefined) return []
   const pathsOf = ({ keep }: Keys): readonly string[] => (Array.isArray(keep) ? keep.map(String) : [])
-  return pathsOf(present).filter(path => !pathsOf(next).some(one => overlaps(one, path)))
+  return pathsOf(present).filter(path => !pathsOf(next).some(one => liesIn(path, one)))
+}
+
+/** Adds paths to a list, in place of those that lie in them. */
+export function joinKeptPaths(keep: readonly string[], added: readonly string[]): readonly string[] {
+  return [...keep.filter(path => !added.some(one => liesIn(path, one))), ...added]
 }
 
 /** Returns an earlier version as a rollback from the latest one restores it. */
@@ -23,6 +28,6 @@ export function carryKeptPaths(earlier: PreviousToken, latest: PreviousToken): P
       ...Object.entries(earlier).filter(([key]) => !COMPANIONS.includes(key)),
       ...Object.entries(latest).filter(([key]) => COMPANIONS.includes(key)),
     ]),
-    keep: [...(latest.keep ?? []), ...listDroppedPaths(earlier, latest)],
+    keep: joinKeptPaths(latest.keep ?? [], listDroppedPaths(earlier, latest)),
   }
 }

@@ -35,7 +35,13 @@ export function explainUnlisted(body: JsonObject, fileKeys: JsonObject, stored: 
   const paths = listDroppedPaths(body, fileKeys)
   const hasList = 'keep' in fileKeys || readRecord(stored).includes('keep')
   if (body[AUTO_KEEP] !== true || !hasList || paths.length === 0) return undefined
+  if (!('keep' in fileKeys)) return `The token still keeps ${nameSome(paths)}. ${UNDO}`
   return `The token still keeps ${nameSome(paths)}. To keep only the paths under keep in ${APP_FILE}, write there: ${AUTO_KEEP}: false`
+}
+
+/** A withdrawal returns to the earlier version as it was, whereas a rollback takes the kept paths along. */
+export function explainUnkeptFallback(token: string, paths: readonly string[]): string {
+  return `The earlier version does not keep ${nameSome(paths)}, and would start without these files after a reboot. Deploy a working version, or let the earlier one keep them: waiter rollback ${quoteWord(token)}`
 }
 
 export function explainBlocked(blocked: readonly BlockedPath[], circumstances: Circumstances): string {

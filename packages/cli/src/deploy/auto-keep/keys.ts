@@ -1,5 +1,5 @@
 // The keys of a token that decide whether a deployment may keep paths by itself.
-import { listDroppedPaths } from '@waiter/services/data'
+import { joinKeptPaths, listDroppedPaths } from '@waiter/services/data'
 import { APP_FILE } from '../../documents/app-file.ts'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { type Json, objectOf, textOf } from '../../http/waiter-api.ts'
@@ -20,7 +20,7 @@ export function withStoredPaths(body: JsonObject, stored: JsonObject): JsonObjec
   // The cluster refuses a value that is no list, and says why.
   if (body[AUTO_KEEP] !== true || (body['keep'] !== undefined && !listed?.length)) return body
   const dropped = listDroppedPaths(stored, body)
-  return dropped.length === 0 ? body : withKeptPaths(body, [...(listed ?? []), ...dropped])
+  return dropped.length === 0 ? body : withKeptPaths(body, joinKeptPaths(listed ?? [], dropped))
 }
 
 /** Returns true for a process on Waiter's own hosts. @param settings the cluster's `/settings` */

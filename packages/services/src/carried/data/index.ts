@@ -12,7 +12,7 @@ export {
   overlaps,
   withoutSlash,
 } from '../../keys/checks/kept-paths.ts'
-export { listDroppedPaths } from '../../versions/carry-kept-paths.ts'
+export { joinKeptPaths, listDroppedPaths } from '../../versions/carry-kept-paths.ts'
 export {
   DISK_USER_KINDS,
   type DiskReport,
