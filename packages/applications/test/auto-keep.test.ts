@@ -35,8 +35,8 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['generated assets', at('public', 'public/a.css', 'public/build/a.png'), ''],
   ['data of a service that asks for instances', { ...at('a.db'), ...SEVERAL }, 'a.db: setting'],
   ['other files of that service', { ...at('rates.json'), ...SEVERAL }, ''],
-  ['data of a service that has scaled', { ...at('a.db'), runningInstances: 2 }, 'a.db'],
-  ['other files of a service that has scaled', { ...at('rates.json'), runningInstances: 2 }, ''],
+  ['data of a service that has scaled', { ...at('a.db'), busyInstances: 2 }, 'a.db'],
+  ['other files of a service that has scaled', { ...at('rates.json'), busyInstances: 2 }, ''],
   ['a file beside new code', { ...at('db', 'db/a.db', 'db/a.db-wal'), uploaded: ['db/a.js'] }, 'db/a.db'],
   ['many files beside new code', { ...at('db', 'db/a', 'db/b', 'db/c'), uploaded: ['db/a.js'] }, 'db: code'],
   ['two copies of data', twice('a.db'), 'a.db: copies'],
@@ -67,7 +67,7 @@ t.test('a deployment keeps what it can keep without harm, and stops only for dat
       ...NOTHING,
       isComplete: true,
       conflict: undefined,
-      runningInstances: 1,
+      busyInstances: 1,
       ...input,
     })
     const kept = added.map(({ path, copies }) => [path, ...copies.map(({ id }) => id)].join(' '))

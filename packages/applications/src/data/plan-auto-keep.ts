@@ -37,7 +37,8 @@ export interface AutoKeepInput {
   readonly uploaded: readonly string[]
   /** A setting that rules out a single instance with a data directory, such as `min-instances: 2`. */
   readonly conflict: string | undefined
-  readonly runningInstances: number
+  /** The instances that have requests now. Others may only stay for a session or a rollback. */
+  readonly busyInstances: number
 }
 
 export interface FoundPath {
@@ -62,7 +63,7 @@ export interface AutoKeepPlan {
 export function planAutoKeep(input: AutoKeepInput): AutoKeepPlan {
   const all = findPaths(input)
   const clear = all.filter(isClearlyData)
-  const isScaling = input.runningInstances > 1 && clear.length === 0
+  const isScaling = input.busyInstances > 1 && clear.length === 0
   const wanted = isScaling || input.keep.length + all.length > KEPT_PATHS_MAX ? clear : all
   const added: FoundPath[] = []
   const blocked: BlockedPath[] = []

@@ -55,7 +55,7 @@ export async function keepWrittenFiles(
     isComplete: problems.length === 0,
     taken: (look.taken ?? []).map(({ path }) => path),
     dropped: look.unkept ?? [],
-    runningInstances: services[0]?.instances ?? 0,
+    busyInstances: Math.min(services[0]?.instances ?? 0, services[0]?.['running-requests'] ?? 0),
   })
   // The same release runs in the same directory, so it leaves nothing behind.
   if (blocked.length > 0 && body['release'] !== stored['release'])
