@@ -57,3 +57,11 @@ t.test('a redirect to HTTPS that would never end gets the right condition', asyn
   t.match(note, 'endless loop')
   t.strictSame(await notesOf(note.split('\n')[1]!), [])
 })
+
+t.test('a stray index file does not change what a PHP site publishes', async t => {
+  const { start, record } = await planFiles(t, { ...PHP, 'public/index.php': '<?php\n// Nothing here.\n' })
+  t.strictSame(start, { cmd: 'exec sh .waiter/apache.sh .' })
+  const stored = { ...start, release: 'one', 'deploy-plan': record }
+  await t.rejects(planFiles(t, { ...PHP, 'index.html': '' }, { stored }), /To keep PHP/)
+  await t.rejects(planFiles(t, { 'mail.php': '', 'public/index.html': '' }), /static: public/)
+})

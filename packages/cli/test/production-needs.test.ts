@@ -269,7 +269,7 @@ t.test('a release step is advised if nothing creates the tables', async t => {
 t.test('PHP runs with Apache, unless the folder is a site', async t => {
   const php = { 'index.php': '<?php session_start();', 'data/.keep': '' }
   t.match(await deploy(t, php), { body: { cmd: /apache\.sh \.$/, affinity: 'cookie' }, said: 'keep: [data]' })
-  t.match(await planFiles(t, { ...php, 'public/index.php': '' }), { start: { cmd: /apache\.sh public$/ } })
+  t.match(await planFiles(t, { ...php, 'public/index.php': '<?php run();' }), { start: { cmd: /apache\.sh public$/ } })
   t.match(await planFiles(t, { 'manager.php': '' }), { start: { cmd: /apache\.sh \. manager\.php$/ } })
   const packaged = { ...php, 'composer.json': { require: { 'a/b': '1' }, config: { 'vendor-dir': 'lib/' } } }
   t.match((await planFiles(t, packaged)).build, 'composer install')

@@ -69,7 +69,9 @@ export async function chooseProject(
   const note = `The Dockerfile is not used. ${refusal}`
   try {
     const plan = planFor(known)
-    return { token, project, plan: { ...plan, notes: [note, ...plan.notes] }, planFor }
+    // Few hosts have Apache, and no default image has it.
+    const commands = plan.provider === 'PHP' ? listImageCommands(token, folder) : []
+    return { token, project, plan: { ...plan, notes: [[note, ...commands].join('\n'), ...plan.notes] }, planFor }
   } catch (error) {
     if (!(error instanceof WaiterError)) throw error
     const other = `Or run it without an image. ${error.message}`

@@ -2,6 +2,7 @@ import { embedReleaseLine } from '@waiter/applications'
 import { APP_FILE, type AppFile } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
+import { APACHE_LAUNCHER } from './detect/apache-launcher.ts'
 import {
   chooseNodeBuild,
   chooseNodeStart,
@@ -83,7 +84,6 @@ const SUGGESTIONS: readonly (readonly [file: string, ...lines: string[]])[] = [
   ['requirements.txt', `build: ${PYTHON_BUILD}`, 'cmd: .venv/bin/gunicorn app:app'],
   ['go.mod', 'build: go build -o server .', 'cmd: ./server'],
   ['Cargo.toml', 'build: cargo build --release', 'cmd: target/release/PROGRAM'],
-  ['index.php', 'cmd: php -S $HOST:$PORT'],
   ['app.py', 'cmd: python3 app.py'],
   ['main.py', 'cmd: python3 main.py'],
   ...['server.js', 'index.js', 'app.js', 'server.mjs', 'index.mjs'].map(name => [name, `cmd: node ${name}`] as const),
@@ -110,6 +110,7 @@ export function planDeployment(project: Project, found?: Found): Plan {
   const django = found?.djangoDirectory ?? ''
   const notes = [
     server !== undefined && `Visitors can download ${server}. If it is a server, write its cmd in ${APP_FILE}.`,
+    server === 'index.php' && `For PHP, that is:\n  cmd: exec sh ${APACHE_LAUNCHER} .`,
     base !== undefined &&
       `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,

@@ -7,6 +7,7 @@ import type { JsonObject } from '../../documents/json-document.ts'
 import { cliError } from '../../errors.ts'
 import { PLAN_RECORD, type Plan, type Project, planDeployment } from '../plan.ts'
 import { isNewToken } from '../token-body.ts'
+import { APACHE_LAUNCHER } from './apache-launcher.ts'
 import { type Detected, detectPlan } from './detect-plan.ts'
 import { JUPYTER_LAUNCHER } from './jupyter-launcher.ts'
 import { describeKeptBuild, REVISED_BUILD } from './kept-build.ts'
@@ -106,7 +107,7 @@ export function choosePlan(plans: Plans, known: KnownToken, isAsked: boolean): P
   const hasNoBuild = isNewToken(stored) || stored[PLAN_RECORD] === FELL_BACK
   const kept = isAsked || wasRevised || (hasNoBuild && canRecord(members)) ? undefined : plans.kept
   const plan = chooseRules(kept === undefined ? plans : { ...plans, detected: ok(kept) }, known, isAsked)
-  if (!isAsked) keepNotebookServer(plan, stored)
+  if (!isAsked) for (const check of [keepNotebookServer, keepApache]) check(plan, stored)
   const isRevised = wasRevised || (plans.kept !== undefined && kept === undefined)
   if (!isRevised || plan.record === undefined || plan.record === FELL_BACK) return plan
   return { ...plan, record: plan.record + REVISED_BUILD }
@@ -121,6 +122,19 @@ function keepNotebookServer({ start, source }: Plan, stored: JsonObject): void {
     [
       `The token runs ${NOTEBOOK_SERVER}, but with ${source} this folder would run as another application, without Jupyter's password.`,
       `To keep ${NOTEBOOK_SERVER}, write in ${APP_FILE}: cmd: exec python ${JUPYTER_LAUNCHER}`,
+      'To replace it, run waiter deploy --detect.',
+    ].join('\n'),
+  )
+}
+
+/** A static site would let visitors download the PHP files, and would ignore `.htaccess`. */
+function keepApache({ start, source }: Plan, stored: JsonObject): void {
+  if (!String(stored['cmd']).includes(APACHE_LAUNCHER) || !('static' in start) || source === APP_FILE) return
+  throw cliError(
+    'document',
+    [
+      `The token runs PHP, but with ${source} this folder would be a static site, whose visitors can download every file.`,
+      `To keep PHP, write in ${APP_FILE}: cmd: ${stored['cmd']}`,
       'To replace it, run waiter deploy --detect.',
     ].join('\n'),
   )

@@ -6,12 +6,16 @@ import { type Finding, joinSteps, type Source } from './provider.ts'
 export const COMPOSER = 'composer install --no-dev --no-interaction'
 const DENIES =
   /^[ \t]*(?:Require\s+(?!all\s+granted)|Deny\s+from|Redirect(?:Match)?\s+40[34]|RewriteRule\s.*[[,](?:F|R=40[34])[,\]])/im
+const GUARD = /^(?:<\?php\s*(?:(?:\/\/|#).*\n?)?(?:\?>)?)?\s*$/
 const FILES_SHOWN_MAX = 5
 
 /** Runs PHP with Apache, because applications rely on `.htaccess` to protect their files and to route requests. */
 export function findPhp(source: Source): Finding | undefined {
   const { has, read, line } = source
-  const index = ['public/index.php', 'web/index.php', 'index.php'].find(has) ?? findOnlyScript(source)
+  // An empty file, or one with only a comment, merely keeps a server from listing its directory.
+  const isIndex = (path: string): boolean =>
+    has(path) && (path === 'index.php' || !has('index.php') || !GUARD.test(source.outside.read(path)))
+  const index = ['public/index.php', 'web/index.php', 'index.php'].find(isIndex) ?? findOnlyScript(source)
   const vendor = /"vendor-dir"\s*:\s*"([^"]+)"/.exec(read('composer.json'))?.[1] ?? 'vendor'
   const hasPackages =
     /"require"\s*:\s*\{[^}]*"[\w.-]+\/[\w.-]+"/.test(read('composer.json')) && !has(posix.join(vendor, 'autoload.php'))
@@ -76,7 +80,8 @@ export function listEmptyDirectories(paths: readonly string[]): readonly string[
 
 /** Returns the file of an application that consists of one PHP script, in a folder with nothing else to run. */
 function findOnlyScript({ paths, manifest, line, isExecutable }: Source): string | undefined {
-  if ((manifest ?? line) !== undefined) return undefined
+  if ((manifest ?? line) !== undefined || paths.some(path => /^(?:public|dist|build|_site)\/index\.html$/.test(path)))
+    return undefined
   const [script = '', other] = paths.filter(path => /\.(?:php|py|go|rs)$/.test(path) || isExecutable(path))
   return other === undefined && /^\w[\w.-]*\.php$/.test(script) ? script : undefined
 }
