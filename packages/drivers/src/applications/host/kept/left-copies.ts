@@ -36,11 +36,9 @@ export async function findLeftCopies(
     // The HOME of a task, which has no output to leave in place, is no copy.
     const fits = path === KEPT_HOME ? record.place === 'home' && record.except !== undefined : record.place === 'code'
     const copy = fits && !record.isReplaced && isWrittenBy(keeping, record) && (await findLeftCopy(aside, record, path))
+    if (!copy) continue
     // Almost every HOME has some cache, which must not force a choice.
-    if (
-      copy &&
-      copy.found.written.some(file => (path === KEPT_HOME ? isData(file) : isFile(file) && counts(file.path)))
-    )
+    if (copy.found.written.some(file => (path === KEPT_HOME ? isData(file) : isFile(file) && counts(file.path))))
       copies.push(copy)
   }
   return copies
