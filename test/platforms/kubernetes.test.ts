@@ -68,6 +68,7 @@ t.test('a data directory is a claim that outlives its token, until its owner rem
   t.has(await waiter.api('/data-directories'), [{ state: 'in-use', host: 'kubernetes/default', path: metadata.name }])
   const deleted = await waiter.request({ method: 'DELETE', path: '/token?token=shop' })
   t.match(deleted.text, `The data of shop is kept in the claim ${metadata.name} in namespace default`)
+  t.match(await waiter.request({ method: 'DELETE', path: '/data-directories?token=shop&forget=true' }), { status: 409 })
   t.equal((await listClaims()).length, 1)
   t.match((await waiter.request({ method: 'DELETE', path: '/data-directories?token=shop' })).text, /removing/)
   await eventually(async () => (await waiter.api('/data-directories')).length === 0 || undefined, 'the record to go')

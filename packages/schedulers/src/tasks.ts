@@ -48,7 +48,7 @@ export interface TaskRunner {
   /** Stores the directory of an ended task's code as a release, if it has changed since it was unpacked or built. */
   keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles>
   /**
-   * Asks each host what it runs, now and whenever it connects. A host is asked again if `adopt` rejects.
+   * Asks each host and platform what it runs, now and whenever it connects. It is asked again if `adopt` rejects.
    *
    * @returns a promise that resolves when the reachable hosts have had their time to answer
    */

@@ -35,6 +35,7 @@ const directorySchema = z.strictObject({
   'host-contact': z.enum(['up', 'lost', 'given-up', 'left', 'unknown']),
   path: z.string(),
   'created-at': z.string(),
+  refusal: z.strictObject({ message: z.string(), forgettable: z.boolean() }).optional(),
 })
 type Directory = z.infer<typeof directorySchema>
 
@@ -71,6 +72,9 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       query: {
         ...TARGET,
         'in-use': flag('Also if the token uses it. Its instances stop, and the next one starts empty.'),
+        forget: flag(
+          'Only gives up a removal whose `refusal` is `forgettable`. The record goes, and the claim may stay.',
+        ),
       },
       answers: { 200: { description: 'The removal has begun.', json: directorySchema } },
     },
@@ -150,11 +154,13 @@ interface Target {
 async function remove(
   call: ApiCall,
   parts: ApiParts,
-  query: Target & { readonly 'in-use': boolean },
+  query: Target & { readonly 'in-use': boolean; readonly forget: boolean },
 ): Promise<Directory> {
   const stored = await findOne(call, parts, query)
   const { record } = stored
   const { token, owner, host, name } = record
+  if (query.forget && !record.refusal?.isForgettable)
+    throw changed(`The data directory of ${token} has no refused removal that can be given up. See: waiter data list`)
   if (
     !query['in-use'] &&
     record.state !== 'removing' &&
@@ -165,11 +171,13 @@ async function remove(
       { code: 'WTR_DATA_IN_USE', status: 409, details: { token } },
     )
   const view = await clusterOf(parts).members()
-  const hasLeft = contactOf(parts, host, view) === 'left'
-  const removing: DataRecord = { ...record, state: 'removing' }
-  await replace(parts, stored, hasLeft ? undefined : removing)
+  const forgets = query.forget || contactOf(parts, host, view) === 'left'
+  // Waiter's rights may be back, so the leader must try once more before the removal can be given up.
+  const refusal = record.refusal && { ...record.refusal, isForgettable: false }
+  const removing: DataRecord = { ...record, state: 'removing', refusal }
+  await replace(parts, stored, forgets ? undefined : removing)
   parts.options.log.warn({ token, owner, host, name, user: call.env.requester }, 'a user removes a data directory')
-  return { ...render(parts, removing, view), ...(hasLeft && { state: 'forgotten' }) }
+  return { ...render(parts, removing, view), ...(forgets && { state: 'forgotten' }) }
 }
 
 async function assign(
@@ -260,7 +268,7 @@ function contactOf(parts: ApiParts, hostId: string, { members, hosts }: MembersV
 }
 
 function render(parts: ApiParts, record: DataRecord, view: MembersView): Directory {
-  const { token, owner, host } = record
+  const { token, owner, host, refusal } = record
   const use = usesDataOf(parts.tokens.find(token)?.record, owner) ? 'in-use' : 'unused'
   return {
     token,
@@ -272,5 +280,6 @@ function render(parts: ApiParts, record: DataRecord, view: MembersView): Directo
     'host-contact': contactOf(parts, host, view),
     path: dataPathOf(record),
     'created-at': new Date(record['created-at']).toISOString(),
+    ...(refusal && { refusal: { message: refusal.message, forgettable: refusal.isForgettable } }),
   }
 }

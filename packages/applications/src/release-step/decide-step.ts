@@ -1,7 +1,11 @@
 import { quoteWord, type ServiceId } from '@waiter/base'
 import type { Obstacle, StepRun } from '@waiter/services'
+import { TASK_ENDS } from '../tasks/task-rules.ts'
 import type { ReleaseStep } from './release-step.ts'
 import { findStepRun, findStepSuccess, findUnfinishedRun, type StepRecord } from './step-record.ts'
+
+/** The reason of a step that has no output begins with this text. */
+const NOT_STARTED = TASK_ENDS.notStarted('').message
 
 /** One service of a token. */
 export interface StepInput {
@@ -97,7 +101,10 @@ export function explainStep(decision: StepDecision, token: string, serviceId: Se
     return {
       cause: 'release-step-failed',
       message: `${subject} failed. ${reason}`,
-      advice: isOwn ? `To read its output: waiter logs ${quoteWord(token)} --release` : `To run it again: ${retry}`,
+      advice:
+        isOwn && !reason?.startsWith(NOT_STARTED)
+          ? `To read its output: waiter logs ${quoteWord(token)} --release`
+          : `To run it again: ${retry}`,
     }
   if (unkeptFiles !== undefined)
     return {

@@ -31,6 +31,8 @@ export async function listData(
     )
   else if (rows.length > 0) io.out(renderTable(HEADINGS, rows))
   else io.err('There is no data directory. A token with data-directory: true gets one at its first start.')
+  for (const { token, refusal } of answers.flatMap(({ value }) => value))
+    if (refusal) io.err(printable(`The data of ${token} cannot be removed. ${refusal.message}`))
   return hasFailed ? EXIT.failed : EXIT.ok
 }
 
@@ -62,7 +64,22 @@ export async function removeData(context: CommandContext, token: string, options
     )
     return EXIT.ok
   }
-  if (!(await waitUntilRemoved(api, directory, options.timeout)))
+  const pending = await waitUntilRemoved(api, directory, options.timeout)
+  if (pending?.refusal !== undefined) {
+    const { message, forgettable } = pending.refusal
+    const command = `kubectl -n ${host.split('/').at(-1)} delete pvc ${path}`
+    if (!forgettable)
+      throw cliError('notDone', printable(`${message}. Waiter keeps trying. To delete the claim yourself: ${command}`))
+    await ask(api, 'DELETE /data-directories', { token, owner: pending.owner, forget: 'true' })
+    io.err(printable(message))
+    io.out(
+      printable(
+        `Removed the record of ${token}'s data. Waiter has no access to its namespace. If that still exists, delete the data yourself: ${command}`,
+      ),
+    )
+    return EXIT.ok
+  }
+  if (pending !== undefined)
     throw cliError(
       'notDone',
       `${describeHost(directory)} has not deleted ${path} yet, and does so as soon as it can. If that host never comes ` +
@@ -72,17 +89,18 @@ export async function removeData(context: CommandContext, token: string, options
   return EXIT.ok
 }
 
+/** @returns the directory, if it is still there */
 async function waitUntilRemoved(
   api: WaiterApi,
   { token, owner }: DataDirectory,
   timeoutSecs: number,
-): Promise<boolean> {
+): Promise<DataDirectory | undefined> {
   const giveUpAtMs = performance.now() + timeoutSecs * 1_000
   for (;;) {
     const listed = await ask(api, 'GET /data-directories', { token })
     const pending = listed.find(one => one.owner === owner && one.state === 'removing')
-    if (pending === undefined) return true
-    if (performance.now() >= giveUpAtMs || pending['host-contact'] === 'given-up') return false
+    if (pending === undefined || pending.refusal?.forgettable) return pending
+    if (performance.now() >= giveUpAtMs || pending['host-contact'] === 'given-up') return pending
     await delay(POLL_MS)
   }
 }

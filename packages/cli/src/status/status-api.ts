@@ -34,6 +34,8 @@ export interface Overview {
 }
 
 export interface DataDirectory {
+  /** Why Kubernetes refuses the removal of the claim. */
+  readonly refusal?: { readonly message: string; readonly forgettable: boolean }
   readonly token: string
   readonly owner: string
   readonly 'run-as-user': string

@@ -159,7 +159,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const logs = new PodLogs({ api, cache, lastOutput })
   return new KubernetesScheduler({
     ...parts,
-    ...openTasks?.(podParts),
+    ...openTasks?.({ ...podParts, taskPods: cache.taskPods, confirmTerm }),
     logs,
     usage: new PodUsage(parts),
     limit,

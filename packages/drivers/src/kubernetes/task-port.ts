@@ -1,6 +1,7 @@
 import type { Clock, Logger } from '@waiter/base'
 import type { PlatformBuilds, TaskRunner } from '@waiter/schedulers'
 import type { ApiClient } from './api/api-client.ts'
+import type { TaskPods } from './state/task-pods.ts'
 import type { Times } from './times.ts'
 import type { ReplicaSetsOptions } from './write/replica-sets.ts'
 
@@ -21,4 +22,7 @@ export interface PodParts
   extends Pick<ReplicaSetsOptions, 'specOptions' | 'readSecrets' | 'findStepFiles' | 'pins' | 'claims'> {
   readonly api: ApiClient
   readonly times: Times
+  readonly taskPods: TaskPods
+  /** Throws if this leader is deposed. */
+  confirmTerm(): Promise<void>
 }

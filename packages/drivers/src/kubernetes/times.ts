@@ -37,6 +37,8 @@ export interface Times {
   readonly restoreMs: number
   /** How long the pod of a task may have an error, such as a failed pull. The kubelet tries again after ten seconds. */
   readonly taskErrorMs: number
+  /** The interval between attempts to create the pod of a task while a quota is full. */
+  readonly taskRetryMs: number
 }
 
 export const TIMES: Times = {
@@ -53,6 +55,7 @@ export const TIMES: Times = {
   claimRetryMs: 10_000,
   restoreMs: 15_000,
   taskErrorMs: 20_000,
+  taskRetryMs: 3_000,
 }
 
 /** Writes that no request waits for are delayed this long, so that they do not slow down a cold start. */

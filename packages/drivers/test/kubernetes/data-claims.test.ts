@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs'
 import type { VolumeRecords } from '@waiter/schedulers'
 import { decideDataClaim } from '@waiter/applications'
 import {
@@ -146,6 +147,30 @@ t.test('the removal of a directory in use stops its pod, and the next one gets a
   )
 })
 
+t.test('a refused removal keeps its record and says why, and ends when the rights are back', async t => {
+  const { cluster, lead, uids } = await begin(t)
+  let refused = ''
+  const kubeconfig = `${cluster.kubeconfigPath}-limited`
+  const token = cluster.addUser('waiter', ({ verb, name }) => verb !== refused || name !== NAME)
+  writeFileSync(kubeconfig, cluster.kubeconfig(token))
+  const { scheduler, fence, records } = await lead({ kubeconfig, times: { upkeepMs: 20, claimRetryMs: 20 } })
+  await scheduler.create(shop('1'), 0, fence)
+  const untilForgettable = (wanted: boolean) =>
+    eventually(() => records.all()[0]?.refusal?.isForgettable === wanted || undefined, 'the refusal')
+  refused = 'get'
+  await records.update(SHOP, record => record && { ...record, state: 'removing' })
+  await untilForgettable(true)
+  await t.rejects(scheduler.create(shop('2'), 1, fence), {
+    code: 'WTR_DATA_UNAVAILABLE',
+    message: /cannot be removed.*403/,
+  })
+  refused = 'delete'
+  await untilForgettable(false)
+  refused = ''
+  await eventually(() => records.all().length === 0 || undefined, 'the removal')
+  t.strictSame(await uids(), [])
+})
+
 t.test('the claim of an object has no record, so its team starts afresh by deleting it', async t => {
   const object = { token: 'shop.team', owner: 'namespace team' }
   const definition = shop('1', { namespace: 'team' }, object)
@@ -177,6 +202,8 @@ t.test('a single instance waits for another pod without an error, and excludes i
   await scheduler.create(shop('2'), 1, fence)
   await view.until('the wait', () => view.services.get(id)?.startTrouble?.cause === 'single-instance')
   t.equal(view.services.get(id)?.startError, null)
+  const message = `The pod ${metadata.name} of an earlier instance must end first.`
+  t.strictSame(view.services.get(id)?.startTrouble, { cause: 'single-instance', message })
   await scheduler.delete(first.id, fence)
   await view.untilHealthy(id, 1)
   await eventually(() => cluster.pods().length === 1 || undefined, 'one pod')
@@ -185,7 +212,13 @@ t.test('a single instance waits for another pod without an error, and excludes i
 t.test('a claim without a volume becomes an error after a minute', async t => {
   const message = 'Unschedulable: 0/2 nodes are available: pod has unbound immediate PersistentVolumeClaims.'
   const trouble = { code: 'unschedulable', reason: 'Unschedulable', message } as const
-  const input = { definition: shop('1'), namespace: 'team', trouble, claimProblem: undefined }
+  const input = {
+    definition: shop('1'),
+    namespace: 'team',
+    trouble,
+    claimProblem: undefined,
+    findOtherPod: () => undefined,
+  }
   t.equal(explainSingleWait({ ...input, waitedMs: 59_999 })?.startError, null)
   t.match(explainSingleWait({ ...input, waitedMs: 60_000 })?.startError?.advice, `-n team describe pvc ${NAME}`)
   t.equal(explainSingleWait({ ...input, definition: web('plain'), waitedMs: 0 }), undefined)
@@ -193,6 +226,11 @@ t.test('a claim without a volume becomes an error after a minute', async t => {
   const excluded = { ...trouble, message: "2 node(s) didn't match pod anti-affinity rules" }
   t.equal(explainSingleWait({ ...input, trouble: excluded, waitedMs: 0 })?.startError, null)
   t.equal(explainSingleWait({ ...input, definition, trouble: excluded, waitedMs: 0 }), undefined, 'an own rule')
+  const findOtherPod = () => ({ name: 'old', kind: 'instance', isNodeLost: true }) as const
+  t.match(
+    explainSingleWait({ ...input, findOtherPod, trouble: excluded, waitedMs: 0 })?.startTrouble.advice,
+    '--force old',
+  )
 })
 
 t.test('an update that lacks its volume, quota or GPU names the key that stops first', async t => {

@@ -57,7 +57,7 @@ t.test('a refusal by a quota or a LimitRange names the field to set', async t =>
     ['is forbidden: minimum cpu usage per Container is 200m, but request is 100m', 'set cpus.'],
     ['is forbidden: cpu max limit to request ratio per Container is 2, but provided ratio is 4.000000', limit],
     ['is forbidden: exceeded quota: q, requested: limits.cpu=2, used: limits.cpu=0, limited: limits.cpu=1', limit],
-    ['is forbidden: exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1', 'Lower cpus, mem'],
+    ['is forbidden: exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1', 'Stop other services'],
   ]
   for (const [message, advice] of rows)
     t.match(toStartError(describeFailedCreate(`pods "s-1" ${message}`))?.advice, advice, message)

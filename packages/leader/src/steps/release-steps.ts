@@ -13,7 +13,7 @@ import {
   type StepObstacle,
   type StepRecord,
 } from '@waiter/applications'
-import { type Millis, WaiterError, type WorkQueue } from '@waiter/base'
+import { BoundedMap, type Millis, WaiterError, type WorkQueue } from '@waiter/base'
 import {
   type Descriptor,
   isSingleInstance,
@@ -35,6 +35,7 @@ import { StepRuns, type StepRunsOptions } from './step-runs.ts'
 import { StepStore } from './step-store.ts'
 
 const TOKENS_AT_ONCE = 32
+const AWAITED_TOKENS_MAX = 1_000
 /** The delay before the leader looks again for a place that can run a step. */
 const PLACE_RETRY_MS = 1_000
 /** How long a service keeps its first instance after its step, even if the request that asked for it has gone. */
@@ -79,6 +80,8 @@ export class ReleaseSteps implements StartGate, Migrations {
   readonly #due: WorkQueue<ManagedService>
   /** The reason why no place was found for a service's step. */
   readonly #unplaced = new WeakMap<ManagedService, WaiterError>()
+  /** The tokens of adopted runs that the store lacks. They are lost and not deleted, so their results must stay. */
+  readonly #awaited = new BoundedMap<string, true>(AWAITED_TOKENS_MAX)
   #isReady = false
   #isSurveyed = false
 
@@ -137,12 +140,14 @@ export class ReleaseSteps implements StartGate, Migrations {
 
   /** Stores a run that only its host knew. */
   adopt(token: string, run: StepRun): Promise<void> {
+    if (this.#tokens.findLive(token) === undefined) this.#awaited.setNewest(token, true)
     return this.#store.update(token, record => adoptStepRun(record, run))
   }
 
   /** Forgets the finished runs of a deleted token, so that a new token of its name runs its steps. */
   tokenChanged(token: string): void {
-    if (!this.#isReady || this.#store.find(token) === undefined || this.#tokens.findLive(token) !== undefined) return
+    if (this.#tokens.findLive(token) !== undefined) return void this.#awaited.delete(token)
+    if (!this.#isReady || this.#store.find(token) === undefined || this.#awaited.has(token)) return
     void this.#store.update(token, record => {
       const run = findUnfinishedRun(record)
       return run && { runs: [run] }

@@ -449,6 +449,19 @@ t.test('a step that its host refuses gives way to the one that the host names la
   t.strictSame([w.versions(), runs()], [['1'], ['1']])
 })
 
+t.test('an adopted step that ends before its token is written again does not run twice', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  await deploy('1')
+  await w.reboot(async () => {
+    for (const { key, version } of await Array.fromAsync(w.store.list('')))
+      await w.store.compareAndSet(key, version, undefined)
+  })
+  await w.pass(1_000, 250)
+  await exit(0)
+  await deploy('1')
+  t.strictSame([w.versions(), runs()], [['1'], ['1']])
+})
+
 t.test('the status names an interrupted step before the lost host of its data', async t => {
   const obstacles = new ServiceObstacles()
   const lost = { key: 'data-unavailable', message: 'The host of its data is lost.', details: {}, sinceMs: 0 }

@@ -32,7 +32,10 @@ export function joinTasks(
     send: async (task, input) => await (await runnerAt(task)).send(task, input),
     stop: async (task, why, limit) => await (await runnerAt(task)).stop(task, why, limit),
     keepFiles: async (task, code) => await (await runnerAt(task)).keepFiles(task, code),
-    survey: async adopt => await hosts?.survey?.(adopt),
+    survey: async adopt => {
+      const remote = [...links.values()].filter(({ platform }) => platform.isRemote && worksOn('tasks', platform.kind))
+      await Promise.all([hosts?.survey?.(adopt), ...remote.map(link => link.surveyTasks(adopt))])
+    },
   }
 }
 

@@ -8,7 +8,7 @@ import {
   type ServiceId,
   sleep,
 } from '@waiter/base'
-import type { Obstacle } from '@waiter/services'
+import type { NotedTask, Obstacle } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import { Conditions } from '../platform/conditions.ts'
 import { Inventory } from '../platform/inventory.ts'
@@ -169,6 +169,19 @@ export class PlatformLink {
       'WTR_PLATFORM_UNREACHABLE',
       this.trouble ?? `Platform ${this.platform.name} has not answered yet.`,
     )
+  }
+
+  /** See `TaskRunner.survey`. A platform that lists its services late is asked then, but nobody waits for that. */
+  async surveyTasks(adopt: (task: NotedTask) => Promise<void>): Promise<void> {
+    let isDone = false
+    const ask = async (): Promise<void> => {
+      await this.#driver?.tasks?.survey?.(adopt)
+      isDone = true
+      this.#conditions.wake()
+    }
+    if (this.#listed.signal.aborted) void ask()
+    else this.#listed.signal.addEventListener('abort', () => void ask(), { once: true })
+    await this.#conditions.until(() => isDone, FIRST_LISTING_MS_MAX)
   }
 
   async #follow(healthySince: HealthySince): Promise<void> {

@@ -35,6 +35,7 @@ export interface PodSpec {
   readonly schedulingGates?: readonly { readonly name: string }[]
   readonly containers?: readonly Container[]
   readonly initContainers?: readonly Container[]
+  readonly volumes?: readonly { readonly persistentVolumeClaim?: { readonly claimName: string } }[]
 }
 
 export interface Container {
@@ -68,6 +69,7 @@ export interface LimitRange {
     readonly limits?: readonly {
       readonly type: string
       readonly min?: Amounts
+      readonly max?: Amounts
       readonly default?: Amounts
       readonly maxLimitRequestRatio?: Amounts
     }[]

@@ -16,7 +16,7 @@ export const LABELS = {
   service: 'waiter/service',
   /** The service's `run-as-user`, for use by operators and network policies. */
   user: 'waiter/user',
-  /** The id of the task that a pod runs. Such a pod lacks the label of the cluster, because it is no instance. */
+  /** The id of the task that a pod runs. Such a pod lacks the label of a service, because it is no instance. */
   task: 'waiter/task',
   /** The name of the WaiterToken object, if the service has one. */
   object: 'waiter/object',
@@ -51,6 +51,8 @@ export const ANNOTATIONS = {
   fullRequests: 'waiter/full-requests',
   /** `true` on a WaiterToken object puts the last output of its ended pods into its status. */
   showOutput: 'waiter/show-output',
+  /** On the pod of a task: its encrypted record, with which a leader can adopt the task without the store. */
+  taskRecord: 'waiter/task-record',
   /** On a claim: the token and the owner whose data it has, and the user for whom it was created. */
   token: 'waiter/token',
   owner: 'waiter/owner',

@@ -6,6 +6,8 @@ import { DOWNLOAD_SCRIPT } from './download-script.ts'
 
 /** The name of the init container that downloads a release, and of the volume that holds it. */
 export const RELEASE_CONTAINER = 'waiter-release'
+/** The name of the container with a task's keeper, and of the volume with its pipes. */
+export const KEEPER_CONTAINER = 'waiter-task'
 export const RELEASE_MOUNT_PATH = '/waiter'
 /** The directory in which the command of a service with a release starts. */
 export const RELEASE_DIRECTORY: string = `${RELEASE_MOUNT_PATH}/release`
@@ -26,7 +28,7 @@ trap 'kill -TERM -1; while kill -0 -1 2>/dev/null; do sleep 0.1; done; exit 143'
 /** The download runs as this user and group, whichever user its image has. */
 const DOWNLOAD_UID = 65_532
 /** Node and tar need this much memory, even if the service needs less. */
-const DOWNLOAD_MEM_MB_MIN = 128
+export const DOWNLOAD_MEM_MB_MIN = 128
 
 interface Requests {
   readonly cpu: string
@@ -80,6 +82,10 @@ export function createDownloadContainer(
     volumeMounts: [RELEASE_MOUNT],
     ...createOwnContainer(effective, requests, Math.max(DOWNLOAD_MEM_MB_MIN, Math.ceil(mem))),
   }
+}
+
+export function isOwnContainer(name: string): boolean {
+  return name === RELEASE_CONTAINER || name === KEEPER_CONTAINER
 }
 
 /**

@@ -3,7 +3,7 @@ import { APP_CONTAINER, parseQuantity } from '@waiter/services'
 import type { Container, LimitRange, PodSpec } from '../api/objects.ts'
 
 export const RESIZABLE = ['cpu', 'memory'] as const
-type Resizable = (typeof RESIZABLE)[number]
+export type Resizable = (typeof RESIZABLE)[number]
 export type Requests = Readonly<Partial<Record<Resizable, string>>>
 /** The requests of a pod's containers, by their names. */
 export type PodRequests = Readonly<Record<string, Requests>>
@@ -87,14 +87,19 @@ export function sumMemoryMb(requests: PodRequests): number {
 }
 
 /** Lists the rules for containers and pods. If each container meets a rule for pods, the pod meets it too. */
-function listRules(ranges: readonly LimitRange[]) {
+export function listRules(ranges: readonly LimitRange[]): NonNullable<NonNullable<LimitRange['spec']>['limits']> {
   return ranges.flatMap(({ spec }) => spec?.limits ?? []).filter(({ type }) => type === 'Container' || type === 'Pod')
 }
 
-function findDefaultLimit(key: Resizable, ranges: readonly LimitRange[]): string | undefined {
+export function findDefaultLimit(key: Resizable, ranges: readonly LimitRange[]): string | undefined {
   return listRules(ranges).find(rule => rule.default?.[key] !== undefined)?.default?.[key]
 }
 
-function amountOf(text: string | undefined): number {
+/** Returns the smallest quantity in whole units that covers an amount. */
+export function roundUp(key: Resizable, amount: number): string {
+  return `${Math.ceil(amount / UNITS[key].size - EPSILON)}${UNITS[key].suffix}`
+}
+
+export function amountOf(text: string | undefined): number {
   return parseQuantity(text ?? '0') ?? 0
 }

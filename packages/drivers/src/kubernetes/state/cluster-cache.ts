@@ -1,4 +1,5 @@
 import { BoundedMap, type Logger, type Millis, type ServiceId } from '@waiter/base'
+import { dataClaimOf, isSingleInstance, nameVolumeClaim, type ServiceDefinition } from '@waiter/services'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { belongsIn, namespaceOf } from '../spec/access.ts'
@@ -16,8 +17,9 @@ import {
 } from './kube-service.ts'
 import { type PodFacts, readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
-import { explainSingleWait } from './single-wait.ts'
+import { explainSingleWait, type OtherPod } from './single-wait.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
+import { type TaskPod, TaskPods } from './task-pods.ts'
 import { isLackOfRoom, keepPullReason, toObstacle, toStartError } from './trouble.ts'
 
 /**
@@ -56,6 +58,7 @@ export class ClusterCache {
   readonly creating: Set<ServiceId> = new Set()
   /** When a pod was last deleted or shrunk, which freed its share of a quota. */
   podGoneAtMs: Millis = Number.NEGATIVE_INFINITY
+  readonly taskPods: TaskPods
   readonly #options: ClusterCacheOptions
   readonly #serviceOfUid = new Map<string, KubeService>()
   /**
@@ -67,6 +70,7 @@ export class ClusterCache {
 
   constructor(options: ClusterCacheOptions) {
     this.#options = options
+    this.taskPods = new TaskPods(options.clock)
   }
 
   /**
@@ -127,7 +131,7 @@ export class ClusterCache {
     const facts = readPod(object)
     const { uid } = object.metadata
     if (this.#serviceOfUid.get(uid)?.id !== facts?.serviceId) this.removePod(uid)
-    if (facts === undefined) return
+    if (facts === undefined) return void this.taskPods.change(object)
     const service = this.#serviceFor(facts.serviceId)
     const seenAtMs = this.#options.clock.nowMs()
     const trouble = keepPullReason(service.pods.get(uid)?.facts.trouble, facts.trouble)
@@ -149,6 +153,7 @@ export class ClusterCache {
   }
 
   removePod(uid: string): void {
+    if (this.taskPods.remove(uid)) this.podGoneAtMs = this.#options.clock.nowMs()
     const service = this.#serviceOfUid.get(uid)
     const entry = service?.pods.get(uid)
     if (service === undefined || entry === undefined) return
@@ -167,6 +172,8 @@ export class ClusterCache {
   }
 
   prunePods(scope: string, listedAtMs: Millis): void {
+    for (const [uid, { namespace, seenAtMs }] of this.taskPods.all)
+      if (seenAtMs < listedAtMs && isIn(scope, namespace)) this.removePod(uid)
     for (const { pods } of this.services.values())
       for (const { facts, seenAtMs } of pods.values())
         if (seenAtMs < listedAtMs && isIn(scope, facts.namespace)) this.removePod(facts.uid)
@@ -186,6 +193,8 @@ export class ClusterCache {
       for (const { facts } of pods.values())
         if (!scopes.some(scope => isIn(scope, facts.namespace))) this.removePod(facts.uid)
     }
+    for (const [uid, { namespace }] of this.taskPods.all)
+      if (!scopes.some(scope => isIn(scope, namespace))) this.removePod(uid)
     this.#relistSoon()
   }
 
@@ -193,19 +202,29 @@ export class ClusterCache {
    * Reports the service's requested count and start problems. The inventory publishes them only if they have changed.
    */
   report(service: KubeService): void {
-    const { inventory, clock, capacityWaitMs } = this.#options
+    const { inventory, clock } = this.#options
     const { definition } = service
     if (definition !== undefined) {
       const nowMs = clock.nowMs()
       const { trouble, isBlocked } = findTrouble(service, nowMs)
       service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
-      const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
       const noRoom = findNoRoom(trouble, service.set)
-      const startError = trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null
+      const kind = isSingleInstance(definition.core) ? 'single-instance' : 'instance'
+      const startError =
+        trouble !== null && isBlocked && !this.#waitsForRoom(service) ? toStartError(trouble, kind) : null
       const { set, claimProblem, lacksRoomSinceMs = nowMs } = service
       const waitedMs = nowMs - lacksRoomSinceMs
       const singleWait =
-        trouble && set && explainSingleWait({ definition, namespace: set.namespace, trouble, waitedMs, claimProblem })
+        trouble &&
+        set &&
+        explainSingleWait({
+          definition,
+          namespace: set.namespace,
+          trouble,
+          waitedMs,
+          claimProblem,
+          findOtherPod: () => this.#findOtherPod(service, definition, set.namespace),
+        })
       service.stopping = this.countStopping(service)
       inventory.setService({
         definition,
@@ -220,6 +239,37 @@ export class ClusterCache {
       this.#options.onReport(service)
     }
     inventory.wake()
+  }
+
+  /** Whether a lack of room is no error yet. A release step's pod often still has the room of the first instance. */
+  #waitsForRoom({ lacksRoomSinceMs, set }: KubeService): boolean {
+    const { clock, capacityWaitMs } = this.#options
+    if (lacksRoomSinceMs === undefined) return false
+    const waitedMs = clock.nowMs() - lacksRoomSinceMs
+    if (waitedMs < capacityWaitMs) return true
+    return waitedMs < TERMINATING_MS_MAX && set !== undefined && this.taskPods.isMakingRoom(set.namespace)
+  }
+
+  /** Finds the pod that has the claim of a single instance, or that excludes it by its anti-affinity. */
+  #findOtherPod(service: KubeService, definition: ServiceDefinition, namespace: string): OtherPod | undefined {
+    const overdueMs = this.#options.clock.nowMs() - TERMINATING_MS_MAX
+    const isOverdue = (pod: PodFacts | TaskPod, seenAtMs: Millis): boolean =>
+      pod.isTerminating && seenAtMs + pod.graceSecs * 1000 <= overdueMs
+    const claim = dataClaimOf(definition)
+    const task = claim && this.taskPods.listIn(namespace).find(({ claims }) => claims.includes(nameVolumeClaim(claim)))
+    if (task !== undefined)
+      return {
+        name: task.name,
+        kind: task.hasEnded ? 'finished task' : 'task',
+        isNodeLost: isOverdue(task, task.seenAtMs),
+      }
+    const label = stayingPods(service)[0]?.facts.singleInstance
+    if (label === undefined) return undefined
+    for (const { pods } of this.services.values())
+      for (const { facts, seenAtMs } of pods.values())
+        if (facts.singleInstance === label && facts.namespace === namespace && facts.node !== null && !facts.isFinished)
+          return { name: facts.name, kind: 'instance', isNodeLost: facts.isNodeLost || isOverdue(facts, seenAtMs) }
+    return undefined
   }
 
   /** Counts the pods that are stopping or must be stopped, including those of the service's former ReplicaSets. */

@@ -1,5 +1,5 @@
 import { APP_CONTAINER } from '@waiter/services'
-import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
+import { isOwnContainer } from '../spec/release-fields.ts'
 
 type Side = 'requests' | 'limits'
 
@@ -29,14 +29,25 @@ export function adviseOnLimits(message: string): string | undefined {
   const [, compared] = /([\w-]+) max limit to request ratio/.exec(message) ?? []
   if (compared !== undefined)
     return `To meet the ratio of the LimitRange, set ${fieldOf('limits', compared)} closer to the request. ${SIDECARS_TOO}`
-  if (/exceeded quota: .*requested: \S*limits\.cpu=/.test(message))
-    return `Lower ${fieldOf('limits', 'cpu')}, stop other services, or ask for a larger quota.`
   return undefined
 }
 
+/** Names only the fields that lower what a full ResourceQuota lacks. None does for a quota on the number of pods. */
+export function adviseOnQuota(message: string): string {
+  const requested = /requested: (\S+)/.exec(message)?.[1] ?? ''
+  const fields = [...requested.matchAll(/(?:(requests|limits)\.)?([^,=]+)=/g)].flatMap(
+    ([, side = 'requests', resource = '']) => {
+      if (resource.endsWith('/gpu')) return 'gpus'
+      return resource.endsWith('pods') ? [] : fieldOf(side as Side, resource)
+    },
+  )
+  const first = fields.length === 0 ? 'Stop' : `Lower ${[...new Set(fields)].join(' and ')}, stop`
+  return `${first} other services, or ask for a larger quota.`
+}
+
 function fieldOf(side: Side, resource: string, container: string = APP_CONTAINER): string {
-  // The container that downloads a release gets its CPU and memory from the service's own.
-  const name = container === RELEASE_CONTAINER ? APP_CONTAINER : container
+  // Waiter's own containers get their CPU limit from that of the service.
+  const name = isOwnContainer(container) ? APP_CONTAINER : container
   const parameter = name === APP_CONTAINER ? PARAMETER_OF.get(`${side}.${resource}`) : undefined
   return parameter ?? `resources.${side}.${resource} of the container ${name} in pod-template`
 }

@@ -2,7 +2,7 @@ import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 import { APP_CONTAINER } from '@waiter/services'
 import type { ContainerEnd, ContainerStatus, Pod } from '../api/objects.ts'
 import { readWaitHook, type WaitHook } from '../spec/eviction.ts'
-import { ANNOTATIONS, HOLD_GATE, instanceIdOf } from '../spec/names.ts'
+import { ANNOTATIONS, HOLD_GATE, instanceIdOf, LABELS } from '../spec/names.ts'
 import { readPin } from '../spec/pinned-images.ts'
 import { listSizedContainers, type SizedContainer } from '../spec/standby-requests.ts'
 import { readShrinkage, type Shrinkage } from './read-standby.ts'
@@ -34,6 +34,8 @@ export interface PodFacts {
   readonly uid: string
   readonly ownerUid: string | undefined
   readonly serviceId: ServiceId
+  /** The value of the label by which the pods of a `single-instance` token exclude each other. */
+  readonly singleInstance: string | undefined
   readonly ip: string | null
   readonly node: string | null
   /** True if the controller created the pod during a scale-down. It will never be scheduled. */
@@ -80,6 +82,7 @@ export function readPod(pod: Pod): PodFacts | undefined {
     uid: metadata.uid,
     ownerUid: metadata.ownerReferences?.find(({ controller }) => controller)?.uid,
     serviceId,
+    singleInstance: metadata.labels?.[LABELS.singleInstance],
     ip: status?.podIP || null,
     node: spec?.nodeName ?? null,
     isHeld: spec?.schedulingGates?.some(({ name }) => name === HOLD_GATE) ?? false,

@@ -18,7 +18,16 @@ export function lacksClaim(trouble: Trouble | null): boolean {
   return trouble !== null && NO_CLAIM.test(trouble.message)
 }
 
+/** A pod for whose end a single instance waits. */
+export interface OtherPod {
+  readonly name: string
+  readonly kind: 'instance' | 'task' | 'finished task'
+  /** True if its node is not ready, or has long failed to confirm the pod's deletion. */
+  readonly isNodeLost: boolean
+}
+
 export interface SingleWaitInput {
+  findOtherPod(): OtherPod | undefined
   readonly definition: ServiceDefinition
   readonly namespace: string
   readonly trouble: Trouble
@@ -41,9 +50,7 @@ export function explainSingleWait(
     // The message does not say whose rule it is, and a rule of the template may never be met.
     const hasOwnRule = definition.effective['pod-template']?.spec?.affinity?.['podAntiAffinity'] !== undefined
     if (hasOwnRule && !trouble.message.includes('ReadWriteOncePod')) return undefined
-    const message = `Another pod must end first. ${trouble.message}`
-    const advice = `If its node is lost, and you are sure that it is switched off: kubectl -n ${namespace} delete pod --force POD`
-    return { startTrouble: { cause: 'single-instance', message, advice }, startError: null }
+    return { startTrouble: describeOtherPod(input), startError: null }
   }
   const claim = dataClaimOf(definition)
   if (claim === undefined) return undefined
@@ -55,4 +62,14 @@ export function explainSingleWait(
   }
   const isError = known !== undefined || input.waitedMs >= BINDING_MS_MAX
   return { startTrouble: { cause: code, message, advice }, startError: isError ? { code, message, advice } : null }
+}
+
+function describeOtherPod({ findOtherPod, namespace }: SingleWaitInput): Obstacle {
+  const other = findOtherPod()
+  const cause = 'single-instance'
+  if (other === undefined) return { cause, message: `Another pod in namespace ${namespace} must end first.` }
+  const message = `The pod ${other.name} of ${other.kind === 'instance' ? 'an earlier' : 'a'} ${other.kind} must end first.`
+  if (!other.isNodeLost) return { cause, message }
+  const advice = `If you are sure that the node is switched off: kubectl -n ${namespace} delete pod --force ${other.name}`
+  return { cause, message: `${message} Its node does not answer.`, advice }
 }

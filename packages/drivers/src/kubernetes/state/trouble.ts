@@ -3,13 +3,22 @@ import type { Obstacle } from '@waiter/services'
 import { adviseOnRegistry } from '../../images/pull-advice.ts'
 import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
 import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
-import { adviseOnLimits } from './limit-advice.ts'
+import { adviseOnLimits, adviseOnQuota } from './limit-advice.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
 const WAIT_FOR_NODES = 'If the cluster adds nodes on demand, raise scheduler-config.kubernetes.capacity-wait-secs.'
 const STOP_FIRST = 'set single-instance: true, so that an update stops the old version first.'
-const VOLUME_IN_USE = `Only one pod can have the volume. If the old version has it, ${STOP_FIRST}`
+const OLD_VERSION_HAS_IT = `If the old version has it, ${STOP_FIRST}`
+const VOLUME_IN_USE = `Only one pod can have the volume. ${OLD_VERSION_HAS_IT}`
 const ROOM_IN_USE = `If the old version takes the room, ${STOP_FIRST}`
+
+/** The sentences of advice that cannot help each kind of pod. */
+const USELESS_ADVICE: Readonly<Record<PodKind, readonly string[]>> = {
+  instance: [],
+  'single-instance': [ROOM_IN_USE, OLD_VERSION_HAS_IT],
+  task: [ROOM_IN_USE, OLD_VERSION_HAS_IT, WAIT_FOR_NODES],
+}
+type PodKind = 'instance' | 'single-instance' | 'task'
 
 /** Advice for users, by deployment error code. */
 const ADVICE = {
@@ -20,7 +29,7 @@ const ADVICE = {
     'Read the log of that container with kubectl logs, and check its probes. If it needs more time, raise grace-period-secs.',
   'release-download-failed':
     'If the release is gone, deploy its folder again. Otherwise an administrator must check release-url and release-image in scheduler-config.kubernetes, and that pods may reach Waiter.',
-  'quota-exceeded': `Lower cpus, mem or gpus, stop other services, or ask for a larger quota. ${ROOM_IN_USE}` as string,
+  'quota-exceeded': ROOM_IN_USE as string,
   unschedulable: `Check cpus, mem, gpus, node-selector and tolerations. ${WAIT_FOR_NODES}` as string,
 } as const
 
@@ -103,11 +112,16 @@ export function isLackOfRoom(trouble: Trouble | null): boolean {
   return trouble?.code === 'unschedulable' || trouble?.code === 'quota-exceeded'
 }
 
-export function toStartError({ code, message }: Trouble): StartError | null {
+export function toStartError({ code, message }: Trouble, kind: PodKind = 'instance'): StartError | null {
   if (code === null) return null
   const advise = code === 'image-pull-failed' ? adviseOnPull : code === 'unschedulable' ? adviseOnNodes : adviseOnLimits
-  const advice = advise(message) ?? adviseOnSecurity(message)
-  return { code, message, advice: advice ?? ADVICE[code] }
+  const general = code === 'quota-exceeded' ? `${adviseOnQuota(message)} ${ADVICE[code]}` : ADVICE[code]
+  const advice = advise(message) ?? adviseOnSecurity(message) ?? general
+  return {
+    code,
+    message,
+    advice: USELESS_ADVICE[kind].reduce((text, useless) => text.replace(` ${useless}`, ''), advice),
+  }
 }
 
 /** Describes a trouble for the status. Until it is an error, only a failed pull and a pod without a node have a name. */

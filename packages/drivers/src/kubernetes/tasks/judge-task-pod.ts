@@ -1,7 +1,7 @@
 import { APP_CONTAINER } from '@waiter/services'
 import type { ContainerEnd, Pod } from '../api/objects.ts'
+import { KEEPER_CONTAINER } from '../spec/release-fields.ts'
 import { isLackOfRoom, readPodTrouble, type Trouble, toStartError } from '../state/trouble.ts'
-import { KEEPER_CONTAINER } from './task-pod-spec.ts'
 
 /** How long a task's pod may take to get a node, its volumes and its images. */
 export const POD_START_MS_MAX: number = 10 * 60_000
@@ -52,6 +52,6 @@ function describeEnd(container: string, { exitCode, message = '' }: ContainerEnd
 }
 
 export function describeTrouble(trouble: Trouble): string {
-  const advice = toStartError(trouble)?.advice
+  const advice = toStartError(trouble, 'task')?.advice
   return advice === undefined ? trouble.message : `${trouble.message.replace(/\.$/, '')}. ${advice}`
 }

@@ -1,5 +1,6 @@
 import type { OpenTasks, TaskContext } from '../task-port.ts'
 import { PodBuilds, type PodBuildsOptions } from './pod-builds.ts'
+import { PodSurvey } from './pod-survey.ts'
 import { PodTasks } from './pod-tasks.ts'
 import { TaskFiles, type TaskFilesOptions } from './task-files.ts'
 import { TaskFollower } from './task-follower.ts'
@@ -18,7 +19,8 @@ export async function loadPodTasks(settings: PodTaskSettings & TaskContext): Pro
     const options = { ...settings, ...parts, records }
     const follower = new TaskFollower(options)
     const files = new TaskFiles({ ...options, follower })
-    const tasks = new PodTasks({ ...options, follower, files })
+    const survey = new PodSurvey({ ...options, follower })
+    const tasks = new PodTasks({ ...options, follower, files, survey })
     for (const id of records.all.keys()) follower.mark(id)
     return { tasks, builds: new PodBuilds({ ...options, tasks, files }) }
   }

@@ -1,11 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX } from '@waiter/applications'
-import { type Clock, WaiterError } from '@waiter/base'
+import type { Clock, WaiterError } from '@waiter/base'
 import { schedulerError, type TaskRunner } from '@waiter/schedulers'
 import {
   type KeptFiles,
+  type NotedTask,
   placeOnPlatform,
   type ServiceDefinition,
+  type StopLimit,
   type TaskCode,
   type TaskInput,
   type TaskOrder,
@@ -16,29 +18,25 @@ import {
 } from '@waiter/services'
 import { TaskLog } from '../../tasks/task-log.ts'
 import type { ApiClient } from '../api/api-client.ts'
-import { ApiError, hasReason } from '../api/api-error.ts'
-import { collectionPath } from '../api/paths.ts'
 import { namespaceOf } from '../spec/access.ts'
 import { chooseImage } from '../spec/choose-image.ts'
-import { LABELS, secretName } from '../spec/names.ts'
+import { secretName } from '../spec/names.ts'
 import { assertRunsAsPods, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
-import { describeFailedCreate } from '../state/trouble.ts'
 import type { ReplicaSetsOptions } from '../write/replica-sets.ts'
-import { ServiceSecrets } from '../write/service-secrets.ts'
 import type { PodKeeperCall } from './in-pod/protocol.ts'
-import { describeTrouble } from './judge-task-pod.ts'
 import { callPodKeeper } from './keeper-client.ts'
+import { limitRefusalMs, readRefusal } from './pod-refusals.ts'
+import type { PodSurvey } from './pod-survey.ts'
+import { submitTaskPod } from './submit-task-pod.ts'
 import type { TaskFiles } from './task-files.ts'
-import type { TaskFollower } from './task-follower.ts'
-import { createTaskPod } from './task-pod-spec.ts'
+import type { CreatePod, TaskFollower } from './task-follower.ts'
+import { nameTaskPod } from './task-pod-spec.ts'
 import { hasFilesToTake, type PodTask, type PodTaskRecords, type SaveTask } from './task-records.ts'
 
 /** How long a call waits for an end to be stored, after the keeper has reported it or has fallen silent. */
 const STORING_MS_MAX = 2_000
 /** A reader learns this often why a pod does not run yet. */
 const PREPARING_MS_MAX = 2_000
-const POD_NAME_CHARS = 24
-const RESTRICTED = /violates PodSecurity "restricted/
 
 export interface PodTasksOptions
   extends Pick<ReplicaSetsOptions, 'specOptions' | 'readSecrets' | 'findStepFiles' | 'pins' | 'claims'> {
@@ -47,6 +45,7 @@ export interface PodTasksOptions
   readonly records: PodTaskRecords
   readonly follower: TaskFollower
   readonly files: TaskFiles
+  readonly survey: PodSurvey
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -68,11 +67,19 @@ export class PodTasks implements TaskRunner {
     this.#options = options
   }
 
-  async place({ effective }: ServiceDefinition): Promise<string> {
+  async place({ effective }: ServiceDefinition, avoided: readonly string[] = []): Promise<string> {
+    const place = placeOnPlatform(this.#options.platform)
+    if (avoided.includes(place)) throw schedulerError('WTR_NO_HOST', 'The platform has no other place for a task.')
     const options = this.#options.specOptions()
     assertRunsAsPods(effective, options)
     chooseImage(effective, options)
-    return placeOnPlatform(this.#options.platform)
+    // The release step that the leader wants to place may already run in a pod that the store has forgotten.
+    await this.#options.survey.settle()
+    return place
+  }
+
+  survey(adopt: (task: NotedTask) => Promise<void>): Promise<void> {
+    return this.#options.survey.run(adopt)
   }
 
   start({ id }: TaskRef, order: TaskOrder): Promise<void> {
@@ -87,22 +94,10 @@ export class PodTasks implements TaskRunner {
 
   /** Does what `start` does. @param hasFiles whether the pod stays after a success, until `TaskFiles` has its files */
   async launch(id: string, order: TaskOrder, hasFiles: boolean, gather: () => Promise<PodMaterial>): Promise<void> {
-    const { records, follower, clock } = this.#options
+    const { records, follower } = this.#options
     this.#find(id)
     const work = async (known: PodTask | undefined, save: SaveTask): Promise<void> => {
-      if (known !== undefined) return
-      try {
-        await this.#create(id, order, hasFiles, await gather(), save)
-      } catch (error) {
-        if (!(error instanceof WaiterError) || error.retryable) throw error
-        const why = error instanceof ApiError ? describeTrouble(describeFailedCreate(error.message)) : error.message
-        await save({
-          ...records.all.get(id),
-          user: order.client?.user,
-          atMs: clock.wallMs(),
-          end: TASK_ENDS.notStarted(why),
-        })
-      }
+      if (known === undefined) await follower.create(id, this.#planPod(id, order, hasFiles, gather), save)
     }
     await records.hold(id, work).finally(() => follower.mark(id))
   }
@@ -115,7 +110,7 @@ export class PodTasks implements TaskRunner {
       const waitMs = Math.min(query.waitMs, PREPARING_MS_MAX)
       const task = await records.until(id, ({ begun, end }) => (begun ?? end) !== undefined, waitMs)
       if (task !== known) return await this.read({ id, place: '' }, { ...query, waitMs: 0 })
-      return reportTaskState({ kind: 'preparing', why: follower.explainWait(id) }, query)
+      return reportTaskState(follower.describeWait(id), query)
     }
     const report = await this.#call<TaskReport>(known, { kind: 'read', query })
     // An end counts only when it is stored.
@@ -136,10 +131,10 @@ export class PodTasks implements TaskRunner {
     return (await this.#call<TaskReceipt>(begun, { kind: 'send', input })) ?? { taken: 0 }
   }
 
-  async stop({ id }: TaskRef, why: string): Promise<void> {
+  async stop({ id }: TaskRef, why: string, limit?: StopLimit): Promise<void> {
     this.#find(id)
     const task = (await this.#bar(id, why)) ? undefined : this.#find(id)
-    if (task === undefined || task.end !== undefined) return
+    if (task === undefined || task.end !== undefined || limit?.unlessBegun) return
     if ((await this.#call(task, { kind: 'stop', why })) !== undefined) return
     const later = await this.#options.records.until(id, ({ end }) => end !== undefined, STORING_MS_MAX)
     if (later?.end === undefined) throw unreachable(task)
@@ -158,34 +153,51 @@ export class PodTasks implements TaskRunner {
     })
   }
 
-  async #create(id: string, order: TaskOrder, hasFiles: boolean, material: PodMaterial, save: SaveTask): Promise<void> {
-    const { api, claims, specOptions, clock } = this.#options
-    const { effective } = order.definition
-    const { secrets } = material
-    const options = { ...specOptions(), ...material.options }
-    const name = `${id.slice(0, POD_NAME_CHARS)}-${randomBytes(4).toString('hex')}`
-    const place = { namespace: namespaceOf(effective, options), name }
-    const pod = { ...place, key: randomBytes(32).toString('hex'), hasSecret: secrets !== undefined }
-    const secret = secrets && { name: secretName(name), keys: Object.keys(secrets) }
-    const { POD_KEEPER_TEXT: program } = await import('./keeper-texts.ts')
-    const timeMsMax = Math.min(order.timeMsMax, TASK_MS_MAX)
-    const podOrder = { ...order, id, pod, timeMsMax, hasFiles, secret, program }
-    const object = createTaskPod(podOrder, options)
-    await claims.ensure(order.definition)
-    const files = hasFiles ? 'wanted' : undefined
+  /** Each attempt reads the secrets and the policy again, because a task may wait for hours. */
+  #planPod(id: string, order: TaskOrder, hasFiles: boolean, gather: () => Promise<PodMaterial>): CreatePod {
+    const { api, records, claims, specOptions, clock } = this.#options
+    const { definition, note } = order
     const { user, isDetached } = order.client ?? {}
-    await save({ user, isDetached, atMs: clock.wallMs(), pod, memMb: effective.mem, files })
-    if (secrets !== undefined)
-      await new ServiceSecrets(api).write({ ...place, labels: { [LABELS.task]: id } }, { values: secrets })
-    const create = (body: object): Promise<unknown> =>
-      api.create(collectionPath('pods', place.namespace), body).catch(error => {
-        // The client repeats a call whose response was lost.
-        if (!hasReason(error, 'AlreadyExists')) throw error
-      })
-    await create(object).catch(error => {
-      if (!RESTRICTED.test(error.message)) throw error
-      return create(createTaskPod(podOrder, { ...options, requiresNonRoot: true }))
-    })
+    const facts = {
+      user,
+      isDetached,
+      note,
+      memMb: definition.effective.mem,
+      files: hasFiles ? 'wanted' : undefined,
+    } as const
+    const namespace = namespaceOf(definition.effective, specOptions())
+    const pod = { namespace, name: nameTaskPod(id), key: randomBytes(32).toString('hex'), hasSecret: false }
+    const timeMsMax = Math.min(order.timeMsMax, TASK_MS_MAX)
+    const giveUpAtMs = clock.nowMs() + limitRefusalMs(order)
+    const attempt = async (save: SaveTask): Promise<void> => {
+      const { secrets, options: own } = await gather()
+      const options = { ...specOptions(), ...own }
+      assertRunsAsPods(definition.effective, options)
+      await claims.ensure(definition)
+      const earlier = records.all.get(id)
+      const task = { ...facts, atMs: clock.wallMs(), pod: { ...pod, hasSecret: secrets !== undefined } }
+      if (earlier?.pod?.hasSecret !== task.pod.hasSecret) await save(task)
+      const secret = secrets && { name: secretName(pod.name), keys: Object.keys(secrets) }
+      const { POD_KEEPER_TEXT: program } = await import('./keeper-texts.ts')
+      const annotations = records.annotate(id, task)
+      await submitTaskPod(
+        api,
+        { ...order, id, pod, timeMsMax, hasFiles, secret, program, annotations },
+        options,
+        secrets,
+      )
+      // The wait for the quota does not count towards the time in which the pod must start.
+      if (earlier !== undefined) await save(task)
+    }
+    return async save => {
+      const refusal = await attempt(save).then(() => undefined, readRefusal)
+      if (refusal === undefined) return undefined
+      const [known, atMs] = [records.all.get(id), clock.wallMs()]
+      const waits = refusal.canPass && clock.nowMs() < giveUpAtMs
+      if (!waits) await save({ ...known, user, atMs, end: TASK_ENDS.notStarted(refusal.why) })
+      else if (known === undefined) await save({ ...facts, atMs, pod })
+      return waits ? refusal.why : undefined
+    }
   }
 
   /** Ends a task that has not begun, even an unknown one. Returns false if it is too late for that. */

@@ -1,17 +1,17 @@
 import { TASK_ENDS } from '@waiter/applications'
 import { type Clock, type Logger, type Millis, sleep, WorkQueue } from '@waiter/base'
-import { APP_CONTAINER, type TaskReport } from '@waiter/services'
+import { APP_CONTAINER, type TaskReport, type TaskState } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
 import type { ApiClient } from '../api/api-client.ts'
-import { unlessGone } from '../api/api-error.ts'
+import { hasStatus, unlessGone } from '../api/api-error.ts'
 import type { KubeEvent, ObjectList, Pod } from '../api/objects.ts'
-import { collectionPath, objectPath } from '../api/paths.ts'
+import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { readEventTrouble, type Trouble } from '../state/trouble.ts'
 import type { Times } from '../times.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
 import { findContainerEnd, hasKeeperEnded, judgeStart } from './judge-task-pod.ts'
 import { callPodKeeper, greetPodKeeper } from './keeper-client.ts'
-import { hasFilesToTake, type PodTask, type PodTaskRecords } from './task-records.ts'
+import { hasFilesToTake, type PodTask, type PodTaskRecords, type SaveTask } from './task-records.ts'
 
 /** How long the outcome of a task is kept, and for how many tasks of each kind that no client follows. */
 const KEPT_MS = { withClient: 10 * 60_000, alone: 7 * 24 * 3_600_000 }
@@ -35,12 +35,17 @@ export interface TaskFollowerOptions {
   readonly log: Logger
 }
 
+/** Tries to create a task's pod. @returns why the task must wait, or undefined if it has its pod or its end */
+export type CreatePod = (save: SaveTask) => Promise<string | undefined>
+
 /** Takes each stored task from its pod's start to its outcome, and cleans up. It needs only the records, so any leader can go on. */
 export class TaskFollower {
   readonly #options: TaskFollowerOptions
   readonly #queue: WorkQueue
   /** Why the pod of a task does not run yet. */
   readonly #waits = new Map<string, string | undefined>()
+  /** The tasks whose pods a quota has refused. The next leader finds no pod, so their callers start them again. */
+  readonly #refused = new Map<string, CreatePod>()
 
   constructor(options: TaskFollowerOptions) {
     const { clock, signal, log } = options
@@ -57,13 +62,26 @@ export class TaskFollower {
     this.#queue.mark(id)
   }
 
-  explainWait(id: string): string | undefined {
-    return this.#waits.get(id)
+  /** Creates a task's pod, and keeps trying while it must wait. The caller holds the task's record, and marks it. */
+  async create(id: string, create: CreatePod, save: SaveTask): Promise<void> {
+    const why = await create(save)
+    this.#waits.set(id, why)
+    if (why === undefined) this.#refused.delete(id)
+    else this.#refused.set(id, create)
+  }
+
+  describeWait(id: string): TaskState {
+    return { kind: 'preparing', why: this.#waits.get(id), ...(this.#refused.has(id) && { isFull: true }) }
   }
 
   async #follow(id: string): Promise<Millis | undefined> {
     const task = this.#options.records.all.get(id)
-    if (task !== undefined && task.end === undefined && task.begun === undefined) return await this.#prepare(id)
+    if (task !== undefined && task.end === undefined && task.begun === undefined)
+      return await this.#prepare(id).catch(error => {
+        if (hasStatus(error, 403)) this.#waits.set(id, error.message)
+        throw error
+      })
+    this.#refused.delete(id)
     this.#waits.delete(id)
     if (task === undefined) return undefined
     return task.end === undefined ? await this.#awaitEnd(id, task) : await this.#cleanUp(id)
@@ -74,6 +92,9 @@ export class TaskFollower {
     const { records, clock, times, signal } = this.#options
     return records.hold(id, async (task, save) => {
       if (task === undefined || task.end !== undefined) return 0
+      const create = this.#refused.get(id)
+      if (create !== undefined)
+        return await this.create(id, create, save).then(() => (this.#refused.has(id) ? times.taskRetryMs : 0))
       const pod = await this.#readPod(task)
       if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) {
         // The command has not begun, so the task is unknown again, and may be started in another pod.
@@ -84,7 +105,7 @@ export class TaskFollower {
       const address = hasKeeperEnded(pod) ? undefined : pod.status?.podIP
       const credentialHash = address && (await greetPodKeeper(address, task.pod!.key, signal))
       if (address && credentialHash)
-        return await save({ ...task, begun: { uid: pod.metadata.uid, address, credentialHash } }).then(() => 0)
+        return await this.#admit(id, { ...task, begun: { uid: pod.metadata.uid, address, credentialHash } }, save)
       const waitedMs = clock.wallMs() - task.atMs
       const isLate = waitedMs > POLL.laterAfterMs
       const verdict = judgeStart(pod, isLate ? await this.#readEvents(pod) : null, waitedMs, times.taskErrorMs)
@@ -94,15 +115,34 @@ export class TaskFollower {
     })
   }
 
+  /** The pod gets the record before the store does, so the pod alone shows whether its command may have begun. */
+  async #admit(id: string, task: PodTask, save: SaveTask): Promise<Millis> {
+    const { api, records } = this.#options
+    await api.patch(objectPath('pods', task.pod!), { metadata: { annotations: records.annotate(id, task) } })
+    await save(task)
+    return 0
+  }
+
+  /** A 403 says nothing about the pod, whose keeper may still answer. */
+  async #isLost(task: PodTask): Promise<boolean> {
+    try {
+      const pod = await this.#readPod(task)
+      return pod === undefined || pod.metadata.uid !== task.begun!.uid || hasKeeperEnded(pod)
+    } catch (error) {
+      const { signal } = this.#options
+      if (hasStatus(error, 403) && (await callPodKeeper(task, { kind: 'result' }, signal)) !== undefined) return false
+      throw error
+    }
+  }
+
   async #awaitEnd(id: string, task: PodTask): Promise<Millis> {
     const { records, clock, signal } = this.#options
-    const pod = await this.#readPod(task)
-    const isLost = pod === undefined || pod.metadata.uid !== task.begun!.uid || hasKeeperEnded(pod)
+    const isLost = await this.#isLost(task)
     const result = isLost ? ({ state: { kind: 'lost' } } as const) : await this.#awaitResult(task)
     if (result === undefined || signal.aborted) return POLL.laterMs
     const end = await this.#explainKill(task, result.state)
     const output = 'log' in result && result.log ? records.sealOutput(id, result.log) : undefined
-    await records.hold(id, (_, save) => save({ ...task, atMs: clock.wallMs(), end, output }))
+    await records.hold(id, (latest, save) => save({ ...(latest ?? task), atMs: clock.wallMs(), end, output }))
     this.#markOldest()
     return 0
   }
@@ -146,13 +186,17 @@ export class TaskFollower {
     })
   }
 
-  /** Deletes a task's pod and Secret. Nothing of the command runs any more, so the pod gets the shortest grace period. */
+  /** Deletes a task's pod and Secret. */
   async remove({ pod }: PodTask): Promise<void> {
-    const { api } = this.#options
     if (pod === undefined) return
+    await this.deletePod(pod)
+    if (pod.hasSecret) await new ServiceSecrets(this.#options.api).delete(pod)
+  }
+
+  /** Nothing of the command runs any more, so the pod gets the shortest grace period. */
+  async deletePod(pod: ObjectName): Promise<void> {
     // With 0, Kubernetes would give the pod's volume to another one before the node has let go of it.
-    await unlessGone(api.delete(objectPath('pods', pod), { gracePeriodSeconds: 1 }))
-    if (pod.hasSecret) await new ServiceSecrets(api).delete(pod)
+    await unlessGone(this.#options.api.delete(objectPath('pods', pod), { gracePeriodSeconds: 1 }))
   }
 
   #markOldest(): void {

@@ -1,17 +1,18 @@
+import { randomBytes } from 'node:crypto'
 import { TASK_MS_MAX } from '@waiter/applications'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { APP_CONTAINER, isFollowed, type ServiceDefinition, type TaskOrder } from '@waiter/services'
+import type { LimitRange, PodSpec } from '../api/objects.ts'
 import type { ObjectName } from '../api/paths.ts'
+import { fitOwnContainers } from '../spec/fit-limit-ranges.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
 import { pinImages } from '../spec/pinned-images.ts'
 import { createPodSpec, escapeDollars, type TokenSecret } from '../spec/pod-spec.ts'
-import { createOwnContainer, RELEASE_MOUNT, RELEASE_MOUNT_PATH } from '../spec/release-fields.ts'
+import { createOwnContainer, KEEPER_CONTAINER, RELEASE_MOUNT, RELEASE_MOUNT_PATH } from '../spec/release-fields.ts'
 import { assertRunsAsPods, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import { COMMAND_SHELL, wrapInTerminal } from './in-pod/command-shell.ts'
 import { authorizationOf, hashCredential, type PodKeeperPlan, UNBEGUN_MS_MAX } from './in-pod/protocol.ts'
 
-/** The name of the keeper's container, and of the volume with its pipes. */
-export const KEEPER_CONTAINER = 'waiter-task'
 const PIPES_MOUNT = { name: KEEPER_CONTAINER, mountPath: '/waiter-task' }
 const KEEPER_REQUESTS = { cpu: '50m', memory: '64Mi' }
 const KEEPER_MEM_MB = 128
@@ -19,6 +20,7 @@ const KEEPER_MEM_MB = 128
 const OVERDUE_MS = UNBEGUN_MS_MAX + 30 * 60_000
 /** The keeper needs this long after the command's grace period to report the end. */
 const FAREWELL_SECS = 5
+const POD_NAME_CHARS = 24
 
 export interface TaskPodOrder extends TaskOrder {
   readonly id: string
@@ -28,6 +30,8 @@ export interface TaskPodOrder extends TaskOrder {
   readonly secret: TokenSecret | undefined
   /** The text of the keeper's program. */
   readonly program: string
+  readonly annotations?: Readonly<Record<string, string>>
+  readonly ranges?: readonly LimitRange[] | undefined
 }
 
 interface Container {
@@ -41,6 +45,15 @@ interface Spec {
   readonly containers: readonly [Container, ...Container[]]
   readonly volumes: readonly object[]
   readonly terminationGracePeriodSeconds: number
+}
+
+export function nameTaskPod(id: string): string {
+  return `${id.slice(0, POD_NAME_CHARS)}-${randomBytes(4).toString('hex')}`
+}
+
+/** Returns true for every name that `nameTaskPod` can return for this task. */
+export function isPodNameOf(id: string, name: string): boolean {
+  return /^(.+)-[0-9a-f]{8}$/.exec(name)?.[1] === id.slice(0, POD_NAME_CHARS)
 }
 
 /**
@@ -66,13 +79,20 @@ export function createTaskPod(order: TaskPodOrder, options: ReplicaSetSpecOption
     [LABELS.user]: labelValue(effective['run-as-user']),
     [LABELS.task]: id,
   }
+  const annotations = {
+    ...added?.annotations,
+    ...order.annotations,
+    'karpenter.sh/do-not-disrupt': 'true',
+    // The Cluster Autoscaler spares a pod without a controller, unless the template's annotation allows the eviction.
+    'cluster-autoscaler.kubernetes.io/safe-to-evict': undefined,
+  }
+  const containers = [createKeeperContainer(order, options), createCommandContainer(app, order), ...sidecars]
   return {
     apiVersion: 'v1',
     kind: 'Pod',
-    metadata: { namespace: pod.namespace, name: pod.name, labels, annotations: added?.annotations },
+    metadata: { namespace: pod.namespace, name: pod.name, labels, annotations },
     spec: {
-      ...spec,
-      containers: [createKeeperContainer(order, options), createCommandContainer(app, order), ...sidecars],
+      ...fitOwnContainers({ ...spec, containers } as PodSpec, order.ranges ?? []),
       volumes: [...spec.volumes, { name: KEEPER_CONTAINER, emptyDir: {} }],
       restartPolicy: 'Never',
       // Otherwise the end of the command would kill the keeper.

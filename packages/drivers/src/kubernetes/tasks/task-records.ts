@@ -3,7 +3,9 @@ import { Conditions, KeyedLock } from '@waiter/schedulers/driver'
 import { type KeptFiles, type SecretSealer, STORE_PREFIXES } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
 import type { TaskLogCopy } from '../../tasks/task-log.ts'
+import type { Pod } from '../api/objects.ts'
 import type { ObjectName } from '../api/paths.ts'
+import { ANNOTATIONS } from '../spec/names.ts'
 
 /** About this much of the end of a task's output outlives its pod. */
 export const POD_OUTPUT_BYTES_KEPT: number = 32 * 1024
@@ -21,6 +23,10 @@ export interface PodTask {
   /** Absent once the pod is deleted. `key` opens its keeper. */
   readonly pod?: (ObjectName & { readonly key: string; readonly hasSecret: boolean }) | undefined
   readonly memMb?: number
+  /** The `note` of the task's order. */
+  readonly note?: string | undefined
+  /** True from the adoption of the task's pod until the leader has got the note. */
+  readonly isUnreported?: boolean | undefined
   /** The one pod that may run the command. It is stored before that pod is told to begin, and never changes. */
   readonly begun?: { readonly uid: string; readonly address: string; readonly credentialHash: string }
   readonly end?: TaskResult['state']
@@ -84,6 +90,22 @@ export class PodTaskRecords {
   async until(id: string, isWanted: (task: PodTask) => boolean, waitMs: number): Promise<PodTask | undefined> {
     await this.#changes.until(() => !this.#tasks.has(id) || isWanted(this.#tasks.get(id)!), waitMs)
     return this.#tasks.get(id)
+  }
+
+  /** Returns the annotations with which a pod carries its record. The encryption hides the key, and prevents forgery. */
+  annotate(id: string, task: PodTask): Readonly<Record<string, string>> {
+    return { [ANNOTATIONS.taskRecord]: this.#options.sealer.seal(JSON.stringify(task), this.#contextOf(id, task.pod!)) }
+  }
+
+  /** Returns undefined for a pod of Waiter 0.4.0, or of a Waiter with another cluster secret. */
+  readCarried(id: string, { metadata }: Pod): PodTask | undefined {
+    const sealed = metadata.annotations?.[ANNOTATIONS.taskRecord]
+    const text = sealed && this.#options.sealer.open(sealed, this.#contextOf(id, metadata))
+    return text ? (JSON.parse(text) as PodTask) : undefined
+  }
+
+  #contextOf(id: string, { namespace, name }: Partial<ObjectName>): string {
+    return `${this.#prefix}${id} in ${namespace}/${name}`
   }
 
   /** Returns the value for `PodTask.output`. Output may contain secrets. */

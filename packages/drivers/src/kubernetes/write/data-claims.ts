@@ -14,7 +14,7 @@ import {
   type ServiceDefinition,
 } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
-import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
+import { ApiError, hasReason, hasStatus, unlessGone } from '../api/api-error.ts'
 import type { KubeObject } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { namespaceOf, objectOfService } from '../spec/access.ts'
@@ -213,9 +213,15 @@ export class DataClaims {
     const place = { namespace: readVolumePlace(cached.host)?.namespace ?? '', name: nameVolumeClaim(cached) }
     const isDue = (record: DataRecord | undefined): boolean =>
       record?.state === 'removing' && record.host === cached.host && record.name === cached.name
-    return this.#lock.run(place.name, async () => {
+    const note = async (refusal: DataRecord['refusal']): Promise<void> => {
+      if (JSON.stringify(refusal) === JSON.stringify(cached.refusal)) return
+      await data?.records.update(cached, record => (record && isDue(record) ? { ...record, refusal } : record))
+    }
+    let isReadable = false
+    const advance = async (): Promise<void> => {
       // The next directory has a claim of the same name. Read in this order, the uid cannot be of that one.
       const found = await this.#read(place)
+      isReadable = true
       if (!isDue(await data?.records.read(cached))) return
       if (found === undefined || this.#isForeign(found)) {
         await data?.records.update(cached, record => (isDue(record) ? undefined : record))
@@ -227,6 +233,13 @@ export class DataClaims {
       if (deletionTimestamp === undefined)
         await unlessGone(api.delete(objectPath(CLAIMS, place), { preconditions: { uid } }))
       await this.#stopPodsOf(place)
+      await note(undefined)
+    }
+    return this.#lock.run(place.name, advance).catch(async error => {
+      // A deleted namespace takes Waiter's rights with it, so it looks the same as one whose RoleBinding is missing.
+      if (hasStatus(error, 403))
+        await note({ message: error.message, isForgettable: !isReadable && cached.refusal !== undefined })
+      throw error
     })
   }
 

@@ -6,13 +6,14 @@ import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
 import type { ReplicaSet } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { ANNOTATIONS, HOLD_GATE, LABELS, labelValue } from '../spec/names.ts'
+import { DOWNLOAD_MEM_MB_MIN } from '../spec/release-fields.ts'
 import { createReplicaSetSpec, type ReplicaSetSpec, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import type { ClusterCache } from '../state/cluster-cache.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
 import type { KubeService } from '../state/kube-service.ts'
 import { renderLeader, type SetFacts, type TemplateImage } from '../state/read-replica-set.ts'
 import type { DataClaims } from './data-claims.ts'
-import { prepareForStandby } from './limit-ranges.ts'
+import { sizeInitContainers } from './limit-ranges.ts'
 import type { PinRecords } from './pin-records.ts'
 import { ServiceSecrets } from './service-secrets.ts'
 
@@ -252,7 +253,9 @@ export class ReplicaSets {
       secrets,
     )
     const mayStandBy = this.#options.hasStandby && definition.effective.standby !== false
-    return mayStandBy ? await prepareForStandby(this.#options.api, set) : set
+    // With more memory, the download has the resources of the service's container, and fits wherever that one does.
+    const isSmall = definition.effective.mem < DOWNLOAD_MEM_MB_MIN
+    return mayStandBy || isSmall ? await sizeInitContainers(this.#options.api, set, mayStandBy) : set
   }
 
   /** Repeats a write without Waiter's `sleep` hooks if the API server has dropped them and refused the empty hook. */

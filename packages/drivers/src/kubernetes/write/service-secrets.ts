@@ -5,6 +5,8 @@ import { hasReason, hasStatus, unlessGone } from '../api/api-error.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { secretName } from '../spec/names.ts'
 
+const API_VERSIONS = { ReplicaSet: 'apps/v1', Pod: 'v1' } as const
+
 /**
  * Writes the Secret objects from which pods get the secrets of their tokens, one for each ReplicaSet or task. It never reads a
  * Secret, so Waiter needs no permission for that.
@@ -17,18 +19,18 @@ export class ServiceSecrets {
   }
 
   /**
-   * Creates or replaces the Secret of a ReplicaSet.
+   * Creates or replaces the Secret of a ReplicaSet, or of a task's pod.
    *
-   * @param uid the ReplicaSet's uid, once it exists. Kubernetes then deletes the Secret with the ReplicaSet.
+   * @param uid the uid of that owner, once it exists. Kubernetes then deletes the Secret with its owner.
    */
   async write(
     set: ObjectName & { readonly labels: object },
     { values }: Pick<OpenSecrets, 'values'>,
     uid?: string,
+    kind: keyof typeof API_VERSIONS = 'ReplicaSet',
   ): Promise<void> {
     const place = placeOf(set)
-    const ownerReferences =
-      uid === undefined ? [] : [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name: set.name, uid }]
+    const ownerReferences = uid === undefined ? [] : [{ apiVersion: API_VERSIONS[kind], kind, name: set.name, uid }]
     const data = Object.entries(values).map(([name, value]) => [name, Buffer.from(value).toString('base64')])
     const object = {
       apiVersion: 'v1',
@@ -47,7 +49,9 @@ export class ServiceSecrets {
       })
     } catch (error) {
       if (!hasStatus(error, 403)) throw error
-      const advice = 'For secrets, Waiter needs the verbs create, update and delete on secrets in this namespace.'
+      const advice = / quota: /.test((error as Error).message)
+        ? 'Ask for a larger quota of Secrets.'
+        : 'For secrets, Waiter needs the verbs create, update and delete on secrets in this namespace.'
       throw schedulerError('WTR_SECRETS_UNAVAILABLE', `${(error as Error).message} ${advice}`, error)
     }
   }

@@ -20,6 +20,9 @@ export function dataClaimOf({ core, effective }: ServiceDefinition): DataClaim |
  * the owner, because an owner can hand a token with any command to somebody else.
  */
 export function findDataProblem(record: DataRecord, { user }: Pick<DataClaim, 'user'>): DataProblem | undefined {
-  if (record.state === 'removing') return DATA_PROBLEMS.removing(record)
+  if (record.state === 'removing')
+    return record.refusal
+      ? DATA_PROBLEMS.removalRefused(record, record.refusal.message)
+      : DATA_PROBLEMS.removing(record)
   return record.user === user ? undefined : DATA_PROBLEMS.otherUser(record, user)
 }

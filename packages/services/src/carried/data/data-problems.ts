@@ -83,6 +83,11 @@ export const DATA_PROBLEMS = {
       'Wait until that is done (see: waiter data list).',
     ),
   }),
+  removalRefused: ({ token }: DataRecord, reason: string): DataProblem =>
+    problem(
+      `The data directory of ${token} cannot be removed. ${reason}`,
+      `Give Waiter the verbs get and delete on persistentvolumeclaims there. If the namespace is gone: waiter data remove ${quoteWord(token)}`,
+    ),
   notWanted: ({ token, owner }: PrivateIdentity): DataProblem =>
     problem(
       `This version of ${token} gets no data directory, because the token is deleted, does not belong to ${owner}, or asks for none.`,

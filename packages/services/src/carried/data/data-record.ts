@@ -29,6 +29,11 @@ export interface DataRecord extends PrivateIdentity {
   readonly user: string
   /** The absolute path, once the host has reported it. */
   readonly path?: string | undefined
+  /**
+   * The 403 with which Kubernetes refuses the removal of a claim. A user may have the record forgotten if the refusal has
+   * been repeated, and Waiter cannot even see whether the claim exists.
+   */
+  readonly refusal?: { readonly message: string; readonly isForgettable: boolean } | undefined
   readonly 'created-at': Millis
 }
 
