@@ -25,6 +25,10 @@ objectNamespaces: []
 # Whoever creates one gives Waiter its rights there (docs/reference/kubernetes-objects.md#choose-namespaces-by-a-label).
 objectNamespaceSelector: ""
 
+# Gives `auto-tune: true` and `concurrency-level: 250` to objects that set neither (docs/reference/kubernetes-objects.md#auto-tune).
+# A change restarts the control pods, and replaces the pods of those objects.
+objectAutoTune: false
+
 # Any keys of docs/reference/configuration.md. They are merged into files/waiter.yaml, and a change restarts the pods.
 config: {}
 

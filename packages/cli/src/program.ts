@@ -309,6 +309,7 @@ function addImport(add: AddCommand): void {
     const { importServices } = await import('./commands/import.ts')
     return await importServices(context, files, options)
   })
+    .option('--auto-tune', "scale by Waiter's own policy with auto-tune, instead of by Knative's rules")
     .option('--domain <domain>', 'domain of Knative; the tokens get the host names that the services have there')
     .option('--fail-on-loss', 'fail and print no tokens if any behaviour would be lost')
     .option('--objects', 'print WaiterToken objects for kubectl apply instead')

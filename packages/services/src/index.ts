@@ -172,6 +172,7 @@ export {
   isParameterSet,
   type ScalingChoice,
   WAITER_SCALING,
+  TUNED_LEVEL,
 } from './description/scaling-choice.ts'
 export { computeServiceId } from './description/service-id.ts'
 export {

@@ -321,3 +321,29 @@ t.test('a withdrawn version has recovered only if it did not start, and has a he
   t.equal(recovers('crash-loop', true, 1), false, 'it crashed under requests')
   t.equal(recovers('error-rate', true, 1), false)
 })
+
+t.test('object-auto-tune gives both keys to an object that has neither, if they would work', async t => {
+  const tuningOf = (spec: object, input: Partial<ObjectPlanInput> = {}): string => {
+    const body = bodyOf({ ...IMAGE, ...spec }, { tunesObjects: true, ...input })
+    return [body['auto-tune'], body['concurrency-level']].join()
+  }
+  t.equal(tuningOf({}), 'true,250')
+  t.equal(tuningOf({ 'min-instances': 1 }), 'true,250')
+  t.equal(tuningOf({ 'concurrency-level': 1 }), ',1')
+  t.equal(tuningOf({ 'auto-tune': false }), 'false,')
+  for (const spec of [{ 'scaling-policy': 'kpa' }, { 'scale-factor': 0.5 }, { affinity: 'cookie' }])
+    t.equal(tuningOf(spec), ',', JSON.stringify(spec))
+  t.equal(tuningOf({}, { members: [{ nodeId: 'node-2', release: '0.4.0' }] }), ',')
+})
+
+t.test('the status of an overloaded object gives the lines to add before any other advice', async t => {
+  const messageAt = (level: number): string | undefined => {
+    const settings = { 'concurrency-level': level, 'max-instances': 2 } as Settings
+    const facts = { settings, overridden: [], failures: { 'left-queue': 90 }, autoTune: 'possible' } as const
+    const load = { wanted: 2, running: 2 * level, waiting: 50, recent: null }
+    const service = { ...RUNNING, ...load, facts: { ...facts, isQueueStanding: true } }
+    return statusOf(standingOf(one, service)).conditions?.[0]?.message
+  }
+  t.match(messageAt(1), /add "auto-tune: true" and "concurrency-level: 250" to the object's spec\. If that is not/)
+  t.match(messageAt(8), /add "auto-tune: true" to the object's spec/)
+})

@@ -113,6 +113,10 @@ spec:
         - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__OBJECT_NAMESPACE_SELECTOR
           value: {{ quote $root.Values.objectNamespaceSelector }}
         {{- end }}
+        {{- if and $isControl $root.Values.objectAutoTune }}
+        - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__OBJECT_AUTO_TUNE
+          value: "true"
+        {{- end }}
         {{- with $root.Values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -1,11 +1,14 @@
 // `waiter deploy` turns `auto-tune` on for new tokens, and then gives servers more slots.
 import { WaiterError } from '@waiter/base'
-import { chooseDefaultPolicy, createServicesConfig, findKey, type ServiceDescription } from '@waiter/services'
+import {
+  chooseDefaultPolicy,
+  createServicesConfig,
+  findKey,
+  type ServiceDescription,
+  TUNED_LEVEL,
+} from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
-
-/** With `auto-tune` the level is only an upper limit, so it can be high even for a server with few workers. */
-const TUNED_LEVEL = 250
 
 /**
  * Adds `auto-tune` to a new token, unless it would have no effect, or somebody has turned it off.

@@ -1,4 +1,4 @@
-import type { JsonObject, ParameterName } from '@waiter/services'
+import { type JsonObject, type ParameterName, TUNED_LEVEL } from '@waiter/services'
 import type { Fields } from './fields.ts'
 
 const PREFIX = 'autoscaling.knative.dev/'
@@ -27,7 +27,11 @@ const TUNING: readonly (readonly [
 ]
 
 /** Converts the concurrency and instance count settings. */
-export function convertScaling(annotations: Fields, spec: Fields, isObject: boolean): JsonObject {
+export function convertScaling(
+  annotations: Fields,
+  spec: Fields,
+  { isObject, isTuned }: { readonly isObject: boolean; readonly isTuned: boolean },
+): JsonObject {
   if (!/^kpa\./.test(annotations.text(`${PREFIX}class`) ?? 'kpa.')) annotations.note([`${PREFIX}class`], BY_REQUESTS)
   const min = annotations.number(`${PREFIX}min-scale`) ?? annotations.number(`${PREFIX}minScale`) ?? 0
   const max = annotations.number(`${PREFIX}max-scale`) ?? annotations.number(`${PREFIX}maxScale`) ?? 0
@@ -39,17 +43,30 @@ export function convertScaling(annotations: Fields, spec: Fields, isObject: bool
       [annotations.has(`${PREFIX}minScale`) ? `${PREFIX}minScale` : `${PREFIX}min-scale`],
       'the instances start with the first request; add `always-on: true` to start them when you write the token',
     )
+  const bounds = {
+    ...(min > 0 ? { 'min-instances': min, 'idle-timeout-mins': 0 } : {}),
+    ...(max > 0 ? { 'max-instances': max } : {}),
+  }
+  if (isTuned) return { ...convertToAutoTune(annotations, spec, tuning), ...bounds }
   for (const [annotation, kind, parameter] of TUNING)
     if (min === 0 && kind === 'seconds' && Number(tuning.get(parameter)) > IDLE_SECS_DEFAULT)
       annotations.note([PREFIX + annotation], 'raise `idle-timeout-mins`, or the service stops after 30 idle minutes')
   const target = tuning.get('kpa-metric') === 'rps' ? undefined : tuning.get('kpa-target')
   return {
     'concurrency-level': concurrencyOf(spec, Number(target ?? CONCURRENCY_DEFAULT)),
-    ...(min > 0 ? { 'min-instances': min, 'idle-timeout-mins': 0 } : {}),
-    ...(max > 0 ? { 'max-instances': max } : {}),
+    ...bounds,
     'scaling-policy': 'kpa',
     ...Object.fromEntries(tuning),
   }
+}
+
+/** Keeps `containerConcurrency`, because the application may be unable to serve more requests at once. */
+function convertToAutoTune(annotations: Fields, spec: Fields, tuning: ReadonlyMap<ParameterName, unknown>): JsonObject {
+  for (const [annotation, , parameter] of TUNING)
+    if (tuning.has(parameter))
+      annotations.remark([PREFIX + annotation], "it is left out, because --auto-tune replaces Knative's autoscaler")
+  const limit = spec.number('containerConcurrency') ?? 0
+  return { 'auto-tune': true, 'concurrency-level': limit > 0 ? limit : TUNED_LEVEL, 'scaling-policy': 'adaptive' }
 }
 
 function readTuning(annotations: Fields): ReadonlyMap<ParameterName, string | number> {

@@ -18,6 +18,8 @@ export interface ConvertOptions {
   readonly runAsUser?: string | undefined
   /** If true, the body is the spec of a WaiterToken object. */
   readonly objects?: boolean | undefined
+  /** If true, the service scales by Waiter's own policy with `auto-tune`, instead of by Knative's rules. */
+  readonly autoTune?: boolean | undefined
   /** If true, callers need no login. */
   readonly public?: boolean | undefined
 }
@@ -65,7 +67,7 @@ export function convertService(document: JsonObject, options: ConvertOptions = {
     ...(!objects && isInternal && host !== undefined && { hosts: [`${name}.${namespace}.internal`] }),
     ...(isInternal && { internal: true }),
     ...(options.public && WITHOUT_LOGIN),
-    ...convertSpec(spec, toTokenMetadata(own.labels), objects),
+    ...convertSpec(spec, toTokenMetadata(own.labels), options),
   }
   noteGrants(spec.map('template').map('spec'), body, namespace, objects)
   for (const fields of [spec, service]) fields.end()
@@ -77,7 +79,8 @@ export function convertService(document: JsonObject, options: ConvertOptions = {
   }
 }
 
-function convertSpec(spec: Fields, serviceLabels: JsonObject, isObject: boolean): JsonObject {
+function convertSpec(spec: Fields, serviceLabels: JsonObject, options: ConvertOptions): JsonObject {
+  const { objects: isObject = false, autoTune: isTuned = false } = options
   const template = spec.map('template')
   const revision = template.map('metadata')
   const revisionName = revision.text('name')
@@ -91,7 +94,7 @@ function convertSpec(spec: Fields, serviceLabels: JsonObject, isObject: boolean)
   const parameters = {
     ...(version === undefined ? {} : { version }),
     ...(app && { ...app.parameters, ...convertProbes(app, annotations) }),
-    ...convertScaling(annotations, pod, isObject),
+    ...convertScaling(annotations, pod, { isObject, isTuned }),
     ...convertTimeouts(pod),
     ...convertTraffic(spec, revisionName),
   }

@@ -11,9 +11,16 @@ const REMARKS = [
 ]
 
 const LOGINS = 'Knative has no logins, but here callers get 401 without one. To keep the services open, add --public'
+const TUNING =
+  "they scale by Knative's rules. To let Waiter find how many requests a pod can take, and hold back the rest in an overload, add --auto-tune"
 const NAMESPACE =
   "pods run in Waiter's default namespace, where short DNS names mean other Services, unless you add `namespace`"
 
 export function listGeneralRemarks(options: ConvertOptions): readonly string[] {
-  return [...(options.public ? [] : [LOGINS]), ...REMARKS, ...(options.objects ? [] : [NAMESPACE])]
+  return [
+    ...(options.public ? [] : [LOGINS]),
+    ...REMARKS,
+    ...(options.objects ? [] : [NAMESPACE]),
+    ...(options.autoTune ? [] : [TUNING]),
+  ]
 }

@@ -39,6 +39,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly objectNamespaces?: readonly string[]
   /** Selects further such namespaces by their labels. */
   readonly namespaceSelector?: string | undefined
+  /** Whether objects get `auto-tune` by default. */
+  readonly tunesObjects?: boolean
   /** Keeps the namespaces of objects. */
   readonly store?: LeaderStore | undefined
   /** Opens the tokens that objects manage. If absent, objects are not read. */

@@ -101,6 +101,10 @@ const kubernetes = section('Instances as pods.', {
     .regex(/^[\w!][\w./=!,() -]*$/, 'a label selector, such as waiter.internal/objects=true')
     .optional()
     .describe('A label selector for [further such namespaces](kubernetes-objects.md#choose-namespaces-by-a-label).'),
+  'object-auto-tune': z
+    .boolean()
+    .default(false)
+    .describe('Give [`auto-tune`](kubernetes-objects.md#auto-tune) to objects that set neither it nor a level.'),
   'pin-images': z
     .boolean()
     .default(true)

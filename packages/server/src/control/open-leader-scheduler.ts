@@ -175,6 +175,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     access: kubernetes.access,
     accessSource: options.accessFiles?.get(options.platform),
     objectNamespaces: kubernetes['object-namespaces'],
+    tunesObjects: kubernetes['object-auto-tune'],
     namespaceSelector: kubernetes['object-namespace-selector'],
     pinStore: kubernetes['pin-images'] ? options.store : undefined,
     data: options.dataRecords && {

@@ -96,3 +96,6 @@ function rolloutEndOf(token: TokenRecord, { config, momentOfWrite = wallMs => wa
   if ((metadata['traffic-split']?.percent ?? 100) < 100) return Number.POSITIVE_INFINITY
   return momentOfWrite(token['last-update-time']) + metadata['fallback-period-secs'] * 1_000
 }
+
+/** The `concurrency-level` that goes with `auto-tune`. It is only an upper limit, so it also suits a server with few workers. */
+export const TUNED_LEVEL = 250

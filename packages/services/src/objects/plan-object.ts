@@ -2,6 +2,7 @@ import { err, md5, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import { chooseDefaultPolicy, TUNED_LEVEL } from '../description/scaling-choice.ts'
 import { hostEntriesOf, isWildcard } from '../keys/checks/host-entry.ts'
 import { listed } from '../keys/checks/map-checks.ts'
 import { FEATURES_SINCE, findMemberLacking, type MemberRelease } from '../keys/releases.ts'
@@ -19,6 +20,8 @@ import { explainUnknown, findUnknown, listNovelties } from '../writes/version-ga
 import { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './spec-keys.ts'
 
 const VERSION_HASH_CHARS = 8
+/** An earlier leader would write the token again without the tuning, so each election would start a new version. */
+const TUNING_SINCE = '0.5.0'
 
 /** The rights with which objects write tokens: each namespace acts for itself, and none is an administrator. */
 export const OBJECT_ENTITLEMENTS: Entitlements = {
@@ -48,6 +51,8 @@ export interface ObjectPlanInput extends ObjectContext {
   /** The stored token, even if it is marked as deleted. */
   readonly stored: TokenRecord | undefined
   readonly members: readonly MemberRelease[]
+  /** The setting `object-auto-tune`. */
+  readonly tunesObjects?: boolean | undefined
   /** Returns the reason why the platform would not run the service. */
   readonly findDenial: (effective: EffectiveDescription) => string | undefined
 }
@@ -128,7 +133,7 @@ function describeHolder(token: string, live: TokenRecord): string {
 }
 
 /** Returns the validated body of the object's token, or a message for the user. */
-function readSpec(object: TokenObject, context: ObjectContext): Result<JsonObject, string> {
+function readSpec(object: TokenObject, context: ObjectPlanInput): Result<JsonObject, string> {
   if (!OBJECT_NAME.test(object.name))
     return err('The name must begin with a letter, and have at most 63 lower-case letters, digits and dashes.')
   const name = checkTokenName(objectTokenName(object), context.config)
@@ -141,8 +146,19 @@ function readSpec(object: TokenObject, context: ObjectContext): Result<JsonObjec
   if (spec.image === undefined) return err('The spec needs an image.')
   if (hostEntriesOf(spec).some(entry => isWildcard(entry.name)))
     return err('hosts cannot have a wildcard, because only an administrator may write one.')
-  const validated = validateTokenBody(completeSpec(spec, object, context), context.config)
+  const body = { ...findTuning(spec, context), ...completeSpec(spec, object, context) }
+  const validated = validateTokenBody(body, context.config)
   return validated.ok ? validated : err(String(validated.error.details['friendly-error-message']))
+}
+
+/** Returns the keys that `object-auto-tune` adds. The high level is safe only where `auto-tune` can lower it. */
+function findTuning(spec: ServiceDescription, { tunesObjects, members, config }: ObjectPlanInput): JsonObject {
+  if (!tunesObjects || findMemberLacking(members, TUNING_SINCE) !== undefined) return {}
+  if (spec['auto-tune'] !== undefined || spec['concurrency-level'] !== undefined) return {}
+  const wanted = { ...mergeDefaults({}, config), ...spec }
+  const policy = wanted['scaling-policy'] ?? chooseDefaultPolicy(spec, config)
+  const isTunable = policy === 'adaptive' && wanted.affinity === undefined
+  return isTunable ? { 'auto-tune': true, 'concurrency-level': TUNED_LEVEL } : {}
 }
 
 /** Adds the defaults, and the keys that bind the token to its namespace. */

@@ -1,6 +1,6 @@
 // Says what more instances have been seen to do for a service.
 import { countOf } from '@waiter/base'
-import { type CapacityFinding, limitOfCapacity } from '@waiter/services'
+import { type CapacityFinding, limitOfCapacity, TUNED_LEVEL } from '@waiter/services'
 import type { ServiceCondition } from './facts.ts'
 import { adviseOnHold, holdOf, WAY_OUT } from './hold-troubles.ts'
 import { areNotable, changing, type Finding, logsCommand, type Patient, sentences } from './trouble.ts'
@@ -69,11 +69,25 @@ export function areInstancesShared({ healthy, running, facts }: ServiceCondition
 export function withAutoTune(patient: Patient, finding: Finding, isOverloaded: boolean): Finding {
   const { autoTune, failures } = patient.facts
   const { 'left-queue': left = 0, 'client-queue-timeout': hasty = 0 } = failures
-  if (autoTune === 'possible' && areNotable(left + hasty, (patient.recent?.requests ?? 0) + left)) {
+  const losesClients = areNotable(left + hasty, (patient.recent?.requests ?? 0) + left)
+  if (patient.context?.isObject && mayBeTuned(patient) && (isOverloaded || losesClients))
+    return {
+      ...finding,
+      remedy: sentences(adviseSpec(patient), finding.remedy && `If that is not enough: ${finding.remedy}`),
+    }
+  if (autoTune === 'possible' && losesClients) {
     const remedy = sentences(finding.remedy, 'To serve first the clients that are still there, set auto-tune.')
     return { ...finding, ...changing(patient, 'auto-tune', 'true', remedy) }
   }
   return isOverloaded && mayBeTuned(patient) ? { ...finding, remedy: sentences(finding.remedy, TUNING) } : finding
+}
+
+/** Gives the lines for an object's spec. `auto-tune` never exceeds the level, so the default of 1 must rise too. */
+function adviseSpec({ facts }: Patient): string {
+  const lead = 'To let Waiter find how many requests to send at once, add "auto-tune: true"'
+  return facts.settings['concurrency-level'] > 1
+    ? `${lead} to the object's spec.`
+    : `${lead} and "concurrency-level: ${TUNED_LEVEL}" to the object's spec.`
 }
 
 /** Adds `auto-tune` to the remedy for time-outs of requests that may have queued inside instances. */

@@ -106,6 +106,8 @@ export interface TokenContext {
   readonly token: string
   /** False if `waiter update` would not change this service, because it is an older version or an object manages it. */
   readonly isUpdatable: boolean
+  /** True if a Kubernetes object manages the token. */
+  readonly isObject?: boolean
   readonly timeouts: Readonly<Record<'queue-timeout-ms' | 'socket-timeout-ms' | 'streaming-timeout-ms', number>>
   /** The time-outs that were raised so recently that the last minute's errors may stem from their earlier values. */
   readonly justRaised?: readonly string[]

@@ -20,10 +20,11 @@ export function troublesOfVersion(
   { token, record, latest, timeouts, justRaised, showsRoutesOf }: TokenStanding,
   { service, serviceId }: VersionStanding,
 ): readonly Trouble[] {
-  const isUpdatable = serviceId === latest.serviceId && record['kubernetes-object'] === undefined
+  const isObject = record['kubernetes-object'] !== undefined
+  const isUpdatable = serviceId === latest.serviceId && !isObject
   if (service === undefined) return []
   return troublesOf(
     { ...service, showsRoutes: showsRoutesOf?.includes(service.id) },
-    { token, isUpdatable, timeouts, justRaised },
+    { token, isUpdatable, isObject, timeouts, justRaised },
   )
 }

@@ -39,6 +39,7 @@ export interface ObjectReconcilerOptions {
   readonly tokens: ObjectTokens
   readonly policy: CurrentPolicy
   readonly platform: string
+  readonly tunesObjects?: boolean | undefined
   readonly extraPodFields?: readonly string[] | undefined
   /** Returns the last output of these services' ended pods. */
   readOutput(serviceIds: readonly ServiceId[]): string
@@ -123,7 +124,7 @@ export class ObjectReconciler {
 
   /** @returns after how long the token must be reconciled again, even if nothing is reported */
   async #reconcile(token: string): Promise<number> {
-    const { tokens, policy, extraPodFields, log } = this.#options
+    const { tokens, policy, extraPodFields, tunesObjects, log } = this.#options
     const object = this.#cache.find(token)
     const stored = tokens.find(token)
     const name = object ?? objectOfToken(token, stored)
@@ -134,6 +135,7 @@ export class ObjectReconciler {
       token,
       object,
       stored,
+      tunesObjects,
       members: tokens.listMembers(),
       findDenial: effective => findDenial(effective, { ...policy.get(), extraPodFields }),
     })
