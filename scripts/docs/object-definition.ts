@@ -8,6 +8,7 @@ import {
   OBJECT_SPEC_KEYS,
   OBJECT_VERSION,
   plainAbout,
+  STEP_STATES,
   TOKEN_KEYS,
   type TokenKey,
   type ValueSchema,
@@ -28,6 +29,20 @@ const CONDITION = fields(
     lastTransitionTime: { ...text, format: 'date-time' },
   },
   ['type', 'status'],
+)
+
+const STEP = fields(
+  {
+    version: text,
+    state: { ...text, description: `One of: ${STEP_STATES.join(', ')}.` },
+    reason: { ...text, description: 'Why the step waits, or has not succeeded.' },
+    task: { ...text, description: 'The value for the annotation waiter/retry-step, and of the pod label waiter/task.' },
+    startTime: { ...text, format: 'date-time' },
+    key: { ...text, description: 'A hash of the version, the image and the command.' },
+    serviceId: text,
+    hasDataDirectory: { type: 'boolean' },
+  },
+  ['version', 'state', 'task', 'startTime', 'key', 'serviceId'],
 )
 
 /** Waiter writes no status in a namespace that it does not read, so the API server has to give this hint. */
@@ -51,6 +66,7 @@ const STATUS = {
     servingVersion: { ...text, description: 'The version that gets the requests.' },
     instances: { type: 'integer', description: 'The healthy instances of the serving version.' },
     output: { ...text, description: 'The last output of ended pods, while the annotation waiter/show-output is true.' },
+    releaseSteps: { description: 'The runs of release-cmd, newest first.', ...listOf(STEP) },
     conditions: {
       description: 'Ready is true if the spec serves, or would at the next request. Else Reconciling or Stalled is.',
       ...listOf(CONDITION),

@@ -20,7 +20,11 @@ const JOBS = 3
 /** It takes longest, so it must not begin last. It needs no installation, so it can begin while the image is built. */
 const CONTRACT = 'test/cluster/contract.test.ts'
 /** They disturb the nodes and the installation, so they run last and alone, in this order. */
-const DISTURBING = ['test/cluster/single-instance.test.ts', 'test/cluster/disruptions.test.ts']
+const DISTURBING = [
+  'test/cluster/single-instance.test.ts',
+  'test/cluster/object-steps.test.ts',
+  'test/cluster/disruptions.test.ts',
+]
 /** This test installs the latest release and upgrades it. If it runs, the other tests use that installation. */
 const UPGRADE = 'test/cluster/upgrade.test.ts'
 

@@ -393,6 +393,10 @@ spec:
                   type: integer
                   minimum: 0
                   maximum: 3600000
+                release-cmd:
+                  description: A shell command, such as a migration, that must succeed before the first pod of a new version starts.
+                  type: string
+                  maxLength: 16384
                 restart-backoff-factor:
                   description: "The pause between failed starts grows by this factor, up to a minute. Default: 2."
                   type: number
@@ -569,6 +573,40 @@ spec:
                 output:
                   type: string
                   description: The last output of ended pods, while the annotation waiter/show-output is true.
+                releaseSteps:
+                  description: The runs of release-cmd, newest first.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - version
+                      - state
+                      - task
+                      - startTime
+                      - key
+                      - serviceId
+                    properties:
+                      version:
+                        type: string
+                      state:
+                        type: string
+                        description: "One of: running, unreachable, succeeded, failed, unknown, dismissed."
+                      reason:
+                        type: string
+                        description: Why the step waits, or has not succeeded.
+                      task:
+                        type: string
+                        description: The value for the annotation waiter/retry-step, and of the pod label waiter/task.
+                      startTime:
+                        type: string
+                        format: date-time
+                      key:
+                        type: string
+                        description: A hash of the version, the image and the command.
+                      serviceId:
+                        type: string
+                      hasDataDirectory:
+                        type: boolean
                 conditions:
                   description: Ready is true if the spec serves, or would at the next request. Else Reconciling or Stalled is.
                   type: array

@@ -93,7 +93,10 @@ export function repeatStep(record: StepRecord | undefined, key: string | undefin
 
 /** Adds an unfinished run that a record does not know (rule RS11). Only one run can be followed, so it displaces another. */
 export function adoptStepRun(record: StepRecord | undefined, run: StepRun): StepRecord {
-  if (record?.runs.some(({ task }) => task.id === run.task.id)) return record
+  // A run may have been recovered, and given up as unknown, just before its task was found.
+  const isKnown = ({ task, isRecovered, state }: StepRun): boolean =>
+    task.id === run.task.id && !(isRecovered && state === 'unknown')
+  if (record?.runs.some(isKnown)) return record
   const reason = 'Its record was restored from an earlier time.'
   const displaced = findUnfinishedRun(record)
   const others = (record?.runs ?? [])
@@ -115,4 +118,18 @@ export function restoreStepRecord(saved: StepRecord | undefined, present: StepRe
   }
   const restored = saved && { runs: saved.runs.filter(({ task }) => task.id !== unfinished?.task.id).map(update) }
   return unfinished === undefined ? restored : adoptStepRun(restored, unfinished)
+}
+
+/** Adds runs that were kept outside the store, unless the record has the same or a later run of their step. */
+export function recoverStepRuns(record: StepRecord | undefined, kept: readonly StepRun[]): StepRecord | undefined {
+  const stored = record?.runs ?? []
+  const lost = kept.filter(({ key, atMs }) => !stored.some(run => run.key === key && run.atMs >= atMs))
+  if (lost.length === 0) return undefined
+  const others = stored.filter(({ serviceId }) => !lost.some(run => run.serviceId === serviceId))
+  const isOpen = ({ state }: StepRun): boolean => state === 'running' || state === 'unreachable'
+  const runs = [...lost, ...others].sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)) || b.atMs - a.atMs)
+  const reason = 'Its record was restored from an earlier time.'
+  const close = (run: StepRun, at: number): StepRun =>
+    at > 0 && isOpen(run) ? { ...run, state: 'unknown', reason } : run
+  return { runs: runs.slice(0, STEP_RUNS_MAX).map(close) }
 }

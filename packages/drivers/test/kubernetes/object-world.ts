@@ -4,6 +4,7 @@ import {
   listVersions,
   objectOfToken,
   type ServicesConfig,
+  type StepRun,
   type TokenRecord,
 } from '@waiter/services'
 import { computeStanding, type ServiceStatus } from '@waiter/status'
@@ -41,6 +42,9 @@ export class ObjectWorld implements Disposable {
   /** True while the latest version of every token is withdrawn because it did not start. */
   isWithdrawnAtStart = false
   retries = 0
+  starts = 0
+  /** The stored runs of release steps. The key of a step is its image. */
+  runs: readonly StepRun[] = []
   readonly events: string[] = []
   /** What the leader has kept of ended pods. */
   output = ''
@@ -179,7 +183,20 @@ export class ObjectWorld implements Disposable {
         await confirm()
         tokens.delete(token)
       },
-      start: () => undefined,
+      start: () => {
+        this.starts += 1
+      },
+      retryStep: async (_standing, retried) => {
+        this.runs = this.runs.map(run => (run === retried ? { ...run, state: 'dismissed' } : run))
+        this.retries += 1
+      },
+      steps: {
+        find: ({ record }) => ({ key: record['release-cmd'] && record.image, runs: this.runs }),
+        recover: async (token, listed) => {
+          if (!tokens.has(token)) this.runs = listed
+        },
+        readOutput: async () => Buffer.from('no such table'),
+      },
     }
   }
 }

@@ -390,7 +390,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     compareAndSet: (key, expected, value) => member.store.compareAndSetAsLeader(term, { key, expected, value }),
   }
   const leading = Promise.withResolvers<Leader>()
-  const scheduler = await openLeaderScheduler({
+  const scheduler: Scheduler = await openLeaderScheduler({
     hosts: fleet.scheduler,
     settings,
     accessFiles: parts.accessFiles,
@@ -414,6 +414,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     openObjectTokens: async () =>
       (await import('./open-object-tokens.ts')).openObjectTokens({
         leader: await leading.promise,
+        tasks: scheduler.tasks,
         store: parts.store,
         config: toServicesConfig(settings),
         listMembers: () => member.listReleases(),

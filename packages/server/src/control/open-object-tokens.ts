@@ -5,6 +5,7 @@ import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { Leader } from '@waiter/leader'
 import type { LeaderApi } from '@waiter/protocol'
 import { TokenReplica } from '@waiter/router/tokens'
+import type { TaskRunner } from '@waiter/schedulers'
 import {
   editableOf,
   listVersions,
@@ -18,9 +19,11 @@ import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objec
 import { computeStanding, planSuccession, type StatusChanges, type StatusCursor } from '@waiter/status'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import { ManagedTokens } from './managed-tokens.ts'
+import { StoredObjectSteps } from './stored-object-steps.ts'
 
 export interface ObjectTokensOptions {
   readonly leader: Leader
+  readonly tasks: TaskRunner | undefined
   readonly store: KeyValueStore
   readonly config: ServicesConfig
   readonly listMembers: ObjectTokens['listMembers']
@@ -31,7 +34,7 @@ export interface ObjectTokensOptions {
 
 /** Gives the reconciler of objects the writer of tokens that the API uses, and the leader's view of their services. */
 export async function openObjectTokens(options: ObjectTokensOptions): Promise<ObjectTokens> {
-  const { leader, store, config, listMembers, signal, log } = options
+  const { leader, tasks, store, config, listMembers, signal, log } = options
   const changed = new Set<string>()
   const replica = new TokenReplica(store, log, config)
   const managed = new ManagedTokens()
@@ -45,8 +48,9 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
     },
     log,
   })
+  const steps = new StoredObjectSteps({ store, tasks, onChange: token => changed.add(token), log })
   signal.throwIfAborted()
-  for (const mirror of [replica, suspensions]) {
+  for (const mirror of [replica, suspensions, steps.mirror]) {
     signal.addEventListener('abort', () => mirror.stop(), { once: true })
     void mirror.run()
   }
@@ -55,11 +59,17 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
     leader.tokens.tokensLoaded,
     replica.ready,
     suspensions.ready,
+    steps.mirror.ready,
   ])
   replica.onChange(token => changed.add(token))
   const writer = new TokenService({ store, replica, services: config, entitlements: OBJECT_ENTITLEMENTS })
   let cursor: StatusCursor = { epoch: '', revision: 0 }
+  const retry: ObjectTokens['retry'] = async ({ token, record, latest }, confirm) => {
+    const same = { body: editableOf(record), ifMatch: latest.etag, isRetry: true }
+    await writer.post({ token, ...same, requester: record.owner, nowMs: Date.now() }, confirm)
+  }
   return {
+    steps,
     find: token => replica.find(token)?.record,
     findShortNameHolder: token => {
       const owner = replica.find(token)?.record.owner
@@ -91,9 +101,14 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       await requireGuards(body, replica.find(token)?.record, () => routersOf(leader))
       await writer.post({ token, body, objectUid: uid, requester: String(body['owner']), nowMs: Date.now() }, confirm)
     },
-    retry: async ({ token, record, latest }, confirm) => {
-      const same = { body: editableOf(record), ifMatch: latest.etag, isRetry: true }
-      await writer.post({ token, ...same, requester: record.owner, nowMs: Date.now() }, confirm)
+    retry,
+    retryStep: async (standing, run, confirm) => {
+      const { token, latest } = standing
+      await confirm()
+      // The failure of the old service would count against the retry.
+      if (latest.service !== undefined && !latest.isHealthy) await leader.delete(latest.service.id)
+      await steps.dismiss(token, run)
+      await retry(standing, confirm)
     },
     delete: async ({ token, uid }, confirm) => {
       const requester = replica.find(token)?.record.owner ?? ''
@@ -103,8 +118,9 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       const resolved = resolveVersion(standing.record, { token: standing.token, config, requester: undefined })
       if (!resolved.ok) return
       const succession = planSuccession(standing, resolved.value)
-      if (succession === undefined) leader.need(resolved.value.definition, resolved.value.reference)
-      else leader.succeed(succession)
+      if (succession !== undefined) leader.succeed(succession)
+      // A succession starts nothing if its predecessor has stopped.
+      if (!standing.predecessor?.isHealthy) leader.need(resolved.value.definition, resolved.value.reference)
     },
   }
 }

@@ -40,6 +40,8 @@ export interface StepRun {
   readonly directory?: Millis | null | undefined
   /** True if the step has succeeded before, so that a line in `cmd` may have left its mark. */
   readonly isRepeated?: true | undefined
+  /** True if the run was read from the status of a Kubernetes object, because the store had lost it. */
+  readonly isRecovered?: true | undefined
   readonly state: StepState
   /** Why the run waits to begin, or has not succeeded, as a sentence. */
   readonly reason?: string | undefined

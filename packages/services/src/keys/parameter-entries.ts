@@ -343,10 +343,11 @@ export const PARAMETER_ENTRIES = {
   'release-cmd': {
     since: '0.4.0',
     ...TEXT,
-    isNotForObjects: true,
     isTokenOnly: true,
     makesPrivate: true,
     check: nonBlankText(),
+    aboutInObjects:
+      'A shell command, such as a migration, that must succeed before the first pod of a new version starts.',
     about: 'A shell command that [runs once](../guides/release-steps.md) before the first instance of new code.',
   },
   'restart-backoff-factor': {

@@ -22,6 +22,8 @@ import { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './spec-keys.ts'
 const VERSION_HASH_CHARS = 8
 /** An earlier leader would write the token again without the tuning, so each election would start a new version. */
 const TUNING_SINCE = '0.5.0'
+/** An earlier leader would refuse a spec with `release-cmd`, and remove the results of its steps from the status. */
+const STEPS_SINCE = '0.5.0'
 
 /** The rights with which objects write tokens: each namespace acts for itself, and none is an administrator. */
 export const OBJECT_ENTITLEMENTS: Entitlements = {
@@ -103,6 +105,9 @@ function explainWait(
   const earlier = findMemberLacking(members, FEATURES_SINCE.objects)
   if (earlier !== undefined)
     return `${earlier.nodeId} runs Waiter ${earlier.release}, which does not know objects. Upgrade all hosts.`
+  const member = body['release-cmd'] === undefined ? undefined : findMemberLacking(members, STEPS_SINCE)
+  if (member !== undefined)
+    return explainUnknown({ member, effect: 'reject', name: 'release-cmd in an object', since: STEPS_SINCE })
   const [unknown] = findUnknown(listNovelties(body, live && editableOf(live), config), members)
   return unknown && explainUnknown(unknown)
 }

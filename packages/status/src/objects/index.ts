@@ -1,5 +1,5 @@
 /** The status and the Events of a Kubernetes object. */
-export { findObjectEvent, type ObjectEvent } from './object-event.ts'
+export { listObjectEvents, type ObjectEvent } from './object-event.ts'
 export {
   awaitsStart,
   computeObjectStatus,
@@ -8,3 +8,11 @@ export {
   type ObjectStatus,
   STATUS_GAP_MS,
 } from './object-status.ts'
+export {
+  awaitsStep,
+  findLatestRun,
+  isRetryAsked,
+  type KnownSteps,
+  RETRY_ANNOTATION,
+  readListedSteps,
+} from './object-steps.ts'

@@ -5,7 +5,9 @@ import { deploymentOf } from '../reports/deployment.ts'
 import { diagnose } from '../reports/diagnose.ts'
 import type { TokenStanding } from '../reports/token-standing.ts'
 import { troublesOfVersion } from '../reports/version-troubles.ts'
+import { awaitsStep, judgeStep, type KnownSteps, type ListedStep, listSteps } from './object-steps.ts'
 
+const NO_STEPS: KnownSteps = { key: undefined, runs: [] }
 const MESSAGE_CHARS_MAX = 2_000
 /** The shortest time between two writes of one status, if the second changes `Ready` or the serving version. */
 const URGENT_GAP_MS = 1_000
@@ -28,6 +30,8 @@ export interface ObjectStatus {
   readonly servingVersion?: string
   readonly instances?: number
   readonly conditions?: readonly ObjectCondition[]
+  /** The runs of `release-cmd`, newest first. */
+  readonly releaseSteps?: readonly ListedStep[]
   /** The last output of ended pods, if the object asks for it. */
   readonly output?: string
 }
@@ -39,6 +43,7 @@ export interface ObjectStatusInput {
   readonly refusal: ObjectRefusal | undefined
   /** Absent if the object has no token. Then there is a refusal. */
   readonly served: { readonly standing: TokenStanding; readonly url: string } | undefined
+  readonly steps?: KnownSteps | undefined
   /** Another owner's token that answers under the object's short name. */
   readonly shortNameHolder?: string | undefined
   readonly nowMs: Millis
@@ -53,7 +58,7 @@ interface Verdict {
 
 /** Computes the status of an object. It has no times or counters that change while nothing happens. */
 export function computeObjectStatus(input: ObjectStatusInput): ObjectStatus {
-  const { generation, present, served, nowMs } = input
+  const { generation, present, served, steps = NO_STEPS, nowMs } = input
   const { type, reason, message: verdict } = judge(input)
   const message = withShortName(verdict, input)
   const conditionOf = (name: ObjectCondition['type']): ObjectCondition => {
@@ -72,16 +77,17 @@ export function computeObjectStatus(input: ObjectStatusInput): ObjectStatus {
     }
   }
   const conditions = type === 'Ready' ? [conditionOf('Ready')] : [conditionOf('Ready'), conditionOf(type)]
-  if (served === undefined) return { observedGeneration: generation, conditions }
+  const releaseSteps = listSteps(steps, present.releaseSteps)
+  const common = { observedGeneration: generation, conditions, ...(releaseSteps && { releaseSteps }) }
+  if (served === undefined) return common
   const { standing, url } = served
   const servingVersion = servingVersionOf(standing)
   return {
-    observedGeneration: generation,
+    ...common,
     token: standing.token,
     url,
     ...(servingVersion !== undefined && { servingVersion }),
     instances: standing.chosen.service?.healthy ?? 0,
-    conditions,
   }
 }
 
@@ -107,22 +113,26 @@ export function hasRecovered({ latest, isWithdrawnAtStart }: TokenStanding): boo
 export function findStatusGapMs(present: ObjectStatus, wanted: ObjectStatus): number | undefined {
   if (canonicalJson(present) === canonicalJson(wanted)) return undefined
   if (present.observedGeneration !== wanted.observedGeneration) return 0
+  // Only a step that the status lists is safe from running again after a loss of the store.
+  const stepsOf = ({ releaseSteps = [] }: ObjectStatus): string =>
+    releaseSteps.map(({ task, state }) => task + state).join()
+  if (stepsOf(present) !== stepsOf(wanted)) return 0
   const outline = ({ servingVersion, conditions = [] }: ObjectStatus): string =>
     canonicalJson([servingVersion ?? null, conditions.map(({ type, status }) => [type, status])])
   return outline(present) === outline(wanted) ? STATUS_GAP_MS : URGENT_GAP_MS
 }
 
-function judge({ refusal, served, present, generation }: ObjectStatusInput): Verdict {
+function judge({ refusal, served, present, generation, steps = NO_STEPS }: ObjectStatusInput): Verdict {
   if (refusal === undefined && served !== undefined) {
     const ready = present.conditions?.find(({ type }) => type === 'Ready')
-    return judgeStanding(served.standing, ready?.status === 'True' && ready.observedGeneration === generation)
+    return judgeStanding(served.standing, steps, ready?.status === 'True' && ready.observedGeneration === generation)
   }
   const { reason = 'WriteFailed', message = 'The token has not been written yet.' } = refusal ?? {}
   const isTemporary = reason === 'WaitingForUpgrade' || reason === 'WriteFailed'
   return { type: isTemporary ? 'Reconciling' : 'Stalled', reason, message: withServing(message, served?.standing) }
 }
 
-function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
+function judgeStanding(standing: TokenStanding, steps: KnownSteps, wasReady: boolean): Verdict {
   const { record, latest, chosen, obstacle } = standing
   const [trouble] = troublesOfVersion(standing, latest)
   const { service, withdrawal } = latest
@@ -140,6 +150,8 @@ function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
     return record.maintenance
       ? verdict('Ready', 'Maintenance', obstacle.reason)
       : verdict('Stalled', 'Blocked', withRemedy(obstacle.reason, obstacle.remedy))
+  const step = judgeStep(standing, steps)
+  if (step !== undefined) return verdict(step.type, step.reason, step.message)
   if (withdrawal !== undefined)
     return verdict('Stalled', 'Withdrawn', `${name} was withdrawn. ${withRemedy(withdrawal)}`)
   if (awaitsStart(standing)) return verdict('Reconciling', 'Progressing', `${name} is starting.`)
@@ -151,6 +163,7 @@ function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
       `${name} fails. ${withRemedy(trouble?.reason ?? service.reason)}`,
     )
   }
+  if (awaitsStep(standing, steps)) return verdict('Reconciling', 'Progressing', `${name} waits for its release step.`)
   if (latest.isHealthy && isReplaced) {
     const { needsAttention, reason, findings } = diagnose(standing)
     const warning = needsAttention ? ` ${withRemedy(reason, findings[0]?.remedy)}` : ''

@@ -8,7 +8,7 @@ import {
   TOKEN_BODY_LIMITS,
 } from '@waiter/services'
 import type { TokenObject } from '@waiter/services/objects'
-import type { ObjectEvent, ObjectStatus } from '@waiter/status/objects'
+import { type ObjectEvent, type ObjectStatus, RETRY_ANNOTATION } from '@waiter/status/objects'
 import type { ApiClient } from '../api/api-client.ts'
 import { hasStatus } from '../api/api-error.ts'
 import type { KubeObject, ObjectList } from '../api/objects.ts'
@@ -29,6 +29,8 @@ export interface KnownObject extends TokenObject {
   readonly resourceVersion: string
   readonly status: ObjectStatus
   readonly showsOutput: boolean
+  /** The task of a release step that the user wants to run again. */
+  readonly taskToRetry: string | undefined
 }
 
 export function objectsPath(namespace: string): string {
@@ -42,7 +44,8 @@ export function readObject(namespace: string, { metadata, spec = {}, status = {}
   const specJson = json.length > TOKEN_BODY_LIMITS.charsMax ? ' '.repeat(TOKEN_BODY_LIMITS.charsMax + 1) : json
   const token = objectTokenName({ namespace, name })
   const showsOutput = metadata.annotations?.[ANNOTATIONS.showOutput] === 'true'
-  return { namespace, name, token, uid, generation, resourceVersion, specJson, status, showsOutput }
+  const taskToRetry = metadata.annotations?.[RETRY_ANNOTATION]
+  return { namespace, name, token, uid, generation, resourceVersion, specJson, status, showsOutput, taskToRetry }
 }
 
 /**
@@ -86,7 +89,7 @@ export async function writeEvent(api: ApiClient, object: KnownObject, event: Obj
   await api.create(collectionPath('events', namespace), {
     apiVersion: 'v1',
     kind: 'Event',
-    metadata: { name: `${name}.${resourceVersion}` },
+    metadata: { name: `${name}.${resourceVersion}.${event.reason.toLowerCase()}` },
     involvedObject: { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, namespace, name, uid },
     ...event,
     source: { component: 'waiter' },

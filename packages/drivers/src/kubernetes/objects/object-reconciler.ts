@@ -8,21 +8,34 @@ import {
   WaiterError,
   WorkQueue,
 } from '@waiter/base'
-import { type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
+import {
+  isSingleInstance,
+  type JsonObject,
+  namespaceUser,
+  type ObjectName,
+  objectOfToken,
+  placeOnPlatform,
+  tokenUrls,
+} from '@waiter/services'
 import { clusterUrlOf } from '@waiter/services/cluster-names'
 import { findOwnUid, type ObjectRefusal, planObject } from '@waiter/services/objects'
 import type { TokenStanding } from '@waiter/status'
 import {
   awaitsStart,
+  awaitsStep,
   computeObjectStatus,
-  findObjectEvent,
+  findLatestRun,
   findStatusGapMs,
   hasRecovered,
+  isRetryAsked,
+  listObjectEvents,
   type ObjectStatus,
+  readListedSteps,
   STATUS_GAP_MS,
 } from '@waiter/status/objects'
 import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasStatus } from '../api/api-error.ts'
+import { renderStepOutput } from '../output/render-output.ts'
 import { findDenial } from '../spec/access.ts'
 import type { CurrentPolicy } from '../spec/current-policy.ts'
 import type { Times } from '../times.ts'
@@ -57,6 +70,8 @@ interface Memo {
   statusAtMs?: Millis
   /** The write of the token whose version this leader has started. */
   startedEtag?: string
+  /** The task of the release step that this leader has retried. */
+  retriedTask?: string
   /** The output that was last written. An outdated definition drops that field, which must not cause further writes. */
   output?: string | undefined
 }
@@ -198,9 +213,16 @@ export class ObjectReconciler {
   }
 
   async #write(object: KnownObject, body: JsonObject): Promise<ObjectRefusal | undefined> {
-    const { tokens, log } = this.#options
-    const { token, uid, generation } = object
+    const { tokens, platform, log } = this.#options
+    const { token, uid, generation, namespace } = object
+    const ofRuns = {
+      owner: namespaceUser(namespace),
+      place: placeOnPlatform(platform),
+      isExclusive: isSingleInstance(body),
+    }
     try {
+      // The runs come first, because the leader may begin a step as soon as the token exists.
+      await tokens.steps.recover(token, readListedSteps(object.status.releaseSteps ?? [], ofRuns))
       await tokens.write({ token, uid, body }, () => this.#confirmPresent(object))
       log.info({ token, generation }, 'wrote the token of an object')
       return undefined
@@ -215,26 +237,28 @@ export class ObjectReconciler {
 
   /** Writes the status if it has changed, and its last write is long enough ago. */
   async #report(object: KnownObject, refusal: ObjectRefusal | undefined): Promise<number> {
-    const { tokens, clock, times, log } = this.#options
+    const { tokens, clock, times } = this.#options
     const { token, generation, status: present } = object
     const hasToken = findOwnUid(token, tokens.find(token), this.#context()) === object.uid
     const standing = hasToken ? tokens.standingOf(token) : undefined
     if (standing === undefined && (hasToken || refusal === undefined)) return NEXT_ROUND
-    if (standing !== undefined && refusal === undefined && hasRecovered(standing)) {
-      await tokens.retry(standing, () => this.#confirmPresent(object))
-      log.info({ token, generation }, 'retrying a withdrawn version, because its pod is healthy')
-      return NEXT_ROUND
-    }
+    if (standing !== undefined && refusal === undefined && (await this.#retry(object, standing))) return NEXT_ROUND
     const memo = this.#memoOf(token)
-    if (standing !== undefined && awaitsStart(standing) && memo.startedEtag !== standing.latest.etag) {
-      memo.startedEtag = standing.latest.etag
-      tokens.start(standing)
-    }
+    if (standing !== undefined) this.#startIfDue(standing)
+    const steps = standing && tokens.steps.find(standing)
     const served = standing && { standing, url: this.#urlOf(standing) }
-    const output = object.showsOutput ? this.#readOutput(standing) : undefined
+    const output = object.showsOutput ? await this.#readOutput(standing) : undefined
     const shown = object.showsOutput ? (output !== memo.output && output) || present.output : undefined
     const shortNameHolder = tokens.findShortNameHolder(token)
-    const status = computeObjectStatus({ generation, present, refusal, served, shortNameHolder, nowMs: clock.wallMs() })
+    const status = computeObjectStatus({
+      generation,
+      present,
+      refusal,
+      served,
+      steps,
+      shortNameHolder,
+      nowMs: clock.wallMs(),
+    })
     const wanted = shown === undefined ? status : { ...status, output: shown }
     const gapMs = findStatusGapMs(present, wanted)
     if (gapMs !== undefined) {
@@ -250,20 +274,57 @@ export class ObjectReconciler {
     return Math.min(isSettled ? NEVER : times.objectRetryMs, outputMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
   }
 
-  #readOutput(standing: TokenStanding | undefined): string {
-    return this.#options.readOutput(standing?.versions.flatMap(({ serviceId }) => serviceId ?? []) ?? [])
+  /** Gives the latest version another try if its pod has recovered, or the user asks for it. @returns whether it did */
+  async #retry(object: KnownObject, standing: TokenStanding): Promise<boolean> {
+    const { tokens, log } = this.#options
+    const { token, generation, taskToRetry } = object
+    const confirm = (): Promise<void> => this.#confirmPresent(object)
+    if (hasRecovered(standing)) {
+      await tokens.retry(standing, confirm)
+      log.info({ token, generation }, 'retrying a withdrawn version, because its pod is healthy')
+      return true
+    }
+    const [memo, steps] = [this.#memoOf(token), tokens.steps.find(standing)]
+    if (memo.retriedTask === taskToRetry || !isRetryAsked(standing, steps, taskToRetry)) return false
+    const run = findLatestRun(standing, steps)!
+    await tokens.retryStep(standing, run, confirm)
+    memo.retriedTask = run.task.id
+    log.info({ token, generation }, 'retrying a release step, because an annotation asks for it')
+    return true
+  }
+
+  #startIfDue(standing: TokenStanding): void {
+    const { tokens } = this.#options
+    const { etag, service } = standing.latest
+    const memo = this.#memoOf(standing.token)
+    const isNew = memo.startedEtag !== etag
+    // A service may go idle while it waits for the step of an earlier version.
+    const isDue = awaitsStep(standing, tokens.steps.find(standing))
+      ? isNew || (service?.state ?? 'idle') === 'idle'
+      : isNew && awaitsStart(standing)
+    if (!isDue) return
+    memo.startedEtag = etag
+    tokens.start(standing)
+  }
+
+  async #readOutput(standing: TokenStanding | undefined): Promise<string> {
+    if (standing === undefined) return ''
+    const { steps } = this.#options.tokens
+    const run = findLatestRun(standing, steps.find(standing))
+    if (run?.state === 'failed' && run.user === standing.record['run-as-user'])
+      return renderStepOutput(run.version, await steps.readOutput(run))
+    return this.#options.readOutput(standing.versions.flatMap(({ serviceId }) => serviceId ?? []))
   }
 
   async #writeStatus(object: KnownObject, status: ObjectStatus): Promise<void> {
     const { api, clock, log } = this.#options
     const written = await writeStatus(api, object, status)
     this.#cache.learn(written)
-    const event = findObjectEvent(object.status, status)
-    if (event === undefined) return
     // The status has the same words, so a lost Event is not worth a retry.
-    await writeEvent(api, written, event, clock.wallMs()).catch(error =>
-      log.debug({ err: error, token: object.token }, 'cannot record an Event'),
-    )
+    for (const event of listObjectEvents(object.status, status))
+      await writeEvent(api, written, event, clock.wallMs()).catch(error =>
+        log.debug({ err: error, token: object.token }, 'cannot record an Event'),
+      )
   }
 
   #urlOf({ token, record }: TokenStanding): string {

@@ -1,5 +1,6 @@
-import type { JsonObject, MemberRelease, TokenRecord } from '@waiter/services'
+import type { JsonObject, MemberRelease, StepRun, TokenRecord } from '@waiter/services'
 import type { TokenStanding } from '@waiter/status'
+import type { KnownSteps } from '@waiter/status/objects'
 
 /**
  * Runs after a token has been read from the store, and before it is written. It throws to cancel the write. The write
@@ -7,8 +8,18 @@ import type { TokenStanding } from '@waiter/status'
  */
 export type Confirm = () => Promise<void>
 
+/** The stored runs of release steps. */
+interface ObjectSteps {
+  find(standing: TokenStanding): KnownSteps
+  /** Stores those runs from an object's status that the store has lost. */
+  recover(token: string, listed: readonly StepRun[]): Promise<void>
+  /** Returns the kept output of a run that has ended. */
+  readOutput(run: StepRun): Promise<Buffer>
+}
+
 /** The port through which the reconciler of objects reaches the leader and the store. */
 export interface ObjectTokens {
+  readonly steps: ObjectSteps
   /** Returns a token from the leader's copy, even if it is marked as deleted. */
   find(token: string): TokenRecord | undefined
   /** Returns another owner's token that pods reach if they leave out the namespace of this token's DNS name. */
@@ -25,6 +36,8 @@ export interface ObjectTokens {
   write(change: { token: string; uid: string; body: JsonObject }, confirm: Confirm): Promise<void>
   /** Ends the withdrawal of the latest version, as `waiter retry` does, but keeps its pod. */
   retry(standing: TokenStanding, confirm: Confirm): Promise<void>
+  /** Lets a release step run again, and ends the withdrawal of its version. */
+  retryStep(standing: TokenStanding, run: StepRun, confirm: Confirm): Promise<void>
   delete(change: { token: string; uid: string }, confirm: Confirm): Promise<void>
   /** Starts the latest version of a token without a request. */
   start(standing: TokenStanding): void

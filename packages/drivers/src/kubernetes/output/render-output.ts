@@ -20,6 +20,10 @@ export function renderOutput(kept: Pick<LastOutput, 'list' | 'find'>, serviceIds
   return text
 }
 
+export function renderStepOutput(version: string, bytes: Buffer): string {
+  return `==> the release step of version ${version} <==\n${lastLines(bytes).trimEnd()}\n`
+}
+
 /** Returns the whole lines that fit, or else the end of the last line. */
 function lastLines(raw: Buffer): string {
   // Invalid bytes grow when they are replaced, so they are replaced before the cut.

@@ -1,0 +1,83 @@
+import { listVersions, type StepRun } from '@waiter/services'
+import t from 'tap'
+import { config, ObjectWorld } from './object-world.ts'
+
+const SPEC = { image: 'shop:1', version: 'one', 'release-cmd': 'migrate' }
+const [FIRST, SECOND] = [`step-${'1'.repeat(32)}`, `step-${'2'.repeat(32)}`]
+const token = 'shop.team'
+
+class StepWorld extends ObjectWorld {
+  get status() {
+    return this.objects.get('shop')!.status!
+  }
+
+  /** Returns the true condition, once the reconciler has caught up. */
+  async settle(): Promise<string> {
+    await this.clock.advance(25_000)
+    const { type, reason } = this.status.conditions!.find(({ status }) => status === 'True')!
+    return `${type} ${reason}`
+  }
+
+  begin(): Promise<string> {
+    this.put('shop', SPEC)
+    this.lead()
+    return this.settle()
+  }
+
+  run(id: string, state: StepRun['state']): Promise<string> {
+    const [latest] = listVersions(this.tokens.get(token)!, undefined, { token, config, requester: undefined })
+    const run = { key: SPEC.image, serviceId: latest!.serviceId, version: 'one', user: 'namespace team', atMs: 1_234 }
+    this.runs = [{ ...run, task: { id, place: 'pods' }, state, directory: null } as StepRun]
+    return this.settle()
+  }
+}
+
+t.test('an idle object runs its step without a request, and is ready only after it', async t => {
+  using world = new StepWorld()
+  t.equal(await world.begin(), 'Reconciling Progressing')
+  t.ok(world.starts > 0)
+  t.equal(await world.run(FIRST, 'running'), 'Reconciling ReleaseStepRunning')
+  t.equal(await world.run(FIRST, 'succeeded'), 'Ready Idle')
+  t.equal(world.events.join(), 'Normal Progressing,Normal ReleaseStepRunning,Normal ReleaseStepSucceeded,Normal Idle')
+})
+
+t.test('a failed step stalls the object, and an annotation repeats it once', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  t.equal(await world.run(FIRST, 'failed'), 'Stalled ReleaseStepFailed')
+  t.equal(world.events.at(-1), 'Warning ReleaseStepFailed')
+  t.match(world.status.conditions![0]!.message, `wt/shop waiter/retry-step=${FIRST}`)
+  t.equal(world.status.output, undefined)
+  world.annotate('shop', { 'waiter/show-output': 'true', 'waiter/retry-step': 'another' })
+  t.equal(await world.settle(), 'Stalled ReleaseStepFailed')
+  t.match(world.status.output, 'no such table')
+  world.annotate('shop', { 'waiter/retry-step': FIRST })
+  t.equal(await world.settle(), 'Reconciling Progressing')
+  world.lead()
+  t.equal(await world.run(SECOND, 'failed'), 'Stalled ReleaseStepFailed')
+  t.equal(world.retries, 1)
+  world.put('shop', { ...SPEC, env: { A: 'b' } })
+  t.equal(await world.settle(), 'Reconciling Progressing', 'the failure does not hold for a corrected spec')
+  t.equal(await world.run(SECOND, 'unknown'), 'Stalled ReleaseStepUnknown')
+})
+
+t.test('the status gives its runs back to an empty store, even after a refused spec', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  await world.run(FIRST, 'succeeded')
+  Object.assign(world, { runs: [], starts: 0 }).tokens.clear()
+  world.put('shop', { ...SPEC, mem: -1 })
+  t.equal(await world.settle(), 'Stalled InvalidSpec')
+  t.equal(await world.begin(), 'Ready Idle')
+  t.match(world.runs, [{ state: 'succeeded', task: { id: FIRST }, atMs: 1_234, directory: null }])
+  t.equal(world.starts, 0)
+})
+
+t.test('an object with a step waits for the last node of 0.4.0', async t => {
+  using world = new StepWorld()
+  world.members = [{ nodeId: 'node-2', release: '0.4.0' }]
+  t.equal(await world.begin(), 'Reconciling WaitingForUpgrade')
+  t.equal(world.tokens.size, 0)
+  world.members = []
+  t.equal(await world.settle(), 'Reconciling Progressing')
+})
