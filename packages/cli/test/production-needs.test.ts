@@ -261,6 +261,7 @@ t.test('a release step is advised if nothing creates the tables', async t => {
     t.strictSame(/release-cmd: (.*)/.exec((await deploy(t, files)).said)?.[1], step, JSON.stringify(files))
     t.notMatch((await deploy(t, files, { 'release-cmd': 'true' })).said, 'release-cmd')
   }
+  t.match((await deploy(t, command('db.drop_all()'))).said, /waiter run \w+ -- 'FLASK_APP=app:app flask init-db'/)
   const models = { ...django, 'cart/models.py': 'class Item(models.Model): pass' }
   t.match((await deploy(t, models)).said, 'makemigrations cart')
   t.notMatch((await deploy(t, { ...models, 'cart/migrations/0001_initial.py': '' })).said, 'makemigrations')

@@ -9,6 +9,8 @@ import type { Application, Need } from './need.ts'
 const MIGRATES = /\bmigrate\b|\bdb (?:upgrade|push)\b|\balembic upgrade\b|^release:|\bwaiter_django\b/m
 const FLASK_COMMAND =
   /^@app\.cli\.command\((?:["']([\w-]+)["'])?\).*\r?\n(?:@.*\r?\n)*def (\w+).*((?:\r?\n(?:[ \t].*)?)*)/gm
+const SETUP_COMMAND =
+  /^\s*@(?:click|app\.cli)\.command\((?:["']|\)\s+(?:@.*\s+)*def )((?:init|create|setup)[-_]?(?:db|database|tables))(["'(])/gm
 /** A release step runs at each deployment, so it must neither drop tables nor add rows. */
 const CHANGES_ROWS = /drop|delete|remove|unlink|session\.|execute/i
 
@@ -29,6 +31,17 @@ export const TABLE_NEEDS: readonly Need[] = [
     },
   },
   {
+    package: /^flask$/,
+    advise: (application, { keys }) => {
+      const [, name, end] = application.searchAll(SETUP_COMMAND)[0]?.match ?? []
+      const isFirst = application.cmd !== '' && (keys['release'] ?? keys[RELEASE_CMD]) === undefined
+      if (name === undefined || !isFirst || findStep(application) !== undefined) return undefined
+      // Click derives a command's name from that of its function.
+      const command = `${nameFlask(application.cmd)} ${end === '(' ? name.replaceAll('_', '-') : name}`
+      return `The application may answer 500 until its own command has set up the database. That command may delete data, so run it only once, and then deploy again:\n  waiter run <token> -- '${command}'`
+    },
+  },
+  {
     package: /^django$/,
     advise: ({ paths, read, cmd }, { keys }) => {
       const names = paths
@@ -45,6 +58,11 @@ export const TABLE_NEEDS: readonly Need[] = [
   },
 ]
 
+function nameFlask(cmd: string): string {
+  const module = /\s'?([a-zA-Z_][\w.]*:[a-zA-Z_]\w*)/.exec(cmd)?.[1]
+  return module === undefined ? 'flask' : `FLASK_APP=${module} flask`
+}
+
 function findStep(application: Application): string | undefined {
   const { packages, paths, cmd, search, searchAll } = application
   const django = findDjangoDirectory(application)
@@ -53,8 +71,7 @@ function findStep(application: Application): string | undefined {
   const commands = searchAll(FLASK_COMMAND).filter(({ match }) => match[3]!.includes('create_all('))
   // The application may create its tables when it starts.
   if (searchAll(/\bcreate_all\b/g).length > commands.length) return undefined
-  const module = /\s'?([a-zA-Z_][\w.]*:[a-zA-Z_]\w*)/.exec(cmd)?.[1]
-  const flask = module === undefined ? 'flask' : `FLASK_APP=${module} flask`
+  const flask = nameFlask(cmd)
   if (packages.includes('flask-migrate') && paths.includes('migrations/env.py')) return `${flask} db upgrade`
   if (packages.includes('alembic') && paths.includes('alembic.ini')) return 'alembic upgrade head'
   const harmless = commands.find(
