@@ -7,6 +7,13 @@ import type { DockerIgnore } from './docker-ignore.ts'
 import { listTracked, readExcludes } from './git-excludes.ts'
 import { IgnoreRules, readRules } from './ignore-rules.ts'
 
+export interface IgnoredEntry {
+  readonly entry: Dirent
+  readonly path: string
+  /** The rules of the directory that holds the entry. */
+  readonly rules: IgnoreRules
+}
+
 export interface ChosenFiles {
   /** The files, links and directories to upload, relative to the folder. */
   readonly paths: readonly string[]
@@ -18,6 +25,10 @@ export interface ChosenFiles {
   readonly excluded: readonly string[]
   /** What a `.gitignore` has left out, although Git tracks it or files in it. */
   readonly trackedIgnored: readonly string[]
+  /** What has been left out, without the content of directories. */
+  readonly ignored: readonly IgnoredEntry[]
+  /** The folder's path in its repository, which the rules expect before each path. */
+  readonly prefix: string
   /** How many levels the folder is below the top of its Git repository. 0 without one, and with a Dockerfile. */
   readonly depthInRepository: number
 }
@@ -26,7 +37,7 @@ export interface ChosenFiles {
  * No rule can include these names, at any depth. `.waiter` is the data directory of a Waiter that was started in the
  * folder, and `.waiter.json` holds the credentials of this command.
  */
-const NEVER_UPLOADED: ReadonlySet<string> = new Set(['.git', '.env', '.waiter', '.waiter.json', ...APP_FILES])
+export const NEVER_UPLOADED: ReadonlySet<string> = new Set(['.git', '.env', '.waiter', '.waiter.json', ...APP_FILES])
 const ENV_FILE = /^(?:\.env(?:\.(?!example$|sample$|template$|dist$).+)?|.+\.env)$/
 /** Such a file is tracked only so that its directory exists. */
 const PLACEHOLDER = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/
@@ -68,6 +79,7 @@ class Walk {
   readonly #environment: NodeJS.ProcessEnv
   readonly #files = new Set<string>()
   readonly #envFiles: string[] = []
+  readonly #ignored: IgnoredEntry[] = []
   readonly #excluded: string[] = []
   readonly #trackedIgnored: string[] = []
   /** The tracked files at or below each path. */
@@ -100,6 +112,7 @@ class Walk {
     if (entry.name === DOTLESS_FOLDER && existsSync(join(this.#folder, path, DOTLESS_MARK))) return false
     if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || this.#isIgnored(path, isDirectory ? '/' : '', rules)) {
       if (!isDirectory && ENV_FILE.test(entry.name)) this.#envFiles.push(path)
+      this.#ignored.push({ entry, path, rules })
       return false
     }
     if (this.#docker?.ignores(path) === true) return isDirectory && this.#docker.mayIncludeBelow(path)
@@ -116,6 +129,8 @@ class Walk {
       envFiles: this.#envFiles.sort(),
       excluded: this.#excluded.sort(),
       trackedIgnored: this.#trackedIgnored.sort(),
+      ignored: this.#ignored,
+      prefix: this.prefix,
       depthInRepository: this.prefix.split('/').length - 1,
     }
   }

@@ -5,6 +5,7 @@ import type { CommandContext } from '../context.ts'
 import { APP_FILE } from '../documents/app-file.ts'
 import { cliError } from '../errors.ts'
 import { deriveTokenName } from '../lookup/token-name.ts'
+import { addAccessFiles } from './access-files.ts'
 import { choosePlan, dependsOnToken, type KnownToken, makePlans } from './detect/choose-plan.ts'
 import { openSource } from './detect/open-source.ts'
 import { describeLeftOut } from './left-out.ts'
@@ -50,8 +51,10 @@ export async function chooseProject(
   }
   const project = await readProject(workingDirectory, folder, mayUse, environment)
   const token = named(project)
-  // This comes before the plan, which may fail for lack of one of these files.
-  for (const line of describeLeftOut(project.chosen, options.dryRun === true)) context.io.err(`${token}: ${line}`)
+  const tellFiles = (chosen: ReadProject['chosen'], notes: readonly string[] = []): void => {
+    for (const line of [...describeLeftOut(chosen, options.dryRun === true), ...notes])
+      context.io.err(`${token}: ${line}`)
+  }
   if (options.init === true && project.appFileName !== undefined)
     throw cliError(
       'notDone',
@@ -65,13 +68,26 @@ export async function chooseProject(
   const planFor = (known: KnownToken): Plan => choosePlan(plans, known, options.detect === true)
   const mustAsk = options.detect !== true && (dependsOnToken(plans) || plans.kept !== undefined)
   const known = mustAsk ? await openTarget(context, token).catch(error => withoutCluster(error, NEW_TOKEN)) : NEW_TOKEN
-  if (refusal === undefined) return { token, project, plan: planFor(known), planFor }
+  try {
+    const plan =
+      refusal === undefined ? planFor(known) : planWithoutDockerfile(() => planFor(known), refusal, token, folder)
+    const { chosen, notes } = addAccessFiles(project, plan)
+    tellFiles(chosen, notes)
+    return { token, project: { ...project, chosen }, plan, planFor }
+  } catch (error) {
+    // The plan may have failed for lack of one of these files.
+    tellFiles(project.chosen)
+    throw error
+  }
+}
+
+function planWithoutDockerfile(choose: () => Plan, refusal: string, token: string, folder: string): Plan {
   const note = `The Dockerfile is not used. ${refusal}`
   try {
-    const plan = planFor(known)
+    const plan = choose()
     // Few hosts have Apache, and no default image has it.
     const commands = plan.provider === 'PHP' ? listImageCommands(token, folder) : []
-    return { token, project, plan: { ...plan, notes: [[note, ...commands].join('\n'), ...plan.notes] }, planFor }
+    return { ...plan, notes: [[note, ...commands].join('\n'), ...plan.notes] }
   } catch (error) {
     if (!(error instanceof WaiterError)) throw error
     const other = `Or run it without an image. ${error.message}`

@@ -4,7 +4,7 @@ import { APACHE_FILES, APACHE_LAUNCHER } from './apache-launcher.ts'
 import { type Finding, joinSteps, type Source } from './provider.ts'
 
 export const COMPOSER = 'composer install --no-dev --no-interaction'
-const DENIES =
+export const DENIES: RegExp =
   /^[ \t]*(?:Require\s+(?!all\s+granted)|Deny\s+from|Redirect(?:Match)?\s+40[34]|RewriteRule\s.*[[,](?:F|R=40[34])[,\]])/im
 const GUARD = /^(?:<\?php\s*(?:(?:\/\/|#).*\n?)?(?:\?>)?)?\s*$/
 const FILES_SHOWN_MAX = 5
@@ -73,9 +73,10 @@ function findAccessFiles(
 /** Lists the top directories that have only a placeholder, which a PHP application ships for its data. */
 export function listEmptyDirectories(paths: readonly string[]): readonly string[] {
   const names = new Set(paths.flatMap(path => /^(\w[\w-]*)\/\.(?:gitkeep|keep|gitignore)$/.exec(path)?.[1] ?? []))
+  const content = paths.filter(path => posix.basename(path) !== '.htaccess')
   return [...names]
     .filter(name => !/^(?:cache|logs?|te?mp|tests?|vendor)$/.test(name))
-    .filter(name => paths.every(path => !path.startsWith(`${name}/`) || path.startsWith(`${name}/.`)))
+    .filter(name => content.every(path => !path.startsWith(`${name}/`) || path.startsWith(`${name}/.`)))
 }
 
 /** Returns the file of an application that consists of one PHP script, in a folder with nothing else to run. */
