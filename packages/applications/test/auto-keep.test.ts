@@ -1,7 +1,7 @@
 import type { AsideRow } from '@waiter/services/data'
 import t from 'tap'
 import { type AutoKeepInput, planAutoKeep } from '../src/data/plan-auto-keep.ts'
-import { placeBesideCode } from '../src/data/written-files.ts'
+import { placeBesideCode, suggestKeptPaths } from '../src/data/written-files.ts'
 
 const at = (path: string, ...files: string[]) => ({ places: [{ path, files: files.length === 0 ? [path] : files }] })
 const copy = (id: string, path: string, more: Partial<AsideRow> = {}) =>
@@ -54,6 +54,18 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['uploads beside a guard', seen(['uploads/1', 'uploads/2', 'uploads/3'], ['uploads/index.php']), 'uploads'],
   ['settings beside shipped ones', seen(['config/run.json'], ['config/default.json']), 'config/run.json'],
   ["an installer's settings", seen(['config.php'], ['index.php']), 'config.php'],
+  [
+    'settings that no host has noticed in time',
+    {
+      entries: [
+        copy('1', 'data', {
+          keep: suggestKeptPaths({ databases: [], data: ['conf/users.php'], code: ['conf/default.php'] }),
+          examples: [],
+        }),
+      ],
+    },
+    'conf/users.php 1',
+  ],
   ['generated files', seen(['dist/db.js', 'public/data.js', 'package-lock.json', 'swagger-output.json'], []), ''],
   ['a list that may be incomplete', seen([...FULL.keep.slice(1), 'a.db'], []), 'a.db: too-many'],
   ['a silent host', { ...at('a.db'), isComplete: false }, 'a.db: silent-host'],

@@ -31,7 +31,7 @@ import type { SharedReads } from '../status/shared-reads.ts'
 
 /** The overview must answer also while the store has no leader. */
 const READ_MS_MAX = 500
-const LOOK = { everyMs: 25, timesMax: 120 }
+const LOOK = { everyMs: 25, timesMax: 120, autoKeepTimesMax: 600 }
 
 /** Returns the notices of those rows whose files the requester may know of, by token. */
 export async function readNotices(
@@ -105,7 +105,9 @@ export async function lookForFiles(
     const [{ look }, places] = [stored, recentPlacesOf(stored, Date.now())]
     const seen = Object.values(look?.instances ?? {}).reduce((sum, count) => sum + count, 0)
     const unchecked = Math.max(0, instances - seen)
-    if (unchecked === 0 || times >= LOOK.timesMax)
+    // With `auto-keep` the answer decides what survives, and a busy host needs long for a large release.
+    const timesMax = record['auto-keep'] === true && seen === 0 ? LOOK.autoKeepTimesMax : LOOK.timesMax
+    if (unchecked === 0 || times >= timesMax)
       return {
         notice: describeTemporaryFiles(token, places, record.keep) ?? null,
         unchecked,

@@ -18,8 +18,6 @@ const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webma
 /** Tools rewrite these files when a server starts. */
 const TOOL_FILE =
   /(?:^|\/)(?:[\w.]+[-.]lock(?:\.\w+)?|[jt]sconfig\.json|\.htaccess|(?:swagger|openapi)[\w-]*\.\w+|schema\.g(?:raph)?ql)$/
-/** What a PHP installer writes. Without it, the next release would offer the installer to any visitor. */
-const INSTALLED_SETTINGS = /(?:config|settings)[\w.-]*\.php$/i
 
 export interface AutoKeepInput {
   /** The places at which hosts have noticed files. */
@@ -97,17 +95,23 @@ function findPaths({ places, entries, keep, dropped, uploaded, conflict }: AutoK
   // A host that has crashed, or is slow to look, has noticed nothing, but it still lists the directory.
   const listed = present
     .flatMap(entry => entry.keep.map(path => ({ path, files: entry.examples.filter(file => isAt(file, path)) })))
+    .map(place => (place.files.length > 0 ? place : describeByName(place.path)))
     .filter(isClearlyData)
   // An owner who now asks for several instances has dropped the paths on purpose.
   const earlier = (conflict === undefined ? dropped : [])
     .filter(path => !keep.some(one => overlaps(one, path)) && !hasCode(path, uploaded))
-    .map(path => ({ path, files: [beginsAsDirectory(path) ? `${withoutSlash(path)}/` : path] }))
+    .map(describeByName)
   const unkept = mergePlaces([...places, ...listed, ...earlier])
     .flatMap(place => splitAroundKept(place, keep))
     .flatMap(place => narrow(place, uploaded))
   return mergePlaces(unkept)
     .filter(({ path, files }) => !keep.some(one => liesIn(path, one)) && !files.every(isDerived))
     .map(place => ({ ...place, copies: present.filter(entry => hasCopy(entry, place.path)) }))
+}
+
+/** If no file of a path is known, its own name decides what it holds. */
+function describeByName(path: string): WrittenPlace {
+  return { path, files: [beginsAsDirectory(path) ? `${withoutSlash(path)}/` : path] }
 }
 
 /** Returns the outermost paths beside the code, each once. */
@@ -145,7 +149,7 @@ function isClearlyData({ files }: Pick<WrittenPlace, 'files'>): boolean {
 }
 
 function isData(file: string): boolean {
-  return (hasDataName(file) || INSTALLED_SETTINGS.test(file)) && !(isCode(file) && BUILD_OUTPUT.test(file))
+  return hasDataName(file) && !(isCode(file) && BUILD_OUTPUT.test(file))
 }
 
 /** A kept copy of such a file would outlive the release from which it was made. */

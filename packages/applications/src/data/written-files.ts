@@ -22,6 +22,8 @@ const PART_OF_RELEASE = /\.sql$|^(?:bin|build|config|dist)\//
 const PLACEHOLDER = /(?:^|\/)\.[^/]*$|(?:^|\/)(?:data|uploads?|storage)\/(?:.*\/)?index\.(?:html?|php)$/i
 const DATA_DIRECTORY = /^\.?(?:data|db|database|uploads?|media|storage)$/i
 const DATABASE = /\.(?:db|sqlite3?|duckdb)$/i
+/** What a PHP installer writes. Without it, the next release would offer the installer to any visitor. */
+const INSTALLED_SETTINGS = /(?:(?:^|\/)(?:conf|config|cfg)\/|config|settings)[\w.-]*\.php$/i
 /** What a server bundles, compiles or lists from its code when it starts. */
 const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
 
@@ -42,10 +44,14 @@ export function mustStayInRelease(file: string): boolean {
   return (isCode(file) || PART_OF_RELEASE.test(file)) && !PLACEHOLDER.test(file)
 }
 
-/** Returns true for a database, a file such as `data.json`, or any file in a directory such as `uploads`. */
+/** Returns true for a database, an installer's settings, a file such as `data.json`, or any file in a directory such as `uploads`. */
 export function hasDataName(file: string): boolean {
   const names = [...file.split('/').slice(0, -1), isCode(file) ? '' : nameOf(file).replace(/(?<=.)\..*/, '')]
-  return DATABASE.test(withoutJournal(file)) || names.some(name => DATA_DIRECTORY.test(name))
+  return (
+    DATABASE.test(withoutJournal(file)) ||
+    INSTALLED_SETTINGS.test(file) ||
+    names.some(name => DATA_DIRECTORY.test(name))
+  )
 }
 
 /** Returns those of an image's `VOLUME`s that are not for caches, logs or sockets. */
@@ -87,7 +93,9 @@ export function suggestKeptPaths(files: {
     code === undefined
       ? databases.filter(path => !/-(?:wal|journal)$/.test(path))
       : placeBesideCode([...databases, ...data], code).flatMap(({ path }) => path ?? [])
-  return paths.filter(path => isKeepable(path) && !isCode(path)).slice(0, KEPT_PATHS_MAX)
+  return paths
+    .filter(path => isKeepable(path) && (!isCode(path) || INSTALLED_SETTINGS.test(path)))
+    .slice(0, KEPT_PATHS_MAX)
 }
 
 /**

@@ -129,6 +129,7 @@ const SLOW_CALLS: readonly (keyof Answers)[] = [
   'GET /set-aside',
   'GET /cluster/disks',
   'POST /cluster/disks',
+  'POST /temporary-files',
   'DELETE /temporary-files',
   'POST /token-retry',
   'POST /token-restart',
