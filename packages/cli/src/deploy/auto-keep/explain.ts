@@ -19,7 +19,9 @@ export interface Circumstances {
 
 export function explainAdded(added: readonly FoundPath[], { keep, uploaded }: Circumstances): string {
   const paths = added.map(({ path }) => path)
-  const hidden = uploaded.filter(file => !/(?:^|\/)\.[^/]*$/.test(file) && paths.some(path => liesIn(file, path)))
+  const hidden = uploaded.filter(
+    file => !/(?:^|\/)\.(?!htaccess$)[^/]*$/.test(file) && paths.some(path => liesIn(file, path)),
+  )
   return [
     `The application has written files beside its code, such as ${nameSome(added.flatMap(({ files }) => files))}.`,
     `From this version on, the token keeps ${nameSome(paths)} and runs a single instance.`,
