@@ -11,6 +11,7 @@ import {
 } from '@waiter/services'
 import {
   addStepRun,
+  adoptStepRun,
   changeStepRun,
   bindToDirectories,
   embedReleaseLine,
@@ -207,4 +208,12 @@ t.test('a deployment that fails during its step says so first, and once', async 
     t.equal(putStepFirst(run(state), 'shop', reason), reason)
   }
   t.equal(putStepFirst(run('succeeded'), 'shop', 'It crashes.'), 'It crashes.')
+})
+
+t.test('an adopted run in a pod is bound to its claim again, and one on a host keeps its directory', async t => {
+  const adopt = (place: string) => adoptStepRun(undefined, { task: { id: 'step', place }, directory: 1 } as StepRun)
+  t.strictSame(
+    ['platform:kubernetes', 'host'].map(place => adopt(place).runs[0]?.directory),
+    [undefined, 1],
+  )
 })

@@ -1,4 +1,4 @@
-import type { StepRun } from '@waiter/services'
+import { platformOfPlace, type StepRun } from '@waiter/services'
 
 /** The limit on the runs that a token's record keeps. */
 export const STEP_RUNS_MAX = 32
@@ -102,7 +102,9 @@ export function adoptStepRun(record: StepRecord | undefined, run: StepRun): Step
   const others = (record?.runs ?? [])
     .filter(({ serviceId }) => serviceId !== run.serviceId)
     .map((one): StepRun => (one === displaced ? { ...one, state: 'unknown', reason } : one))
-  return { runs: [run, ...others].slice(0, STEP_RUNS_MAX) }
+  // A pod's claim outlives the store, and gets a new record. So the run must be bound to its directory again.
+  const hasClaim = platformOfPlace(run.task.place) !== undefined && typeof run.directory === 'number'
+  return { runs: [hasClaim ? { ...run, directory: undefined } : run, ...others].slice(0, STEP_RUNS_MAX) }
 }
 
 /**
