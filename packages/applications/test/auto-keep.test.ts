@@ -66,6 +66,7 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
     },
     'conf/users.php 1',
   ],
+  ["an installer's access rules", seen(['plugins/.htaccess'], ['plugins/a.php']), 'plugins/.htaccess'],
   ['generated files', seen(['dist/db.js', 'public/data.js', 'package-lock.json', 'swagger-output.json'], []), ''],
   ['a list that may be incomplete', seen([...FULL.keep.slice(1), 'a.db'], []), 'a.db: too-many'],
   ['a silent host', { ...at('a.db'), isComplete: false }, 'a.db: silent-host'],

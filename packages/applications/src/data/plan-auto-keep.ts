@@ -17,7 +17,7 @@ const CACHE = /(?<![a-z])cache[ds]?(?![a-z])|^storage\/framework\//i
 const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webmanifest)$|manifest\.json$/
 /** Tools rewrite these files when a server starts. */
 const TOOL_FILE =
-  /(?:^|\/)(?:[\w.]+[-.]lock(?:\.\w+)?|[jt]sconfig\.json|\.htaccess|(?:swagger|openapi)[\w-]*\.\w+|schema\.g(?:raph)?ql)$/
+  /(?:^|\/)(?:[\w.]+[-.]lock(?:\.\w+)?|[jt]sconfig\.json|(?:swagger|openapi)[\w-]*\.\w+|schema\.g(?:raph)?ql)$/
 
 export interface AutoKeepInput {
   /** The places at which hosts have noticed files. */
