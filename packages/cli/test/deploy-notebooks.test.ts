@@ -13,6 +13,7 @@ const notebook = (code = ''): string => JSON.stringify({ cells: [{ cell_type: 'c
 const listing = (names: string, files: Files): Files => ({ 'requirements.txt': names, ...files })
 const MARIMO = 'import marimo\napp = marimo.App()\napp.run()'
 const PANEL = 'import panel as pn\npn.Row().servable()'
+const BOKEH = 'from bokeh.io import curdoc\ncurdoc().add_root(plot)'
 const FLASK = 'from flask import Flask\napp = Flask(__name__)'
 const LAB = listing('jupyterlab', { 'a.ipynb': notebook() })
 
@@ -25,6 +26,10 @@ t.test('an application is found by its imports, whatever its name', async t => {
     [{ 'a.py': header('') }, 'marimo', 'marimo run a.py', /install 'polars>1' marimo$/],
     [{ 'a.py': header('# [[tool.uv.index]]\n') }, 'marimo', 'marimo run a.py', /install marimo$/],
     [{ ...LAB, 'x.py': PANEL }, 'Panel', 'serve x.py', /requirements.txt panel$/],
+    [{ 'app.py': BOKEH }, 'Bokeh', 'serve app.py ', /install bokeh$/],
+    [listing('bokeh\ntornado', { 'plot/main.py': BOKEH }), 'Bokeh', 'serve plot ', /requirements.txt$/],
+    [{ 'main.py': BOKEH }, 'Bokeh', 'serve . '],
+    [{ ...LAB, 'x.py': BOKEH }, 'JupyterLab', JUPYTER_LAUNCHER],
     [{ 'x.ipynb': notebook(PANEL) }, 'Panel', 'serve x.ipynb'],
     [listing('voila\njupyterlab', { 'a.ipynb': notebook() }), 'Voilà', 'voila a.ipynb', /ipykernel$/],
     [{ 'voila.json': '{}', 'n/a.ipynb': '{', 'n/b.ipynb': 'null' }, 'Voilà', 'voila n '],

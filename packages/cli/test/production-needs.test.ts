@@ -334,6 +334,12 @@ t.test("a Procfile's Panel accepts WebSockets from the token's hosts", async t =
   t.equal(await originsOf('"*"'), '')
 })
 
+t.test("Bokeh's server gets affinity, but its library does not", async t => {
+  const files = { 'requirements.txt': 'bokeh', 'app.py': 'from bokeh.io import curdoc\ncurdoc().add_root(plot)' }
+  t.equal((await deploy(t, files)).body['affinity'], 'cookie')
+  t.equal((await deploy(t, { ...files, Procfile: 'web: python a.py' })).body['affinity'], undefined)
+})
+
 t.test('run_server needs an older Dash', async t => {
   const files = { 'app.py': 'app = Dash()\napp.run_server()' }
   t.match((await deploy(t, { ...files, 'requirements.txt': 'dash' })).said, 'dash<3')

@@ -14,14 +14,15 @@ import { imports, isMarimoNotebook, listEntries, listNotebooks, readCode } from 
 export const NOTEBOOK_SERVER = 'JupyterLab'
 const ADDRESS = `--host ${HOST} --port "$PORT"`
 const PANEL_LAUNCHER = '.waiter/waiter_panel.py'
-/** Panel accepts WebSockets only from listed origins, but a token's host names can change at any time. */
-const PANEL_LAUNCHER_TEXT = `from bokeh.server.views.ws import WSHandler
-from panel.command import main
+const BOKEH_LAUNCHER = '.waiter/waiter_bokeh.py'
+/** Bokeh's server, which Panel also uses, accepts WebSockets only from listed origins, but a token's host names can change at any time. */
+const composeLauncher = (module: string, more = ''): string => `from bokeh.server.views.ws import WSHandler
+from ${module} import main
 from tornado.websocket import WebSocketHandler
 
 is_listed = WSHandler.check_origin
 WSHandler.check_origin = lambda self, origin: WebSocketHandler.check_origin(self, origin) or is_listed(self, origin)
-
+${more}
 if __name__ == "__main__":
     main()
 `
@@ -29,7 +30,7 @@ if __name__ == "__main__":
 const APPLICATION_FILE = /^(?:(?:app|server|manage|wsgi|asgi)\.py|package\.json|Procfile)$/
 const DATASETTE_METADATA = ['metadata.json', 'metadata.yml', 'metadata.yaml']
 
-const PANEL: PythonApp = { server: 'panel', files: { [PANEL_LAUNCHER]: PANEL_LAUNCHER_TEXT } }
+const PANEL: PythonApp = { server: 'panel', files: { [PANEL_LAUNCHER]: composeLauncher('panel.command') } }
 const JUPYTER: PythonApp = {
   server: 'jupyterlab',
   files: { [JUPYTER_LAUNCHER]: JUPYTER_LAUNCHER_TEXT },
@@ -50,7 +51,7 @@ const JUPYTER: PythonApp = {
   },
 }
 
-/** The first entry applies, so a folder becomes a notebook server only if it is none of the others. */
+/** The first entry applies, so a new entry goes last, where it changes the plan of no folder. */
 export const NOTEBOOK_FRAMEWORKS: readonly Framework[] = [
   { name: 'Shiny', dependency: /^shiny$/, find: findShiny },
   { name: 'marimo', dependency: /^marimo$/, find: findMarimo },
@@ -59,11 +60,14 @@ export const NOTEBOOK_FRAMEWORKS: readonly Framework[] = [
   { name: 'Datasette', dependency: /^datasette/, find: findDatasette },
   { name: NOTEBOOK_SERVER, dependency: /^(?:jupyter(?:lab)?|notebook)$/, find: source => findJupyter(source, true) },
   { name: NOTEBOOK_SERVER, dependency: /^/, find: source => findJupyter(source, false) },
+  { name: 'Bokeh', dependency: /^/, find: findBokeh },
 ]
 
 /** Returns what a command needs that calls one of the launchers, as those do that `--init` writes. */
-export function findLaunched({ line }: Source): { readonly name: string; readonly app: PythonApp } | undefined {
+export function findLaunched(source: Source): { readonly name: string; readonly app: PythonApp } | undefined {
+  const { line } = source
   if (line?.includes(JUPYTER_LAUNCHER)) return { name: NOTEBOOK_SERVER, app: JUPYTER }
+  if (line?.includes(BOKEH_LAUNCHER)) return { name: 'Bokeh', app: describeBokeh(source) }
   return line?.includes(PANEL_LAUNCHER) ? { name: 'Panel', app: PANEL } : undefined
 }
 
@@ -99,10 +103,37 @@ function findPanel(source: Source): PythonApp | undefined {
   const scripts = listEntries(source).filter(isServable)
   const files = besideFirst(scripts.length > 0 ? scripts : listNotebooks(source).filter(isServable))
   if (files.length === 0) return undefined
-  // Panel writes the headers of a request into its page, where visitors would find the routers' credentials.
+  return { ...PANEL, file: files[0], start: { cmd: composeServe(PANEL_LAUNCHER, files) } }
+}
+
+function findBokeh(source: Source): PythonApp | undefined {
+  const isApp = (code: string): boolean =>
+    imports(code, 'bokeh') && /\bcurdoc\(/.test(code) && /^[^#\n]*\.add_root\(/m.test(code)
+  const files = listEntries(source).filter(path => isApp(source.read(path)))
+  // Bokeh finds the templates, static files and hooks beside a main.py only if it is given the directory.
+  const targets = besideFirst(files.map(path => (posix.basename(path) === 'main.py' ? posix.dirname(path) : path)))
+  if (targets.length === 0) return undefined
+  return { ...describeBokeh(source), file: files[0], start: { cmd: composeServe(BOKEH_LAUNCHER, targets) } }
+}
+
+/** Bokeh takes the URL of an application from the name of its directory, but the deployed folder loses its name. */
+function describeBokeh({ read }: Source): PythonApp {
+  const name = /["']\/?([\w-]+)\/static\//.exec(read('templates/index.html') + read('main.py'))?.[1] ?? 'app'
+  const naming = `
+import os
+from bokeh.application.handlers import DirectoryHandler
+
+url_path, top = DirectoryHandler.url_path, "/" + os.path.basename(os.getcwd())
+if os.path.exists("main.py"):
+    DirectoryHandler.url_path = lambda self: "/${name}" if url_path(self) == top else url_path(self)
+`
+  return { server: 'bokeh', files: { [BOKEH_LAUNCHER]: composeLauncher('bokeh.__main__', naming) } }
+}
+
+function composeServe(launcher: string, files: readonly string[]): string {
+  // The server writes the headers of a request into its page, where visitors would find the routers' credentials.
   const headers = '--use-xheaders --exclude-headers X-Waiter-Authorization Authorization'
-  const cmd = `python ${PANEL_LAUNCHER} serve ${quotePaths(files)} --address ${HOST} --port "$PORT" ${headers}`
-  return { ...PANEL, file: files[0], start: { cmd } }
+  return `python ${launcher} serve ${quotePaths(files)} --address ${HOST} --port "$PORT" ${headers}`
 }
 
 function findVoila(source: Source): PythonApp | undefined {

@@ -61,6 +61,8 @@ export const SESSION_NEEDS: readonly Need[] = [
   { name: 'the session store', file: /^Cargo\.toml$/, code: /\bMemoryStore::|\bKey::generate\(/, sessions: LOGIN },
   { package: /^astro$/, code: /\bAstro\.session\b/, unlessCode: /\bdriver:/, sessions: LOGIN },
   { package: /^(?:streamlit|shiny|panel|voil[aà]|marimo|solara)$/, sessions: PAGE },
+  // Many applications use the package only to draw, so the command must run its server.
+  { name: 'Bokeh', cmd: /\b(?:bokeh|waiter_bokeh\.py) serve /, sessions: PAGE },
   { package: SOCKET_IO, sessions: PAGE },
   {
     name: 'MCP',
