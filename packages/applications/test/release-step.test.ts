@@ -1,5 +1,5 @@
 import t from 'tap'
-import { decideStep, explainStep } from '@waiter/applications'
+import { decideStep, explainStep, TASK_ENDS } from '@waiter/applications'
 import {
   computeEffectiveDescription,
   createServicesConfig,
@@ -216,4 +216,9 @@ t.test('an adopted run in a pod is bound to its claim again, and one on a host k
     ['platform:kubernetes', 'host'].map(place => adopt(place).runs[0]?.directory),
     [undefined, 1],
   )
+})
+
+t.test('the advice for a step that did not start is a retry, because it has no output', async t => {
+  const run = { state: 'failed', serviceId: 's', reason: TASK_ENDS.notStarted('No room.').message } as StepRun
+  t.equal(explainStep({ kind: 'refuse', run }, 'shop', 's')?.advice, 'To run it again: waiter retry shop')
 })

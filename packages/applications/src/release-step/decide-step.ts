@@ -1,11 +1,10 @@
 import { quoteWord, type ServiceId } from '@waiter/base'
 import type { Obstacle, StepRun } from '@waiter/services'
-import { TASK_ENDS } from '../tasks/task-rules.ts'
 import type { ReleaseStep } from './release-step.ts'
 import { findStepRun, findStepSuccess, findUnfinishedRun, type StepRecord } from './step-record.ts'
 
 /** The reason of a step that has no output begins with this text. */
-const NOT_STARTED = TASK_ENDS.notStarted('').message
+const NOT_STARTED = 'The command did not start.'
 
 /** One service of a token. */
 export interface StepInput {
