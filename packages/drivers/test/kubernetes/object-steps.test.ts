@@ -81,3 +81,13 @@ t.test('an object with a step waits for the last node of 0.4.0', async t => {
   world.members = []
   t.equal(await world.settle(), 'Reconciling Progressing')
 })
+
+t.test('a version whose step ran when the store was lost is started again', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  await world.run(FIRST, 'running')
+  Object.assign(world, { runs: [], starts: 0 }).tokens.clear()
+  world.lead()
+  t.equal(await world.settle(), 'Reconciling ReleaseStepRunning')
+  t.equal(world.starts, 1)
+})

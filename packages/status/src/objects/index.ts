@@ -12,6 +12,7 @@ export {
   awaitsStep,
   findLatestRun,
   isRetryAsked,
+  isStartForgotten,
   type KnownSteps,
   RETRY_ANNOTATION,
   readListedSteps,

@@ -41,6 +41,18 @@ export function awaitsStep(standing: TokenStanding, steps: KnownSteps): boolean 
   return (findLatestRun(standing, steps)?.state ?? 'dismissed') === 'dismissed'
 }
 
+/**
+ * Returns true if the latest version is on its way, but the leader does not know that the token wants it. That happens
+ * when the store is lost during a step.
+ */
+export function isStartForgotten(standing: TokenStanding, steps: KnownSteps): boolean {
+  const { service, withdrawal } = standing.latest
+  if ((standing.obstacle ?? withdrawal) !== undefined) return false
+  const state = findLatestRun(standing, steps)?.state
+  const isOnItsWay = state === 'running' || (state === 'succeeded' && service?.state === 'starting')
+  return isOnItsWay && !service?.sources.some(({ version }) => version === standing.latest.etag)
+}
+
 /** Returns true if the annotation names the run that holds the latest version back. */
 export function isRetryAsked(standing: TokenStanding, steps: KnownSteps, annotation: string | undefined): boolean {
   const run = findLatestRun(standing, steps)

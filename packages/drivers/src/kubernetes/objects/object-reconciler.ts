@@ -28,6 +28,7 @@ import {
   findStatusGapMs,
   hasRecovered,
   isRetryAsked,
+  isStartForgotten,
   listObjectEvents,
   type ObjectStatus,
   readListedSteps,
@@ -298,10 +299,11 @@ export class ObjectReconciler {
     const { etag, service } = standing.latest
     const memo = this.#memoOf(standing.token)
     const isNew = memo.startedEtag !== etag
+    const steps = tokens.steps.find(standing)
     // A service may go idle while it waits for the step of an earlier version.
-    const isDue = awaitsStep(standing, tokens.steps.find(standing))
+    const isDue = awaitsStep(standing, steps)
       ? isNew || (service?.state ?? 'idle') === 'idle'
-      : isNew && awaitsStart(standing)
+      : isNew && (awaitsStart(standing) || isStartForgotten(standing, steps))
     if (!isDue) return
     memo.startedEtag = etag
     tokens.start(standing)
