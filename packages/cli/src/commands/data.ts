@@ -68,8 +68,15 @@ export async function removeData(context: CommandContext, token: string, options
   if (pending?.refusal !== undefined) {
     const { message, forgettable } = pending.refusal
     const command = `kubectl -n ${host.split('/').at(-1)} delete pvc ${path}`
-    if (!forgettable)
-      throw cliError('notDone', printable(`${message}. Waiter keeps trying. To delete the claim yourself: ${command}`))
+    // The response to the DELETE has a refusal only if an earlier command began the removal.
+    if (!forgettable || directory.refusal === undefined)
+      throw cliError(
+        'notDone',
+        printable(
+          `${message}. Waiter keeps trying. If the namespace is gone, repeat this command: Waiter then forgets a claim ` +
+            `that it may not read, even if the data still exists. To delete the claim yourself: ${command}`,
+        ),
+      )
     await ask(api, 'DELETE /data-directories', { token, owner: pending.owner, forget: 'true' })
     io.err(printable(message))
     io.out(
