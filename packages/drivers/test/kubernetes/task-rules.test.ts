@@ -1,8 +1,10 @@
 import t from 'tap'
+import { ApiError } from '../../src/kubernetes/api/api-error.ts'
 import type { LimitRange } from '../../src/kubernetes/api/objects.ts'
+import { allowsNamespace } from '../../src/kubernetes/spec/access.ts'
 import { fitOwnContainers } from '../../src/kubernetes/spec/fit-limit-ranges.ts'
 import { describeFailedCreate, toStartError } from '../../src/kubernetes/state/trouble.ts'
-import { limitRefusalMs } from '../../src/kubernetes/tasks/pod-refusals.ts'
+import { limitRefusalMs, readRefusal } from '../../src/kubernetes/tasks/pod-refusals.ts'
 import { createWorld, PODS, web } from './world.ts'
 
 t.test("only Waiter's own containers are fitted to a LimitRange", async t => {
@@ -33,7 +35,34 @@ t.test('a task waits only briefly for a quota while its site is down', async t =
   const command = { ...step, client: { user: 'alice' } }
   const single = { ...step, definition: web('s', { 'single-instance': true }) }
   const minutes = [step, single, command, { ...command, isExclusive: true }].map(one => limitRefusalMs(one) / 60_000)
-  t.strictSame(minutes, [720, 1, 10, 1])
+  t.strictSame(minutes, [10, 1, 10, 1])
+})
+
+t.test('a refusal is final if the pod can never fit, if a right is missing, or if the wait is over', async t => {
+  const refuse = (message: string) => new ApiError(message, { httpStatus: 403 })
+  const quota = (memory: string) =>
+    refuse(`exceeded quota: q, requested: cpu=500m,memory=${memory}, used: cpu=1,memory=1Gi, limited: cpu=1,memory=1Gi`)
+  const errors = [quota('1024Mi'), quota('1025Mi'), refuse('User "waiter" cannot create resource "pods"')]
+  t.strictSame(
+    errors.map(error => readRefusal(error, false).canPass),
+    [true, false, false],
+  )
+  const outage = new ApiError('no leader', { httpStatus: 500 })
+  t.throws(() => readRefusal(outage, false))
+  for (const error of [outage, quota('1Mi')]) t.equal(readRefusal(error, true).canPass, false)
+})
+
+t.test('a namespace is allowed if any user or object may use it', async t => {
+  const access = [
+    { users: ['*'], namespaces: ['team-*', 'u-{user}-dev'] },
+    { users: ['al'], namespaces: ['{user}'] },
+  ]
+  const policy = { namespace: 'main', objectNamespaces: ['objects'], access }
+  const allowed = ['main', 'objects', 'team-a', 'u-bo-dev', 'al']
+  t.strictSame(
+    [...allowed, 'bo', 'u-bo', 'kube-system'].filter(name => allowsNamespace(name, policy)),
+    allowed,
+  )
 })
 
 t.test('an instance waits without an error for the quota that a finished step still has', async t => {

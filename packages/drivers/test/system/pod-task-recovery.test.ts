@@ -66,7 +66,9 @@ async function begin(t: Test) {
 t.test('a task waits for a quota, also under the next leader, and its pod follows the rules', async t => {
   const { cluster, admin, task, tasks, start, changeLeader, open, secrets } = await begin(t)
   const metadata = { name: 'q' }
-  await admin.call('POST', `${NAMESPACE}/resourcequotas`, { metadata, spec: { hard: { pods: '0' } } })
+  await admin.call('POST', `${NAMESPACE}/resourcequotas`, { metadata, spec: { hard: { pods: '1' } } })
+  const containers = [{ name: 'app', image: 'web' }]
+  await admin.call('POST', PODS, { metadata, spec: { containers, nodeSelector: { disk: 'none' } } })
   await admin.call('POST', `${NAMESPACE}/limitranges`, {
     metadata,
     spec: { limits: [{ type: 'Container', min: { cpu: '100m' } }] },
@@ -79,7 +81,7 @@ t.test('a task waits for a quota, also under the next leader, and its pod follow
   t.equal((await followTask(tasks(), task)).state.kind, 'unknown')
   const evict = 'cluster-autoscaler.kubernetes.io/safe-to-evict'
   await start({ 'pod-template': { metadata: { annotations: { [evict]: 'true' } } } })
-  await admin.call('DELETE', `${NAMESPACE}/resourcequotas/q`)
+  await admin.call('DELETE', `${PODS}/q`)
   await followTask(tasks(), task, { until: 'ready' })
   const {
     metadata: { annotations = {}, uid },

@@ -107,6 +107,19 @@ export function belongsIn(
   )
 }
 
+/** Whether any user may run pods in this namespace. A cluster-wide watch also reports the pods of other namespaces. */
+export function allowsNamespace(namespace: string, policy: AccessPolicy): boolean {
+  if (namespace === policy.namespace || policy.objectNamespaces?.includes(namespace)) return true
+  // A user whose name fits a pattern is named in the namespace, beginning where the pattern has `{user}`.
+  const listPossibleUsers = (pattern: string): readonly string[] =>
+    Array.from(namespace, (_, last) => namespace.slice(pattern.indexOf(USER), last + 1))
+  return policy.access.some(({ users, namespaces = [] }) =>
+    (users.includes('*') ? namespaces.flatMap(listPossibleUsers) : users).some(user =>
+      matches(namespaces, namespace, user),
+    ),
+  )
+}
+
 /**
  * Lists the namespaces to watch. Literal names are watched individually, which needs only Roles. A pattern requires a
  * cluster-wide watch.

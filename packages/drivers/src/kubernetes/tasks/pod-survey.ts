@@ -4,10 +4,12 @@ import type { NotedTask } from '@waiter/services'
 import { unlessGone } from '../api/api-error.ts'
 import type { Pod } from '../api/objects.ts'
 import { objectPath } from '../api/paths.ts'
+import { allowsNamespace } from '../spec/access.ts'
 import { secretName } from '../spec/names.ts'
 import { hasCommandEnded, type TaskPod } from '../state/task-pods.ts'
 import type { PodParts } from '../task-port.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
+import { limitPodAgeMs } from './give-up-pod.ts'
 import type { TaskFollower } from './task-follower.ts'
 import { isPodNameOf } from './task-pod-spec.ts'
 import type { PodTaskRecords } from './task-records.ts'
@@ -15,7 +17,7 @@ import type { PodTaskRecords } from './task-records.ts'
 const TASKS_AT_ONCE = 8
 const SETTLE_MS_MAX = 10_000
 
-export interface PodSurveyOptions extends Pick<PodParts, 'api' | 'taskPods' | 'confirmTerm'> {
+export interface PodSurveyOptions extends Pick<PodParts, 'api' | 'taskPods' | 'confirmTerm' | 'specOptions'> {
   readonly records: PodTaskRecords
   readonly follower: TaskFollower
   readonly clock: Clock
@@ -44,7 +46,7 @@ export class PodSurvey {
     const retry = { firstMs: 500, maxMs: 60_000, onError }
     this.#queue = new WorkQueue({ work: id => this.#review(id), atOnce: TASKS_AT_ONCE, retry, clock, signal })
     taskPods.onChange = pod => {
-      if (this.#isUnknown(pod)) this.#mark(pod.id)
+      if (this.#needsReview(pod)) this.#mark(pod.id)
     }
     for (const pod of taskPods.all.values()) taskPods.onChange(pod)
   }
@@ -66,8 +68,11 @@ export class PodSurvey {
     this.#queue.mark(id)
   }
 
-  #isUnknown({ id, name, isTerminating }: TaskPod): boolean {
-    return !isTerminating && isPodNameOf(id, name) && this.#options.records.all.get(id)?.pod?.name !== name
+  #needsReview({ id, namespace, name, isTerminating, seenAtMs }: TaskPod): boolean {
+    const { records, specOptions, clock } = this.#options
+    if (isTerminating || !isPodNameOf(id, name) || records.all.get(id)?.pod?.name === name) return false
+    // The age limit ends the retries for a pod whose deletion the watch was no longer allowed to see.
+    return allowsNamespace(namespace, specOptions()) && clock.nowMs() - seenAtMs < limitPodAgeMs()
   }
 
   async #review(id: string): Promise<void> {
@@ -89,7 +94,7 @@ export class PodSurvey {
     const { id, namespace, name } = seen
     return records.hold(id, async (known, save) => {
       // The watch may be behind, so only a fresh copy of the pod counts.
-      const pod = this.#isUnknown(seen) ? await unlessGone(api.get<Pod>(objectPath('pods', seen))) : undefined
+      const pod = this.#needsReview(seen) ? await unlessGone(api.get<Pod>(objectPath('pods', seen))) : undefined
       if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return
       const carried = records.readCarried(id, pod)
       if (known === undefined && carried?.begun?.uid === pod.metadata.uid) {

@@ -153,12 +153,14 @@ export class PodTasks implements TaskRunner {
     })
   }
 
-  /** Each attempt reads the secrets and the policy again, because a task may wait for hours. */
+  /** Each attempt reads the secrets and the policy again, because a task may wait for minutes. */
   #planPod(id: string, order: TaskOrder, hasFiles: boolean, gather: () => Promise<PodMaterial>): CreatePod {
     const { api, records, claims, specOptions, clock } = this.#options
     const { definition, note } = order
     const { user, isDetached } = order.client ?? {}
+    const timeMsMax = Math.min(order.timeMsMax, TASK_MS_MAX)
     const facts = {
+      timeMsMax,
       user,
       isDetached,
       note,
@@ -167,7 +169,6 @@ export class PodTasks implements TaskRunner {
     } as const
     const namespace = namespaceOf(definition.effective, specOptions())
     const pod = { namespace, name: nameTaskPod(id), key: randomBytes(32).toString('hex'), hasSecret: false }
-    const timeMsMax = Math.min(order.timeMsMax, TASK_MS_MAX)
     const giveUpAtMs = clock.nowMs() + limitRefusalMs(order)
     const attempt = async (save: SaveTask): Promise<void> => {
       const { secrets, options: own } = await gather()
@@ -190,13 +191,15 @@ export class PodTasks implements TaskRunner {
       if (earlier !== undefined) await save(task)
     }
     return async save => {
-      const refusal = await attempt(save).then(() => undefined, readRefusal)
+      const refusal = await attempt(save).then(
+        () => undefined,
+        error => readRefusal(error, clock.nowMs() >= giveUpAtMs),
+      )
       if (refusal === undefined) return undefined
       const [known, atMs] = [records.all.get(id), clock.wallMs()]
-      const waits = refusal.canPass && clock.nowMs() < giveUpAtMs
-      if (!waits) await save({ ...known, user, atMs, end: TASK_ENDS.notStarted(refusal.why) })
+      if (!refusal.canPass) await save({ ...known, user, atMs, end: TASK_ENDS.notStarted(refusal.why) })
       else if (known === undefined) await save({ ...facts, atMs, pod })
-      return waits ? refusal.why : undefined
+      return refusal.canPass ? refusal.why : undefined
     }
   }
 

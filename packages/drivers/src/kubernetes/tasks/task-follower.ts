@@ -3,12 +3,13 @@ import { type Clock, type Logger, type Millis, sleep, WorkQueue } from '@waiter/
 import { APP_CONTAINER, type TaskReport, type TaskState } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
 import type { ApiClient } from '../api/api-client.ts'
-import { hasStatus, unlessGone } from '../api/api-error.ts'
+import { ApiError, hasStatus, unlessGone } from '../api/api-error.ts'
 import type { KubeEvent, ObjectList, Pod } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { readEventTrouble, type Trouble } from '../state/trouble.ts'
 import type { Times } from '../times.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
+import { giveUpPod } from './give-up-pod.ts'
 import { findContainerEnd, hasKeeperEnded, judgeStart } from './judge-task-pod.ts'
 import { callPodKeeper, greetPodKeeper } from './keeper-client.ts'
 import { hasFilesToTake, type PodTask, type PodTaskRecords, type SaveTask } from './task-records.ts'
@@ -54,7 +55,8 @@ export class TaskFollower {
       if (!signal.aborted) log.warn({ err, task }, 'cannot follow the pod of a task; retrying')
     }
     const retry = { firstMs: 500, maxMs: 10_000, onError }
-    this.#queue = new WorkQueue({ work: id => this.#follow(id), atOnce: TASKS_AT_ONCE, retry, clock, signal })
+    const work = (id: string) => this.#follow(id).catch(error => this.#giveUpIfOverdue(id, error))
+    this.#queue = new WorkQueue({ work, atOnce: TASKS_AT_ONCE, retry, clock, signal })
   }
 
   /** Call it when a task's record has changed. */
@@ -87,6 +89,19 @@ export class TaskFollower {
     return task.end === undefined ? await this.#awaitEnd(id, task) : await this.#cleanUp(id)
   }
 
+  /** @throws the error, if the work should be retried */
+  #giveUpIfOverdue(id: string, error: unknown): Promise<Millis> {
+    const { records, clock, signal, log } = this.#options
+    if (!(error instanceof ApiError) || signal.aborted) throw error
+    return records.hold(id, async (task, save) => {
+      const next = task && giveUpPod(task, error.message, clock.wallMs())
+      if (next === undefined) throw error
+      await save(next)
+      log.warn({ err: error, task: id }, 'cannot follow the pod of a task; giving up')
+      return 0
+    })
+  }
+
   /** Stores the pod as the task's only one as soon as its keeper answers. */
   #prepare(id: string): Promise<Millis> {
     const { records, clock, times, signal } = this.#options
@@ -108,7 +123,9 @@ export class TaskFollower {
         return await this.#admit(id, { ...task, begun: { uid: pod.metadata.uid, address, credentialHash } }, save)
       const waitedMs = clock.wallMs() - task.atMs
       const isLate = waitedMs > POLL.laterAfterMs
-      const verdict = judgeStart(pod, isLate ? await this.#readEvents(pod) : null, waitedMs, times.taskErrorMs)
+      // The pod's status is enough for a verdict if Waiter may not list events.
+      const noticed = isLate ? await this.#readEvents(pod).catch(() => null) : null
+      const verdict = judgeStart(pod, noticed, waitedMs, times.taskErrorMs)
       if (verdict.kind === 'fail') await save({ ...task, atMs: clock.wallMs(), end: TASK_ENDS.notStarted(verdict.why) })
       else this.#waits.set(id, verdict.why)
       return isLate ? POLL.laterMs : POLL.soonMs

@@ -17,7 +17,7 @@ const PIPES_MOUNT = { name: KEEPER_CONTAINER, mountPath: '/waiter-task' }
 const KEEPER_REQUESTS = { cpu: '50m', memory: '64Mi' }
 const KEEPER_MEM_MB = 128
 /** Kubernetes ends a pod this long after its task must have ended, in case Waiter is gone. */
-const OVERDUE_MS = UNBEGUN_MS_MAX + 30 * 60_000
+export const OVERDUE_MS: number = UNBEGUN_MS_MAX + 30 * 60_000
 /** The keeper needs this long after the command's grace period to report the end. */
 const FAREWELL_SECS = 5
 const POD_NAME_CHARS = 24

@@ -23,6 +23,8 @@ export interface PodTask {
   /** Absent once the pod is deleted. `key` opens its keeper. */
   readonly pod?: (ObjectName & { readonly key: string; readonly hasSecret: boolean }) | undefined
   readonly memMb?: number
+  /** The time limit of the command. Waiter 0.4.0 did not store it. */
+  readonly timeMsMax?: number
   /** The `note` of the task's order. */
   readonly note?: string | undefined
   /** True from the adoption of the task's pod until the leader has got the note. */
