@@ -22,7 +22,7 @@ const PART_OF_RELEASE = /\.sql$|^(?:bin|build|config|dist)\//
 const PLACEHOLDER = /(?:^|\/)\.[^/]*$|(?:^|\/)(?:data|uploads?|storage)\/(?:.*\/)?index\.(?:html?|php)$/i
 const DATA_DIRECTORY = /^\.?(?:data|db|database|uploads?|media|storage)$/i
 const DATABASE = /\.(?:db|sqlite3?|duckdb)$/i
-/** What a PHP installer writes. Without it, the next release would offer the installer to any visitor. */
+/** The settings that a PHP installer writes. Without them, the next release would offer the installer to any visitor. */
 const INSTALLED_SETTINGS = /(?:(?:^|\/)(?:conf|config|cfg)\/|config|settings)[\w.-]*\.php$/i
 /** What a server bundles, compiles or lists from its code when it starts. */
 const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
