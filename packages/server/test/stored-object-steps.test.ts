@@ -1,4 +1,4 @@
-import { adoptStepRun, type StepRecord } from '@waiter/applications'
+import { adoptStepRun, type StepRecord, STEP_RUNS_MAX } from '@waiter/applications'
 import { type StepRun, STORE_PREFIXES, type TaskState } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import { createTestLogger } from '@waiter/testkit'
@@ -36,4 +36,23 @@ t.test('the later run of a step wins, whether the store or the status has it', a
   const [failed, retried] = [[runOf('a', 'failed', 1)], [runOf('a', 'succeeded', 2)]]
   t.equal(outline(await recover({}, failed, retried)), 'a2 succeeded')
   t.equal(outline(await recover({}, retried, failed)), 'a2 succeeded')
+})
+
+t.test('a success is not lost if it was dismissed, replaced, or dropped from a full record', async t => {
+  const rows: [StepRun[], boolean][] = [
+    [[], true],
+    [[runOf('a', 'failed', 1)], true],
+    [[runOf('a', 'dismissed', 2)], false],
+    [[runOf('a', 'running', 3)], false],
+    [Array.from({ length: STEP_RUNS_MAX }, (_, at) => runOf(`b${at}`, 'succeeded', 3)), false],
+  ]
+  for (const [stored, expected] of rows) {
+    const store = createMemoryStore()
+    const steps = new StoredObjectSteps({ store, tasks: undefined, onChange: () => undefined, log: createTestLogger() })
+    await steps.recover('shop', stored)
+    void steps.mirror.run()
+    await steps.mirror.ready
+    t.equal(steps.isLost('shop', runOf('a', 'succeeded', 2)), expected)
+    steps.mirror.stop()
+  }
 })

@@ -24,9 +24,9 @@ class StepWorld extends ObjectWorld {
     return this.settle()
   }
 
-  run(id: string, state: StepRun['state']): Promise<string> {
+  run(id: string, state: StepRun['state'], atMs = 1_234): Promise<string> {
     const [latest] = listVersions(this.tokens.get(token)!, undefined, { token, config, requester: undefined })
-    const run = { key: SPEC.image, serviceId: latest!.serviceId, version: 'one', user: 'namespace team', atMs: 1_234 }
+    const run = { key: SPEC.image, serviceId: latest!.serviceId, version: 'one', user: 'namespace team', atMs }
     this.runs = [{ ...run, task: { id, place: 'pods' }, state, directory: null } as StepRun]
     return this.settle()
   }
@@ -90,4 +90,45 @@ t.test('a version whose step ran when the store was lost is started again', asyn
   world.lead()
   t.equal(await world.settle(), 'Reconciling ReleaseStepRunning')
   t.equal(world.starts, 1)
+})
+
+t.test('a success returns to a store that has kept the token, so the step does not run twice', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  await world.run(FIRST, 'failed')
+  const snapshot = world.runs
+  world.annotate('shop', { 'waiter/retry-step': FIRST })
+  await world.settle()
+  await world.run(SECOND, 'succeeded', 2_000)
+  for (const [runs, isWithdrawnAtStart] of [
+    [snapshot, false],
+    [[], false],
+    [snapshot, true],
+  ]) {
+    Object.assign(world, { runs, isWithdrawnAtStart, starts: 0, statusWrites: 0 }).lead()
+    t.equal(await world.settle(), 'Ready Idle')
+    t.match(world.runs, [{ state: 'succeeded', task: { id: SECOND } }])
+    t.same([world.starts, world.statusWrites, world.isWithdrawnAtStart], [0, 0, false])
+  }
+})
+
+t.test('the dropped success of an earlier version does not return', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  await world.run(FIRST, 'succeeded')
+  world.put('shop', { ...SPEC, image: 'shop:2' })
+  await world.settle()
+  Object.assign(world, { runs: [] }).lead()
+  await world.settle()
+  t.same(world.runs, [])
+})
+
+t.test('only a failure whose output can be shown advises the annotation for it', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  await world.run(FIRST, 'failed')
+  t.match(world.status.conditions![0]!.message, 'show-output')
+  Object.assign(world, { runs: [] }).tokens.clear()
+  t.equal(await world.begin(), 'Stalled ReleaseStepFailed')
+  t.notMatch(world.status.conditions![0]!.message, 'show-output')
 })

@@ -1,4 +1,5 @@
 import { PassThrough } from 'node:stream'
+import { recoverStepRuns } from '@waiter/applications'
 import {
   createServicesConfig,
   listVersions,
@@ -192,8 +193,9 @@ export class ObjectWorld implements Disposable {
       },
       steps: {
         find: ({ record }) => ({ key: record['release-cmd'] && record.image, runs: this.runs }),
-        recover: async (token, listed) => {
-          if (!tokens.has(token)) this.runs = listed
+        isLost: (_token, run) => recoverStepRuns({ runs: this.runs }, [run]) !== undefined,
+        recover: async (_token, listed) => {
+          this.runs = recoverStepRuns({ runs: this.runs }, listed)?.runs ?? this.runs
         },
         readOutput: async () => Buffer.from('no such table'),
       },

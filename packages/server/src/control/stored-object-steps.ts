@@ -36,6 +36,13 @@ export class StoredObjectSteps implements ObjectSteps {
     return { key: releaseStepOf(record)?.key, runs: this.mirror.find(token)?.runs ?? [] }
   }
 
+  isLost(token: string, run: StepRun): boolean {
+    const record = this.mirror.find(token)
+    const isIn = (one: StepRecord | undefined): boolean =>
+      one?.runs.some(({ task }) => task.id === run.task.id) === true
+    return !isIn(record) && isIn(recoverStepRuns(record, [run]))
+  }
+
   async recover(token: string, listed: readonly StepRun[]): Promise<void> {
     const known = new Set(this.mirror.find(token)?.runs.map(({ task }) => task.id))
     const lost = listed.slice(0, STEP_RUNS_MAX).filter(({ task }) => !known.has(task.id))

@@ -15,5 +15,6 @@ export {
   isStartForgotten,
   type KnownSteps,
   RETRY_ANNOTATION,
+  mayShowOutput,
   readListedSteps,
 } from './object-steps.ts'

@@ -62,6 +62,11 @@ export function isRetryAsked(standing: TokenStanding, steps: KnownSteps, annotat
   return run.state !== 'running' && run.state !== 'succeeded'
 }
 
+/** Returns true if the run is known to be that of the object's user. A run that was read from a status is not. */
+export function mayShowOutput({ record }: TokenStanding, run: StepRun): boolean {
+  return run.user === record['run-as-user']
+}
+
 /** Returns undefined unless a run of the latest version's step keeps that version from starting. */
 export function judgeStep(standing: TokenStanding, steps: KnownSteps): StepVerdict | undefined {
   const { token, record } = standing
@@ -73,7 +78,10 @@ export function judgeStep(standing: TokenStanding, steps: KnownSteps): StepVerdi
   const retry = `"${annotate} ${RETRY_ANNOTATION}=${run.task.id}"`
   const reason = run.reason?.slice(0, REASON_CHARS_MAX)
   if (run.state === 'failed') {
-    const advice = `The annotation waiter/show-output=true puts its output into status.output. Correct the spec, or repeat the step with ${retry}.`
+    const output = mayShowOutput(standing, run)
+      ? 'The annotation waiter/show-output=true puts its output into status.output.'
+      : 'Its output is no longer available.'
+    const advice = `${output} Correct the spec, or repeat the step with ${retry}.`
     return { type: 'Stalled', reason: 'ReleaseStepFailed', message: sentences(`${subject} failed.`, reason, advice) }
   }
   if (run.state === 'running') {

@@ -15,6 +15,7 @@ import {
   type ObjectName,
   objectOfToken,
   placeOnPlatform,
+  type StepRun,
   tokenUrls,
 } from '@waiter/services'
 import { clusterUrlOf } from '@waiter/services/cluster-names'
@@ -29,7 +30,9 @@ import {
   hasRecovered,
   isRetryAsked,
   isStartForgotten,
+  type KnownSteps,
   listObjectEvents,
+  mayShowOutput,
   type ObjectStatus,
   readListedSteps,
   STATUS_GAP_MS,
@@ -214,16 +217,11 @@ export class ObjectReconciler {
   }
 
   async #write(object: KnownObject, body: JsonObject): Promise<ObjectRefusal | undefined> {
-    const { tokens, platform, log } = this.#options
-    const { token, uid, generation, namespace } = object
-    const ofRuns = {
-      owner: namespaceUser(namespace),
-      place: placeOnPlatform(platform),
-      isExclusive: isSingleInstance(body),
-    }
+    const { tokens, log } = this.#options
+    const { token, uid, generation } = object
     try {
       // The runs come first, because the leader may begin a step as soon as the token exists.
-      await tokens.steps.recover(token, readListedSteps(object.status.releaseSteps ?? [], ofRuns))
+      await tokens.steps.recover(token, this.#listedRunsOf(object, isSingleInstance(body)))
       await tokens.write({ token, uid, body }, () => this.#confirmPresent(object))
       log.info({ token, generation }, 'wrote the token of an object')
       return undefined
@@ -243,10 +241,9 @@ export class ObjectReconciler {
     const hasToken = findOwnUid(token, tokens.find(token), this.#context()) === object.uid
     const standing = hasToken ? tokens.standingOf(token) : undefined
     if (standing === undefined && (hasToken || refusal === undefined)) return NEXT_ROUND
-    if (standing !== undefined && refusal === undefined && (await this.#retry(object, standing))) return NEXT_ROUND
-    const memo = this.#memoOf(token)
-    if (standing !== undefined) this.#startIfDue(standing)
     const steps = standing && tokens.steps.find(standing)
+    if (standing !== undefined && (await this.#advance(object, standing, steps!, refusal))) return NEXT_ROUND
+    const memo = this.#memoOf(token)
     const served = standing && { standing, url: this.#urlOf(standing) }
     const output = object.showsOutput ? await this.#readOutput(standing) : undefined
     const shown = object.showsOutput ? (output !== memo.output && output) || present.output : undefined
@@ -275,8 +272,41 @@ export class ObjectReconciler {
     return Math.min(isSettled ? NEVER : times.objectRetryMs, outputMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
   }
 
+  /** Does what the latest version needs next. @returns true if that has outdated `standing` or `steps` */
+  async #advance(
+    object: KnownObject,
+    standing: TokenStanding,
+    steps: KnownSteps,
+    refusal: ObjectRefusal | undefined,
+  ): Promise<boolean> {
+    if (await this.#recoverSuccess(object, standing, steps)) return true
+    if (refusal === undefined && (await this.#retry(object, standing, steps))) return true
+    this.#startIfDue(standing, steps)
+    return false
+  }
+
+  /**
+   * Stores the success of the latest version's step if only the status has it. A restore can remove that run and leave
+   * a token that needs no write. Other runs may have been dropped on purpose. @returns whether the run was lost
+   */
+  async #recoverSuccess(object: KnownObject, standing: TokenStanding, steps: KnownSteps): Promise<boolean> {
+    const { tokens } = this.#options
+    const run = this.#listedRunsOf(object, isSingleInstance(standing.record)).find(({ key }) => key === steps.key)
+    if (run?.state !== 'succeeded' || !tokens.steps.isLost(object.token, run)) return false
+    await tokens.steps.recover(object.token, [run])
+    // A snapshot with the earlier, failed run also has the withdrawal that this failure caused.
+    if (standing.isWithdrawnAtStart && findLatestRun(standing, steps) !== undefined)
+      await tokens.retry(standing, () => this.#confirmPresent(object))
+    return true
+  }
+
+  #listedRunsOf({ status, namespace }: KnownObject, isExclusive: boolean): readonly StepRun[] {
+    const [owner, place] = [namespaceUser(namespace), placeOnPlatform(this.#options.platform)]
+    return readListedSteps(status.releaseSteps ?? [], { owner, place, isExclusive })
+  }
+
   /** Gives the latest version another try if its pod has recovered, or the user asks for it. @returns whether it did */
-  async #retry(object: KnownObject, standing: TokenStanding): Promise<boolean> {
+  async #retry(object: KnownObject, standing: TokenStanding, steps: KnownSteps): Promise<boolean> {
     const { tokens, log } = this.#options
     const { token, generation, taskToRetry } = object
     const confirm = (): Promise<void> => this.#confirmPresent(object)
@@ -285,7 +315,7 @@ export class ObjectReconciler {
       log.info({ token, generation }, 'retrying a withdrawn version, because its pod is healthy')
       return true
     }
-    const [memo, steps] = [this.#memoOf(token), tokens.steps.find(standing)]
+    const memo = this.#memoOf(token)
     if (memo.retriedTask === taskToRetry || !isRetryAsked(standing, steps, taskToRetry)) return false
     const run = findLatestRun(standing, steps)!
     await tokens.retryStep(standing, run, confirm)
@@ -294,12 +324,11 @@ export class ObjectReconciler {
     return true
   }
 
-  #startIfDue(standing: TokenStanding): void {
+  #startIfDue(standing: TokenStanding, steps: KnownSteps): void {
     const { tokens } = this.#options
     const { etag, service } = standing.latest
     const memo = this.#memoOf(standing.token)
     const isNew = memo.startedEtag !== etag
-    const steps = tokens.steps.find(standing)
     // A service may go idle while it waits for the step of an earlier version.
     const isDue = awaitsStep(standing, steps)
       ? isNew || (service?.state ?? 'idle') === 'idle'
@@ -313,7 +342,7 @@ export class ObjectReconciler {
     if (standing === undefined) return ''
     const { steps } = this.#options.tokens
     const run = findLatestRun(standing, steps.find(standing))
-    if (run?.state === 'failed' && run.user === standing.record['run-as-user'])
+    if (run?.state === 'failed' && mayShowOutput(standing, run))
       return renderStepOutput(run.version, await steps.readOutput(run))
     return this.#options.readOutput(standing.versions.flatMap(({ serviceId }) => serviceId ?? []))
   }

@@ -11,6 +11,8 @@ export type Confirm = () => Promise<void>
 /** The stored runs of release steps. */
 interface ObjectSteps {
   find(standing: TokenStanding): KnownSteps
+  /** Returns true if the store lacks this run, and `recover` would add it. */
+  isLost(token: string, run: StepRun): boolean
   /** Stores those runs from an object's status that the store has lost. */
   recover(token: string, listed: readonly StepRun[]): Promise<void>
   /** Returns the kept output of a run that has ended. */
