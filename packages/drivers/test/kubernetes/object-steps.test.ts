@@ -108,7 +108,7 @@ t.test('a success returns to a store that has kept the token, so the step does n
     Object.assign(world, { runs, isWithdrawnAtStart, starts: 0, statusWrites: 0 }).lead()
     t.equal(await world.settle(), 'Ready Idle')
     t.match(world.runs, [{ state: 'succeeded', task: { id: SECOND } }])
-    t.same([world.starts, world.statusWrites, world.isWithdrawnAtStart], [0, 0, false])
+    t.strictSame([world.starts, world.statusWrites, world.isWithdrawnAtStart], [0, 0, false])
   }
 })
 
@@ -120,7 +120,7 @@ t.test('the dropped success of an earlier version does not return', async t => {
   await world.settle()
   Object.assign(world, { runs: [] }).lead()
   await world.settle()
-  t.same(world.runs, [])
+  t.strictSame(world.runs, [])
 })
 
 t.test('only a failure whose output can be shown advises the annotation for it', async t => {
