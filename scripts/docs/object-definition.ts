@@ -37,6 +37,7 @@ const STEP = fields(
     state: { ...text, description: `One of: ${STEP_STATES.join(', ')}.` },
     reason: { ...text, description: 'Why the step waits, or has not succeeded.' },
     task: { ...text, description: 'The value for the annotation waiter/retry-step, and of the pod label waiter/task.' },
+    pod: { ...text, description: 'The pod that runs the command. Without it, the command has not begun.' },
     startTime: { ...text, format: 'date-time' },
     key: { ...text, description: 'A hash of the version, the image and the command.' },
     serviceId: text,

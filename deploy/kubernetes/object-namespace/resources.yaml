@@ -36,7 +36,7 @@ rules:
     verbs: [ get ]
   - apiGroups: [ "" ]
     resources: [ persistentvolumeclaims ] # for data directories; only `waiter data remove` deletes one
-    verbs: [ get, create, delete ]
+    verbs: [ get, create, list, delete ]
   - apiGroups: [ "" ]
     resources: [ events ]
     verbs: [ list, create ]

@@ -21,6 +21,7 @@ export {
 } from './data/choose-copy.ts'
 export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
 export { findOwnerAt } from './data/owner-at.ts'
+export { type BlockedPath, type FoundPath, type KeepObstacle, planAutoKeep } from './data/plan-auto-keep.ts'
 export {
   type AsideNote,
   addPlaces,
@@ -30,14 +31,13 @@ export {
   NO_COPY,
   noteTaken,
   recentPlacesOf,
+  renderKeepCommand,
   replaceAsideNotes,
   type TakenCopy,
-  renderKeepCommand,
   type TemporaryFilesRecord,
   type Tenant,
   temporaryFilesKeyOf,
 } from './data/temporary-files.ts'
-export { type BlockedPath, type FoundPath, type KeepObstacle, planAutoKeep } from './data/plan-auto-keep.ts'
 export {
   addUnkeptPaths,
   type DirectoryWithPast,
@@ -85,7 +85,12 @@ export {
   type ReleaseStep,
   releaseStepOf,
 } from './release-step/release-step.ts'
-export { bindToDirectories, identifyDirectory, viewFromDirectory } from './release-step/step-directory.ts'
+export {
+  bindToDirectories,
+  dismissSuccesses,
+  identifyDirectory,
+  viewFromDirectory,
+} from './release-step/step-directory.ts'
 export {
   addStepRun,
   adoptStepRun,
@@ -96,9 +101,9 @@ export {
   findUnfinishedRun,
   recoverStepRuns,
   repeatStep,
-  STEP_RUNS_MAX,
   restoreStepRecord,
   retryStep,
+  STEP_RUNS_MAX,
   type StepRecord,
 } from './release-step/step-record.ts'
 export {

@@ -4,6 +4,7 @@ import type {
   NotedTask,
   PodBuildOrder,
   ServiceDefinition,
+  StepRun,
   StopLimit,
   TaskCode,
   TaskInput,
@@ -33,6 +34,8 @@ export interface TaskRunner {
    * @throws WaiterError `WTR_NO_TASKS` if the service's platform has no tasks
    */
   place(definition: ServiceDefinition, avoided?: readonly string[]): Promise<string>
+  /** Returns the finished release steps of a service's token that the place keeps outside the store. */
+  listKeptRuns?(definition: ServiceDefinition, place: string): Promise<readonly StepRun[]>
   /** Begins a task, unless the place knows its id. It does not wait for the command, and `read` reports a failure. */
   start(task: TaskRef, order: TaskOrder): Promise<void>
   read(task: TaskRef, query: TaskQuery): Promise<TaskReport>
@@ -56,7 +59,7 @@ export interface TaskRunner {
 }
 
 /** The tasks of Waiter's own hosts, among which the fleet chooses. */
-export interface HostTasks extends Omit<TaskRunner, 'place' | 'survey'> {
+export interface HostTasks extends Omit<TaskRunner, 'place' | 'listKeptRuns' | 'survey'> {
   /** @throws WaiterError if the host `place` cannot run a task of this service */
   check(place: string, definition: ServiceDefinition): Promise<TaskRoom>
   /** Lists the tasks with a note that are not over. */

@@ -1,5 +1,5 @@
-import { adoptStepRun, type StepRecord, STEP_RUNS_MAX } from '@waiter/applications'
-import { type StepRun, STORE_PREFIXES, type TaskState } from '@waiter/services'
+import { adoptStepRun, STEP_RUNS_MAX, type StepRecord } from '@waiter/applications'
+import { STORE_PREFIXES, type StepRun, type TaskState } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import { createTestLogger } from '@waiter/testkit'
 import t from 'tap'
@@ -42,6 +42,7 @@ t.test('a success is not lost if it was dismissed, replaced, or dropped from a f
   const rows: [StepRun[], boolean][] = [
     [[], true],
     [[runOf('a', 'failed', 1)], true],
+    [[runOf('a', 'running', 2)], true],
     [[runOf('a', 'dismissed', 2)], false],
     [[runOf('a', 'running', 3)], false],
     [Array.from({ length: STEP_RUNS_MAX }, (_, at) => runOf(`b${at}`, 'succeeded', 3)), false],
@@ -49,7 +50,7 @@ t.test('a success is not lost if it was dismissed, replaced, or dropped from a f
   for (const [stored, expected] of rows) {
     const store = createMemoryStore()
     const steps = new StoredObjectSteps({ store, tasks: undefined, onChange: () => undefined, log: createTestLogger() })
-    await steps.recover('shop', stored)
+    await store.compareAndSet(`${STORE_PREFIXES.releaseSteps}shop`, 0, JSON.stringify({ runs: stored }))
     void steps.mirror.run()
     await steps.mirror.ready
     t.equal(steps.isLost('shop', runOf('a', 'succeeded', 2)), expected)

@@ -88,6 +88,7 @@ export {
   DOTLESS_MARK,
   dataKeyOf,
   dataPathOf,
+  isProvisional,
   isVolumeClaimName,
   nameDataDirectory,
   nameVolumeClaim,
@@ -105,14 +106,14 @@ export {
   type SecretsRef,
   secretsRefOf,
 } from './carried/secrets-record.ts'
-export { STEP_STATES, type StepRun } from './carried/step-run.ts'
+export { isStepOpen, STEP_STATES, type StepRun } from './carried/step-run.ts'
 export {
-  type KeptFiles,
   isFollowed,
+  type KeptFiles,
+  type NotedTask,
   placeOnPlatform,
   platformOfPlace,
   type RunningTask,
-  type NotedTask,
   type StopLimit,
   type StoredTask,
   TASK_SIGNALS,
@@ -145,9 +146,9 @@ export { containerPortsOf } from './description/container-ports.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export {
   computeEffectiveDescription,
-  RELEASE_LINE_FILES,
   inferMetricGroup,
   mergeDefaults,
+  RELEASE_LINE_FILES,
   type ServiceOverrides,
 } from './description/effective-description.ts'
 export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './description/health-check-target.ts'
@@ -164,6 +165,7 @@ export {
   findPrivateProblems,
   type PrivateIdentity,
   privateIdentityOf,
+  SECRETS_ID_VARIABLE,
 } from './description/private-service.ts'
 export {
   chooseDefaultPolicy,
@@ -171,8 +173,8 @@ export {
   chooseUnsetPolicy,
   isParameterSet,
   type ScalingChoice,
-  WAITER_SCALING,
   TUNED_LEVEL,
+  WAITER_SCALING,
 } from './description/scaling-choice.ts'
 export { computeServiceId } from './description/service-id.ts'
 export {

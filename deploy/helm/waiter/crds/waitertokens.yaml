@@ -597,6 +597,9 @@ spec:
                       task:
                         type: string
                         description: The value for the annotation waiter/retry-step, and of the pod label waiter/task.
+                      pod:
+                        type: string
+                        description: The pod that runs the command. Without it, the command has not begun.
                       startTime:
                         type: string
                         format: date-time

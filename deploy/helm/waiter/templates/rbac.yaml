@@ -31,7 +31,7 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [persistentvolumeclaims] # for data directories; only `waiter data remove` deletes one
-    verbs: [get, create{{ if $hasApiTokens }}, delete{{ end }}]
+    verbs: [get, create{{ if $hasApiTokens }}, list, delete{{ end }}]
   - apiGroups: [""]
     resources: [events]
     verbs: [list{{ if $hasObjects }}, create{{ end }}]
@@ -111,6 +111,9 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims] # to find data directories after a loss of the store
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

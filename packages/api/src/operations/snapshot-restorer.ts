@@ -2,7 +2,7 @@ import { hash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { restoreStepRecord } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
-import { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
+import { findRestoreRule, isProvisional, SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
 import {
   bytesOf,
   divideWrites,
@@ -54,6 +54,8 @@ interface Present {
   readonly steps: string | undefined
   /** True for a token with `keep` in any of its versions. */
   readonly hasKept: boolean
+  /** True if the leader may have derived the entry from what it found running or lying on a platform. */
+  readonly isDerived: boolean
 }
 
 /**
@@ -86,8 +88,8 @@ export class SnapshotRestorer {
     const shared = await store.describeShared?.()
     const isLost = (shared?.lost ?? 0) > 0
     let present = await this.#readPresent()
-    // The leader of an empty cluster may already have ordered a certificate for the API, or found a running step.
-    const written = new Map([...present].filter(([key]) => !belongsToAcme(key) && !isOfSteps(key)))
+    // The leader of an empty cluster may already have ordered a certificate for the API, or found a step or a claim.
+    const written = new Map([...present].filter(([key, { isDerived }]) => !belongsToAcme(key) && !isDerived))
     // Restoring into a non-empty cluster needs `force`, with one exception. If Redis has lost its data, the cluster
     // serves tokens from its local copy, and a snapshot that contains all of that copy may be restored without `force`.
     if (written.size > 0 && !force && !(isLost && (await containsAll(entries, written))))
@@ -101,7 +103,7 @@ export class SnapshotRestorer {
     for await (const { key, value: saved } of entries) {
       const there = present.get(key)
       const value = chooseValue(saved, there) ?? saved
-      const mayReplace = (force && !isOnlyAdded(key)) || isOfSteps(key)
+      const mayReplace = (force && !isOnlyAdded(key)) || there?.isDerived
       const isWanted = there === undefined || (mayReplace && there.digest !== digestOf(value))
       if (isWanted) await this.#put(key, value, there)
     }
@@ -125,7 +127,14 @@ export class SnapshotRestorer {
     for await (const { key, value, version } of store.list('')) {
       if (!isKept(key)) continue
       const hasKept = key.startsWith(STORE_PREFIXES.tokens) && value.includes('"keep":')
-      present.set(key, { version, digest: digestOf(value), steps: isOfSteps(key) ? value : undefined, hasKept })
+      const isDerived = isOfSteps(key) || isOfAdoptedClaim(key, value)
+      present.set(key, {
+        version,
+        digest: digestOf(value),
+        steps: isOfSteps(key) ? value : undefined,
+        hasKept,
+        isDerived,
+      })
     }
     return present
   }
@@ -212,6 +221,12 @@ function chooseValue(saved: string | undefined, there: Present | undefined): str
 
 function isOfSteps(key: string): boolean {
   return key.startsWith(STORE_PREFIXES.releaseSteps)
+}
+
+function isOfAdoptedClaim(key: string, value: string): boolean {
+  return (
+    key.startsWith(STORE_PREFIXES.dataDirectories) && value.includes('"isAdopted"') && isProvisional(JSON.parse(value))
+  )
 }
 
 function isOnlyAdded(key: string): boolean {

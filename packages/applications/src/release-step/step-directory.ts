@@ -22,6 +22,11 @@ export function viewFromDirectory(
   return { runs: record.runs.map(run => (isForAnother(run) ? { ...run, state: 'dismissed' } : run)) }
 }
 
+/** Lets all steps run again, because a directory without a record has gone. */
+export function dismissSuccesses(record: StepRecord | undefined): StepRecord | undefined {
+  return record && { runs: record.runs.map(run => (run.state === 'succeeded' ? { ...run, state: 'dismissed' } : run)) }
+}
+
 /** Binds each run to the first directory that its owner is seen to have. Returns undefined if nothing changes. */
 export function bindToDirectories(
   record: StepRecord | undefined,

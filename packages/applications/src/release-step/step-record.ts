@@ -1,4 +1,4 @@
-import { platformOfPlace, type StepRun } from '@waiter/services'
+import { isStepOpen, platformOfPlace, type StepRun } from '@waiter/services'
 
 /** The limit on the runs that a token's record keeps. */
 export const STEP_RUNS_MAX = 32
@@ -12,7 +12,7 @@ export interface StepRecord {
 /** Returns the run whose command may be running. */
 export function findUnfinishedRun(record: StepRecord | undefined): StepRun | undefined {
   const run = record?.runs[0]
-  return run?.state === 'running' || run?.state === 'unreachable' ? run : undefined
+  return run && isStepOpen(run) ? run : undefined
 }
 
 /** Returns the newest run of a step. */
@@ -93,9 +93,9 @@ export function repeatStep(record: StepRecord | undefined, key: string | undefin
 
 /** Adds an unfinished run that a record does not know (rule RS11). Only one run can be followed, so it displaces another. */
 export function adoptStepRun(record: StepRecord | undefined, run: StepRun): StepRecord {
-  // A run may have been recovered, and given up as unknown, just before its task was found.
+  // A run may have been recovered, and given up, just before its task was found.
   const isKnown = ({ task, isRecovered, state }: StepRun): boolean =>
-    task.id === run.task.id && !(isRecovered && state === 'unknown')
+    task.id === run.task.id && !(isRecovered && (state === 'unknown' || state === 'dismissed'))
   if (record?.runs.some(isKnown)) return record
   const reason = 'Its record was restored from an earlier time.'
   const displaced = findUnfinishedRun(record)
@@ -125,13 +125,16 @@ export function restoreStepRecord(saved: StepRecord | undefined, present: StepRe
 /** Adds runs that were kept outside the store, unless the record has the same or a later run of their step. */
 export function recoverStepRuns(record: StepRecord | undefined, kept: readonly StepRun[]): StepRecord | undefined {
   const stored = record?.runs ?? []
-  const lost = kept.filter(({ key, atMs }) => !stored.some(run => run.key === key && run.atMs >= atMs))
+  const lacksSuccess = (run: StepRun, one: StepRun): boolean =>
+    run.task.id === one.task.id && isStepOpen(run) && one.state === 'succeeded'
+  const lost = kept.filter(
+    one => !stored.some(run => run.key === one.key && run.atMs >= one.atMs && !lacksSuccess(run, one)),
+  )
   if (lost.length === 0) return undefined
   const others = stored.filter(({ serviceId }) => !lost.some(run => run.serviceId === serviceId))
-  const isOpen = ({ state }: StepRun): boolean => state === 'running' || state === 'unreachable'
-  const runs = [...lost, ...others].sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)) || b.atMs - a.atMs)
+  const runs = [...lost, ...others].sort((a, b) => Number(isStepOpen(b)) - Number(isStepOpen(a)) || b.atMs - a.atMs)
   const reason = 'Its record was restored from an earlier time.'
   const close = (run: StepRun, at: number): StepRun =>
-    at > 0 && isOpen(run) ? { ...run, state: 'unknown', reason } : run
+    at > 0 && isStepOpen(run) ? { ...run, state: 'unknown', reason } : run
   return { runs: runs.slice(0, STEP_RUNS_MAX).map(close) }
 }

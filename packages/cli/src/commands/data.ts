@@ -73,7 +73,8 @@ export async function removeData(context: CommandContext, token: string, options
       throw cliError(
         'notDone',
         printable(
-          `${message}. Waiter keeps trying. If the namespace is gone, repeat this command: Waiter then forgets a claim ` +
+          `${message}. Waiter keeps trying until the token starts in another namespace. ` +
+            'If the namespace is gone, repeat this command: Waiter then forgets a claim ' +
             `that it may not read, even if the data still exists. To delete the claim yourself: ${command}`,
         ),
       )

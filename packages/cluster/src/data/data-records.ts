@@ -1,15 +1,16 @@
 import { randomBytes } from 'node:crypto'
-import { decideDataClaim, temporaryFilesKeyOf, type TemporaryFilesRecord } from '@waiter/applications'
+import { decideDataClaim, type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/applications'
 import { type Logger, recordBusy, type Term, updateRecord } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
   type DataClaim,
-  dataKeyOf,
   type DataProblem,
   type DataRecord,
+  dataKeyOf,
+  isProvisional,
   nameDataDirectory,
-  parseDataRecord,
   type PrivateIdentity,
+  parseDataRecord,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
@@ -111,7 +112,8 @@ export class DataRecords {
   ): Promise<DataProblem | undefined> {
     const entry = await this.#store.get(STORE_PREFIXES.tokens + claim.token)
     const token = entry && (JSON.parse(entry.value) as TokenRecord)
-    const countDirectories = (): number => this.all().filter(({ owner }) => owner === claim.owner).length
+    const countDirectories = (): number =>
+      this.all().filter(one => one.owner === claim.owner && !isProvisional(one)).length
     const hostWithFiles = token?.keep === undefined ? undefined : await this.#findHostWithFiles(claim)
     let problem: DataProblem | undefined
     await this.update(claim, record => {

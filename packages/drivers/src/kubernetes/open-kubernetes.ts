@@ -21,6 +21,7 @@ import { ClusterWatch } from './state/cluster-watch.ts'
 import { PodUsage } from './state/pod-usage.ts'
 import type { LoadTasks } from './task-port.ts'
 import { TIMES, type Times } from './times.ts'
+import { keepAdoptingClaims } from './write/adopt-claims.ts'
 import { type ClaimSettings, DataClaims } from './write/data-claims.ts'
 import { PinRecords } from './write/pin-records.ts'
 import { PodLimit } from './write/pod-limit.ts'
@@ -140,7 +141,9 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     onListed: () => inventory.endListing(),
   })
   const pods = new Pods(api, watch)
-  const claims = new DataClaims({ ...common, cache, pods, platform, confirmTerm, data: options.data })
+  const isGone = options.namespaceSelector === undefined ? undefined : (name: string) => isNamespaceGone(api, name)
+  const claims = new DataClaims({ ...common, cache, pods, platform, confirmTerm, isGone, data: options.data })
+  if (options.data) void keepAdoptingClaims({ ...common, platform, records: options.data.records })
   const { readSecrets, findStepFiles, hasStandby = false } = options
   const specOptions = () => ({ ...options, ...policy.get() })
   const podParts = { ...common, specOptions, readSecrets, findStepFiles, pins, claims }
@@ -154,7 +157,6 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const readOutput = (ids: readonly ServiceId[]): string => renderOutput(lastOutput, ids)
   const ofObjects = { ...options, ...common, platform, readOutput }
   keepObjectNamespaces(ofObjects)
-  const isGone = options.namespaceSelector === undefined ? undefined : (name: string) => isNamespaceGone(api, name)
   if (options.openObjectTokens) keepObjects({ ...ofObjects, isNamespaceGone: isGone }, options.openObjectTokens)
   const { watchTokenOwners } = options
   if (watchTokenOwners !== undefined) void keepDnsNames({ ...common, confirmTerm, watchTokenOwners })

@@ -1,9 +1,10 @@
+import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
-import type { VolumeRecords } from '@waiter/schedulers'
 import { decideDataClaim } from '@waiter/applications'
+import type { VolumeRecords } from '@waiter/schedulers'
 import {
-  dataKeyOf,
   type DataRecord,
+  dataKeyOf,
   nameVolumeClaim,
   type ServiceDefinition,
   type ServiceDescription,
@@ -14,6 +15,7 @@ import t, { type Test } from 'tap'
 import type { KubernetesOptions } from '../../src/kubernetes/open-kubernetes.ts'
 import { explainSingleWait } from '../../src/kubernetes/state/single-wait.ts'
 import { toStartError } from '../../src/kubernetes/state/trouble.ts'
+import { createTaskOptions } from '../support/pod-tasks.ts'
 import { createWorld, PODS, web, webOf } from './world.ts'
 
 const claimsIn = (namespace: string): string => `/api/v1/namespaces/${namespace}/persistentvolumeclaims`
@@ -183,6 +185,83 @@ t.test('the claim of an object has no record, so its team starts afresh by delet
   await scheduler.scale(definition.id, 1, fence)
   await view.untilHealthy(definition.id, 1)
   t.strictSame([(await uids(claimsIn('team'))).length, records.all()], [1, []])
+})
+
+t.test('only the release step creates the claim of an object that has one', async t => {
+  const object = { token: 'shop.team', owner: 'namespace team' }
+  const definition = shop('1', { namespace: 'team', 'release-cmd': 'migrate' }, object)
+  const { cluster, scheduler, view, fence, uids } = await begin(t, {
+    ...createTaskOptions('web'),
+    objectNamespaces: ['team'],
+  })
+  cluster.createNamespace('team')
+  await scheduler.create(definition, 1, fence)
+  await view.until('the report', () => view.services.get(definition.id)?.startTrouble?.cause === 'release-step')
+  const [command, step] = [
+    { id: randomUUID(), place: '' },
+    { id: randomUUID(), place: '' },
+  ]
+  const order = { definition, command: 'migrate', timeMsMax: 1_000 }
+  await scheduler.tasks!.start(command, { ...order, client: { user: 'alice' } })
+  t.match(await scheduler.tasks!.read(command, { from: 0, waitMs: 0 }), { state: { message: /only its release step/ } })
+  t.strictSame(await uids(claimsIn('team')), [])
+  await scheduler.tasks!.start(step, order)
+  t.equal((await uids(claimsIn('team'))).length, 1)
+})
+
+t.test('a leader without a store adopts the claims of its tokens, and deletes none', async t => {
+  const { admin, scheduler, fence, lead, uids } = await begin(t)
+  const createAsRelease040 = (
+    token: string,
+    owner: string,
+    cluster = 'waiter',
+    name = nameVolumeClaim({ token, owner }),
+  ) => {
+    const annotations = { 'waiter/token': token, 'waiter/owner': owner, 'waiter/run-as-user': owner }
+    return admin.call('POST', CLAIMS, {
+      metadata: { name, labels: { 'waiter/cluster': cluster }, annotations },
+      spec: {},
+    })
+  }
+  await createAsRelease040('old', 'bob')
+  await createAsRelease040('foreign', 'bob', 'other')
+  await createAsRelease040('copied', 'bob', 'waiter', 'copy')
+  await createAsRelease040('object.default', 'namespace default')
+  await scheduler.create(shop('1'), 0, fence)
+  const next = await lead()
+  t.has(await eventually(() => next.records.read(SHOP), 'the adoption'), {
+    host: 'kubernetes/default',
+    'created-at': 0,
+  })
+  t.strictSame(
+    next.records.all().map(({ token, state }) => `${token} ${state}`),
+    ['old planned', 'shop planned'],
+  )
+  await next.scheduler.create(shop('2'), 0, next.fence)
+  t.has(await next.records.read(SHOP), { state: 'created', 'created-at': 0 })
+  t.equal((await uids()).length, 5)
+  await next.records.update({ token: 'old', owner: 'bob' }, record => record && { ...record, state: 'removing' })
+  await eventually(() => next.records.all().length === 1 || undefined, 'the removal')
+  t.equal((await uids()).length, 4)
+})
+
+t.test('a removal in a closed namespace ends if that is known to be gone, or the token starts elsewhere', async t => {
+  const { cluster, lead } = await begin(t)
+  const kubeconfig = `${cluster.kubeconfigPath}-limited`
+  writeFileSync(
+    kubeconfig,
+    cluster.kubeconfig(cluster.addUser('waiter', ({ namespace }) => !namespace?.startsWith('x-'))),
+  )
+  cluster.createNamespace('x-closed')
+  const times = { upkeepMs: 20, claimRetryMs: 20 }
+  const { scheduler, fence, records } = await lead({ kubeconfig, times, namespaceSelector: 'a=b' })
+  const removing = { ...SHOP, user: 'alice', state: 'removing', name: 'n', 'created-at': 0 } as const
+  await records.update(SHOP, () => ({ ...removing, host: 'kubernetes/x-gone' }))
+  await eventually(() => records.all().length === 0 || undefined, 'the removal')
+  await records.update(SHOP, () => ({ ...removing, host: 'kubernetes/x-closed' }))
+  await eventually(() => records.all()[0]?.refusal?.isForgettable || undefined, 'the refusal')
+  await scheduler.create(shop('1'), 0, fence)
+  t.has(await records.read(SHOP), { state: 'created', host: 'kubernetes/default' })
 })
 
 t.test('a single instance waits for another pod without an error, and excludes it on every node', async t => {

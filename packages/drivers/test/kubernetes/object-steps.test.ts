@@ -1,5 +1,6 @@
 import { listVersions, type StepRun } from '@waiter/services'
 import t from 'tap'
+import { registerStepPod } from '../../src/kubernetes/tasks/object-step-gate.ts'
 import { config, ObjectWorld } from './object-world.ts'
 
 const SPEC = { image: 'shop:1', version: 'one', 'release-cmd': 'migrate' }
@@ -16,6 +17,10 @@ class StepWorld extends ObjectWorld {
     await this.clock.advance(25_000)
     const { type, reason } = this.status.conditions!.find(({ status }) => status === 'True')!
     return `${type} ${reason}`
+  }
+
+  register(pod: string): Promise<string> {
+    return registerStepPod(this.createApi(), { namespace: 'team', name: 'shop' }, FIRST, pod)
   }
 
   begin(): Promise<string> {
@@ -86,6 +91,7 @@ t.test('a version whose step ran when the store was lost is started again', asyn
   using world = new StepWorld()
   await world.begin()
   await world.run(FIRST, 'running')
+  await world.register('pod')
   Object.assign(world, { runs: [], starts: 0 }).tokens.clear()
   world.lead()
   t.equal(await world.settle(), 'Reconciling ReleaseStepRunning')
@@ -104,6 +110,8 @@ t.test('a success returns to a store that has kept the token, so the step does n
     [snapshot, false],
     [[], false],
     [snapshot, true],
+    // A leader has stored the success, and has died before it ended the withdrawal.
+    [world.runs, true],
   ]) {
     Object.assign(world, { runs, isWithdrawnAtStart, starts: 0, statusWrites: 0 }).lead()
     t.equal(await world.settle(), 'Ready Idle')
@@ -131,4 +139,33 @@ t.test('only a failure whose output can be shown advises the annotation for it',
   Object.assign(world, { runs: [] }).tokens.clear()
   t.equal(await world.begin(), 'Stalled ReleaseStepFailed')
   t.notMatch(world.status.conditions![0]!.message, 'show-output')
+})
+
+t.test('the status lets one pod run a step, once it lists the run', async t => {
+  using world = new StepWorld()
+  t.equal(await world.register('a'), 'gone')
+  await world.begin()
+  t.equal(await world.register('a'), 'unlisted')
+  await world.run(FIRST, 'running')
+  t.equal(await world.register('a'), 'registered')
+  await world.run(FIRST, 'succeeded')
+  t.strictSame([await world.register('a'), await world.register('b')], ['registered', 'taken'])
+})
+
+t.test('a step whose command had not begun when the store was lost needs no annotation', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  await world.run(FIRST, 'running')
+  Object.assign(world, { runs: [], starts: 0 }).tokens.clear()
+  t.equal(await world.begin(), 'Reconciling Progressing')
+  t.ok(world.starts > 0)
+  t.equal(await world.register('late'), 'unlisted')
+})
+
+t.test('a version that was withdrawn after its step stays withdrawn', async t => {
+  using world = new StepWorld()
+  await world.begin()
+  world.isWithdrawnAtStart = true
+  await world.run(FIRST, 'succeeded')
+  t.equal(world.retries, 0)
 })

@@ -77,7 +77,7 @@ export class ObjectWorld implements Disposable {
     const configured = { namespace: 'services', access: [], objectNamespaces: [], servicesConfig: config }
     const policy = new CurrentPolicy(configured, source, signal)
     const { clock, log, isNamespaceGone } = this
-    const parts = { api: this.#createApi(), tokens: this.#createTokens(), isNamespaceGone, policy, clock, log, signal }
+    const parts = { api: this.createApi(), tokens: this.#createTokens(), isNamespaceGone, policy, clock, log, signal }
     void new ObjectReconciler({ ...parts, platform: 'pods', readOutput: () => this.output, times: TIMES }).run()
   }
 
@@ -117,7 +117,7 @@ export class ObjectWorld implements Disposable {
     return object
   }
 
-  #createApi(): ApiClient {
+  createApi(): ApiClient {
     const failWith = (httpStatus: number | undefined): void => {
       if (httpStatus !== undefined) throw new ApiError('It fails.', { httpStatus })
     }
@@ -168,7 +168,11 @@ export class ObjectWorld implements Disposable {
         const services = this.instances > 0 ? [service as unknown as ServiceStatus] : []
         const rest = { rollout: undefined, findSuspension: () => undefined, config, nowMs: clock.wallMs() }
         const { isWithdrawnAtStart } = this
-        return { ...computeStanding({ token, record, versions, services, ...rest }), isWithdrawnAtStart }
+        return {
+          ...computeStanding({ token, record, versions, services, ...rest }),
+          isWithdrawnAtStart,
+          withdrawnAtMs: 1_500,
+        }
       },
       retry: async (_standing, confirm) => {
         await confirm()

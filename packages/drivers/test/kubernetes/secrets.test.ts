@@ -46,3 +46,12 @@ t.test("no pod may name another service's Secret, even if all Secrets are grante
   ])
     await t.rejects(scheduler.create(web('other', parameters), 1, fence), { message: /holds the secrets of a token/ })
 })
+
+t.test('a Secret that a crash has left without an owner ends with its service', async t => {
+  const { admin, lead } = await createWorld(t)
+  const { scheduler, fence } = await lead()
+  await scheduler.create(web('shop', { env: { WAITER_SECRETS_ID: '1' } }), 0, fence)
+  t.equal((await admin.call('POST', SECRETS, { metadata: { name: secretName('shop') } })).status, 201)
+  await scheduler.delete('shop', fence)
+  t.strictSame((await admin.call('GET', SECRETS)).body.items, [])
+})

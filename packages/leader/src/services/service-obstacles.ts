@@ -202,6 +202,11 @@ export class ServiceObstacles {
     return this.#lostPlatform
   }
 
+  /** True if the platform cannot start an instance before the release step has run again. */
+  get needsStep(): boolean {
+    return this.#startTrouble?.cause === 'release-step'
+  }
+
   get isDataUnavailable(): boolean {
     return this.#startError?.code === 'data-unavailable' || this.#refusal?.key === 'WTR_DATA_UNAVAILABLE'
   }

@@ -2,12 +2,14 @@ import {
   addStepRun,
   adoptStepRun,
   decideStep,
+  dismissSuccesses,
   explainStep,
   findStepSuccess,
   findUnfinishedRun,
   listStepKeys,
   mayHaveRunUnrecorded,
   type ReleaseStep,
+  recoverStepRuns,
   releaseStepOf,
   type StepDecision,
   type StepObstacle,
@@ -21,8 +23,8 @@ import {
   type RolloutRecord,
   type ServiceDefinition,
   type StepRun,
-  tokenEtag,
   type TokenRecord,
+  tokenEtag,
 } from '@waiter/services'
 import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -176,6 +178,7 @@ export class ReleaseSteps implements StartGate, Migrations {
   /** Queues the service's step if it is wanted and due, and updates what the service shows of release steps. */
   review(service: ManagedService): void {
     const own = this.#stepOf(service) && ownTokenOf(service.definition)
+    if (own !== undefined && service.obstacles.needsStep) this.#beginAnew(service, own)
     let obstacle: StepObstacle | undefined
     for (const token of own === undefined ? lockNamesOf(service) : [own]) obstacle ??= this.#advance(service, token)
     if (obstacle === undefined) this.#obstacles.delete(service)
@@ -190,6 +193,13 @@ export class ReleaseSteps implements StartGate, Migrations {
     const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
     const preparation = shown === undefined ? null : preparationOf(shown, this.#state.clock.nowMs())
     if (service.obstacles.setPreparation(preparation)) this.#state.touch(service)
+  }
+
+  /** The data on which the token's steps have run is gone. If the leader dies here, the platform reports that again. */
+  #beginAnew(service: ManagedService, token: string): void {
+    const owner = this.#isReady ? this.#tokens.findLive(token)?.owner : undefined
+    if (owner !== undefined && service.deletion === undefined && this.#directories.evict(service, owner))
+      void this.#store.update(token, dismissSuccesses)
   }
 
   #mayRunLine(service: ManagedService, token: string | undefined): boolean {
@@ -280,14 +290,18 @@ export class ReleaseSteps implements StartGate, Migrations {
       this.#wanting.has(service) &&
       this.#decide(service, token, record).kind === 'run'
     if (!isDue(this.#store.find(token))) return undefined
-    const place = await this.#place(service)
-    if (place === undefined) return this.#leavesLineToInstances(service) ? undefined : PLACE_RETRY_MS
+    const placed = await this.#place(service)
+    if (placed === undefined) return this.#leavesLineToInstances(service) ? undefined : PLACE_RETRY_MS
     if (this.#beginning.has(token) || this.#isLineRunning(token) || !isDue(this.#store.find(token)))
       return PLACE_RETRY_MS
+    const { place, kept } = placed
     const run = this.#describeRun(service, token, place)
     const keys = listStepKeys(this.#tokens.findLive(token), this.#tokens.findRollout(token))
-    const add = (record: StepRecord | undefined): StepRecord | undefined =>
-      this.#decide(service, token, record).kind === 'run' ? addStepRun(record, run, keys) : record
+    const add = (stored: StepRecord | undefined): StepRecord | undefined => {
+      // A restored store may lack a result that the platform has kept.
+      const record = recoverStepRuns(stored, kept) ?? stored
+      return this.#decide(service, token, record).kind === 'run' ? addStepRun(record, run, keys) : record
+    }
     this.#beginning.set(token, service)
     // The writer logs why it gives up, and the next attempt follows.
     await this.#store.update(token, add).catch(() => undefined)
@@ -298,7 +312,7 @@ export class ReleaseSteps implements StartGate, Migrations {
     return PLACE_RETRY_MS
   }
 
-  async #place(service: ManagedService): Promise<string | undefined> {
+  async #place(service: ManagedService): Promise<{ place: string; kept: readonly StepRun[] } | undefined> {
     try {
       const { tasks } = this.#state.scheduler
       if (tasks === undefined)
@@ -307,8 +321,9 @@ export class ReleaseSteps implements StartGate, Migrations {
       // Each pod has files of its own, so it runs a line in `cmd` by itself.
       if (this.#stepOf(service)?.isOnEachHost && platformOfPlace(place) !== undefined)
         throw new WaiterError('Its instances run the line.', { code: 'WTR_NO_TASKS', status: 400 })
+      const kept = (await tasks.listKeptRuns?.(service.definition, place)) ?? []
       this.#unplaced.delete(service)
-      return place
+      return { place, kept }
     } catch (cause) {
       const options = { code: 'WTR_START_FAILED', status: 503, retryable: true, cause }
       this.#unplaced.set(service, cause instanceof WaiterError ? cause : new WaiterError(String(cause), options))

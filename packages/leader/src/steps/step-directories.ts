@@ -7,9 +7,9 @@ import {
 } from '@waiter/applications'
 import type { Millis } from '@waiter/base'
 import {
+  type DataRecord,
   dataClaimOf,
   dataKeyOf,
-  type DataRecord,
   type PrivateIdentity,
   parseDataRecord,
   STORE_PREFIXES,
@@ -37,7 +37,7 @@ export class StepDirectories {
       const { token, owner } = (after ?? before)!
       const former = identifyDirectory(before)
       if (former === identifyDirectory(after)) return
-      if (former !== undefined) for (const service of options.servicesOf(token)) this.#evict(service, owner)
+      if (former !== undefined) for (const service of options.servicesOf(token)) this.evict(service, owner)
       options.onChange(token)
     }
     const { store } = state.options
@@ -65,13 +65,18 @@ export class StepDirectories {
     return identifyDirectory(this.mirror.find(dataKeyOf(identity).slice(PREFIX.length)))
   }
 
-  /** A scheduler would start the instances that it was asked for on the next directory, before the step has run there. */
-  #evict(service: ManagedService, owner: string): void {
+  /**
+   * A scheduler would start the instances that it was asked for on the next directory, before the step has run there.
+   *
+   * @returns false if the service is left alone
+   */
+  evict(service: ManagedService, owner: string): boolean {
     const { definition, deletion } = service
-    if (dataClaimOf(definition)?.owner !== owner || releaseStepOf(definition.core) === undefined) return
-    if (deletion?.isStarted) return
+    if (dataClaimOf(definition)?.owner !== owner || releaseStepOf(definition.core) === undefined) return false
+    if (deletion?.isStarted) return false
     const drainUntilMs = this.#state.clock.nowMs()
     service.deletion = { reason: 'Its data directory was removed.', drainUntilMs, isRevocable: false, isStarted: false }
     this.#state.touch(service)
+    return true
   }
 }

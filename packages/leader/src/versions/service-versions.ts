@@ -30,6 +30,7 @@ import { SuccessionController } from './succession-controller.ts'
 import { SupersededVersions } from './superseded-versions.ts'
 import { TokenHolds } from './token-holds.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
+import { UnlinkedServices } from './unlinked-services.ts'
 
 /** The retry delay after the stored service records could not be read. */
 const RESTORE_RETRY_MS = 1_000
@@ -60,6 +61,7 @@ export class ServiceVersions {
   readonly #superseded: SupersededVersions
   readonly #alwaysOn: AlwaysOnServices
   readonly #schedules: Schedules
+  readonly #unlinked: UnlinkedServices
   /** Resolves when the stored records of all services have been read once. */
   readonly #restored = Promise.withResolvers<void>()
   /** The write that has recorded the end of each service. */
@@ -83,6 +85,9 @@ export class ServiceVersions {
       token => this.#hasService(token),
     )
     this.#sleeping = new SleepingTokens(state, this.#knowledge, this.#tracker)
+    this.#unlinked = new UnlinkedServices(state, this.#knowledge, (one, source) =>
+      this.addReference(one, [source], false),
+    )
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
       findLive: token => this.#knowledge.findLive(token),
@@ -226,6 +231,7 @@ export class ServiceVersions {
       service => this.#follow(service),
       isFirst ? (serviceId, record) => this.#addAbsent(serviceId, record) : undefined,
     )
+    if (isRead) this.#unlinked.collect()
     if (!isRead) this.#state.later(RESTORE_RETRY_MS, () => void this.restore(isFirst))
     else if (isFirst) this.#restored.resolve()
   }
@@ -264,6 +270,7 @@ export class ServiceVersions {
 
   forget(service: ManagedService): void {
     this.#tracker.forget(service)
+    this.#unlinked.forget(service)
     this.holds.serviceChanged(service)
     this.#deleted.cancel(service.id)
     const kept = this.#alwaysOn.forget(service)
@@ -298,6 +305,7 @@ export class ServiceVersions {
 
   /** Handles a write of a token, or a change of its rollout record. */
   #tokenChanged(token: string): void {
+    this.#unlinked.link(token)
     for (const service of this.#tracker.tokenChanged(token)) {
       service.hasOnlyDeletedTokens = hasOnlyDeletedTokens(service, this.#knowledge)
       this.#commands.chooseScaling(service)

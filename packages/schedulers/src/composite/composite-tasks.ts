@@ -11,7 +11,7 @@ export function joinTasks(
   links: Links,
   platformOf: (definition: ServiceDefinition) => PlatformLink,
 ): TaskRunner {
-  const runnerAt = async ({ place }: TaskRef): Promise<TaskRunner> => {
+  const runnerAt = async ({ place }: Pick<TaskRef, 'place'>): Promise<TaskRunner> => {
     const name = platformOfPlace(place)
     const link = name === undefined ? undefined : links.get(name)
     // A task that runs needs no API server, so an outage does not keep its client from it.
@@ -27,6 +27,8 @@ export function joinTasks(
       if (!runner) throw noTasks(name)
       return await runner.place(definition, avoided)
     },
+    listKeptRuns: async (definition, place) =>
+      (await (await runnerAt({ place })).listKeptRuns?.(definition, place)) ?? [],
     start: async (task, order) => await (await runnerAt(task)).start(task, order),
     read: async (task, query) => await (await runnerAt(task)).read(task, query),
     send: async (task, input) => await (await runnerAt(task)).send(task, input),

@@ -1,8 +1,8 @@
-import { recoverStepRuns, releaseStepOf, retryStep, type StepRecord, STEP_RUNS_MAX } from '@waiter/applications'
+import { recoverStepRuns, releaseStepOf, retryStep, STEP_RUNS_MAX, type StepRecord } from '@waiter/applications'
 import { type Logger, recordBusy, updateRecord } from '@waiter/base'
 import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { TaskRunner } from '@waiter/schedulers'
-import { type StepRun, STORE_PREFIXES } from '@waiter/services'
+import { isStepOpen, STORE_PREFIXES, type StepRun } from '@waiter/services'
 import type { TokenStanding } from '@waiter/status'
 import type { KnownSteps } from '@waiter/status/objects'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
@@ -39,13 +39,13 @@ export class StoredObjectSteps implements ObjectSteps {
   isLost(token: string, run: StepRun): boolean {
     const record = this.mirror.find(token)
     const isIn = (one: StepRecord | undefined): boolean =>
-      one?.runs.some(({ task }) => task.id === run.task.id) === true
+      one?.runs.some(({ task, state }) => task.id === run.task.id && state === run.state) === true
     return !isIn(record) && isIn(recoverStepRuns(record, [run]))
   }
 
   async recover(token: string, listed: readonly StepRun[]): Promise<void> {
     const known = new Set(this.mirror.find(token)?.runs.map(({ task }) => task.id))
-    const lost = listed.slice(0, STEP_RUNS_MAX).filter(({ task }) => !known.has(task.id))
+    const lost = listed.slice(0, STEP_RUNS_MAX).filter(run => !known.has(run.task.id) || this.isLost(token, run))
     if (lost.length === 0) return
     const runs = await Promise.all(lost.map(run => this.#refresh(run)))
     await this.#update(token, record => recoverStepRuns(record, runs))
@@ -71,7 +71,7 @@ export class StoredObjectSteps implements ObjectSteps {
 
   /** Asks what became of an unfinished run. The leader would start an unknown task, and so repeat the command. */
   async #refresh(run: StepRun): Promise<StepRun> {
-    if (run.state !== 'running' && run.state !== 'unreachable') return run
+    if (!isStepOpen(run)) return run
     const report = await this.#options.tasks?.read(run.task, { from: Number.MAX_SAFE_INTEGER, waitMs: 0 })
     const state = report?.state ?? { kind: 'unknown' }
     if (state.kind === 'unknown') return { ...run, state: 'unknown', reason: 'Waiter lost its store during the step.' }

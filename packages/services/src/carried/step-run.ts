@@ -50,3 +50,8 @@ export interface StepRun {
   /** Present if the command has succeeded, but its files are not stored. Says whether its host still has them. */
   readonly unkeptFiles?: 'on-host' | 'lost' | undefined
 }
+
+/** Returns true if the run's command may be running, or may still begin. */
+export function isStepOpen({ state }: Pick<StepRun, 'state'>): boolean {
+  return state === 'running' || state === 'unreachable'
+}

@@ -11,10 +11,11 @@ export {
 export {
   awaitsStep,
   findLatestRun,
+  isOnItsWay,
   isRetryAsked,
-  isStartForgotten,
+  isWithdrawalOutdated,
   type KnownSteps,
-  RETRY_ANNOTATION,
   mayShowOutput,
+  RETRY_ANNOTATION,
   readListedSteps,
 } from './object-steps.ts'

@@ -1,5 +1,5 @@
 // The release steps of an object. Its status lists their runs, so that the results outlast Waiter's store.
-import { formatIsoTime, objectOfToken, parseIsoTime, STEP_STATES, type StepRun } from '@waiter/services'
+import { formatIsoTime, isStepOpen, objectOfToken, parseIsoTime, STEP_STATES, type StepRun } from '@waiter/services'
 import { sentences } from '../diagnosis/trouble.ts'
 import type { TokenStanding } from '../reports/token-standing.ts'
 
@@ -13,6 +13,8 @@ export interface ListedStep extends Pick<StepRun, 'key' | 'serviceId' | 'version
   readonly task: string
   readonly startTime: string
   readonly hasDataDirectory: boolean
+  /** The only pod that may run the command. It is written before the command begins. */
+  readonly pod?: string
 }
 
 /** What the store knows of the release steps of a token. */
@@ -42,15 +44,21 @@ export function awaitsStep(standing: TokenStanding, steps: KnownSteps): boolean 
 }
 
 /**
- * Returns true if the latest version is on its way, but the leader does not know that the token wants it. That happens
- * when the store is lost during a step.
+ * Returns true if the latest version is between the start of its step and its first pod. A new leader must ask for it
+ * again, because only the former one knew that a pod was wanted.
  */
-export function isStartForgotten(standing: TokenStanding, steps: KnownSteps): boolean {
+export function isOnItsWay(standing: TokenStanding, steps: KnownSteps): boolean {
   const { service, withdrawal } = standing.latest
   if ((standing.obstacle ?? withdrawal) !== undefined) return false
   const state = findLatestRun(standing, steps)?.state
-  const isOnItsWay = state === 'running' || (state === 'succeeded' && service?.state === 'starting')
-  return isOnItsWay && !service?.sources.some(({ version }) => version === standing.latest.etag)
+  return state === 'running' || (state === 'succeeded' && service?.state === 'starting')
+}
+
+/** Returns true if the latest version's step has succeeded since the version was withdrawn, as an old snapshot can say. */
+export function isWithdrawalOutdated(standing: TokenStanding, steps: KnownSteps): boolean {
+  const { isWithdrawnAtStart, withdrawnAtMs = Number.POSITIVE_INFINITY } = standing
+  const run = findLatestRun(standing, steps)
+  return isWithdrawnAtStart && run?.state === 'succeeded' && withdrawnAtMs < run.atMs
 }
 
 /** Returns true if the annotation names the run that holds the latest version back. */
@@ -104,11 +112,13 @@ export function listSteps(
 ): readonly ListedStep[] | undefined {
   // An outdated definition drops both `release-cmd` and this list, which must not cause endless writes.
   if (runs.length === 0 || (key ?? present) === undefined) return present
+  const pods = new Map(present?.map(({ task, pod }) => [task, pod === undefined ? {} : { pod }]))
   return runs.map(run => ({
     version: run.version,
     state: run.state,
     ...(run.reason !== undefined && { reason: run.reason.slice(0, REASON_CHARS_MAX).toWellFormed() }),
     task: run.task.id,
+    ...pods.get(run.task.id),
     startTime: formatIsoTime(run.atMs),
     key: run.key,
     serviceId: run.serviceId,
@@ -121,10 +131,11 @@ export function readListedSteps(
   listed: readonly ListedStep[],
   { owner, place, isExclusive }: Pick<StepRun, 'owner' | 'isExclusive'> & { readonly place: string },
 ): readonly StepRun[] {
-  return listed.flatMap(({ key, serviceId, version, state, reason, task: id, startTime, hasDataDirectory }) => {
+  return listed.flatMap(({ key, serviceId, version, state, reason, task: id, pod, startTime, hasDataDirectory }) => {
     const atMs = parseIsoTime(startTime)
     if (!STEP_TASK.test(id) || !STEP_STATES.includes(state) || atMs === undefined) return []
     const directory = hasDataDirectory ? undefined : null
+    const hasNotBegun = isStepOpen({ state }) && pod === undefined
     // A status can name another user's task. So the run gets no `user`, and nobody is shown its output.
     return [
       {
@@ -137,7 +148,7 @@ export function readListedSteps(
         task: { id, place },
         atMs,
         directory,
-        state,
+        state: hasNotBegun ? 'dismissed' : state,
         reason,
         isRecovered: true,
       },

@@ -66,6 +66,8 @@ export interface TokenStanding {
   readonly withdrawsBadVersions: boolean
   /** True if the latest version was withdrawn because it did not start, before it had taken over. */
   readonly isWithdrawnAtStart: boolean
+  /** When the latest version was withdrawn, if it is. */
+  readonly withdrawnAtMs: Millis | undefined
   /** The reason why requests cannot reach any service of the token, if there is one. */
   readonly obstacle: Finding | undefined
   /** The required parameters that the chosen version lacks. Undefined if that version is valid. */
@@ -107,6 +109,7 @@ export function computeStanding(input: StandingInput): TokenStanding {
     others.find(({ isHealthy }) => isHealthy) ??
     others.find(({ service }) => service?.state === 'idle' && !service.needsAttention)
   const superseded = input.services.filter(({ isSuperseded, state }) => isSuperseded && state !== 'idle')
+  const withdrawn = rollout?.withdrawn.find(({ serviceId }) => serviceId === latest.serviceId)
   return {
     token,
     record,
@@ -117,9 +120,8 @@ export function computeStanding(input: StandingInput): TokenStanding {
     predecessor: nowMs < fallbackUntilMs ? predecessor : undefined,
     percent,
     withdrawsBadVersions: rollout !== undefined && mayGoBack(rollout, config, nowMs),
-    isWithdrawnAtStart:
-      rollout?.takeover === undefined &&
-      rollout?.withdrawn.find(({ serviceId }) => serviceId === latest.serviceId)?.code === 'crash-loop',
+    isWithdrawnAtStart: rollout?.takeover === undefined && withdrawn?.code === 'crash-loop',
+    withdrawnAtMs: withdrawn?.atMs,
     obstacle: findObstacle(input, chosen),
     missingParameters: chosen.problem === undefined ? undefined : findMissingRequired(chosen.record, config),
     timeouts: metadata,

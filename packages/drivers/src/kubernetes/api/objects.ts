@@ -10,6 +10,7 @@ export interface ObjectMeta {
   readonly resourceVersion: string
   readonly generation?: number
   readonly ownerReferences?: readonly { readonly uid: string; readonly controller?: boolean }[]
+  readonly creationTimestamp?: string
   readonly deletionTimestamp?: string
   readonly deletionGracePeriodSeconds?: number
   readonly labels?: Readonly<Record<string, string>>

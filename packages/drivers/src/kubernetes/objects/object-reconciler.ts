@@ -28,8 +28,9 @@ import {
   findLatestRun,
   findStatusGapMs,
   hasRecovered,
+  isOnItsWay,
   isRetryAsked,
-  isStartForgotten,
+  isWithdrawalOutdated,
   type KnownSteps,
   listObjectEvents,
   mayShowOutput,
@@ -294,9 +295,6 @@ export class ObjectReconciler {
     const run = this.#listedRunsOf(object, isSingleInstance(standing.record)).find(({ key }) => key === steps.key)
     if (run?.state !== 'succeeded' || !tokens.steps.isLost(object.token, run)) return false
     await tokens.steps.recover(object.token, [run])
-    // A snapshot with the earlier, failed run also has the withdrawal that this failure caused.
-    if (standing.isWithdrawnAtStart && findLatestRun(standing, steps) !== undefined)
-      await tokens.retry(standing, () => this.#confirmPresent(object))
     return true
   }
 
@@ -305,14 +303,14 @@ export class ObjectReconciler {
     return readListedSteps(status.releaseSteps ?? [], { owner, place, isExclusive })
   }
 
-  /** Gives the latest version another try if its pod has recovered, or the user asks for it. @returns whether it did */
+  /** Gives the latest version another try if its pod or step has recovered, or the user asks. @returns whether it did */
   async #retry(object: KnownObject, standing: TokenStanding, steps: KnownSteps): Promise<boolean> {
     const { tokens, log } = this.#options
     const { token, generation, taskToRetry } = object
     const confirm = (): Promise<void> => this.#confirmPresent(object)
-    if (hasRecovered(standing)) {
+    if (hasRecovered(standing) || isWithdrawalOutdated(standing, steps)) {
       await tokens.retry(standing, confirm)
-      log.info({ token, generation }, 'retrying a withdrawn version, because its pod is healthy')
+      log.info({ token, generation }, 'retrying a withdrawn version, because the cause has gone')
       return true
     }
     const memo = this.#memoOf(token)
@@ -332,7 +330,7 @@ export class ObjectReconciler {
     // A service may go idle while it waits for the step of an earlier version.
     const isDue = awaitsStep(standing, steps)
       ? isNew || (service?.state ?? 'idle') === 'idle'
-      : isNew && (awaitsStart(standing) || isStartForgotten(standing, steps))
+      : isNew && (awaitsStart(standing) || isOnItsWay(standing, steps))
     if (!isDue) return
     memo.startedEtag = etag
     tokens.start(standing)

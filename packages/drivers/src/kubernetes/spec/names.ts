@@ -57,6 +57,8 @@ export const ANNOTATIONS = {
   token: 'waiter/token',
   owner: 'waiter/owner',
   runAsUser: 'waiter/run-as-user',
+  /** On a token's claim: the `created-at` of its record, by which the runs of release steps refer to it. */
+  createdAt: 'waiter/created-at',
   /** A built-in annotation. Among equally ready pods, Kubernetes deletes the one with the lowest cost first. */
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const

@@ -53,7 +53,7 @@ export interface KubeService {
   stopping: number
   lacksRoomSinceMs: Millis | undefined
   /** Why the claim that a waiting pod lacks is not created again. */
-  claimProblem: StartError | undefined
+  claimProblem: StartError | 'needs-step' | undefined
   /** The instance on standby. If it ends by itself, it stays here until the replica count has been lowered for it. */
   onStandby: RemoteInstance | undefined
   /** When Kubernetes was last made to try a failed start again. */

@@ -34,7 +34,7 @@ export interface SingleWaitInput {
   /** For how long the pod has had no node. */
   readonly waitedMs: number
   /** The reason why Waiter does not create the missing claim again. */
-  readonly claimProblem: StartError | undefined
+  readonly claimProblem: StartError | 'needs-step' | undefined
 }
 
 /**
@@ -55,6 +55,10 @@ export function explainSingleWait(
   const claim = dataClaimOf(definition)
   if (claim === undefined) return undefined
   const known = lacksClaim(trouble) ? claimProblem : undefined
+  if (known === 'needs-step') {
+    const message = `The claim of ${claim.token} has gone, so its release step must run on a new one.`
+    return { startTrouble: { cause: 'release-step', message }, startError: null }
+  }
   const { code, message, advice } = known ?? {
     code: 'data-unavailable',
     message: `The data directory of ${claim.token} has no volume yet. ${trouble.message}`,

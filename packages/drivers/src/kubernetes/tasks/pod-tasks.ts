@@ -7,6 +7,7 @@ import {
   type NotedTask,
   placeOnPlatform,
   type ServiceDefinition,
+  type StepRun,
   type StopLimit,
   type TaskCode,
   type TaskInput,
@@ -18,13 +19,14 @@ import {
 } from '@waiter/services'
 import { TaskLog } from '../../tasks/task-log.ts'
 import type { ApiClient } from '../api/api-client.ts'
-import { namespaceOf } from '../spec/access.ts'
+import { namespaceOf, objectOfService } from '../spec/access.ts'
 import { chooseImage } from '../spec/choose-image.ts'
 import { secretName } from '../spec/names.ts'
 import { assertRunsAsPods, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import type { ReplicaSetsOptions } from '../write/replica-sets.ts'
 import type { PodKeeperCall } from './in-pod/protocol.ts'
 import { callPodKeeper } from './keeper-client.ts'
+import { fetchFinishedRuns } from './object-step-gate.ts'
 import { limitRefusalMs, readRefusal } from './pod-refusals.ts'
 import type { PodSurvey } from './pod-survey.ts'
 import { submitTaskPod } from './submit-task-pod.ts'
@@ -76,6 +78,10 @@ export class PodTasks implements TaskRunner {
     // The release step that the leader wants to place may already run in a pod that the store has forgotten.
     await this.#options.survey.settle()
     return place
+  }
+
+  listKeptRuns(definition: ServiceDefinition, place: string): Promise<readonly StepRun[]> {
+    return fetchFinishedRuns(this.#options.api, definition, place)
   }
 
   survey(adopt: (task: NotedTask) => Promise<void>): Promise<void> {
@@ -164,6 +170,7 @@ export class PodTasks implements TaskRunner {
       user,
       isDetached,
       note,
+      stepOf: user === undefined ? objectOfService(definition.effective) : undefined,
       memMb: definition.effective.mem,
       files: hasFiles ? 'wanted' : undefined,
     } as const
@@ -174,7 +181,7 @@ export class PodTasks implements TaskRunner {
       const { secrets, options: own } = await gather()
       const options = { ...specOptions(), ...own }
       assertRunsAsPods(definition.effective, options)
-      await claims.ensure(definition)
+      await claims.ensure(definition, user === undefined ? 'step' : 'command')
       const earlier = records.all.get(id)
       const task = { ...facts, atMs: clock.wallMs(), pod: { ...pod, hasSecret: secrets !== undefined } }
       if (earlier?.pod?.hasSecret !== task.pod.hasSecret) await save(task)

@@ -10,8 +10,9 @@ import { readEventTrouble, type Trouble } from '../state/trouble.ts'
 import type { Times } from '../times.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
 import { giveUpPod } from './give-up-pod.ts'
-import { findContainerEnd, hasKeeperEnded, judgeStart } from './judge-task-pod.ts'
+import { findContainerEnd, hasKeeperEnded, judgeStart, POD_START_MS_MAX } from './judge-task-pod.ts'
 import { callPodKeeper, greetPodKeeper } from './keeper-client.ts'
+import { registerStepPod } from './object-step-gate.ts'
 import { hasFilesToTake, type PodTask, type PodTaskRecords, type SaveTask } from './task-records.ts'
 
 /** How long the outcome of a task is kept, and for how many tasks of each kind that no client follows. */
@@ -120,7 +121,10 @@ export class TaskFollower {
       const address = hasKeeperEnded(pod) ? undefined : pod.status?.podIP
       const credentialHash = address && (await greetPodKeeper(address, task.pod!.key, signal))
       if (address && credentialHash)
-        return await this.#admit(id, { ...task, begun: { uid: pod.metadata.uid, address, credentialHash } }, save)
+        return (
+          (await this.#holdBack(id, task, save)) ??
+          (await this.#admit(id, { ...task, begun: { uid: pod.metadata.uid, address, credentialHash } }, save))
+        )
       const waitedMs = clock.wallMs() - task.atMs
       const isLate = waitedMs > POLL.laterAfterMs
       // The pod's status is enough for a verdict if Waiter may not list events.
@@ -130,6 +134,18 @@ export class TaskFollower {
       else this.#waits.set(id, verdict.why)
       return isLate ? POLL.laterMs : POLL.soonMs
     })
+  }
+
+  /** Keeps an object's step from beginning until the status names its pod. @returns undefined if the task may begin */
+  async #holdBack(id: string, task: PodTask, save: SaveTask): Promise<Millis | undefined> {
+    const { api, clock } = this.#options
+    const verdict = task.stepOf && (await registerStepPod(api, task.stepOf, id, task.pod!.name))
+    if (verdict === undefined || verdict === 'registered') return undefined
+    const why = verdict === 'gone' ? 'Its object was deleted.' : 'The status of its object does not list the step.'
+    const atMs = clock.wallMs()
+    if (verdict === 'unlisted' && atMs < task.atMs + POD_START_MS_MAX) this.#waits.set(id, why)
+    else await save({ ...task, atMs, end: verdict === 'taken' ? { kind: 'lost' } : TASK_ENDS.notStarted(why) })
+    return POLL.laterMs
   }
 
   /** The pod gets the record before the store does, so the pod alone shows whether its command may have begun. */
@@ -203,11 +219,14 @@ export class TaskFollower {
     })
   }
 
-  /** Deletes a task's pod and Secret. */
+  /** Deletes a task's Secret and pod. The Secret goes first, because without the store only the pod leads to it. */
   async remove({ pod }: PodTask): Promise<void> {
     if (pod === undefined) return
-    await this.deletePod(pod)
-    if (pod.hasSecret) await new ServiceSecrets(this.#options.api).delete(pod)
+    try {
+      if (pod.hasSecret) await new ServiceSecrets(this.#options.api).delete(pod)
+    } finally {
+      await this.deletePod(pod)
+    }
   }
 
   /** Nothing of the command runs any more, so the pod gets the shortest grace period. */

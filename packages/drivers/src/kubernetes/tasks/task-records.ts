@@ -27,6 +27,8 @@ export interface PodTask {
   readonly timeMsMax?: number
   /** The `note` of the task's order. */
   readonly note?: string | undefined
+  /** The object whose release step this is. */
+  readonly stepOf?: ObjectName | undefined
   /** True from the adoption of the task's pod until the leader has got the note. */
   readonly isUnreported?: boolean | undefined
   /** The one pod that may run the command. It is stored before that pod is told to begin, and never changes. */

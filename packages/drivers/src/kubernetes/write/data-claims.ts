@@ -4,10 +4,11 @@ import { KeyedLock } from '@waiter/schedulers/driver'
 import {
   DATA_PROBLEMS,
   type DataClaim,
-  dataClaimOf,
   type DataProblem,
   type DataRecord,
+  dataClaimOf,
   findDataProblem,
+  formatIsoTime,
   nameVolumeClaim,
   nameVolumePlace,
   readVolumePlace,
@@ -24,6 +25,7 @@ import type { ClusterCache } from '../state/cluster-cache.ts'
 import { activePods, isPlaced, type KubeService } from '../state/kube-service.ts'
 import { lacksClaim } from '../state/single-wait.ts'
 import type { Times } from '../times.ts'
+import { readCreatedAt } from './adopt-claims.ts'
 import type { Pods } from './pods.ts'
 
 const CLAIMS = 'persistentvolumeclaims'
@@ -52,6 +54,8 @@ export interface DataClaimsOptions {
   readonly times: Times
   readonly signal: AbortSignal
   readonly log: Logger
+  /** Says whether a namespace has been deleted. It is undefined if Waiter may not list namespaces. */
+  readonly isGone: ((namespace: string) => Promise<boolean>) | undefined
   /** Throws if this leader is deposed. */
   confirmTerm(): Promise<void>
 }
@@ -62,6 +66,7 @@ export interface DataClaimsOptions {
  *
  * The claim of a token has a record in the store, as a directory on a host has. The claim of an object has none, because
  * its team must be able to delete it, or the whole namespace, with `kubectl` alone.
+ * If an object has a release step, only that step creates its claim, so no instance finds the claim unprepared.
  */
 export class DataClaims {
   readonly #options: DataClaimsOptions
@@ -87,27 +92,33 @@ export class DataClaims {
    * Makes sure that a service's claim exists, and that the service may use it. Call it before creating a pod, and after
    * the check that the service may use its namespace.
    *
+   * @returns false if an instance's claim is left to the release step
    * @throws WaiterError `WTR_DATA_UNAVAILABLE` if somebody must act, or a retryable error
    */
-  async ensure(definition: ServiceDefinition): Promise<void> {
+  async ensure(definition: ServiceDefinition, pod: 'instance' | 'step' | 'command' = 'instance'): Promise<boolean> {
     const claim = dataClaimOf(definition)
-    if (claim === undefined) return
+    if (claim === undefined) return true
     const { data, policy } = this.#options
     if (data === undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', 'This platform has no data directories.')
     const place = { namespace: namespaceOf(definition.effective, policy.get()), name: nameVolumeClaim(claim) }
     const object = objectOfService(definition.effective)
+    const mayCreate = pod === 'step' || definition.core['release-cmd'] === undefined
     const problem = await this.#lock
       .run(place.name, async () => {
         if (object === undefined) return await this.#provideRecorded(claim, place, data)
-        const found = (await this.#read(place)) ?? (await this.#create(claim, place, data, object.name))
-        return this.#findObstacle(claim, place, found)
+        const found = await this.#read(place)
+        if (found === undefined && !mayCreate)
+          return pod === 'instance' ? 'absent' : DATA_PROBLEMS.claimAwaitsStep(claim)
+        return this.#findObstacle(claim, place, found ?? (await this.#create(claim, place, data, object.name)))
       })
       .catch(error => {
         if (!(error instanceof ApiError) || error.retryable) throw error
         return DATA_PROBLEMS.claimRefused(claim, error.message)
       })
+    if (problem === 'absent') return false
     if (problem?.isPassing) throw schedulerError('WTR_START_FAILED', problem.message)
     if (problem !== undefined) throw dataUnavailable(problem)
+    return true
   }
 
   /** Returns the background tasks that are due: removals, and claims that a waiting pod lacks. They do not fail. */
@@ -135,21 +146,38 @@ export class DataClaims {
 
   async #provideRecorded(claim: DataClaim, place: ObjectName, data: ClaimSettings): Promise<DataProblem | undefined> {
     const host = nameVolumePlace({ platform: this.#options.platform, namespace: place.namespace })
+    await this.#abandonRemoval(claim, host, data)
     const refusal = await data.records.claim(claim, () => host)
     const record = await data.records.read(claim)
     if (refusal !== undefined || record === undefined) return refusal ?? DATA_PROBLEMS.notWanted(claim)
     if (record.host !== host) return DATA_PROBLEMS.elsewhere(record, host)
     const isNew = record.state === 'planned'
-    const found = (await this.#read(place)) ?? (isNew ? await this.#create(claim, place, data) : undefined)
+    const found = (await this.#read(place)) ?? (isNew ? await this.#create(record, place, data) : undefined)
     if (found === undefined) return DATA_PROBLEMS.claimMissing(record)
     const obstacle = this.#findObstacle(claim, place, found)
     if (obstacle !== undefined || !isNew) return obstacle ?? findDataProblem(record, claim)
     // A claim outlives the store, as when Waiter is installed again. It still belongs to the user who had it.
     const user = found.metadata.annotations?.[ANNOTATIONS.runAsUser] ?? claim.user
+    const created = { state: 'created', user, 'created-at': readCreatedAt(found) ?? record['created-at'] } as const
     const stored = await data.records.update(claim, present =>
-      present?.state === 'planned' && present.host === host ? { ...present, state: 'created', user } : present,
+      present?.state === 'planned' && present.host === host
+        ? { ...present, ...created, isAdopted: undefined }
+        : present,
     )
     return stored?.host === host ? findDataProblem(stored, claim) : DATA_PROBLEMS.notWanted(claim)
+  }
+
+  /**
+   * Lets a token start afresh in another namespace, if its user has removed a claim that Waiter may not even read. In the
+   * same namespace the token goes on waiting, because it could get the removed data back.
+   */
+  async #abandonRemoval(claim: DataClaim, host: string, { records }: ClaimSettings): Promise<void> {
+    const isStuck = (record: DataRecord | undefined): boolean =>
+      record?.state === 'removing' && record.refusal?.isForgettable === true && record.host !== host
+    const known = records.find(claim)
+    if (!isStuck(known) || (await records.update(claim, one => (isStuck(one) ? undefined : one))) !== undefined) return
+    const fields = { token: claim.token, host: known?.host, claim: nameVolumeClaim(claim) }
+    this.#options.log.warn(fields, 'gave up the removal of a claim; delete it yourself if its namespace still exists')
   }
 
   #findObstacle(claim: DataClaim, place: ObjectName, found: KubeObject): DataProblem | undefined {
@@ -167,7 +195,12 @@ export class DataClaims {
     return unlessGone(this.#options.api.get<KubeObject>(objectPath(CLAIMS, place)))
   }
 
-  async #create(claim: DataClaim, place: ObjectName, data: ClaimSettings, object?: string): Promise<KubeObject> {
+  async #create(
+    claim: DataClaim | DataRecord,
+    place: ObjectName,
+    data: ClaimSettings,
+    object?: string,
+  ): Promise<KubeObject> {
     const { api, clusterName, log } = this.#options
     const { token, owner, user } = claim
     const labels = {
@@ -175,7 +208,12 @@ export class DataClaims {
       ...(object !== undefined && { [LABELS.object]: object }),
       'app.kubernetes.io/managed-by': 'waiter',
     }
-    const annotations = { [ANNOTATIONS.token]: token, [ANNOTATIONS.owner]: owner, [ANNOTATIONS.runAsUser]: user }
+    const annotations = {
+      [ANNOTATIONS.token]: token,
+      [ANNOTATIONS.owner]: owner,
+      [ANNOTATIONS.runAsUser]: user,
+      ...('created-at' in claim && { [ANNOTATIONS.createdAt]: formatIsoTime(claim['created-at']) }),
+    }
     const spec = {
       accessModes: ['ReadWriteOncePod'],
       storageClassName: data.storageClass,
@@ -196,8 +234,7 @@ export class DataClaims {
   async #restore(service: KubeService): Promise<void> {
     if (service.definition === undefined) return
     try {
-      await this.ensure(service.definition)
-      service.claimProblem = undefined
+      service.claimProblem = (await this.ensure(service.definition)) ? undefined : 'needs-step'
     } catch (error) {
       if (!(error instanceof WaiterError)) throw error
       service.claimProblem = error.details['problem'] as DataProblem | undefined
@@ -209,7 +246,7 @@ export class DataClaims {
 
   /** Takes the next step of a removal. Kubernetes keeps a deleted claim until no pod on a node uses it. */
   #remove(cached: DataRecord): Promise<void> {
-    const { api, data, log, confirmTerm } = this.#options
+    const { api, data, log, confirmTerm, isGone } = this.#options
     const place = { namespace: readVolumePlace(cached.host)?.namespace ?? '', name: nameVolumeClaim(cached) }
     const isDue = (record: DataRecord | undefined): boolean =>
       record?.state === 'removing' && record.host === cached.host && record.name === cached.name
@@ -220,7 +257,10 @@ export class DataClaims {
     let isReadable = false
     const advance = async (): Promise<void> => {
       // The next directory has a claim of the same name. Read in this order, the uid cannot be of that one.
-      const found = await this.#read(place)
+      const found = await this.#read(place).catch(async error => {
+        if (hasStatus(error, 403) && (await isGone?.(place.namespace).catch(() => false))) return undefined
+        throw error
+      })
       isReadable = true
       if (!isDue(await data?.records.read(cached))) return
       if (found === undefined || this.#isForeign(found)) {

@@ -1,6 +1,6 @@
 import { type Clock, WaiterError } from '@waiter/base'
 import { type Fence, schedulerError } from '@waiter/schedulers'
-import type { OpenSecrets, ServiceDefinition } from '@waiter/services'
+import { type OpenSecrets, SECRETS_ID_VARIABLE, type ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
 import type { ReplicaSet } from '../api/objects.ts'
@@ -192,10 +192,13 @@ export class ReplicaSets {
 
   /** Deletes the ReplicaSet. The Kubernetes garbage collector then deletes its pods. */
   async delete(service: KubeService, fence: Fence): Promise<void> {
+    const hasSecret = service.definition?.core.env?.[SECRETS_ID_VARIABLE] !== undefined
     await this.#compareAndSet(service, fence, async set => {
       const preconditions = { uid: set.uid, resourceVersion: set.version }
       this.#expectEvents(set)
       await this.#options.api.delete(objectPath('replicasets', set), { propagationPolicy: 'Background', preconditions })
+      // The Secret has no owner if a leader died while it created the ReplicaSet. Otherwise this call is redundant.
+      if (hasSecret) await this.#secrets.delete(set).catch(() => undefined)
     })
     this.#options.cache.removeService(service)
   }

@@ -55,6 +55,11 @@ export const DATA_PROBLEMS = {
       `The data directory of ${identity.token} is being deleted in Kubernetes, so no instance starts.`,
       `Wait until the claim ${nameVolumeClaim(identity)} is gone. Kubernetes keeps it while a pod uses it.`,
     ),
+  claimAwaitsStep: ({ token }: PrivateIdentity): DataProblem =>
+    problem(
+      `The data directory of ${token} has no claim, and only its release step creates one.`,
+      'Send the service a request, and try again when the step has run.',
+    ),
   claimRefused: ({ token }: PrivateIdentity, reason: string): DataProblem =>
     problem(
       `The data directory of ${token} gets no claim. ${reason}`,

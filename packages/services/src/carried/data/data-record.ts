@@ -34,7 +34,14 @@ export interface DataRecord extends PrivateIdentity {
    * been repeated, and Waiter cannot even see whether the claim exists.
    */
   readonly refusal?: { readonly message: string; readonly isForgettable: boolean } | undefined
+  /** True if the leader has derived the record from a claim that it found. See `isProvisional`. */
+  readonly isAdopted?: true | undefined
   readonly 'created-at': Millis
+}
+
+/** Returns true for an adopted claim that no token has used since. A snapshot knows better, and no limit counts it. */
+export function isProvisional({ state, isAdopted }: DataRecord): boolean {
+  return state === 'planned' && isAdopted === true
 }
 
 /** Returns the store key of a token's directory. Each owner of a token name has another key. */
