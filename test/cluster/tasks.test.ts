@@ -1,13 +1,9 @@
 // Tasks, release steps and builds as real pods. The tutorial covers them in every run; these tests take minutes.
-import { spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { once } from 'node:events'
 import { cpSync } from 'node:fs'
-import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream'
 import { eventually, startWaiter } from '@waiter/testkit'
-import { isPostgresInstalled, startPostgresServer } from '@waiter/testkit/postgres'
+import { startPostgresServer } from '@waiter/testkit/postgres'
 import { createExampleDefinition, followTask, taskContract } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
@@ -19,29 +15,16 @@ import { controlPidOf, untilLed } from '../support/control-nodes.ts'
 import { composeMigration } from '../support/django-shop.ts'
 import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { startTraffic } from '../support/traffic.ts'
+import { ADDRESS, forward, lacksDjango } from './django.ts'
 import { get, IMAGES, kubectl } from './fixture.ts'
 import { pushNodeImage, pushPythonImage } from './images/language-images.ts'
 import { listPods } from './installation.ts'
-import { CONTROL_PLANE_HOST, NETWORKS } from './layout.ts'
 
-/** The address at which pods reach this process. */
-const ADDRESS = NETWORKS.ipv4.host(CONTROL_PLANE_HOST)
 const PATIENT = { timeoutMs: 120_000, everyMs: 500 }
 const LONG = { skip: SKIPS_LONG_TESTS, timeout: 900_000 }
-const skipsDjango =
-  SKIPS_LONG_TESTS ||
-  (spawnSync('/usr/bin/python3', ['-c', 'import django, ensurepip, gunicorn, psycopg2']).status !== 0 &&
-    'not installed: python3-django, python3-psycopg2, python3-venv or gunicorn') ||
-  (!isPostgresInstalled() && 'not installed: postgresql')
+const skipsDjango = SKIPS_LONG_TESTS || lacksDjango()
 
 t.setTimeout(1_200_000)
-
-/** Lets pods reach a port of this machine's loopback. Returns the port at `ADDRESS`. */
-async function forward(findPort: () => number): Promise<number> {
-  const server = createServer(client => pipeline(client, connect(findPort(), '127.0.0.1'), client, () => undefined))
-  await once(server.listen(0, ADDRESS).unref(), 'listening')
-  return (server.address() as AddressInfo).port
-}
 
 function openNamespace(test: Test, stop: () => unknown): TestNamespace {
   const namespace = new TestNamespace()

@@ -23,6 +23,8 @@ const CONTRACT = 'test/cluster/contract.test.ts'
 const DISTURBING = [
   'test/cluster/single-instance.test.ts',
   'test/cluster/object-steps.test.ts',
+  'test/cluster/ingress.test.ts',
+  'test/cluster/django-object.test.ts',
   'test/cluster/disruptions.test.ts',
 ]
 /** This test installs the latest release and upgrades it. If it runs, the other tests use that installation. */

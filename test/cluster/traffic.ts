@@ -1,5 +1,6 @@
 import { once } from 'node:events'
-import { Agent, type IncomingMessage, request } from 'node:http'
+import http, { type Agent, type IncomingMessage } from 'node:http'
+import https, { type RequestOptions } from 'node:https'
 import { text } from 'node:stream/consumers'
 import type { InstalledWaiter } from './fixture.ts'
 
@@ -25,10 +26,14 @@ export class Traffic {
   readonly #failures: string[] = []
   readonly #running = new Set<Promise<void>>()
   /** It closes idle connections before a stopping router does. */
-  readonly #agent = new Agent({ keepAlive: true, timeout: 4_000 })
+  readonly #agent: Agent
+  readonly #tls: RequestOptions | undefined
   readonly #timer: NodeJS.Timeout
 
-  constructor(waiter: InstalledWaiter, token: string) {
+  /** @param tls the options for a URL with `https` */
+  constructor(waiter: Omit<InstalledWaiter, 'url'>, token: string, tls?: RequestOptions) {
+    this.#tls = tls
+    this.#agent = new (tls ? https : http).Agent({ keepAlive: true, timeout: 4_000 })
     const headers = { authorization: `Bearer ${waiter.key}`, 'x-waiter-token': token }
     let sent = 0
     this.#timer = setInterval(() => {
@@ -55,7 +60,8 @@ export class Traffic {
   }
 
   async #send(url: string, headers: Record<string, string>, agent: Agent | false): Promise<void> {
-    const outgoing = request(url, { method: 'POST', headers, agent, signal: AbortSignal.timeout(REQUEST_MS_MAX) })
+    const options = { ...this.#tls, method: 'POST', headers, agent, signal: AbortSignal.timeout(REQUEST_MS_MAX) }
+    const outgoing = (this.#tls ? https : http).request(url, options)
     // After the response has begun, its body reports a broken connection.
     outgoing.on('error', () => undefined).end('order')
     const [response] = (await once(outgoing, 'response')) as [IncomingMessage]

@@ -122,6 +122,13 @@ ingress:
   annotations: {}
   # As in an Ingress: [{ secretName: waiter-tls, hosts: [waiter.example.com] }]
   tls: []
+  # A second Ingress and Service, to which the controller can speak HTTP/2 (docs/operations/kubernetes-ingress.md#grpc).
+  grpc:
+    # The names of gRPC services: [grpc.apps.example.com]
+    hosts: []
+    # They are added to the annotations above.
+    annotations: {}
+    serviceAnnotations: {}
 
 # It needs the Gateway API.
 httpRoute:

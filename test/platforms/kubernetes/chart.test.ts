@@ -206,6 +206,26 @@ t.test('every way from outside leads to the public port, and DNS names to the fi
   t.strictSame([inside.type, inside.ports[0].targetPort], [undefined, 9091])
 })
 
+t.test('gRPC hosts get their own Ingress and Service, which lead to the public port', { skip }, async t => {
+  const renderWith = (grpc: object | null) =>
+    render({ hosts: { api: ['example.com'] }, ingress: { enabled: true, annotations: { a: '1', b: '1' }, grpc } })
+  const objects = await renderWith({
+    hosts: ['*.example.com'],
+    annotations: { b: '2' },
+    serviceAnnotations: { c: '3' },
+  })
+  const [ingress, service] = ['Ingress', 'Service'].map(kind => find(objects, kind, 'waiter-grpc'))
+  t.strictSame([ingress.metadata.annotations, service.metadata.annotations], [{ a: '1', b: '2' }, { c: '3' }])
+  const [{ host, http }] = ingress.spec.rules
+  t.strictSame([host, http.paths[0].backend.service.name], ['*.example.com', 'waiter-grpc'])
+  t.strictSame(service.spec.ports, [{ name: 'http', port: 80, targetPort: 'http' }])
+  t.strictSame(
+    objects.filter(({ metadata }) => metadata.name !== 'waiter-grpc'),
+    await renderWith(null),
+    'nothing else changes, and the values of an earlier chart may lack the key',
+  )
+})
+
 t.test('an existing Secret replaces the Job and its rights', { skip }, async t => {
   const objects = await render({ existingSecret: 'mine' })
   t.strictSame(
