@@ -10,6 +10,7 @@ const WAIT = { everyMs: 100, timeoutMs: 900_000 }
 export interface ContainerStatus {
   readonly name: string
   readonly ready?: boolean
+  readonly restartCount?: number
   readonly containerID?: string
   readonly resources?: { readonly requests?: { readonly cpu?: string } }
 }

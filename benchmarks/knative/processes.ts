@@ -20,9 +20,9 @@ export function pidsOf(containers: readonly ContainerStatus[]): number[] {
 }
 
 /** Returns the proportional set size, in which processes share the pages that they have in common. */
-export function pssMibOf(containers: readonly ContainerStatus[]): number {
+export function pssMibOf(containers: readonly ContainerStatus[], field: 'Pss' | 'Pss_Anon' = 'Pss'): number {
   const readKib = (pid: number): number =>
-    Number(/^Pss: +(\d+)/m.exec(readIfPresent(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0)
+    Number(new RegExp(`^${field}: +(\\d+)`, 'm').exec(readIfPresent(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0)
   return pidsOf(containers).reduce((sum, pid) => sum + readKib(pid), 0) / 1_024
 }
 

@@ -59,7 +59,7 @@ export async function connectCluster(servers: ReadonlySet<Server>): Promise<Plat
 }
 
 /** Otherwise the first contestant would wait for the download of its image. */
-async function pullOnAllNodes(images: readonly string[]): Promise<void> {
+export async function pullOnAllNodes(images: readonly string[]): Promise<void> {
   await using namespace = await createNamespace('pull')
   const containers = images.map((image, index) => ({ name: `image-${index}`, image, command: ['true'] }))
   await apply(
@@ -73,8 +73,8 @@ async function pullOnAllNodes(images: readonly string[]): Promise<void> {
 }
 
 /** Lists the pods behind the Service `waiter`. */
-async function findRouters(): Promise<Address[]> {
-  const { items } = await get('--namespace=waiter', '--selector=kubernetes.io/service-name=waiter', 'endpointslices')
+export async function findRouters(namespace = 'waiter'): Promise<Address[]> {
+  const { items } = await get('-n', namespace, '--selector=kubernetes.io/service-name=waiter', 'endpointslices')
   const { endpoints, ports } = items.find((slice: { addressType: string }) => slice.addressType === 'IPv4')
   return endpoints.map(({ addresses }: { addresses: string[] }) => ({ host: addresses[0], port: ports[0].port }))
 }

@@ -22,6 +22,7 @@ export const TOOLS = {
     'live-scaling': ['benchmarks/live-scaling/main.ts', 'one trace of 20 minutes, live and in the simulator'],
     mesos: ['benchmarks/mesos/main.ts', 'how soon a new leader has reconciled 1,000 Mesos tasks'],
     'no-tuning': ['benchmarks/no-tuning/main.ts', 'timely answers without settings, beside the best fixed settings'],
+    'pod-memory': ['benchmarks/footprint/pods-main.ts', "the memory of the chart's idle pods after use"],
     proxy: ['benchmarks/proxy/main.ts', 'CPU per request beside nginx and HAProxy'],
     'proxy-counts': ['benchmarks/proxy-counts/main.ts', 'instructions, allocations and system calls per request'],
     redeploy: ['benchmarks/redeploy/main.ts', 'how long a change of one line to a Next.js project takes'],

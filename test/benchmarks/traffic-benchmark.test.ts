@@ -6,6 +6,7 @@ import { SharedQueries } from '../../benchmarks/no-tuning/stand-in-database.ts'
 import type { Figures } from '../../benchmarks/traffic/live/figures.ts'
 import { compare } from '../../benchmarks/traffic/live/judge.ts'
 import { runCase } from '../../benchmarks/traffic/live/run-case.ts'
+import { toStage } from '../../benchmarks/traffic/live/waiters.ts'
 
 const SECONDS = 3
 
@@ -39,7 +40,7 @@ void t.test('each route of a case gets the answers that its description promises
   await using waiter = await startWaiter()
   const tables: string[] = []
   const drawn = { id: 'example', seed: 1, scenario, level: 50 }
-  const run = await runCase(drawn, 'fixed', { waiter, onTrace: table => tables.push(table) })
+  const run = await runCase(drawn, 'fixed', { waiter: toStage(waiter), onTrace: table => tables.push(table) })
 
   const outcomes = Object.entries(run.routes).map(([name, { timely, failed, left }]) => [name, [timely, failed, left]])
   t.strictSame(Object.fromEntries(outcomes), {

@@ -2,12 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@waiter/testkit'
-import { ROOT } from '../../scripts/lib/install.mjs'
 import { readExamples } from '../support/console-examples.ts'
 import { run } from '../support/namespaces/commands.ts'
-import { LATEST_RELEASE } from '../support/released.ts'
+import { LATEST_RELEASE, ROOT } from '../support/released.ts'
 import { apply, findWaiter, get } from './fixture.ts'
-import { RELEASED_SOURCE } from './images/waiter-image.ts'
+import { sourceOf } from './images/waiter-image.ts'
 
 const GUIDE = join(ROOT, 'docs/operations/kubernetes-install.md')
 const VALUES = '--values test/cluster/values.yaml'
@@ -30,7 +29,7 @@ export async function installWaiter(): Promise<void> {
 
 /** Installs the chart and the image of the latest release, with the values of that release's own tests. */
 export function installReleasedWaiter(): Promise<void> {
-  return installChart(RELEASED_SOURCE, LATEST_RELEASE)
+  return installChart(sourceOf(LATEST_RELEASE), LATEST_RELEASE)
 }
 
 async function installChart(source: string, tag: string): Promise<void> {

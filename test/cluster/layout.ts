@@ -45,8 +45,12 @@ export function hostOf(node: (typeof NODES)[number]): number {
   return NODES.indexOf(node) + 2
 }
 
+export function isInsideCluster(): boolean {
+  return existsSync(STATE)
+}
+
 /** On the machine's own network, the addresses above could belong to somebody else. */
 export function assertInsideCluster(): void {
-  if (!existsSync(STATE))
+  if (!isInsideCluster())
     throw new Error('This runs only inside a test cluster. Use `npm run test:cluster` or `npm run cluster -- enter`.')
 }

@@ -27,7 +27,7 @@ export const canDeploy = (release: Release): boolean => RELEASES.indexOf(release
 /** Whether a release has `release-cmd`, `keep` and `waiter run`. */
 export const hasTasks = (release: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf('0.4.0')
 
-const ROOT = fileURLToPath(new URL('../../', import.meta.url))
+export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url))
 /** Git ignores this folder. It cannot be in `node_modules`, where Node does not strip types. */
 const PROGRAMS = join(ROOT, '.tap', 'released')
 

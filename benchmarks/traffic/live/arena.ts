@@ -8,7 +8,7 @@ import { timelyShare } from './judge.ts'
 import { peakRateOf } from './rate.ts'
 import { RouterLag } from './router-lag.ts'
 import { type LiveCase, runCase } from './run-case.ts'
-import type { Waiters } from './waiters.ts'
+import type { Waiters } from './stage.ts'
 
 /** A case joins others only when the cores have been so idle for so long. New instances need much more than their requests do. */
 const IDLE = { share: 0.45, ms: 3_000 }

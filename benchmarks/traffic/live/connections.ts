@@ -35,6 +35,7 @@ export interface Exchange {
 /** The connections of one route's clients. The routers take turns in getting new ones. */
 export class Connections implements Disposable {
   readonly #routers: readonly Address[]
+  readonly #network: string
   /** The address of the only client. Without it, each connection has its own. */
   readonly #onlyAddress: string | undefined
   readonly #all = new Set<Connection>()
@@ -42,9 +43,10 @@ export class Connections implements Disposable {
   readonly #idle = new Set<Connection>()
   #opened = 0
 
-  constructor(routers: readonly Address[], isOneClient: boolean) {
+  constructor(routers: readonly Address[], network: string, isOneClient: boolean) {
+    this.#network = network
     this.#routers = routers
-    this.#onlyAddress = isOneClient ? takeAddress() : undefined
+    this.#onlyAddress = isOneClient ? takeAddress(network) : undefined
   }
 
   /** Returns undefined if too many connections are open. */
@@ -74,7 +76,7 @@ export class Connections implements Disposable {
       return true
     }
     const router = this.#routers[this.#opened++ % this.#routers.length]!
-    const localAddress = this.#onlyAddress ?? takeAddress()
+    const localAddress = this.#onlyAddress ?? takeAddress(this.#network)
     const socket = connect({ ...router, localAddress, noDelay: true, onread: { buffer, callback } })
     const connection: Connection = { socket, received: '', reader: undefined, idleSinceMs: 0 }
     connectionCount += 1
@@ -110,8 +112,8 @@ function close(connection: Connection): void {
   connection.socket.destroy()
 }
 
-/** Returns the next loopback address from 127.0.1.1 to 127.0.250.250. */
-function takeAddress(): string {
+/** Returns the next address from NETWORK.1.1 to NETWORK.250.250. */
+function takeAddress(network: string): string {
   const index = clientCount++
-  return `127.0.${1 + (index % 250)}.${1 + (Math.floor(index / 250) % 250)}`
+  return `${network}.${1 + (index % 250)}.${1 + (Math.floor(index / 250) % 250)}`
 }

@@ -12,7 +12,7 @@ import { secondsOf, speedAt } from '../../no-tuning/timeline.ts'
 import { onTick } from './ticks.ts'
 
 /** @param now returns the seconds since the load began */
-export async function startDatabase(scenario: Scenario, now: () => number): Promise<Listener> {
+export async function startDatabase(scenario: Scenario, now: () => number, host: string): Promise<Listener> {
   const queries = new SharedQueries<{ socket: Socket; id: string }>(scenario.dependency ?? { querySeconds: 0 })
   const counts = new Map<string, number>()
   const endSeconds = secondsOf(scenario)
@@ -33,10 +33,12 @@ export async function startDatabase(scenario: Scenario, now: () => number): Prom
     counts.set(key, (counts.get(key) ?? 0) + 1)
     socket.write(`${id} ${counts.get(key)}\n`)
   }
-  const listener = await listen(socket =>
-    createInterface({ input: socket })
-      .on('line', line => serve(socket, line))
-      .on('error', () => undefined),
+  const listener = await listen(
+    socket =>
+      createInterface({ input: socket })
+        .on('line', line => serve(socket, line))
+        .on('error', () => undefined),
+    { host },
   )
   const ticks = onTick(advance)
   return {

@@ -6,11 +6,14 @@ import { compare, timelyShare } from './judge.ts'
 import { listSeeds, type Part } from './part.ts'
 import type { LiveCase } from './run-case.ts'
 
+/** Pods start more slowly than processes. */
+const GOAL_ON_KUBERNETES = 0.85
+
 export const FULL_PART: Part = {
   contestants: ['fixed', 'deployed'],
   kinds: FULL_KINDS,
   defaults: { cases: 1, parallel: 6 },
-  async run({ seed: first, cases, seconds, kinds }, arena) {
+  async run({ seed: first, cases, seconds, kinds, isOnKubernetes }, arena) {
     const chosen = FULL_KINDS.filter(kind => kinds.includes(kind))
     const drawn = listSeeds(first, cases).flatMap(seed =>
       chosen.map(kind => ({ ...fit(drawFull(kind, seed), seconds), id: `${kind}-${seed}`, seed, kind })),
@@ -20,7 +23,7 @@ export const FULL_PART: Part = {
       .filter(({ isBehind }) => !isBehind)
       .map(match => ({ case: match.drawn.scenario.name, kind: match.drawn.kind, ...judge(match) }))
     const goals = chosen.map(kind => {
-      const { goal } = drawn.find(one => one.kind === kind)!
+      const goal = isOnKubernetes ? GOAL_ON_KUBERNETES : drawn.find(one => one.kind === kind)!.goal
       const ratios = rows.filter(row => row.kind === kind).map(({ ratio }) => ratio)
       const good = ratios.filter(ratio => ratio >= goal).length
       const mean = ratios.reduce((sum, ratio) => sum + ratio, 0) / ratios.length

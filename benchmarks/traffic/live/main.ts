@@ -1,15 +1,19 @@
 /**
  * `npm run bench -- traffic [--part healthy] [--seed 1] [--cases N] [--kind NAME] [--contestant NAME] [--seconds 120]
- * [--parallel N] [--rate N] [--nodes 1] [--trace] [--json]`: whether the autoscaler harms services with mixed, real traffic.
+ * [--parallel N] [--rate N] [--nodes 1] [--kubernetes] [--no-build] [--trace] [--json]`:
+ * whether the autoscaler harms services with mixed, real traffic.
  * It exits with 1 if a goal is missed. Method: ../README.md. Progress goes to stderr.
  */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { moveIntoCluster } from '../../load/own-cluster.ts'
 import { preferThisProcess } from '../../no-tuning/prefer-this-process.ts'
+import { releasesOf } from './contestants.ts'
 import { FULL_PART } from './full-part.ts'
 import { HEALTHY_PART } from './healthy-part.ts'
 import type { Part, Report } from './part.ts'
 import { SERVERS_PART } from './servers-part.ts'
+import type { Waiters } from './stage.ts'
 import { startWaiters } from './waiters.ts'
 
 /** The requests per second that leave a core some idle time. The generator, a router and an instance each handle them. */
@@ -18,6 +22,11 @@ const PARTS = new Map<string, Part>([
   ['healthy', HEALTHY_PART],
   ['full', FULL_PART],
   ['servers', SERVERS_PART],
+])
+/** `deployed` has the settings of the guide's example object. */
+const PARTS_ON_KUBERNETES = new Map<string, Part>([
+  ['healthy', { ...HEALTHY_PART, contestants: ['alone', 'tuned', 'deployed'] }],
+  ['full', FULL_PART],
 ])
 
 const { values } = parseArgs({
@@ -31,28 +40,39 @@ const { values } = parseArgs({
     parallel: { type: 'string' },
     rate: { type: 'string' },
     nodes: { type: 'string', default: '1' },
+    kubernetes: { type: 'boolean', default: false },
+    'no-build': { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
   },
 })
-const part = PARTS.get(values.part) ?? refuse(`--part must be one of ${[...PARTS.keys()].join(', ')}`)
+const parts = values.kubernetes ? PARTS_ON_KUBERNETES : PARTS
+const part = parts.get(values.part) ?? refuse(`--part must be one of ${[...parts.keys()].join(', ')}`)
 const choice = {
   seed: readNumber('seed', 1, 1e9),
   cases: readNumber('cases', part.defaults.cases, 200),
   seconds: readNumber('seconds', 120, 600),
   kinds: choose('kind', part.kinds),
+  isOnKubernetes: values.kubernetes,
 }
 const [baseline, ...others] = part.contestants
 const contestants = [baseline, ...choose('contestant', others)]
 const parallel = readNumber('parallel', part.defaults.parallel, 40)
 const rateMax = readNumber('rate', RATE_PER_CORE * availableParallelism(), 100_000)
 const nodes = ['1', '3'].includes(values.nodes) ? Number(values.nodes) : refuse('--nodes must be 1 or 3')
+if (values.kubernetes && nodes !== 1) refuse('--kubernetes takes no --nodes')
 part.requirePrograms?.(choice)
 
-await using waiters = await startWaiters(contestants, nodes)
+await using waiters = await (values.kubernetes ? installWaiters() : startWaiters(contestants, nodes))
 // Waiter and its instances must not inherit the priority, so this comes second.
 using _priority = preferThisProcess()
 print(await part.run(choice, { waiters, contestants, parallel, rateMax, isTraced: values.trace }))
+
+async function installWaiters(): Promise<Waiters> {
+  await moveIntoCluster(releasesOf(contestants), !values['no-build'])
+  // Outside the test cluster, this module refuses to load.
+  return await (await import('./cluster-waiters.ts')).installWaiters(contestants)
+}
 
 function print({ matches, rows, goals }: Report): void {
   const behind = matches.filter(({ isBehind }) => isBehind).map(({ drawn }) => drawn.scenario.name)

@@ -7,6 +7,7 @@ export interface Choice {
   readonly cases: number
   readonly seconds: number
   readonly kinds: readonly string[]
+  readonly isOnKubernetes: boolean
 }
 
 export type Row = Readonly<Record<string, string | number | boolean>>

@@ -1,4 +1,4 @@
-import type { StartedWaiter } from '@waiter/testkit'
+import type { Stage } from './stage.ts'
 
 const PROBE_MS = 500
 /** A router has fallen behind if more than this share of the probes took longer than this time. */
@@ -12,7 +12,7 @@ export class RouterLag implements Disposable {
   readonly #probes: { readonly sentMs: number; answeredMs?: number }[] = []
   readonly #timer: NodeJS.Timeout
 
-  constructor(waiters: readonly StartedWaiter[]) {
+  constructor(waiters: readonly Stage[]) {
     this.#timer = setInterval(() => this.#probe(waiters), PROBE_MS)
   }
 
@@ -27,9 +27,9 @@ export class RouterLag implements Disposable {
     clearInterval(this.#timer)
   }
 
-  #probe(waiters: readonly StartedWaiter[]): void {
+  #probe(waiters: readonly Stage[]): void {
     const index = this.#probes.push({ sentMs: performance.now() }) - 1
-    const answers = waiters.flatMap(waiter => waiter.ports.map(port => waiter.request({ port, path: '/status' })))
+    const answers = waiters.flatMap(waiter => waiter.routers.map(router => waiter.ask(router, '/status')))
     Promise.all(answers).then(
       () => Object.assign(this.#probes[index]!, { answeredMs: performance.now() }),
       () => undefined,

@@ -1,21 +1,18 @@
 /** Runs one contestant in one case, as a new service with a new database. */
-import { join } from 'node:path'
 import { createPrng } from '@waiter/base'
 import type { Application } from '@waiter/scaling/simulator'
-import type { StartedWaiter } from '@waiter/testkit'
 import { quote } from '../../../packages/testkit/src/backend-command.ts'
-import { LOOPBACK } from '../../no-tuning/listen.ts'
 import { createStopwatch } from '../../no-tuning/stopwatch.ts'
 import type { TrafficCase } from '../cases/traffic-case.ts'
 import { type Contestant, settingsOf } from './contestants.ts'
 import { startDatabase } from './database.ts'
 import { computeFigures, type Figures } from './figures.ts'
 import { CENSUS_FD, createService } from './service.ts'
+import type { Stage } from './stage.ts'
 import { onTick } from './ticks.ts'
 import { startTrace } from './trace.ts'
 import { Visitors } from './visitors.ts'
 
-const SERVER = join(import.meta.dirname, 'applications', 'server.mjs')
 /** As in the simulator, the routes draw their requests from seeds that are this far apart. */
 const SEED_STEP = 1_000_003
 
@@ -33,7 +30,7 @@ export interface LiveCase extends TrafficCase {
 }
 
 export interface RunOptions {
-  readonly waiter: StartedWaiter
+  readonly waiter: Stage
   /** Receives the table of each service at the end. Without it, nothing is traced. */
   readonly onTrace?: ((table: string) => void) | undefined
 }
@@ -42,22 +39,23 @@ export async function runCase(drawn: LiveCase, contestant: Contestant, options: 
   const { scenario, seed, level, calleeLevel = level } = drawn
   const { waiter, onTrace } = options
   const { now, reset } = createStopwatch()
-  const routers = waiter.ports.map(port => ({ host: LOOPBACK, port }))
-  const tokens = { self: `${drawn.id}-${contestant}`, callee: `${drawn.id}-${contestant}-callee` }
+  const { routers, generatorHost, instanceHost: host, clientNetwork } = waiter
+  const names = { self: `${drawn.id}-${contestant}`, callee: `${drawn.id}-${contestant}-callee` }
+  const tokens = { self: waiter.hostOf(names.self), callee: waiter.hostOf(names.callee) }
   await using stack = new AsyncDisposableStack()
   const needsDatabase = scenario.routes.some(route => (route.querySeconds ?? route.perSecondMax) !== undefined)
-  const database = needsDatabase ? stack.use(await startDatabase(scenario, now)) : undefined
-  const create = async (token: string, application: Application, fitting: number) => {
-    const setup = JSON.stringify({ application, database, censusFd: CENSUS_FD, host: LOOPBACK, routers, tokens })
-    const program = drawn.program ?? [process.execPath, SERVER, setup].map(quote).join(' ')
+  const database = needsDatabase ? stack.use(await startDatabase(scenario, now, generatorHost)) : undefined
+  const create = async (name: string, application: Application, fitting: number) => {
+    const setup = JSON.stringify({ application, database, censusFd: CENSUS_FD, host, routers, tokens })
+    const program = drawn.program ?? [...waiter.server, setup].map(quote).join(' ')
     const settings = { ...settingsOf(contestant, fitting, drawn.instances), ...drawn.keys }
-    return stack.use(await createService(waiter, { token, program, settings, now }))
+    return stack.use(await createService(waiter, { name, program, settings, now }))
   }
-  const callee = scenario.callee && (await create(tokens.callee, scenario.callee, calleeLevel))
-  const front = await create(tokens.self, scenario.application, level)
+  const callee = scenario.callee && (await create(names.callee, scenario.callee, calleeLevel))
+  const front = await create(names.self, scenario.application, level)
   const visitors = scenario.routes.map((route, index) => {
     const prng = createPrng(seed + SEED_STEP * index)
-    return stack.use(new Visitors({ scenario, route, prng, routers, token: front.token, now }))
+    return stack.use(new Visitors({ scenario, route, prng, routers, clientNetwork, token: tokens.self, now }))
   })
 
   reset()
@@ -68,10 +66,9 @@ export async function runCase(drawn: LiveCase, contestant: Contestant, options: 
     stack.use(setTimeout(() => front.census.sicken(sickness.kind), sickness.atSeconds * 1_000))
   await sendLoad(visitors)
 
-  if (waiter.log().includes('WTR_NO_FREE_PORT'))
-    throw new Error('Waiter had no port for a further instance. Run fewer cases at once, with --parallel.')
+  await waiter.requireRoom()
   const outcomes = visitors.flatMap(some => some.outcomes)
-  for (const [index, trace] of traces.entries()) onTrace?.(trace.render(index === 0 ? outcomes : []))
+  for (const [index, trace] of traces.entries()) onTrace?.(await trace.render(index === 0 ? outcomes : []))
   const lives = services.map(({ census }) => census.lives)
   return computeFigures(scenario, outcomes, lives)
 }

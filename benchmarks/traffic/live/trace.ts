@@ -1,7 +1,8 @@
 /** Records what Waiter says about a service each second, and prints it beside what the clients and the census saw. */
-import type { StartedWaiter } from '@waiter/testkit'
+
 import { countLivesAt, countOf } from './figures.ts'
 import type { Service } from './service.ts'
+import type { Stage } from './stage.ts'
 import type { Outcome } from './visitors.ts'
 
 const READ_MS_MAX = 900
@@ -23,13 +24,13 @@ interface Sample {
 
 export interface Trace extends Disposable {
   /** Returns a table with a line for each second, and the leader's decisions between them. */
-  render(outcomes: readonly Outcome[]): string
+  render(outcomes: readonly Outcome[]): Promise<string>
 }
 
-const readings = new WeakMap<StartedWaiter, { readonly atMs: number; readonly result: Promise<Reading | undefined> }>()
+const readings = new WeakMap<Stage, { readonly atMs: number; readonly result: Promise<Reading | undefined> }>()
 
 /** @param now returns the seconds since the load began */
-export function startTrace(waiter: StartedWaiter, service: Service, now: () => number): Trace {
+export function startTrace(waiter: Stage, service: Service, now: () => number): Trace {
   const beganAtMs = Date.now() - now() * 1_000
   const samples: Sample[] = []
   const timer = setInterval(async () => {
@@ -37,15 +38,16 @@ export function startTrace(waiter: StartedWaiter, service: Service, now: () => n
     samples.push({ atSeconds, ...describe(service, await readShared(waiter)) })
   }, 1_000)
   return {
-    render: outcomes => {
-      const lines = [...listSeconds(service, samples, outcomes), ...listDecisions(waiter.log(), service, beganAtMs)]
+    render: async outcomes => {
+      const log = await waiter.readLog()
+      const lines = [...listSeconds(service, samples, outcomes), ...listDecisions(log, service, beganAtMs)]
       return [service.token, ...lines.sort((a, b) => a.atSeconds - b.atSeconds).map(({ text }) => text)].join('\n')
     },
     [Symbol.dispose]: () => clearInterval(timer),
   }
 }
 
-function readShared(waiter: StartedWaiter): Promise<Reading | undefined> {
+function readShared(waiter: Stage): Promise<Reading | undefined> {
   const last = readings.get(waiter)
   if (last !== undefined && performance.now() < last.atMs + SHARED_MS) return last.result
   const result = read(waiter).catch(() => undefined)
@@ -53,11 +55,11 @@ function readShared(waiter: StartedWaiter): Promise<Reading | undefined> {
   return result
 }
 
-async function read(waiter: StartedWaiter): Promise<Reading> {
+async function read(waiter: Stage): Promise<Reading> {
   const signal = AbortSignal.timeout(READ_MS_MAX)
   const [overview, ...metrics] = await Promise.all([
-    waiter.request({ path: '/overview', signal }),
-    ...waiter.ports.map(port => waiter.request({ port, path: '/metrics?format=prometheus', signal })),
+    waiter.ask(waiter.routers[0]!, '/overview', signal),
+    ...waiter.routers.map(router => waiter.ask(router, '/metrics?format=prometheus', signal)),
   ])
   return { metrics: metrics.map(({ text }) => text).join('\n'), rows: JSON.parse(overview.text).services ?? [] }
 }

@@ -29,6 +29,7 @@ export interface VisitorOptions {
   readonly route: Route
   readonly prng: Prng
   readonly routers: readonly Address[]
+  readonly clientNetwork: string
   readonly token: string
   /** Returns the seconds since the load began. */
   now(): number
@@ -61,7 +62,7 @@ export class Visitors implements Disposable {
   constructor(options: VisitorOptions) {
     const { scenario, route, prng, routers } = options
     this.#options = options
-    this.#connections = new Connections(routers, route.isOneClient === true)
+    this.#connections = new Connections(routers, options.clientNetwork, route.isOneClient === true)
     this.#loadSeconds = secondsOf(scenario)
     this.#arrivals = drawArrivalTimes(route, scenario.load, prng)
   }

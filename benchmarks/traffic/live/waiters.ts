@@ -1,24 +1,54 @@
+import { join } from 'node:path'
 import { type StartedWaiter, type StartWaiterOptions, startWaiter } from '@waiter/testkit'
 import { unpackPrograms } from '../../../test/support/released.ts'
-import type { Contestant } from './contestants.ts'
+import { postToken, serviceIdOf } from '../../../test/support/services.ts'
+import { LOOPBACK } from '../../no-tuning/listen.ts'
+import { type Contestant, releasesOf } from './contestants.ts'
+import type { Stage, Waiters } from './stage.ts'
 
-/** The last release without a learner. */
-const RELEASE_ALONE = '0.3.0'
-
-/** One Waiter of each release that the contestants need. All cases share them. */
-export interface Waiters extends AsyncDisposable {
-  of(contestant: Contestant): StartedWaiter
-}
+/** The other keys that `waiter deploy` writes for a server. */
+const COMMON = { cpus: 0.5, mem: 512, 'termination-grace-period-secs': 30 }
 
 export async function startWaiters(contestants: readonly Contestant[], nodes: number): Promise<Waiters> {
   await using stack = new AsyncDisposableStack()
   const start = async (options: StartWaiterOptions) =>
-    stack.use(await startWaiter({ ...options, args: ['--nodes', String(nodes)] }))
-  const released = contestants.includes('alone') ? await start(unpackPrograms(RELEASE_ALONE).options) : undefined
+    toStage(stack.use(await startWaiter({ ...options, args: ['--nodes', String(nodes)] })))
+  const [release] = releasesOf(contestants)
+  const released = release && (await start(unpackPrograms(release).options))
   const current = contestants.some(name => name !== 'alone') ? await start({}) : undefined
   const started = stack.move()
   return {
     of: contestant => (contestant === 'alone' ? released : current)!,
     [Symbol.asyncDispose]: () => started.disposeAsync(),
+  }
+}
+
+export function toStage(waiter: StartedWaiter): Stage {
+  return {
+    routers: waiter.ports.map(port => ({ host: LOOPBACK, port })),
+    generatorHost: LOOPBACK,
+    instanceHost: LOOPBACK,
+    clientNetwork: '127.0',
+    server: [process.execPath, join(import.meta.dirname, 'applications', 'server.mjs')],
+    hostOf: name => name,
+    async create(token, cmd, settings) {
+      await postToken(waiter, token, { cmd, version: token, ...COMMON, ...settings })
+      const id = await serviceIdOf(waiter, { 'x-waiter-token': token })
+      return { token, id, [Symbol.asyncDispose]: () => remove(waiter, token, id) }
+    },
+    ask: ({ port }, path, signal) => waiter.request({ port, path, ...(signal && { signal }) }),
+    readLog: async () => waiter.log(),
+    async requireRoom() {
+      if (waiter.log().includes('WTR_NO_FREE_PORT'))
+        throw new Error('Waiter had no port for a further instance. Run fewer cases at once, with --parallel.')
+    },
+  }
+}
+
+/** The token goes first, or a late call would start the service again. */
+async function remove(waiter: StartedWaiter, token: string, id: string): Promise<void> {
+  for (const path of [`/token?token=${token}`, `/apps/${id}?force=true`]) {
+    const { status, text } = await waiter.request({ method: 'DELETE', path })
+    if (status !== 200 && status !== 404) throw new Error(`DELETE ${path} answered ${status}: ${text}`)
   }
 }
