@@ -10,6 +10,7 @@ import { type StartedWaiter, startWaiter } from '@waiter/testkit'
 import { SmallServices } from '../growth/small-services.ts'
 import { restoreEntries } from '../growth/stored-tokens.ts'
 import { medianOf } from '../load/percentile.ts'
+import { measureFailovers, wake } from './failover.ts'
 import { listEntries, nameOf } from './population.ts'
 import { readCpuMs, readOwnMib } from './read-process.ts'
 
@@ -49,34 +50,42 @@ for (const [side, { waiter, ...figures }] of sides.entries())
     listingMs: await time(() => waiter.request({ path: '/tokens' })),
     routerAfterMib: Math.round(readOwnMib(waiter.processes('router')[0]!.pid)),
   })
-const [few, many] = rows as [(typeof rows)[0], (typeof rows)[0]]
+for (const { waiter } of sides) await waiter.stop()
+const few = { ...rows[0]!, ...(await failOver(FEW)) }
+const many = { ...rows[1]!, ...(await failOver(Number(values.tokens))) }
 console.table(Object.fromEntries(Object.entries(few).map(([key, it]) => [key, [it, many[key as keyof typeof many]]])))
 const goals = {
   router: many.routerMib - few.routerMib <= 100,
   control: many.controlMib - few.controlMib <= 250,
   idleCpu: many.idleCpuPercent <= few.idleCpuPercent * 1.2,
   restart: many.restartMs <= 10_000,
+  restartRatio: many.restartMs <= few.restartMs * 2,
+  failoverRatio: many.failoverCpuMs <= few.failoverCpuMs * 2,
   status: many.statusOfOneMs <= Math.max(...statusMs[0]!),
 }
 console.log(JSON.stringify({ few, many, goals }))
 process.exitCode = Object.values(goals).every(Boolean) ? 0 : 1
 
 /** Stores the tokens, restarts Waiter, and waits for the answer of a service. */
-async function prepare(count: number) {
+async function prepare(count: number, args: readonly string[] = []) {
   const dataDirectory = stack.adopt(mkdtempSync(join(tmpdir(), 'waiter-sleepers-')), path =>
     rmSync(path, { recursive: true, force: true }),
   )
   const cmd = String(services.describe('any')['cmd'])
   const entries = listEntries({ count, updatedShare: Number(values.updated), cmd, user: userInfo().username })
   const storedMb = Math.round(entries.reduce((sum, { value }) => sum + value.length, 0) / 1e6)
-  const first = stack.use(await startWaiter({ dataDirectory, ...programs }))
+  const first = stack.use(await startWaiter({ dataDirectory, args, ...programs }))
   const restoreMs = await restoreEntries(first, entries)
   await first.stop()
   const beganMs = performance.now()
-  const waiter = stack.use(await startWaiter({ dataDirectory, ...programs }))
-  const { status, text } = await waiter.request({ path: '/', headers: { host: nameOf(count - 1) } })
-  if (status !== 200) throw new Error(`the service answered ${status}: ${text}`)
+  const waiter = stack.use(await startWaiter({ dataDirectory, args, ...programs }))
+  await wake(waiter, nameOf(count - 1))
   return { waiter, tokens: count, storedMb, restoreMs, restartMs: Math.round(performance.now() - beganMs) }
+}
+
+async function failOver(count: number) {
+  await using waiter = (await prepare(count, ['--nodes', '3'])).waiter
+  return await measureFailovers(waiter)
 }
 
 async function watchRest(waiter: StartedWaiter) {

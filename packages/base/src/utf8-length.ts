@@ -1,5 +1,6 @@
 /** Returns the size of a text in UTF-8. Pure packages use it instead of `Buffer.byteLength`. */
 export function utf8Length(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length
   let bytes = 0
   for (const character of text) {
     const code = character.codePointAt(0) as number

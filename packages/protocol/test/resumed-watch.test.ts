@@ -17,14 +17,14 @@ async function write(store: KeyValueStore, key: string, value: string | undefine
   await store.compareAndSet(key, (await store.get(key))?.version ?? 0, value)
 }
 
-async function fill(valueFor = (at: number) => `value ${at}`.padEnd(100)): Promise<KeyValueStore> {
-  const store = createMemoryStore()
+async function fill(valueFor = (at: number) => `value ${at}`.padEnd(300)): Promise<KeyValueStore> {
+  const store = createMemoryStore({ summarize: ({ version }) => (version % 10 === 0 ? undefined : 'lazy') })
   for (let at = 0; at < KEYS; at++) await write(store, `k/${at}`, valueFor(at))
   return store
 }
 
 /** A mirror in another process. `reconnect` ends its watch, and counts the entries that the next one sends. */
-async function follow(t: Test, first: KeyValueStore) {
+async function follow(t: Test, first: KeyValueStore, isLazy = false) {
   let local = first
   const served: KeyValueStore = { ...first, watch: (...args) => local.watch(...args), list: key => local.list(key) }
   const handlers = { ...createKeyValueHandlers(served, silentLogger) }
@@ -35,16 +35,27 @@ async function follow(t: Test, first: KeyValueStore) {
   )
   const remote = createRemoteStore(onlyControl(server.address), auth)
   let [cut, reopened, listed] = [new AbortController(), Promise.resolve(), Promise.withResolvers<number>()]
-  async function* watch(prefix: string, signal: AbortSignal, known?: readonly number[]): AsyncGenerator<Change> {
+  async function* watch(
+    prefix: string,
+    signal: AbortSignal,
+    known?: readonly number[],
+    takesBulk?: boolean,
+  ): AsyncGenerator<Change> {
     await reopened
     let sent = 0
-    for await (const change of remote.watch(prefix, AbortSignal.any([signal, cut.signal]), known)) {
+    for await (const change of remote.watch(prefix, AbortSignal.any([signal, cut.signal]), known, takesBulk)) {
       yield change
       if (change.kind === 'synced') listed.resolve(sent)
       else sent += 1
     }
   }
-  const mirror = new StoreMirror({ store: { ...remote, watch }, prefix: 'k/', parse: text => text, log: silentLogger })
+  const mirror = new StoreMirror({
+    store: { ...remote, watch },
+    prefix: 'k/',
+    parse: text => text,
+    ...(isLazy && { lazy: { skim: ({ summary }) => summary === 'lazy', read: ({ value }) => value } }),
+    log: silentLogger,
+  })
   void mirror.run()
   t.teardown(async () => {
     mirror.stop()
@@ -84,7 +95,7 @@ t.test('a watch that reconnects gets only the buckets that have changed', async 
 
 t.test('a restored store that has the same version for another text is noticed', async t => {
   const { mirror, reconnect, isEqual } = await follow(t, await fill())
-  await reconnect(() => fill(at => (at === 700 ? 'restored' : `value ${at}`.padEnd(100))))
+  await reconnect(() => fill(at => (at === 700 ? 'restored' : `value ${at}`.padEnd(300))))
   await eventually(() => mirror.find('700') === 'restored' || undefined, 'the restored text')
   t.ok(await isEqual())
 })
@@ -94,4 +105,37 @@ t.test('a watcher of an earlier release gets every entry in a message of its own
   const kinds: unknown[] = []
   for await (const { change } of renderWatch(changes, false)) if (kinds.push(change?.$case) > KEYS) break
   t.strictSame(kinds, [...Array(KEYS).fill('put'), 'syncedVersion'])
+})
+
+t.test('a lazy mirror leaves entries unread, and follows their changes with and without a watch', async t => {
+  const store = await fill()
+  const { mirror, reconnect, isEqual } = await follow(t, store, true)
+  t.equal(await reconnect(async () => store), 0)
+  t.strictSame([mirror.size, mirror.unreadNames().length], [KEYS, KEYS * 0.9])
+  const random = createPrng(5)
+  for (const value of ['new', undefined, 'newer', undefined]) {
+    const change = () => write(store, `k/${random.below(KEYS)}`, value)
+    await change()
+    await reconnect(() => change().then(() => store))
+  }
+  t.ok(mirror.unreadNames().length > KEYS / 2)
+  t.ok(await isEqual())
+  t.equal([...mirror.entries()].length, mirror.size)
+})
+
+t.test('a lazy mirror drops the unread entries that a restored store lacks', async t => {
+  const { mirror, reconnect } = await follow(t, await fill(), true)
+  const restored = createMemoryStore()
+  await write(restored, 'k/700', 'restored')
+  await reconnect(async () => restored)
+  t.strictSame([...mirror.entries()], [['700', 'restored']])
+})
+
+t.test('a lazy mirror follows a node of an earlier release, which ignores digests and blocks', async t => {
+  const store = await fill()
+  const earlier: KeyValueStore = { ...store, watch: (prefix, signal) => store.watch(prefix, signal) }
+  t.ok(await (await follow(t, earlier, true)).isEqual())
+  const { reconnect, isEqual } = await follow(t, store, true)
+  await reconnect(() => write(store, 'k/3', undefined).then(() => earlier))
+  t.ok(await isEqual())
 })

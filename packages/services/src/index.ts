@@ -387,6 +387,7 @@ export {
   tokenError,
 } from './tokens/token-name.ts'
 export { truncateHistory } from './tokens/token-record.ts'
+export { mayHaveDomain, readTokenSummary, summarizeToken, type TokenSummary } from './tokens/token-summary.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
 export { foldHost, hostKey, hostReadings, withoutPort } from './values/host-names.ts'
 export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'

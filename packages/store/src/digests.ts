@@ -4,9 +4,8 @@
  * Processes of different releases compare digests, so the formulas must not change.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { crc32 } from 'node:zlib'
-import type { Key, Version, Versioned } from './key-value-store.ts'
-import { checksumOf } from './packed-entries.ts'
+import type { Version, Versioned } from './key-value-store.ts'
+import { checksumOf, keyHashOf } from './packed-entries.ts'
 
 const ENTRIES_PER_BUCKET = 64
 const BUCKETS_MAX = 2_048
@@ -24,15 +23,26 @@ export class Digests {
     return new Digests(Math.ceil(count / ENTRIES_PER_BUCKET))
   }
 
-  /**
-   * @param checksum the CRC-32 of the value
-   * @returns the key's bucket
-   */
-  add(key: Key, version: Version, checksum: number): number {
-    const hash = crc32(key)
-    const bucket = hash % this.sums.length
-    this.sums[bucket] = (this.sums[bucket]! + scramble(scramble(hash + version) ^ checksum)) >>> 0
-    return bucket
+  /** Adds an entry by the CRC-32 of its key and of its value. */
+  add(keyHash: number, version: Version, checksum: number): void {
+    const bucket = bucketOf(keyHash, this.sums)
+    this.sums[bucket] = (this.sums[bucket]! + scramble(scramble(keyHash + version) ^ checksum)) >>> 0
+  }
+
+  addAll(entries: readonly Versioned[]): Promise<void> {
+    return forEachPaced(entries, entry => this.add(keyHashOf(entry), entry.version, checksumOf(entry)))
+  }
+}
+
+export function bucketOf(keyHash: number, buckets: readonly unknown[]): number {
+  return (keyHash >>> 0) % buckets.length
+}
+
+/** Visits the items, and lets other work run in between. */
+export async function forEachPaced<Item>(items: readonly Item[], visit: (item: Item) => void): Promise<void> {
+  for (let at = 0; at < items.length; at += ENTRIES_PER_TURN) {
+    if (at > 0) await nextTurn()
+    items.slice(at, at + ENTRIES_PER_TURN).forEach(visit)
   }
 }
 
@@ -43,12 +53,15 @@ export async function findDifferences(
 ): Promise<{ readonly unchanged: readonly boolean[]; readonly entries: readonly Versioned[] }> {
   if (known.length === 0 || known.length > BUCKETS_MAX) return { unchanged: [], entries }
   const digests = new Digests(known.length)
-  const buckets: number[] = []
-  for (const entry of entries)
-    if (buckets.push(digests.add(entry.key, entry.version, checksumOf(entry))) % ENTRIES_PER_TURN === 0)
-      await nextTurn()
+  await digests.addAll(entries)
   const unchanged = digests.sums.map((sum, bucket) => sum === known[bucket])
-  return { unchanged, entries: entries.filter((_, index) => !unchanged[buckets[index]!]) }
+  return { unchanged, entries: findChanged(entries, unchanged) }
+}
+
+/** Returns the entries whose buckets are not known to be unchanged. */
+export function findChanged(entries: readonly Versioned[], unchanged: readonly boolean[]): readonly Versioned[] {
+  if (unchanged.length === 0) return entries
+  return unchanged.includes(false) ? entries.filter(entry => !unchanged[bucketOf(keyHashOf(entry), unchanged)]) : []
 }
 
 /** Spreads each bit over the whole number. Otherwise two changes in a bucket could easily cancel each other out. */

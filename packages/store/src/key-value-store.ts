@@ -13,7 +13,12 @@ export interface Versioned {
   /** In a watch, this may be a getter that unpacks the value. Read it once, and do not spread the entry. */
   readonly value: string
   readonly version: Version
+  /** In a watch, this may be what the store's `Summarize` has made of the value. */
+  readonly summary?: unknown
 }
+
+/** Returns a small JSON value that spares watchers from parsing an entry, or undefined. It must not throw. */
+export type Summarize = (entry: Versioned) => unknown
 
 export type Outcome =
   | { readonly kind: 'written'; readonly version: Version }
@@ -24,6 +29,8 @@ export type Outcome =
   | { readonly kind: 'conflict'; readonly current: Versioned | undefined }
 
 export type Change =
+  /** Many of the current entries at once, in key order. Only a watcher that has set `takesBulk` gets this. */
+  | { readonly kind: 'bulk'; readonly entries: readonly Versioned[] }
   | { readonly kind: 'put'; readonly entry: Versioned }
   | { readonly kind: 'delete'; readonly key: Key; readonly version: Version }
   /**
@@ -59,8 +66,9 @@ export interface KeyValueStore {
    * reads too slowly gets `WTR_WATCH_LAGGED` and must restart. The watch ends when `signal` aborts.
    *
    * @param known the `Digests` of the entries that the watcher has. The store may leave those out.
+   * @param takesBulk allows the store to deliver the current entries as `bulk`, and to leave them compressed
    */
-  watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): AsyncIterable<Change>
+  watch(prefix: Key, signal: AbortSignal, known?: readonly number[], takesBulk?: boolean): AsyncIterable<Change>
   /** Returns the health of the shared store (Redis). Absent, or returns undefined, if there is none. */
   describeShared?(): Promise<SharedHealth | undefined>
   /** Resolves a data loss in the shared store. Returns the number of lost tokens that were written back or dropped. */

@@ -1,11 +1,14 @@
 import { storeUnavailable } from './errors.ts'
-import type { Key, KeyValueStore, Outcome } from './key-value-store.ts'
+import type { Key, KeyValueStore, Outcome, Summarize, Versioned } from './key-value-store.ts'
 import { checkKey, checkValue, checkWrites } from './limits.ts'
+import { EntryPacker, unpackEntry } from './packed-entries.ts'
 import { createStoreState } from './store-state.ts'
 import type { WatchLimits } from './watch-hub.ts'
 
 export interface MemoryStoreOptions {
   readonly watchLimits?: Partial<WatchLimits>
+  /** With this, the store packs and summarizes its entries as the Raft store does. */
+  readonly summarize?: Summarize
 }
 
 /**
@@ -18,43 +21,45 @@ export function createMemoryStore(options: MemoryStoreOptions = {}): KeyValueSto
   const checkOpen = (): void => {
     if (isClosed) throw storeUnavailable('The store is closed.')
   }
+  const packer = options.summarize && new EntryPacker(options.summarize)
+  const get = (key: Key): Versioned | undefined => {
+    const entry = state.get(key)
+    return entry && unpackEntry(entry)
+  }
+  const write = (key: Key, value: string | undefined): void => {
+    const version = state.version() + 1
+    if (value === undefined) state.apply({ kind: 'delete', key, version })
+    else state.apply({ kind: 'put', entry: packer?.pack({ key, value, version }) ?? { key, value, version } })
+  }
   return {
     get: async key => {
       checkOpen()
-      return state.get(key)
+      return get(key)
     },
     compareAndSet: async (key, expected, value): Promise<Outcome> => {
       checkOpen()
       checkKey(key)
       if (value !== undefined) checkValue(value)
-      const current = state.get(key)
+      const current = get(key)
       if ((current?.version ?? 0) !== expected) return { kind: 'conflict', current }
-      const version = state.version() + 1
-      state.apply(
-        value === undefined ? { kind: 'delete', key, version } : { kind: 'put', entry: { key, value, version } },
-      )
-      return { kind: 'written', version }
+      write(key, value)
+      return { kind: 'written', version: state.version() }
     },
     compareAndSetAll: async (writes): Promise<Outcome> => {
       checkOpen()
       checkWrites(writes)
       const misfit = writes.find(({ key, expected }) => (state.get(key)?.version ?? 0) !== expected)
-      if (misfit !== undefined) return { kind: 'conflict', current: state.get(misfit.key) }
-      for (const { key, value } of writes) {
-        const version = state.version() + 1
-        state.apply(
-          value === undefined ? { kind: 'delete', key, version } : { kind: 'put', entry: { key, value, version } },
-        )
-      }
+      if (misfit !== undefined) return { kind: 'conflict', current: get(misfit.key) }
+      for (const { key, value } of writes) write(key, value)
       return { kind: 'written', version: state.version() }
     },
     list: async function* (prefix: Key) {
       checkOpen()
-      yield* state.list(prefix)
+      yield* state.list(prefix).map(unpackEntry)
     },
-    watch: async function* (prefix, signal, known) {
+    watch: async function* (...order) {
       checkOpen()
-      yield* state.watch(prefix, signal, known)
+      yield* state.watch(...order)
     },
     close: async () => {
       isClosed = true

@@ -28,6 +28,7 @@ export {
   VALUE_BYTES_MAX,
   WRITES_BYTES_MAX,
 } from './limits.ts'
+export { EntryPacker, writeBlocks } from './packed-entries.ts'
 export { WriteSession } from './raft/write-session.ts'
 export { type LazyRecord, RecordPool, readLazy } from './record-pool.ts'
 export { frameSnapshot, renderSnapshotEntry, type SnapshotEntry, type SnapshotHeader } from './snapshot-file.ts'

@@ -17,6 +17,17 @@ export class SortedEntries {
     for (let at = 0; at < all.length; at += PAGE_ENTRIES) this.#pages.push(all.slice(at, at + PAGE_ENTRIES))
   }
 
+  get size(): number {
+    return this.#pages.reduce((sum, page) => sum + page.length, 0)
+  }
+
+  get(wanted: Key): Versioned | undefined {
+    const isReached = (key: Key): boolean => compareKeys(key, wanted) <= 0
+    const page = this.#pages[this.#findLastPage(isReached)]
+    const entry = page?.[Math.max(0, countKeys(page, isReached) - 1)]
+    return entry?.key === wanted ? entry : undefined
+  }
+
   list(prefix: Key): Versioned[] {
     const isBefore = (key: Key): boolean => compareKeys(key, prefix) < 0
     const isReached = (key: Key): boolean => isBefore(key) || key.startsWith(prefix)
@@ -28,6 +39,13 @@ export class SortedEntries {
 
   put(entry: Versioned): void {
     this.#replace(entry.key, [entry])
+  }
+
+  /** Adds an entry whose key comes after all others. */
+  append(entry: Versioned): void {
+    const page = this.#pages.at(-1)
+    if (page === undefined || page.length >= PAGE_ENTRIES) this.#pages.push([entry])
+    else page.push(entry)
   }
 
   delete(key: Key): void {

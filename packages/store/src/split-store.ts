@@ -43,9 +43,9 @@ export function createSplitStore(options: SplitStoreOptions): KeyValueStore & Wr
         for await (const entry of store.list(prefix)) if (storeOf(entry.key) === store) entries.push(entry)
       yield* entries.sort((a, b) => compareKeys(a.key, b.key))
     },
-    watch: async function* (prefix, signal, known) {
+    watch: async function* (prefix, ...rest) {
       if (spansBoth(prefix)) throw storeSplit()
-      yield* storeOf(prefix).watch(prefix, signal, known)
+      yield* storeOf(prefix).watch(prefix, ...rest)
     },
     describeShared: () => shared.describeShared(),
     recoverShared: how => shared.recoverShared(how),

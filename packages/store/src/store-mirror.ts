@@ -1,9 +1,10 @@
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { Backoff, type BackoffLimits, type Logger } from '@waiter/base'
-import { Digests, ENTRIES_PER_TURN } from './digests.ts'
+import { bucketOf, Digests, ENTRIES_PER_TURN, findChanged, forEachPaced } from './digests.ts'
 import type { Key, KeyValueStore, Version, Versioned } from './key-value-store.ts'
-import { checksumOf } from './packed-entries.ts'
+import { checksumOf, keyHashOf } from './packed-entries.ts'
 import type { StoredText } from './record-pool.ts'
+import { SortedEntries } from './sorted-entries.ts'
 
 /** The delays before a lost watch is reopened. */
 const RETRY: BackoffLimits = { firstMs: 50, maxMs: 2_000 }
@@ -19,6 +20,13 @@ export interface StoreMirrorOptions<T> {
    * which a store in this process holds anyway.
    */
   readonly parse: (text: string, version: Version, stored: StoredText) => T
+  /** Lets the first listing leave entries unread until somebody asks for them, if the store delivers it in bulk. */
+  readonly lazy?: {
+    /** Returns true if the entry can stay unread. It then gets no call of `parse` or `onChange`. */
+    readonly skim: (entry: Versioned) => boolean
+    /** Takes the place of `parse` for such an entry. It must not throw. */
+    readonly read: (entry: Versioned) => T
+  }
   /** Called after each change, in order. It is not called for entries that cannot be parsed. */
   readonly onChange?: (name: string, before: T | undefined, after: T | undefined) => void
   /** Called when the mirror is complete up to `version`: after each listing, and after each later change. */
@@ -31,8 +39,9 @@ interface Mirrored<T> {
   readonly version: Version
   /** The checksum of the stored text. A restored store may reuse a version for different text. */
   readonly checksum: number
-  /** The bucket of the key in the last digests, if they have included it. */
-  bucket: number | undefined
+  readonly keyHash: number
+  /** False if the entry was added after the last digests. */
+  isDigested: boolean
 }
 
 /**
@@ -45,6 +54,10 @@ interface Mirrored<T> {
 export class StoreMirror<T> {
   readonly #options: StoreMirrorOptions<T>
   readonly #entries = new Map<string, Mirrored<T>>()
+  /** The entries of the first listing that nobody has asked for. None of them is in `#entries`. */
+  #unread = new SortedEntries()
+  /** Whether an entry has come from outside the watch, so that a listing has to be compared with it. */
+  #hasLearned = false
   readonly #stopped = new AbortController()
   /**
    * The store's watch has delivered all changes up to this version. So if an entry with this or a lower version is not
@@ -105,58 +118,102 @@ export class StoreMirror<T> {
   }
 
   get size(): number {
-    return this.#entries.size
+    return this.#entries.size + this.#unread.size
   }
 
   find(name: string): T | undefined {
-    return this.#entries.get(name)?.value
+    return this.#get(name)?.value
   }
 
-  *entries(): Generator<[name: string, value: T]> {
+  entries(): Generator<[name: string, value: T]> {
+    this.#readAll()
+    return this.entriesRead()
+  }
+
+  /** Returns the names of the entries that are still unread, in order. */
+  unreadNames(): string[] {
+    return this.#unread.list('').map(entry => this.#nameOf(entry))
+  }
+
+  /** Yields all entries except the unread ones. */
+  *entriesRead(): Generator<[name: string, value: T]> {
     for (const [name, { value }] of this.#entries) yield [name, value]
   }
 
   /** Caches an entry that this process has just read or written, without waiting for the watch to deliver it. */
   learn(name: string, text: string | undefined, version: Version): T | undefined {
-    const isOutdated = version <= this.#watchedVersion && !this.#entries.has(name)
+    this.#hasLearned = true
+    const isOutdated = version <= this.#watchedVersion && this.#get(name) === undefined
     if (isOutdated) return undefined
     if (text === undefined && version > this.#watchedVersion) this.#deleted.set(name, version)
     return this.#take(name, text === undefined ? undefined : { value: text }, version)
   }
 
-  #take(name: string, stored: StoredText | undefined, version: Version): T | undefined {
+  #nameOf({ key }: Versioned): string {
+    return key.slice(this.#options.prefix.length)
+  }
+
+  #get(name: string): Mirrored<T> | undefined {
     const known = this.#entries.get(name)
+    if (known !== undefined || this.#options.lazy === undefined) return known
+    const entry = this.#unread.get(this.#options.prefix + name)
+    if (entry === undefined) return undefined
+    this.#unread.delete(entry.key)
+    return this.#readLate(entry)
+  }
+
+  #readAll(): void {
+    for (const entry of this.#unread.list('')) this.#readLate(entry)
+    this.#unread = new SortedEntries()
+  }
+
+  #readLate(entry: Versioned): Mirrored<T> {
+    const value = this.#options.lazy!.read(entry)
+    const { version } = entry
+    const mirrored = { value, version, checksum: checksumOf(entry), keyHash: keyHashOf(entry), isDigested: true }
+    this.#entries.set(this.#nameOf(entry), mirrored)
+    return mirrored
+  }
+
+  #take(name: string, stored: StoredText | undefined, version: Version): T | undefined {
+    const known = this.#get(name)
     if (known !== undefined && known.version >= version) return known.value
     if ((this.#deleted.get(name) ?? 0) > version) return undefined
     return this.#set(name, stored, version)
   }
 
   #set(name: string, stored: StoredText | undefined, version: Version): T | undefined {
-    const known = this.#entries.get(name)
+    const known = this.#get(name)
     this.#highestVersion = Math.max(this.#highestVersion, version)
-    const { parse, onChange } = this.#options
+    const { prefix, parse, onChange } = this.#options
     if (stored === undefined) {
       this.#entries.delete(name)
       if (known !== undefined) onChange?.(name, known.value, undefined)
       return undefined
     }
     const value = parse(stored.value, version, stored)
-    this.#entries.set(name, { value, version, checksum: checksumOf(stored), bucket: known?.bucket })
+    const { keyHash, isDigested } = known ?? { keyHash: keyHashOf({ key: prefix + name }), isDigested: false }
+    this.#entries.set(name, { value, version, checksum: checksumOf(stored), keyHash, isDigested })
     onChange?.(name, known?.value, value)
     return value
   }
 
   async #follow(onSynced: () => void): Promise<void> {
-    const { store, prefix } = this.#options
+    const { store, prefix, lazy } = this.#options
     const seen = new Set<string>()
     const sums = await this.#digest()
+    const wasEmpty = sums.length === 0
+    const takesBulk = lazy !== undefined && wasEmpty && !this.#isSynced
     const highestBefore = this.#highestVersion
     let isListing = true
     let isContradicted = false
-    for await (const change of store.watch(prefix, this.#stopped.signal, sums)) {
+    for await (const change of store.watch(prefix, this.#stopped.signal, sums, takesBulk)) {
       switch (change.kind) {
+        case 'bulk':
+          await forEachPaced(change.entries, entry => this.#skim(entry, seen))
+          break
         case 'put': {
-          const name = change.entry.key.slice(prefix.length)
+          const name = this.#nameOf(change.entry)
           if (isListing) seen.add(name)
           else this.#watched(change.entry.version)
           const isRead = this.#read(change.entry, () => this.#take(name, change.entry, change.entry.version))
@@ -170,7 +227,8 @@ export class StoreMirror<T> {
           break
         case 'synced':
           isListing = false
-          this.#forgetUnseen(seen, change.version, change.unchanged)
+          // A mirror that was empty has nothing to forget, except what it has learned meanwhile.
+          this.#forgetUnseen(seen, change.version, wasEmpty ? [true] : change.unchanged)
           if (this.#isSynced && (isContradicted || change.version < highestBefore)) await this.#relist(change.version)
           this.#watched(change.version)
           seen.clear()
@@ -183,21 +241,31 @@ export class StoreMirror<T> {
     }
   }
 
+  #skim(entry: Versioned, seen: Set<string>): void {
+    if (this.#stopped.signal.aborted) return
+    if (!this.#hasLearned && this.#options.lazy?.skim(entry)) this.#unread.append(entry)
+    else {
+      const name = this.#nameOf(entry)
+      seen.add(name)
+      this.#read(entry, () => this.#take(name, entry, entry.version))
+    }
+  }
+
   /** Describes the cached entries, so that a new watch need not send them again. */
   async #digest(): Promise<readonly number[]> {
-    const digests = Digests.forEntries(this.#entries.size)
-    let count = 0
-    for (const [name, entry] of this.#entries) {
-      entry.bucket = digests.add(this.#options.prefix + name, entry.version, entry.checksum)
-      if (++count % ENTRIES_PER_TURN === 0) await nextTurn()
-    }
+    const digests = Digests.forEntries(this.size)
+    const [unread, read] = [this.#unread.list(''), [...this.#entries.values()]]
+    for (const entry of read) entry.isDigested = true
+    await forEachPaced(read, ({ keyHash, version, checksum }) => digests.add(keyHash, version, checksum))
+    await digests.addAll(unread)
     return digests.sums
   }
 
   /** Removes the entries that are missing from a fresh listing, because they have been deleted. */
   #forgetUnseen(seen: ReadonlySet<string>, version: Version, unchanged: readonly boolean[] = []): void {
+    for (const entry of findChanged(this.#unread.list(''), unchanged)) this.#get(this.#nameOf(entry))
     for (const [name, entry] of this.#entries) {
-      const isPresent = (entry.bucket !== undefined && unchanged[entry.bucket]) || seen.has(name)
+      const isPresent = (entry.isDigested && unchanged[bucketOf(entry.keyHash, unchanged)]) || seen.has(name)
       if (!isPresent && entry.version <= version) this.#set(name, undefined, version)
     }
   }
@@ -213,9 +281,10 @@ export class StoreMirror<T> {
    */
   async #relist(watchedVersion: Version): Promise<void> {
     const { store, prefix } = this.#options
+    this.#readAll()
     const [before, deletedBefore] = [new Map(this.#entries), new Map(this.#deleted)]
     const listed = new Map<string, Versioned>()
-    for await (const entry of store.list(prefix)) listed.set(entry.key.slice(prefix.length), entry)
+    for await (const entry of store.list(prefix)) listed.set(this.#nameOf(entry), entry)
     for (const [name, version] of deletedBefore) if (this.#deleted.get(name) === version) this.#deleted.delete(name)
     this.#highestVersion = watchedVersion
     for (const name of new Set([...before.keys(), ...listed.keys()])) {

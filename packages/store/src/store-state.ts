@@ -3,8 +3,8 @@ import type { Change, Key, Version, Versioned } from './key-value-store.ts'
 import { SortedEntries } from './sorted-entries.ts'
 import { createWatchHub, type WatchLimits } from './watch-hub.ts'
 
-/** A recorded write: any change that a watcher receives, except `synced`. */
-export type StateChange = Exclude<Change, { readonly kind: 'synced' }>
+/** A recorded write. */
+export type StateChange = Exclude<Change, { readonly kind: 'synced' | 'bulk' }>
 
 /**
  * The in-memory content of a store: its sorted entries, its current version and its watchers. It holds only durable
@@ -23,7 +23,7 @@ export interface StoreState {
    * Watches a prefix. The watch ends normally on `signal` or `endWatches`, and with `WTR_WATCH_LAGGED` if read too
    * slowly.
    */
-  watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): AsyncIterable<Change>
+  watch(prefix: Key, signal: AbortSignal, known?: readonly number[], takesBulk?: boolean): AsyncIterable<Change>
   endWatches(): void
 }
 
@@ -36,45 +36,30 @@ export interface StoreStateOptions {
 
 /** Creates a state that holds `entries` at `version`. */
 export function createStoreState(options: StoreStateOptions = {}): StoreState {
-  const entryByKey = new Map<Key, Versioned>()
-  let sorted = new SortedEntries()
+  let sorted = new SortedEntries(options.entries)
   let version: Version = options.version ?? 0
   const hub = createWatchHub(options.watchLimits)
-
-  const load = (entries: Iterable<Versioned>): void => {
-    entryByKey.clear()
-    for (const entry of entries) entryByKey.set(entry.key, entry)
-    sorted = new SortedEntries(entryByKey.values())
-  }
   const list = (prefix: Key): Versioned[] => sorted.list(prefix)
-  const put = (entry: Versioned): void => {
-    sorted.put(entry)
-    entryByKey.set(entry.key, entry)
-  }
-  const remove = (key: Key): void => {
-    if (entryByKey.delete(key)) sorted.delete(key)
-  }
-  load(options.entries ?? [])
   return {
     version: () => version,
-    size: () => entryByKey.size,
-    get: key => entryByKey.get(key),
+    size: () => sorted.size,
+    get: key => sorted.get(key),
     list,
     apply: change => {
       const next = change.kind === 'put' ? change.entry.version : change.version
       assert(Number.isSafeInteger(next) && next > version, 'versions grow')
       version = next
-      if (change.kind === 'put') put(change.entry)
-      else remove(change.key)
+      if (change.kind === 'put') sorted.put(change.entry)
+      else sorted.delete(change.key)
       hub.publish(change)
     },
     replace: (entries, nextVersion) => {
-      load(entries)
+      sorted = new SortedEntries(entries)
       version = nextVersion
       hub.restart('A watch was ended: this node was so far behind that it was sent everything anew. Start it again.')
     },
-    watch: (prefix, signal, known = []) =>
-      hub.watch({ prefix, signal, known, present: () => ({ entries: list(prefix), version }) }),
+    watch: (prefix, signal, known = [], takesBulk = false) =>
+      hub.watch({ prefix, signal, known, takesBulk, present: () => ({ entries: list(prefix), version }) }),
     endWatches: hub.end,
   }
 }

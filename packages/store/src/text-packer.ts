@@ -16,7 +16,8 @@ const HASH_BITS = 12
  * earlier part of the text (LZ77). `node:zlib` would set up a new stream for each text, which is too slow for a listing.
  *
  * A packed text is a series of steps: a count, that many literal bytes, and the length and position of the bytes to
- * copy. Only the packer that made it can read it, so it is never stored or sent.
+ * copy. Only a packer with the same dictionary can read it. Processes of different releases exchange packed texts, so
+ * this format must not change.
  */
 export class TextPacker {
   /** The dictionary, the current text, and from `WINDOW_BYTES` on its packed form. */
@@ -26,6 +27,16 @@ export class TextPacker {
   readonly #inDictionary = new Uint16Array(2 ** HASH_BITS)
   readonly #inText = new Uint16Array(2 ** HASH_BITS)
   #learnedBytes = 0
+
+  /** @param dictionary that of another packer, whose texts this one can then read */
+  constructor(dictionary?: string) {
+    if (dictionary !== undefined) this.#learn(dictionary, 'base64')
+  }
+
+  /** The dictionary in Base64. It is final once a text has been packed. */
+  get dictionary(): string {
+    return this.#bytes.toString('base64', 0, DICTIONARY_BYTES)
+  }
 
   /**
    * Returns the packed bytes as a string, which is smaller than a buffer. Returns undefined if the text goes into the
@@ -56,8 +67,8 @@ export class TextPacker {
     return bytes.toString('utf8', DICTIONARY_BYTES, to)
   }
 
-  #learn(text: string): void {
-    this.#learnedBytes += this.#bytes.write(text, this.#learnedBytes)
+  #learn(text: string, encoding: BufferEncoding = 'utf8'): void {
+    this.#learnedBytes += this.#bytes.write(text, this.#learnedBytes, encoding)
     if (this.#learnedBytes < DICTIONARY_BYTES) return
     for (let at = DICTIONARY_BYTES - MATCH_BYTES_MIN; at >= 0; at--) this.#inDictionary[this.#hash(at)] = at
   }

@@ -15,12 +15,13 @@ export interface WatchOrder {
   readonly signal: AbortSignal
   /** The digests of the entries that the watcher has already. */
   readonly known: readonly number[]
+  readonly takesBulk: boolean
   present(): { readonly entries: readonly Versioned[]; readonly version: Version }
 }
 
 /** Distributes changes to watchers, each through its own bounded queue. */
 export interface WatchHub {
-  publish(change: Exclude<Change, { readonly kind: 'synced' }>): void
+  publish(change: Exclude<Change, { readonly kind: 'synced' | 'bulk' }>): void
   /** Starts a watch. The current entries are read when the first element is requested. */
   watch(order: WatchOrder): AsyncIterable<Change>
   /** Ends all current watches with `WTR_WATCH_LAGGED`, because the whole content was replaced. */
@@ -35,7 +36,7 @@ export function createWatchHub(wanted: Partial<WatchLimits> = {}): WatchHub {
   const watchers = new Set<Watcher>()
   let hasEnded = false
 
-  async function* watch({ prefix, signal, known, present }: WatchOrder): AsyncGenerator<Change> {
+  async function* watch({ prefix, signal, known, takesBulk, present }: WatchOrder): AsyncGenerator<Change> {
     if (hasEnded || signal.aborted) return
     const watcher = createWatcher(prefix, limits)
     watchers.add(watcher)
@@ -43,7 +44,8 @@ export function createWatchHub(wanted: Partial<WatchLimits> = {}): WatchHub {
     try {
       const { entries: all, version } = present()
       const { entries, unchanged } = await findDifferences(all, known)
-      for (const entry of entries) {
+      if (takesBulk && !watcher.isOver()) yield { kind: 'bulk', entries }
+      for (const entry of takesBulk ? [] : entries) {
         if (watcher.isOver()) return
         yield { kind: 'put', entry }
       }

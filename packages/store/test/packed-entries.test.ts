@@ -19,7 +19,7 @@ const ENTRIES = Array.from({ length: 50 }, (_, at) => ({
 const LAST = ENTRIES.at(-1)!
 const WRITES = ENTRIES.map(({ key, value }) => ({ key, value, expected: 0 }))
 
-function fill<Machine extends KeyValueStateMachine>(machine: Machine): Machine {
+function fill<Machine extends KeyValueStateMachine | ReplicatedMap>(machine: Machine): Machine {
   machine.apply(1, encodeCommand({ kind: 'writeAll', session: 0, sequence: 0, firstPending: 0, writes: WRITES }))
   return machine
 }
@@ -66,7 +66,7 @@ t.test('written and restored entries are kept once and packed, and snapshots sta
 
 t.test('packed entries match the digests of earlier releases without being unpacked', async t => {
   const known = new Digests(2)
-  for (const { key, version, value } of ENTRIES) known.add(key, version, crc32(value))
+  for (const { key, version, value } of ENTRIES) known.add(crc32(key), version, crc32(value))
   const unpacked = t.capture(TextPacker.prototype, 'unpack')
   const differences = await findDifferences(fill(new ReplicatedMap()).state.list(''), known.sums)
   t.strictSame(differences, { unchanged: [true, true], entries: [] })

@@ -1,5 +1,5 @@
 import { type Millis, sleep, WorkQueue } from '@waiter/base'
-import { isWildcard, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import { isWildcard, mayHaveDomain, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import { OrderError } from '../client/authority.ts'
 import {
@@ -106,6 +106,7 @@ export class CertificateKeeper {
         const { owner, hosts, deleted, 'last-update-time': time } = JSON.parse(text) as TokenRecord
         return { owner, hosts, deleted, 'last-update-time': time } as TokenRecord
       },
+      lazy: { skim: entry => !mayHaveDomain(entry), read: ({ value }) => JSON.parse(value) as TokenRecord },
       onChange: (token, _before, after) => this.#touch(this.#wanted.setToken(token, readTokenNames(token, after))),
     })
   }

@@ -1,4 +1,5 @@
 import { hkdfSync } from 'node:crypto'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type CancelTimer, type Logger, SetClock, WaiterError } from '@waiter/base'
 import { repeatOnBeat, systemClock } from '@waiter/base/node'
@@ -14,6 +15,7 @@ import {
   notLeader,
   parseAddress,
 } from '@waiter/protocol'
+import { summarizeToken } from '@waiter/services'
 import { openRaftStore, type RaftStore } from '@waiter/store'
 import type { NodeId } from 'raft-ts'
 import { createIntervalTicker, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
@@ -158,6 +160,8 @@ export class RaftMember implements MemberNode {
       id: raft.id,
       storage,
       transport,
+      summarize: summarizeToken,
+      checkpoint: { path: join(raft.directory, 'checkpoint'), writer: `${raft.group} ${options.release}` },
       ...(isFounding ? { bootstrap: raft.firstMembers, bootstrapTerm: raft.firstTerm } : {}),
       raft: { ...RAFT, electionBackoff: { ...ELECTION_BACKOFF, extraTicks } },
       ticker: createIntervalTicker(TICK_MS),

@@ -77,6 +77,7 @@ export class RolloutRecords {
         store,
         prefix,
         parse: (_text, _version, stored) => pool.share(stored),
+        lazy: { skim: () => true, read: entry => pool.share(entry) },
         onChange,
         log,
       })
@@ -102,9 +103,15 @@ export class RolloutRecords {
     await Promise.all([this.#stored.mirror.ready, this.#withdrawals.mirror.ready])
   }
 
-  /** Returns the names of the tokens that have a stored record or stored withdrawals. */
-  storedNames(): readonly string[] {
-    return [...this.#stored.mirror.entries(), ...this.#withdrawals.mirror.entries()].map(([name]) => name)
+  /**
+   * Returns the names of the tokens that have a stored record or stored withdrawals.
+   * @param unwanted sorted names that may be left out
+   */
+  storedNames(unwanted: readonly string[]): readonly string[] {
+    return [this.#stored, this.#withdrawals].flatMap(({ mirror }) => [
+      ...[...mirror.entriesRead()].map(([name]) => name),
+      ...subtractSorted(mirror.unreadNames(), unwanted),
+    ])
   }
 
   find(name: string): RolloutRecord | undefined {
@@ -230,6 +237,14 @@ export class RolloutRecords {
       this.#witnessed.delete(name)
     }
   }
+}
+
+function subtractSorted(names: readonly string[], unwanted: readonly string[]): string[] {
+  let at = 0
+  return names.filter(name => {
+    while (at < unwanted.length && unwanted[at]! < name) at++
+    return unwanted[at] !== name
+  })
 }
 
 async function put<Stored>({ mirror, writer }: Records<Stored>, name: string, value: Stored | undefined) {

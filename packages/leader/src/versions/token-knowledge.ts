@@ -7,6 +7,7 @@ import {
   type PreviousToken,
   type RolloutObservation,
   type RolloutRecord,
+  readTokenSummary,
   resolveDescriptor,
   type ServiceReference,
   STORE_PREFIXES,
@@ -51,10 +52,15 @@ export class TokenKnowledge {
   constructor(state: LeaderState, onChange: (token: string) => void, hasService: (token: string) => boolean) {
     this.#state = state
     this.#onChange = onChange
+    const recentSinceMs = state.clock.wallMs() - RECENT_MS
     this.#tokens = new StoreMirror<SkimmedToken>({
       store: state.options.store,
       prefix: STORE_PREFIXES.tokens,
       parse: (text, _version, stored) => new SkimmedToken(text, this.#pool.share(stored)),
+      lazy: {
+        skim: entry => (readTokenSummary(entry)?.writtenAtMs ?? recentSinceMs) < recentSinceMs,
+        read: entry => new SkimmedToken(entry.value, this.#pool.share(entry)),
+      },
       onChange: (token, before, after) => {
         if (after === undefined) this.#erased.setNewest(token, true)
         else this.#erased.delete(token)
@@ -112,9 +118,10 @@ export class TokenKnowledge {
     return this.#tokens.find(name)?.mentions(mention) === true
   }
 
-  findMentioning(mention: Mention): string[] {
+  /** A token with one of these settings has no summary, so it is never among the unread ones. */
+  findMentioning(mention: 'alwaysOn' | 'schedule'): string[] {
     const names: string[] = []
-    for (const [name, token] of this.#tokens.entries()) if (token.mentions(mention)) names.push(name)
+    for (const [name, token] of this.#tokens.entriesRead()) if (token.mentions(mention)) names.push(name)
     return names
   }
 
@@ -218,9 +225,9 @@ export class TokenKnowledge {
   #findUnfinished(): string[] {
     const sinceMs = this.#state.clock.wallMs() - RECENT_MS
     const names = new Set<string>()
-    for (const [name, token] of this.#tokens.entries())
+    for (const [name, token] of this.#tokens.entriesRead())
       if (token.writtenAtMs >= sinceMs && token.mentions('previous')) names.add(name)
-    for (const name of this.#rollouts.storedNames())
+    for (const name of this.#rollouts.storedNames(this.#tokens.unreadNames()))
       if (this.#tokens.find(name)?.mentions('deleted') ?? true) names.add(name)
     return [...names]
   }

@@ -2,7 +2,7 @@ import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { HistoryHosts } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import type { CallInstance } from '@waiter/schedulers'
-import { createServicesConfig, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
+import { createServicesConfig, type ServiceDefinition, type ServiceDescription, summarizeToken } from '@waiter/services'
 import { createMemoryStore, storeUnavailable } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
@@ -32,7 +32,7 @@ export class LeaderWorld {
   readonly scheduler = new FakeScheduler(this.clock.nowMs, this.clock.wallMs, (ms, task) =>
     this.clock.schedule(ms, task),
   )
-  readonly store = createMemoryStore()
+  readonly store = createMemoryStore({ summarize: summarizeToken })
   readonly routers: ModelRouter[] = []
   /** Set before the start. */
   log: Logger = silentLogger

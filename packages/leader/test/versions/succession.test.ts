@@ -443,18 +443,20 @@ t.test('a new leader writes no record for idle tokens, and finishes the work of 
   const w = new LeaderWorld()
   const write = (name: string, atMs: number) => {
     const previous = { cmd: 'serve', version: '1', 'last-update-time': atMs - 1 }
-    const token = { cmd: 'serve', version: '2', 'last-update-time': atMs, previous }
+    const token = { cmd: 'serve', owner: 'ann', version: '2', 'last-update-time': atMs, previous }
     return w.store.compareAndSet(`tokens/${name}`, 0, JSON.stringify(token))
   }
   await w.clock.advance(60 * MINUTE)
   await write('idle', w.clock.wallMs() - 30 * MINUTE)
   await write('recent', w.clock.wallMs())
-  await w.store.compareAndSet('rollouts/erased', 0, '{}')
+  await write('kept', w.clock.wallMs() - 30 * MINUTE)
+  for (const name of ['erased', 'just-erased', 'kept', 'long-erased'])
+    await w.store.compareAndSet(`rollouts/${name}`, 0, '{}')
   await w.start()
   t.teardown(() => w.stop())
   await w.pass(SECOND)
   const stored = await Array.fromAsync(w.store.list('rollouts/'), ({ key }) => key)
-  t.strictSame(stored, ['rollouts/recent'])
+  t.strictSame(stored, ['rollouts/kept', 'rollouts/recent'])
 })
 
 t.test('a record that a snapshot restores before its token is kept', async t => {

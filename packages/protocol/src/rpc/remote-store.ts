@@ -6,6 +6,7 @@ import {
   checkKey,
   checkValue,
   checkWrites,
+  EntryPacker,
   type KeyValueStore,
   type Outcome,
   storeUnavailable,
@@ -76,9 +77,10 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
         listing.cancel()
       }
     },
-    watch: async function* (prefix, signal, known = []): AsyncIterable<Change> {
+    watch: async function* (prefix, signal, known = [], takesBlocks = false): AsyncIterable<Change> {
       const address = locator.any()
-      const watching = clients.get(address).watch({ prefix, takesBatches: true, known: [...known] })
+      const watching = clients.get(address).watch({ prefix, takesBatches: true, takesBlocks, known: [...known] })
+      const packer = new EntryPacker()
       const cancel = (): void => watching.cancel()
       // Reopen the watch when the leader changes: the new leader gets updates first, and a hung node would stay silent.
       const unsubscribe = locator.onLeader(() => {
@@ -88,7 +90,7 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
       if (signal.aborted) cancel()
       try {
         for await (const response of watching as AsyncIterable<WatchResponse>)
-          for (const change of toChanges(response)) if (!signal.aborted) yield change
+          for (const change of toChanges(response, packer)) if (!signal.aborted) yield change
       } catch (error) {
         if (signal.aborted) return
         throw fromServiceError(error as ServiceError)
@@ -133,12 +135,14 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
   }
 }
 
-function toChanges({ change, unchanged }: WatchResponse): readonly Change[] {
+function toChanges({ change, unchanged }: WatchResponse, packer: EntryPacker): readonly Change[] {
   switch (change?.$case) {
     case 'put':
       return [{ kind: 'put', entry: change.value }]
     case 'puts':
       return change.value.entries.map(entry => ({ kind: 'put', entry }))
+    case 'block':
+      return [{ kind: 'bulk', entries: packer.readBlock(change.value) }]
     case 'deleted':
       return [{ kind: 'delete', ...change.value }]
     case 'syncedVersion':

@@ -1,4 +1,4 @@
-import { type Change, createBufferSweeper, type Versioned } from '@waiter/store/port'
+import { type Change, createBufferSweeper, type Versioned, writeBlocks } from '@waiter/store/port'
 import type { WatchResponse } from '../generated/waiter/v1/key_value.ts'
 
 /** A message of the initial listing ends with the entry that reaches this length. */
@@ -14,6 +14,13 @@ export async function* renderWatch(
   let batch: Versioned[] = []
   let chars = 0
   for await (const change of changes) {
+    if (change.kind === 'bulk') {
+      for (const block of writeBlocks(change.entries)) {
+        yield render({ $case: 'block', value: block })
+        sweep(block.length)
+      }
+      continue
+    }
     if (change.kind === 'put' && isBatching) {
       const { key, value, version } = change.entry
       batch.push({ key, value, version })

@@ -168,25 +168,36 @@ export class KeyValueMachine {
    * loop. The result is the state at the time of this call, even if more entries are applied meanwhile.
    */
   capture(): Iterable<Uint8Array> {
+    // Entries are immutable, so a shallow copy captures the state.
+    return this.#capture([...this.#entries.values()])
+  }
+
+  /** Encodes all but the entries, for a caller that saves them in a form of its own, and passes them to `restore`. */
+  captureWithoutEntries(): Iterable<Uint8Array> {
+    return this.#capture([])
+  }
+
+  #capture(entries: readonly KeyValueEntry[]): Iterable<Uint8Array> {
     const head = new ByteWriter()
     head.varint(SNAPSHOT_FORMAT).varint(this.#applied).varint(this.#version).varint(this.#digest)
-    head.varint(this.#entries.size)
+    head.varint(entries.length)
     const sessions = new ByteWriter()
     this.#sessions.encode(sessions)
-    // Entries are immutable, so a shallow copy captures the state.
-    return encodeEntries(head, [...this.#entries.values()], sessions.finish())
+    return encodeEntries(head, entries, sessions.finish())
   }
 
   /**
    * Replaces the whole state with an encoded one. Watchers that had not seen all changes get the result `lagged`, and
    * must list the entries again.
    *
+   * @param entries those that the bytes leave out. They are kept as they are, without `packEntry`.
    * @throws {MalformedBytes} if the bytes are damaged; the machine must not be used after that
    */
-  restore(bytes: Uint8Array): void {
+  restore(bytes: Uint8Array, entries: readonly KeyValueEntry[] = []): void {
     const decoder = this.#decoder()
     decoder.push(bytes)
     this.#replace(decoder.finish())
+    for (const entry of entries) this.#entries.set(entry.key, entry)
   }
 
   /** Like `restore`, for bytes that arrive in pieces. The state changes atomically after the last piece. */

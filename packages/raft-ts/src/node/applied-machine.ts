@@ -96,7 +96,20 @@ export class AppliedMachine<R> {
     if (recovered !== undefined && recovered.applied >= (snapshot?.index ?? 0)) {
       this.#applied = recovered.applied
       this.#conf = recovered.conf
+      await this.#countSkipped()
     } else if (snapshot !== undefined) await this.#restore(snapshot)
+  }
+
+  /** Counts what a replay would have counted. Otherwise each restart would put off the next snapshot. */
+  async #countSkipped(): Promise<void> {
+    const { storage } = this.#options
+    const { snapshot, reader } = storage
+    const [first, last] = [(snapshot?.index ?? 0) + 1, Math.min(this.#applied, reader.lastIndex())]
+    const skipped = first > last ? [] : (reader.entries(first, last + 1, Number.POSITIVE_INFINITY) ?? [])
+    this.#sinceSnapshot = { entries: skipped.length, bytes: skipped.reduce((sum, one) => sum + payloadBytes(one), 0) }
+    const source = snapshot && (await storage.openSnapshot(snapshot))
+    this.#snapshotBytes = source?.totalBytes ?? 0
+    await source?.close()
   }
 
   /** Replaces the state machine's state with a received snapshot. */

@@ -1,5 +1,7 @@
-import { type TokenRecord, tokenEtag } from '@waiter/services'
+import { type TokenRecord, type TokenSummary, tokenEtag } from '@waiter/services'
 import type { LazyRecord, RecordPool, Version } from '@waiter/store/port'
+
+type Facts = Pick<TokenSummary, 'owner' | 'editor' | 'bytes'> & { readonly deleted?: boolean | undefined }
 
 /** A token with its etag and store metadata. Its owner, editor and state can be read without parsing it. */
 export class KnownToken {
@@ -13,15 +15,20 @@ export class KnownToken {
   readonly version: Version
   #etag: string | undefined
 
-  /** @throws {SyntaxError} if the text is no JSON */
-  constructor(text: string, version: Version, pool: RecordPool<TokenRecord>) {
-    const record = JSON.parse(text) as TokenRecord
-    this.owner = record.owner
-    this.editor = record.editor
-    this.isDeleted = record.deleted === true
-    this.bytes = Buffer.byteLength(text)
+  constructor(facts: Facts, version: Version, stored: LazyRecord<TokenRecord>) {
+    this.owner = facts.owner
+    this.editor = facts.editor
+    this.isDeleted = facts.deleted === true
+    this.bytes = facts.bytes
     this.version = version
-    this.stored = pool.add(text, record)
+    this.stored = stored
+  }
+
+  /** @throws {SyntaxError} if the text is no JSON */
+  static parse(text: string, version: Version, pool: RecordPool<TokenRecord>): KnownToken {
+    const record = JSON.parse(text) as TokenRecord
+    const { owner, editor, deleted } = record
+    return new KnownToken({ owner, editor, deleted, bytes: Buffer.byteLength(text) }, version, pool.add(text, record))
   }
 
   get record(): TokenRecord {

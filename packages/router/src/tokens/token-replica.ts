@@ -7,14 +7,16 @@ import {
   type HostRoute,
   hostKey,
   hostReadings,
+  mayHaveDomain,
   type OwnedName,
   objectOfToken,
+  readTokenSummary,
   type ServicesConfig,
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
 import { findClusterToken } from '@waiter/services/cluster-names'
-import { type KeyValueStore, RecordPool, StoreMirror, type Version } from '@waiter/store/port'
+import { type KeyValueStore, RecordPool, StoreMirror, type Version, type Versioned } from '@waiter/store/port'
 import { HostNames } from './host-names.ts'
 import { KnownToken } from './known-token.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
@@ -34,6 +36,8 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   updatedAtMs: number = Date.now()
   /** The replica has all token changes up to this version of the store. */
   completeVersion: Version = 0
+  /** If set, the first listing reports every token to the listeners that has `hosts`, or a dot in its name. */
+  reportsDomains = false
   readonly #usages = new Map<string, OwnerUsage>()
   readonly #listeners: Set<TokenListener>
   readonly #hostNames: HostNames
@@ -50,7 +54,11 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     super({
       store,
       prefix: STORE_PREFIXES.tokens,
-      parse: (text, version) => new KnownToken(text, version, pool),
+      parse: (text, version) => KnownToken.parse(text, version, pool),
+      lazy: {
+        skim: entry => this.#skim(entry),
+        read: entry => new KnownToken(readTokenSummary(entry)!, entry.version, pool.share(entry)),
+      },
       onChange: (name, before, after) => {
         this.updatedAtMs = Date.now()
         if (before !== undefined) this.#count(before, -1)
@@ -170,13 +178,29 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return this.#usages.get(owner) ?? NOTHING_STORED
   }
 
-  #count({ owner, isDeleted, bytes }: KnownToken, sign: 1 | -1): void {
+  /** Indexes a token by its summary. Returns false if the token has to be parsed instead. */
+  #skim(entry: Versioned): boolean {
+    const summary = readTokenSummary(entry)
+    if (summary === undefined) return false
+    const { owner, bytes, hosts } = summary
+    const name = entry.key.slice(STORE_PREFIXES.tokens.length)
+    if (this.reportsDomains && mayHaveDomain(entry)) return false
+    this.#count({ owner, bytes, isDeleted: false }, 1)
+    this.#hostNames.note(name, true)
+    if (hosts !== undefined) this.#claims.update(name, { owner, hosts })
+    return true
+  }
+
+  #count({ owner, isDeleted, bytes }: Pick<KnownToken, 'owner' | 'isDeleted' | 'bytes'>, sign: 1 | -1): void {
     const usage = withToken(this.usageOf(owner), { deleted: isDeleted }, bytes, sign)
     if (usage.liveBytes + usage.deletedBytes === 0) this.#usages.delete(owner)
     else this.#usages.set(owner, usage)
   }
 
-  /** Subscribes to token changes. @returns a function that unsubscribes */
+  /**
+   * Subscribes to token changes. The first listing leaves out the tokens that have a `TokenSummary`.
+   * @returns a function that unsubscribes
+   */
   onChange(listener: TokenListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)

@@ -1,5 +1,5 @@
 import type { Logger } from '@waiter/base'
-import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import { readTokenSummary, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 
 /**
@@ -16,6 +16,14 @@ export function watchTokenOwners(
     parse: text => {
       const { deleted, owner } = JSON.parse(text) as TokenRecord
       return deleted === true ? undefined : owner
+    },
+    lazy: {
+      skim: entry => {
+        const owner = readTokenSummary(entry)?.owner
+        if (owner !== undefined) onChange(entry.key.slice(STORE_PREFIXES.tokens.length), owner)
+        return owner !== undefined
+      },
+      read: entry => readTokenSummary(entry)?.owner,
     },
     onChange: (token, _before, after) => onChange(token, after),
     log,

@@ -224,8 +224,9 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
   }
 }
 
-function createTokenReplica({ store, log, services }: RouterOptions): TokenReplica {
+function createTokenReplica({ store, log, services, acme }: RouterOptions & ApiOptions): TokenReplica {
   const tokens = new TokenReplica(store, log, services)
+  tokens.reportsDomains = acme !== undefined
   void tokens.ready.then(() => logNameCollisions(tokens, log))
   return tokens
 }
@@ -241,6 +242,7 @@ function mirrorRollouts(
     log,
     prefix: STORE_PREFIXES.rollouts,
     parse: text => pool.add(text),
+    lazy: { skim: () => true, read: entry => pool.share(entry) },
     onChange: (token, before) => {
       pool.release(before)
       onChange(token)

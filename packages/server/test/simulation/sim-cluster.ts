@@ -1,5 +1,6 @@
 import { createPrng, type Logger, type Prng, type RouterId, type Term } from '@waiter/base'
 import type { LeaderOptions } from '@waiter/leader'
+import { summarizeToken } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import type { RaftOptions } from 'raft-ts'
 import { SimControl } from './sim-control.ts'
@@ -34,7 +35,7 @@ export abstract class SimCluster<Router extends RouterProcess = RouterProcess> {
   readonly random: Prng
   readonly log: Logger
   readonly network: SimNetwork
-  readonly store: KeyValueStore = createMemoryStore()
+  readonly store: KeyValueStore = createMemoryStore({ summarize: summarizeToken })
   readonly controls: SimControl[] = []
   readonly routers: Router[] = []
   #routersMade = 0

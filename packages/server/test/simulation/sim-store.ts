@@ -46,10 +46,10 @@ export function connectStore({ time, network }: SimCluster, store: KeyValueStore
       await agree()
       yield* store.list(prefix)
     },
-    watch: async function* (prefix, signal, known) {
+    watch: async function* (...order) {
       let isListed = false
       let isWaited = false
-      for await (const change of store.watch(prefix, signal, known)) {
+      for await (const change of store.watch(...order)) {
         // The entries of the first listing arrive together.
         if (change.kind === 'synced') isListed = true
         else if (isListed || !isWaited) await agree(Number.POSITIVE_INFINITY)

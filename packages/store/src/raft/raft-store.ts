@@ -1,12 +1,15 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { assert, type Logger, type Term } from '@waiter/base'
 import { encodeCommand, type KeyValueResult, type NodeId, type SessionId } from 'raft-ts'
 import { RaftNode, RaftNodeError, type RaftNodeLimits, type RaftNodeOptions } from 'raft-ts/node'
+import { ENTRIES_PER_TURN } from '../digests.ts'
 import { storeUnavailable } from '../errors.ts'
 import type {
   Key,
   KeyValueStore,
   OnceOutcome,
   Outcome,
+  Summarize,
   Version,
   Write,
   WriteId,
@@ -15,6 +18,8 @@ import type {
 import { bytesOf, checkKey, checkValue, checkWrites, VALUE_BYTES_MAX } from '../limits.ts'
 import { unpackEntry } from '../packed-entries.ts'
 import type { WatchLimits } from '../watch-hub.ts'
+import type { CheckpointFile } from './checkpoint-file.ts'
+import { Checkpoints } from './checkpoints.ts'
 import { createLeaderWait, type LeaderWait } from './leader-wait.ts'
 import { type ProposeOutcome, proposeHere } from './propose.ts'
 import { ReplicatedMap } from './replicated-map.ts'
@@ -54,6 +59,9 @@ export interface RaftStoreOptions
   /** Forwards a command to the leader on another node. Rejects only if the command could not be sent. */
   readonly forward: (leader: NodeId, command: Uint8Array, timeoutMs: number) => Promise<ProposeOutcome>
   readonly watchLimits?: Partial<WatchLimits>
+  readonly summarize?: Summarize
+  /** Where a large store caches its state for the next start. */
+  readonly checkpoint?: CheckpointFile
   readonly patienceMs?: number
   readonly log: Logger
 }
@@ -95,15 +103,19 @@ interface Submission {
  * @throws {RaftNodeError} `RAFT_LOG_CORRUPT`, `RAFT_LOG_IN_USE` or `RAFT_LOG_FAILED`
  */
 export async function openRaftStore(options: RaftStoreOptions): Promise<RaftStore> {
-  const { forward, watchLimits, patienceMs, log, limits, ...rest } = options
-  const machine = new ReplicatedMap(watchLimits === undefined ? {} : { watchLimits })
+  const { forward, watchLimits, summarize, checkpoint: file, patienceMs, log, limits, ...rest } = options
+  const machine = new ReplicatedMap({ watchLimits, summarize })
+  const checkpoints = file && new Checkpoints({ file, machine, storage: options.storage, log })
+  await checkpoints?.load()
   const node = await RaftNode.start({ ...rest, machine, limits: { ...limitsOfNode(options.id), ...limits } })
-  return new Member({ node, machine, forward, patienceMs: patienceMs ?? PATIENCE_MS, log })
+  checkpoints?.follow(node)
+  return new Member({ node, machine, checkpoints, forward, patienceMs: patienceMs ?? PATIENCE_MS, log })
 }
 
 interface Parts {
   readonly node: RaftNode<KeyValueResult>
   readonly machine: ReplicatedMap
+  readonly checkpoints: Checkpoints | undefined
   readonly forward: RaftStoreOptions['forward']
   readonly patienceMs: number
   readonly log: Logger
@@ -162,10 +174,19 @@ class Member implements RaftStore {
 
   async *list(prefix: Key): ReturnType<KeyValueStore['list']> {
     await this.#barrier(this.#parts.patienceMs)
-    for (const entry of this.#parts.machine.state.list(prefix)) yield unpackEntry(entry)
+    let count = 0
+    for (const entry of this.#parts.machine.state.list(prefix)) {
+      yield unpackEntry(entry)
+      if (++count % ENTRIES_PER_TURN === 0) await nextTurn()
+    }
   }
 
-  async *watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): ReturnType<KeyValueStore['watch']> {
+  async *watch(
+    prefix: Key,
+    signal: AbortSignal,
+    known?: readonly number[],
+    takesBulk?: boolean,
+  ): ReturnType<KeyValueStore['watch']> {
     this.#checkOpen()
     if (signal.aborted) return
     try {
@@ -174,13 +195,15 @@ class Member implements RaftStore {
       this.#checkOpen()
       this.#parts.log.warn({ err: error, prefix }, 'no leader confirmed the read; starting the watch from local data')
     }
-    yield* this.#parts.machine.state.watch(prefix, signal, known)
+    yield* this.#parts.machine.state.watch(prefix, signal, known, takesBulk)
   }
 
   close(): Promise<void> {
     this.#closing ??= (async () => {
       this.#parts.machine.state.endWatches()
       this.#leaders.end()
+      // The checkpoint comes first, because the node holds the lock of the directory.
+      if (this.#parts.checkpoints !== undefined) await this.#parts.checkpoints.close()
       await this.node.stop()
     })()
     return this.#closing

@@ -1,24 +1,48 @@
-import type { KeyValueChange, KeyValueResult, LogIndex } from 'raft-ts'
-import { KeyValueStateMachine } from 'raft-ts/node'
+import type { KeyValueChange, KeyValueMachine, KeyValueResult, LogIndex } from 'raft-ts'
+import { KeyValueStateMachine, type SnapshotId, type StateMachine } from 'raft-ts/node'
 import { createBufferSweeper } from '../buffer-sweeper.ts'
-import { createEntryPacker, unpackEntry } from '../packed-entries.ts'
+import type { Summarize } from '../key-value-store.ts'
+import { EntryPacker, unpackEntry } from '../packed-entries.ts'
 import { createStoreState, type StateChange, type StoreState } from '../store-state.ts'
 import type { WatchLimits } from '../watch-hub.ts'
+import type { Checkpoint } from './checkpoint-file.ts'
+
+export interface ReplicatedMapOptions {
+  readonly watchLimits?: Partial<WatchLimits> | undefined
+  readonly summarize?: Summarize | undefined
+}
 
 /**
  * Extends the Raft key-value state machine with a sorted index of the entries and with watchers. Watchers are notified
  * when a change is applied on this node.
  */
-export class ReplicatedMap extends KeyValueStateMachine {
+export class ReplicatedMap implements StateMachine<KeyValueResult> {
+  readonly map: KeyValueMachine
   readonly state: StoreState
+  readonly packer: EntryPacker
+  recovered: StateMachine<KeyValueResult>['recovered']
+  /** Called with the size of each log entry and each piece of a snapshot that the next start would have to read. */
+  onReplayBytes: (bytes: number) => void = () => undefined
+  readonly #plain: KeyValueStateMachine
 
-  constructor(options: { readonly watchLimits?: Partial<WatchLimits> } = {}) {
-    // Keep only one recent change in the base class, because this store's watchers are served from `state` instead.
-    super({ limits: { maxRecentChanges: 1 }, packEntry: createEntryPacker() })
-    this.state = createStoreState({ watchLimits: options.watchLimits ?? {} })
+  constructor({ watchLimits = {}, summarize }: ReplicatedMapOptions = {}) {
+    this.packer = new EntryPacker(summarize)
+    // The map keeps only one recent change, because this store's watchers are served from `state` instead.
+    this.#plain = new KeyValueStateMachine({ limits: { maxRecentChanges: 1 }, packEntry: one => this.packer.pack(one) })
+    this.map = this.#plain.map
+    this.state = createStoreState({ watchLimits })
   }
 
-  override apply(index: LogIndex, data: Uint8Array): KeyValueResult {
+  faultOf(data: Uint8Array): string | undefined {
+    return this.#plain.faultOf(data)
+  }
+
+  applyConf(index: LogIndex): void {
+    this.#plain.applyConf(index)
+  }
+
+  apply(index: LogIndex, data: Uint8Array): KeyValueResult {
+    this.onReplayBytes(data.length)
     const applied = this.map.apply(index, data)
     for (const change of applied?.changes ?? [applied?.change])
       if (change !== undefined) this.state.apply(this.#toStateChange(change))
@@ -27,13 +51,24 @@ export class ReplicatedMap extends KeyValueStateMachine {
     return applied?.result ?? { kind: 'nothing' }
   }
 
-  override capture(): Iterable<Uint8Array> {
-    return sweepWritten(super.capture())
+  capture(): Iterable<Uint8Array> {
+    return sweepWritten(this.map.capture(), this.onReplayBytes)
   }
 
-  override async restore(content: AsyncIterable<Uint8Array>): Promise<void> {
-    await super.restore(sweepRead(content))
+  async restore(content: AsyncIterable<Uint8Array>): Promise<void> {
+    await this.map.restoreFrom(sweepRead(content, this.onReplayBytes))
     this.state.replace(this.map.list(''), this.map.version)
+  }
+
+  checkpoint(id: SnapshotId): Checkpoint {
+    return { id, rest: Buffer.concat([...this.map.captureWithoutEntries()]), entries: this.state.list('') }
+  }
+
+  /** Takes the state of a checkpoint. Call it before the Raft node starts. */
+  recover({ id, rest, entries }: Checkpoint): void {
+    this.map.restore(rest, entries)
+    this.state.replace(entries, this.map.version)
+    this.recovered = { applied: id.index, conf: id.conf }
   }
 
   /** Shares the map's entry, unless the same command has written the key again. */
@@ -46,18 +81,23 @@ export class ReplicatedMap extends KeyValueStateMachine {
 }
 
 /** Dead buffers would make V8 collect the whole heap again and again, and a large leader would miss its heartbeats. */
-function* sweepWritten(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
+function* sweepWritten(pieces: Iterable<Uint8Array>, count: (bytes: number) => void): Generator<Uint8Array> {
   const sweep = createBufferSweeper()
   for (const piece of pieces) {
     yield piece
+    count(piece.length)
     sweep(piece.length)
   }
 }
 
-async function* sweepRead(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* sweepRead(
+  pieces: AsyncIterable<Uint8Array>,
+  count: (bytes: number) => void,
+): AsyncGenerator<Uint8Array> {
   const sweep = createBufferSweeper()
   for await (const piece of pieces) {
     yield piece
+    count(piece.length)
     sweep(piece.length)
   }
 }

@@ -14,6 +14,7 @@ export interface RaftGroupOptions {
   readonly watchQueueChangesMax?: number
   readonly patienceMs?: number
   readonly limits?: RaftStoreOptions['limits']
+  readonly more?: Partial<RaftStoreOptions>
   /** Loses what is sent to the leader, or its answer. */
   readonly spoil?: (send: () => Promise<ProposeOutcome>) => Promise<ProposeOutcome>
 }
@@ -91,6 +92,7 @@ export class RaftGroup {
       ...(patienceMs === undefined ? {} : { patienceMs }),
       ...(limits === undefined ? {} : { limits }),
       log: silentLogger,
+      ...this.#options.more,
     })
     this.stores.set(id, store)
     return store

@@ -79,7 +79,7 @@ async function noGap(store: KeyValueStore): Promise<undefined> {
 }
 
 function versionOf(change: Change): Version {
-  return change.kind === 'put' ? change.entry.version : change.version
+  return change.kind === 'put' ? change.entry.version : change.kind === 'bulk' ? Number.NaN : change.version
 }
 
 async function prefixOnly(store: KeyValueStore): Promise<undefined> {

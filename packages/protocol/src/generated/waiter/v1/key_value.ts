@@ -112,6 +112,8 @@ export interface WatchRequest {
   takesBatches: boolean;
   /** The digests of the entries that the caller has, one for each bucket of keys (`Digests` of `@waiter/store`). */
   known: number[];
+  /** The caller understands `WatchResponse.block`. Releases up to 0.4.0 ignore this. */
+  takesBlocks: boolean;
 }
 
 export interface WatchResponse {
@@ -120,6 +122,9 @@ export interface WatchResponse {
     | { $case: "deleted"; value: Deletion }
     | { $case: "syncedVersion"; value: number }
     | { $case: "puts"; value: Entries }
+    | //
+    /** Present entries as they lie in the store's memory (`writeBlocks` of `@waiter/store`). */
+    { $case: "block"; value: Uint8Array }
     | undefined;
   /** With `synced_version`: true for each bucket of `WatchRequest.known` whose entries were left out. */
   unchanged: boolean[];
@@ -912,7 +917,7 @@ export const ListResponse: MessageFns<ListResponse> = {
 };
 
 function createBaseWatchRequest(): WatchRequest {
-  return { prefix: "", takesBatches: false, known: [] };
+  return { prefix: "", takesBatches: false, known: [], takesBlocks: false };
 }
 
 export const WatchRequest: MessageFns<WatchRequest> = {
@@ -929,6 +934,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
         writer.fixed32(v);
       }
       writer.join();
+    }
+    if (message.takesBlocks !== false) {
+      writer.uint32(32).bool(message.takesBlocks);
     }
     return writer;
   },
@@ -980,6 +988,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
 
             break;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.takesBlocks = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1011,6 +1027,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
         break;
       case "puts":
         Entries.encode(message.change.value, writer.uint32(34).fork()).join();
+        break;
+      case "block":
+        writer.uint32(50).bytes(message.change.value);
         break;
     }
     if (message.unchanged.length !== 0) {
@@ -1066,6 +1085,14 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             }
 
             message.change = { $case: "puts", value: Entries.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.change = { $case: "block", value: reader.bytes() };
             continue;
           }
           case 5: {
