@@ -26,13 +26,29 @@ export class Members {
     return findMembers(snapshot, trees, this.#workplaces.read)
   }
 
-  /** Returns the live processes of one tree. The list is complete if the tree has a cgroup. */
+  /**
+   * Returns the live processes of one tree. The list is complete if the tree has a cgroup. The processes of other
+   * instances are not read again then, because the cgroup shows if one of their pids has passed to this tree.
+   */
   readonly of = async (tree: ProcessTree): Promise<readonly ProcessEntry[]> => {
-    const snapshot = await this.scan()
+    if (tree.cgroup != null) {
+      const snapshot = await this.#table.scan(tree.sandbox)
+      const held = tree.cgroup.listPids()
+      const found = this.#find(snapshot, tree, held)
+      const isCurrent = (pid: number): boolean => (snapshot.get(pid)?.sandbox ?? tree.sandbox) === tree.sandbox
+      if ([tree.pid ?? 0, ...held, ...found.map(({ pid }) => pid)].every(isCurrent)) return found
+    }
+    return this.#find(await this.scan(), tree, tree.cgroup?.listPids() ?? [])
+  }
+
+  /** @param held the pids in the tree's cgroup */
+  #find(snapshot: ProcessSnapshot, tree: ProcessTree, held: readonly number[]): readonly ProcessEntry[] {
     const found = this.sort(snapshot, [tree]).get(tree) ?? []
     const pids = new Set(found.map(({ pid }) => pid))
-    const held = (tree.cgroup?.listPids() ?? []).filter(pid => !pids.has(pid))
-    const others = held.map(pid => snapshot.get(pid) ?? look(pid)).filter(entry => entry !== null)
+    const others = held
+      .filter(pid => !pids.has(pid))
+      .map(pid => snapshot.get(pid) ?? look(pid))
+      .filter(entry => entry !== null)
     return [...found, ...others.filter(({ isZombie }) => !isZombie)]
   }
 }

@@ -45,6 +45,9 @@ export class ProcessTable {
   readonly #environmentCache = new Map<number, { key: string; sandbox: string | null }>()
   #running: Promise<unknown> = Promise.resolve()
   #next: Promise<ProcessSnapshot> | undefined
+  /** The sandboxes that the callers of the next scan ask for. Undefined stands for all. */
+  #wanted = new Set<string | undefined>()
+  #last: ProcessSnapshot = new Map()
   readonly #ownSandbox: string | undefined
 
   /** @param ownSandbox is set if this Waiter runs as an instance or a task of another */
@@ -52,8 +55,13 @@ export class ProcessTable {
     this.#ownSandbox = ownSandbox
   }
 
-  /** Returns a snapshot that was taken after this call. */
-  scan(): Promise<ProcessSnapshot> {
+  /**
+   * Returns a snapshot that was taken after this call.
+   *
+   * @param sandbox if set, a pid that the last scan found in another sandbox may keep its old entry
+   */
+  scan(sandbox?: string): Promise<ProcessSnapshot> {
+    this.#wanted.add(sandbox)
     if (this.#next !== undefined) return this.#next
     const started = this.#running.then(() => {
       this.#next = undefined
@@ -66,10 +74,17 @@ export class ProcessTable {
 
   async #scanNow(): Promise<ProcessSnapshot> {
     const snapshot = new Map<number, ProcessEntry>()
+    const wanted = this.#wanted
+    this.#wanted = new Set()
     let count = 0
     for (const name of readdirSync('/proc')) {
       const first = name.charCodeAt(0)
       if (first < 48 || first > 57) continue
+      const known = wanted.has(undefined) ? undefined : this.#last.get(Number(name))
+      if (known?.sandbox != null && known.sandbox !== this.#ownSandbox && !wanted.has(known.sandbox)) {
+        snapshot.set(known.pid, known)
+        continue
+      }
       const stat = readStat(Number(name))
       if (stat !== null) {
         const sandbox = inheritSandbox(snapshot.get(stat.session), this.#ownSandbox) ?? this.#sandboxOf(stat)
@@ -78,6 +93,7 @@ export class ProcessTable {
       if (++count % PROCESSES_PER_TURN_MAX === 0) await nextTurn()
     }
     for (const pid of this.#environmentCache.keys()) if (!snapshot.has(pid)) this.#environmentCache.delete(pid)
+    this.#last = snapshot
     return snapshot
   }
 

@@ -8,6 +8,7 @@ import { eventually } from '@waiter/testkit'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { schedulerClock } from '../../../schedulers/src/clock.ts'
+import type { Cgroup } from '../../src/process/cgroup.ts'
 import { Members } from '../../src/process/members.ts'
 import { ProcessTable, readStat } from '../../src/process/process-table.ts'
 import { stopTree } from '../../src/process/stop-tree.ts'
@@ -199,4 +200,37 @@ t.test('only the newest twelve killed instances are listed, and older directorie
     fresh.instances('s').map(instance => instance.instanceId),
     running.slice(2).map(instance => instance.instanceId),
   )
+})
+
+t.test('a search for one instance reads the processes of others again only if its cgroup has them', async t => {
+  const start = async (sandbox: string): Promise<number> => {
+    const env = { PATH: process.env['PATH'], WAITER_SANDBOX: sandbox }
+    const child = spawn('sh', ['-c', 'echo; read line'], { env, detached: true })
+    t.teardown(() => child.kill('SIGKILL'))
+    await once(child.stdout, 'data')
+    return child.pid!
+  }
+  const sandbox = `/own-${process.pid}`
+  const [own, other] = [await start(sandbox), await start('/other')]
+  const table = new ProcessTable()
+  const [first, second] = [await table.scan(), await table.scan(sandbox)]
+  t.strictSame(
+    [own, other].map(pid => first.get(pid) === second.get(pid)),
+    [false, true],
+  )
+
+  const members = new Members(() => null)
+  const before = await members.scan()
+  const escaped = await start(sandbox)
+  const find = (...held: number[]) => {
+    const cgroup = { listPids: () => held } as unknown as Cgroup
+    return members.of({ pid: null, startTicks: null, sandbox, cgroup, known: new Set() })
+  }
+  t.strictSame(
+    (await find(own)).map(({ pid }) => pid).sort(),
+    [own, escaped].sort(),
+    'one that left the cgroup is found',
+  )
+  const reused = (await find(other)).find(({ pid }) => pid === other)
+  t.ok(reused !== undefined && reused !== before.get(other))
 })
