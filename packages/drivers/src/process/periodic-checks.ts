@@ -37,6 +37,7 @@ export interface PeriodicCheckOptions {
   readonly context: InstanceContext
   readonly options: ResolvedProcessOptions
   readonly output: OutputCollector | undefined
+  readonly running: ReadonlySet<Instance>
   services(): ReadonlyMap<ServiceId, ServiceState>
   /** Returns false once another scheduler has taken the directory over. The checks are then cancelled. */
   isOwner(): boolean
@@ -169,7 +170,7 @@ class OutputWatch {
 
 async function checkProcesses(checks: PeriodicCheckOptions, outputs: OutputWatch): Promise<void> {
   const { members, clock } = checks.context
-  const all = runningInstances(checks).flatMap(instance =>
+  const all = [...checks.running].flatMap(instance =>
     instance.workload instanceof ProcessWorkload ? [{ instance, processes: instance.workload }] : [],
   )
   if (all.length === 0) return
@@ -200,7 +201,7 @@ async function watchGrowth(instance: Instance, entries: readonly ProcessEntry[])
 
 async function rotateOutputs(checks: PeriodicCheckOptions, outputs: OutputWatch): Promise<void> {
   const { log } = checks.context
-  for (const instance of runningInstances(checks)) {
+  for (const instance of [...checks.running]) {
     if (!outputs.hasWorked(instance)) continue
     for (const name of OUTPUT_NAMES) {
       const reader = checks.output?.readerOf(instance.record.instanceId, name)
@@ -221,11 +222,6 @@ async function sweep(checks: PeriodicCheckOptions): Promise<void> {
 
 /** The poll runs several times a second, so this function builds no list of all instances. */
 function* polledWorkloads(checks: PeriodicCheckOptions): Generator<ProcessWorkload> {
-  for (const { running } of checks.services().values())
-    for (const { workload } of running.values())
-      if (workload instanceof ProcessWorkload && workload.needsPolling) yield workload
-}
-
-function runningInstances(checks: PeriodicCheckOptions): Instance[] {
-  return [...checks.services().values()].flatMap(service => [...service.running.values()])
+  for (const { workload } of checks.running)
+    if (workload instanceof ProcessWorkload && workload.needsPolling) yield workload
 }

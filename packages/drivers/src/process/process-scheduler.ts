@@ -45,7 +45,6 @@ import {
   applyEnded,
   applyFailure,
   countActive,
-  countRunning,
   createServiceState,
   describeRequest,
   describeService,
@@ -96,6 +95,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #adoptedIds = new Set<InstanceId>()
   readonly #observations = new Set<Promise<void> | undefined>()
   #services = new Map<ServiceId, ServiceState>()
+  /** The instances of all services. Most services may have none, so periodic work goes through this set. */
+  readonly #running = new Set<Instance>()
   #cancelPeriodicChecks: CancelTimer = () => undefined
   #output: OutputCollector | undefined
   #isClosed = false
@@ -112,7 +113,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.endedFiles = new EndedFiles({ ...options, folder, isClosed: () => !this.#checkOwner() })
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
-    this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })
+    this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#running) })
     this.#cpuShares = new CpuShares(options.clock, options.log)
     this.#containers = options.openContainers?.(this.#context, options, () => this.#hub.relist()) ?? null
     this.#launcher = new Launcher(this.#context, options, {
@@ -129,6 +130,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const { services, adopted, lost, ended, doomed } = await adoptServices(this.#context, this.#containers)
     if (this.#isClosed) return
     this.#services = services
+    for (const instance of adopted) this.#running.add(instance)
     this.#context.cgroups?.services?.removeUnused()
     await this.#openOutput(adopted, lost)
     void this.endedFiles.add(ended, true)
@@ -148,6 +150,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       options: this.#options,
       output: this.#output,
       services: () => this.#services,
+      running: this.#running,
       isOwner: () => this.#checkOwner(),
     })
     for (const service of services.values()) this.#launcher.reconcile(service)
@@ -214,7 +217,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (to <= service.requested) return
     this.#writeService(service, to)
     service.usedAtMs = this.#options.clock.nowMs()
-    this.#request(service, to)
+    service.requested = to
+    this.#publishService(service)
     this.#launcher.reconcile(service)
   }
 
@@ -341,11 +345,9 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       this.#standby.stop()
       this.#context.usage.stop()
       this.#output?.stop(() => this.#ownership.isOwner())
-      for (const service of this.#services.values()) {
-        service.cancelRetry?.()
-        for (const instance of service.running.values()) instance.detach()
-        for (const instance of service.running.values()) this.#options.observer?.forget(instance)
-      }
+      for (const service of this.#services.values()) service.cancelRetry?.()
+      for (const instance of this.#running) instance.detach()
+      for (const instance of this.#running) this.#options.observer?.forget(instance)
       this.#hub.close()
     }
     await this.#containers?.close()
@@ -388,7 +390,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       advertise: this.#options.network?.advertise,
       password: passwordFor,
       startingCount: () => this.#launcher.startingCount,
-      runningCount: () => countRunning(this.#services.values()),
+      runningCount: () => this.#running.size,
       chance: () => prng.next(),
       isResting: ({ record }) => {
         const service = this.#services.get(record.serviceId)
@@ -433,11 +435,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const service = this.#services.get(id)
     if (service !== undefined && service.deletion === undefined) return service
     throw schedulerError('WTR_NO_SUCH_SERVICE', `The scheduler ${this.name} does not know the service ${id}.`)
-  }
-
-  #request(service: ServiceState, requested: number): void {
-    service.requested = requested
-    this.#publishService(service)
   }
 
   #lower(service: ServiceState, requested = Math.max(0, service.requested - 1)): void {
@@ -521,6 +518,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       return
     }
     service.running.set(instance.record.instanceId, instance)
+    this.#running.add(instance)
     this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
     this.#hub.publish({ kind: 'instance', instance: instance.record })
     this.#context.usage.follow(instance, false)
@@ -559,6 +557,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   /** Handles the end of an instance's last process, which makes room for another instance. */
   #onFinish(instance: Instance): void {
     const { record } = instance
+    this.#running.delete(instance)
     this.#output?.finish(record)
     this.#observe(instance)
     void this.endedFiles.add([{ definition: instance.setup.definition, record, sandbox: instance.setup.sandbox }])

@@ -97,19 +97,10 @@ export function countMissing(service: ServiceState, isAlone: boolean): number {
   return Math.max(0, Math.min(allowed, isAlone ? requested : requested - failing) - pending - countActive(service))
 }
 
-/** Counts the running instances of all services. */
-export function countRunning(services: Iterable<ServiceState>): number {
-  let count = 0
-  for (const { running } of services) count += running.size
-  return count
-}
-
-/** Sums `mem` over the instances of all services that have not become healthy yet. */
-export function sumStartingMemMb(services: Iterable<ServiceState>): number {
+/** Sums `mem` over the instances that have not become healthy yet. */
+export function sumStartingMemMb(instances: Iterable<Instance>): number {
   let memMb = 0
-  for (const { running, definition } of services) {
-    for (const { record } of running.values()) if (record.state === 'starting') memMb += definition.effective.mem
-  }
+  for (const { record, setup } of instances) if (record.state === 'starting') memMb += setup.definition.effective.mem
   return memMb
 }
 

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger, MeasureDisk } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -7,6 +8,9 @@ import type { InstanceObserver } from '../instance-observer.ts'
 import { chooseRemoved, type Leftover } from './ended-file-rules.ts'
 import { isOwnFile, mayHaveFile } from './list-files.ts'
 import { hasOtherFiles, measureOtherFiles, removeOtherFiles } from './sandbox-content.ts'
+
+/** A new leader examines thousands of directories, and must keep sending heartbeats meanwhile. */
+const EXAMINED_PER_TURN = 25
 
 /** An instance of which no process is left. */
 export interface EndedInstance {
@@ -54,9 +58,11 @@ export class EndedFiles {
   add(instances: readonly EndedInstance[], areRecalled = false): Promise<void> {
     return this.#enqueue(async () => {
       const before = this.#homes.size
-      for (const instance of instances)
+      for (const [count, instance] of instances.entries()) {
+        if (count > 0 && count % EXAMINED_PER_TURN === 0) await nextTurn()
         if (!this.#options.isClosed())
           await this.#examine(instance, areRecalled).catch(error => this.#warn(error, instance.sandbox))
+      }
       if (this.#homes.size > before) await this.#trim()
     })
   }
@@ -89,7 +95,7 @@ export class EndedFiles {
   async #examine({ definition, record, sandbox, isLost = false }: EndedInstance, isRecalled: boolean): Promise<void> {
     const { image, keep, 'run-as-user': owner } = definition.effective
     // The directory of a container has only its output.
-    if (image !== undefined || !(await hasOtherFiles(sandbox))) return
+    if (image !== undefined || !hasOtherFiles(sandbox)) return
     if (isRecalled) await this.#options.observer?.recall?.(sandbox, { definition, record })
     const hasData = (isLost || record.healthyAtMs !== null) && (await mayHaveFile(sandbox, isOwnFile))
     const mayGo = !hasData || keep?.length === 0

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process'
-import { lstat, opendir } from 'node:fs/promises'
+import { lstatSync, opendirSync } from 'node:fs'
+import { lstat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { LOG_COPIES_KEPT } from '../rotate-output.ts'
@@ -18,10 +19,12 @@ const CLEAR = `[ -L "$1" ] && exit
 cd -- "$1" || exit
 ${FIND} -delete || { [ "$(id -u)" != 0 ] && ${FIND} -type d ! -perm -700 -exec chmod u+rwx {} \\; && ${FIND} -delete; }`
 
-/** Whether the directory of an instance has anything but its output. */
-export async function hasOtherFiles(sandbox: string): Promise<boolean> {
-  if (!(await lstat(sandbox)).isDirectory()) return false
-  for await (const { name } of await opendir(sandbox)) if (!OUTPUT_FILES.includes(name)) return true
+/** Whether the directory of an instance has anything but its output. It reads few entries, which is cheapest without threads. */
+export function hasOtherFiles(sandbox: string): boolean {
+  if (!lstatSync(sandbox).isDirectory()) return false
+  using directory = opendirSync(sandbox)
+  for (let entry = directory.readSync(); entry !== null; entry = directory.readSync())
+    if (!OUTPUT_FILES.includes(entry.name)) return true
   return false
 }
 
