@@ -247,3 +247,33 @@ t.test('a new leader hears nothing of an unused service without instances, and m
   table.get('kept').counts.total = 1
   t.equal(table.collectSlots().length, 2, 'a service with counters keeps its subscription')
 })
+
+t.test('a dormant service has no runtime until somebody needs one', async t => {
+  const { table } = createWaitingTable()
+  const other = { ...definition, id: 'waiter-service-2' }
+  const asleep = { ...summary, requested: 0, unhealthy: 0 }
+  const upserts = [definition, other].map(definition => ({ definition, leases: [], summary: asleep }))
+  const assign = (): void => table.applyAssignment({ isFull: false, upserts, removals: [] })
+  const listRuntimes = (): string[] => Array.from(table.runtimes(), ({ id }) => id)
+  assign()
+  t.strictSame(
+    Array.from(table.values(), runtime => runtime.summary),
+    [asleep, asleep],
+    'it is listed',
+  )
+  t.strictSame([table.size, table.statusOf(other.id)], [2, { exists: true, isHealthy: false }])
+  t.strictSame(listRuntimes(), [ID], 'a runtime that was opened here stays')
+  t.equal(table.get(other.id)?.summary, asleep)
+  t.equal(table.size, 2)
+
+  for (const isFull of [false, true]) {
+    assign()
+    table.applyAssignment({ isFull, upserts: [], removals: isFull ? [] : [other.id] })
+    t.equal(table.statusOf(other.id).exists, false, 'the leader can remove it')
+  }
+
+  assign()
+  table.countFallback(other.id, table.open(definition))
+  assign()
+  t.equal(table.get(other.id)?.fallbacks.source, 1, 'no count is lost')
+})

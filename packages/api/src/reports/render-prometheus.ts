@@ -20,7 +20,7 @@ export async function* measureForPrometheus(sources: MetricsSources, nowMs: numb
   const routerPage = new Page(labels)
   addRouterFigures(routerPage, sources, nowMs)
   yield routerPage.families()
-  const services = [...sources.table.values()].filter(hasFigures)
+  const services = [...sources.table.runtimes()].filter(hasFigures)
   for (let first = 0; first < services.length; first += SERVICES_PER_PIECE) {
     await nextTurn()
     const page = new Page(labels)

@@ -35,7 +35,7 @@ export interface RouterGossipOptions {
   /** The services of this router. */
   readonly table: {
     listBusy(): readonly ServiceRuntime[]
-    values(): Iterable<ServiceRuntime>
+    runtimes(): Iterable<ServiceRuntime>
     get(id: ServiceId): ServiceRuntime | undefined
   }
   readonly nowMs: () => number
@@ -98,7 +98,7 @@ export class RouterGossip {
     this.#sharedCount = 0
     this.#loads.clear()
     this.#rounds = 0
-    for (const runtime of this.#options.table.values()) this.noteSuspicions(runtime)
+    for (const runtime of this.#options.table.runtimes()) this.noteSuspicions(runtime)
     this.#tellLoad()
     this.#cancelRounds?.()
     this.#cancelRounds = this.#options.repeat(this.#options.settings.loadIntervalMs, () => this.#tellLoad())

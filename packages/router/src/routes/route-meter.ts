@@ -24,18 +24,23 @@ export class RouteMeter {
     this.clients = new ClientTable(this.share)
   }
 
+  /** True if the route has neither requests nor news. */
+  get isIdle(): boolean {
+    const { arrivals, inFlightSeconds, answers, refusals, left } = this.news
+    return this.open + arrivals + inFlightSeconds + answers + refusals + left === 0
+  }
+
   addInFlight(change: number, nowMs: number): void {
     this.news.inFlightSeconds += (this.#inFlight * (nowMs - this.#countedAtMs)) / 1_000
     this.#countedAtMs = nowMs
     this.#inFlight += change
   }
 
-  /** Returns the figures and begins anew. Undefined if the route has neither requests nor news. */
+  /** Returns the figures and begins anew. Undefined if the route is idle. */
   take(nowMs: number): RouteRow | undefined {
     this.addInFlight(0, nowMs)
     const { news, open, streams } = this
-    const { arrivals, inFlightSeconds, answers, refusals, left } = news
-    if (open + arrivals + inFlightSeconds + answers + refusals + left === 0) return undefined
+    if (this.isIdle) return undefined
     this.news = createRouteNews()
     return { route: this.name, inFlight: this.#inFlight, streams, waiting: open - this.#inFlight, ...news }
   }

@@ -23,10 +23,10 @@ export class RouteTable {
   /** The first requests of named sessions wait as one route, with each session as a client, and so stay in order. */
   readonly newSessions: ClientTable = new ClientTable(new RouteShare(0))
 
-  /** True if no sorted request is open. */
+  /** True if no sorted request is open, and all have been reported. */
   get isIdle(): boolean {
-    for (const { open } of this.#meters.values()) if (open > 0) return false
-    return this.#other.open === 0
+    for (const { isIdle } of this.#meters.values()) if (!isIdle) return false
+    return this.#other.isIdle
   }
 
   /** Returns the route of a request that has arrived. */

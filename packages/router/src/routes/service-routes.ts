@@ -64,13 +64,13 @@ export class ServiceRoutes {
   /** Returns the figures since the last call. */
   take(nowMs: number): readonly RouteRow[] {
     const rows = this.#table?.take(nowMs) ?? []
-    this.trim(nowMs)
+    if (!this.#isPressed(nowMs)) this.trim()
     return rows
   }
 
-  /** Frees the table once the pressure and its requests have ended. */
-  trim(nowMs: number): void {
-    if (!this.#isPressed(nowMs) && this.#table?.isIdle) this.#table = undefined
+  /** Frees the table unless a request, a limit or the next report needs it. */
+  trim(): void {
+    if (!this.#isOrdered && this.#table?.isIdle) this.#table = undefined
   }
 
   #isPressed(nowMs: number): boolean {

@@ -141,6 +141,8 @@ export class ServiceRuntime implements SharedService {
   isRemoved = false
   /** True once the table has dropped this runtime. A later request for the service needs a new one. */
   isDisposed = false
+  /** True once a part of this router has asked the table for this runtime, and so may still refer to it. */
+  isOpenedHere = false
   /** True while the table has it among the services that may be busy. This spares a request the look-up there. */
   mayBeBusy = false
   /** True if other routers have slots of this service. */
@@ -426,7 +428,7 @@ export class ServiceRuntime implements SharedService {
     this.requestLines = undefined
     this.credentials = undefined
     this.outcomes.trim()
-    this.routes?.trim(this.#clock.nowMs())
+    this.routes?.trim()
     if (this.machine.wakeAtMs !== Number.POSITIVE_INFINITY) return
     this.#timer?.dispose()
     this.#timer = undefined

@@ -22,6 +22,7 @@ import {
   type Slot,
 } from '@waiter/slots'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
+import { type DormantService, isUnused, toDormant } from './dormant-service.ts'
 import { DueReports } from './due-reports.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, ServiceRuntime } from './service-runtime.ts'
@@ -75,6 +76,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #options: ServiceTableOptions
   readonly #clock: Clock
   readonly #runtimes = new Map<ServiceId, ServiceRuntime>()
+  /** The services without a runtime. A router may know thousands that others have woken. */
+  readonly #dormant = new Map<ServiceId, DormantService>()
   readonly #due = new DueReports<ServiceRuntime>()
   /** The services whose last load report had requests. The leader counts those requests until the next report. */
   readonly #reportedInUse = new Set<ServiceRuntime>()
@@ -139,10 +142,17 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   get(id: ServiceId): ServiceRuntime | undefined {
-    return this.#runtimes.get(id)
+    return this.#runtimes.get(id) ?? this.#restore(id)
   }
 
-  values(): IterableIterator<ServiceRuntime> {
+  /** Lists all services for display. A dormant one gets a runtime that the table does not keep. */
+  *values(): IterableIterator<ServiceRuntime> {
+    yield* this.#runtimes.values()
+    for (const dormant of this.#dormant.values()) yield this.#recreate(dormant)
+  }
+
+  /** Lists all services but the dormant ones, which have no figures. */
+  runtimes(): IterableIterator<ServiceRuntime> {
     return this.#runtimes.values()
   }
 
@@ -162,20 +172,47 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   get size(): number {
-    return this.#runtimes.size
+    return this.#runtimes.size + this.#dormant.size
   }
 
   /** Returns the service's runtime, and creates it on first use. */
   open(definition: ServiceDefinition): ServiceRuntime {
-    const known = this.#runtimes.get(definition.id)
+    const runtime = this.#open(definition)
+    runtime.isOpenedHere = true
+    return runtime
+  }
+
+  #open(definition: ServiceDefinition): ServiceRuntime {
+    const known = this.get(definition.id)
     if (known !== undefined) return known
+    const runtime = this.#add(this.#create(definition))
+    this.#exchange?.serviceOpened(definition.id)
+    return runtime
+  }
+
+  #restore(id: ServiceId): ServiceRuntime | undefined {
+    const dormant = this.#dormant.get(id)
+    this.#dormant.delete(id)
+    return dormant && this.#add(this.#recreate(dormant))
+  }
+
+  #create(definition: ServiceDefinition): ServiceRuntime {
     const { ejection, random } = this.#options
     const runtime = new ServiceRuntime(definition, { ejection, random, clock: this.#clock, listener: this })
     runtime.suspension = this.#suspensionOf(definition.id)
-    this.#runtimes.set(definition.id, runtime)
-    const advice = this.#gossip?.adviceOn(definition.id) ?? []
+    return runtime
+  }
+
+  #recreate({ definition, summary, routeOrders }: DormantService): ServiceRuntime {
+    const runtime = this.#create(definition)
+    runtime.apply(definition, [], summary, routeOrders)
+    return runtime
+  }
+
+  #add(runtime: ServiceRuntime): ServiceRuntime {
+    this.#runtimes.set(runtime.id, runtime)
+    const advice = this.#gossip?.adviceOn(runtime.id) ?? []
     if (advice.length > 0) runtime.advise(advice)
-    this.#exchange?.serviceOpened(definition.id)
     if (this.#refusal !== undefined) runtime.refuseWaiting(this.#refusal)
     return runtime
   }
@@ -278,7 +315,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const listed = new Set<ServiceId>()
     for (const service of change.upserts) {
       listed.add(service.definition.id)
-      const runtime = this.open(service.definition)
+      const runtime = this.#open(service.definition)
       runtime.machine.noteWaitingElsewhere(service.waitingElsewhere ?? 0)
       runtime.serveNewestFirst(service.isNewestFirst === true)
       runtime.isRemoved = false
@@ -287,14 +324,14 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       runtime.tunnels.closeOn(service.closingInstanceIds ?? [])
       this.#exchange?.setLenders(runtime.id, service.lenderIds ?? [])
     }
-    for (const id of change.removals) this.#remove(this.#runtimes.get(id))
+    for (const id of change.removals) this.#remove(this.get(id))
     const removed = new Set(change.removals)
     if (change.isFull) {
-      for (const runtime of this.#runtimes.values())
-        if (!listed.has(runtime.id) && !this.#deferred?.has(runtime.id)) {
-          this.#remove(runtime)
-          removed.add(runtime.id)
-        }
+      const known = [...this.#runtimes.keys(), ...this.#dormant.keys()]
+      for (const id of known.filter(id => !listed.has(id) && !this.#deferred?.has(id))) {
+        this.#remove(this.get(id))
+        removed.add(id)
+      }
       this.#applyPeers(change)
       for (const runtime of this.#reduced) this.#doubted.add(runtime)
     }
@@ -312,6 +349,17 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // Abort requests only after the new slots are applied, so that their retries get other instances.
     if (change.unreachable?.length) this.#endRequestsOn(change.unreachable)
     for (const listener of [...this.#assignmentListeners]) listener()
+    for (const service of change.upserts) this.#shrinkIfDormant(service)
+  }
+
+  #shrinkIfDormant(service: AssignmentChange['upserts'][number]): void {
+    const runtime = this.#runtimes.get(service.definition.id)
+    if (runtime === undefined || runtime.summary !== service.summary || this.#reportedInUse.has(runtime)) return
+    const dormant = this.#reduced.has(runtime) ? undefined : toDormant(runtime, service)
+    if (dormant === undefined) return
+    this.#runtimes.delete(runtime.id)
+    this.#dormant.set(runtime.id, dormant)
+    runtime.dispose()
   }
 
   #noteDeferred({ isFull, deferred, upserts, removals }: AssignmentChange): void {
@@ -356,7 +404,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** Returns whether the leader knows the service, and whether any of its instances is healthy. */
   statusOf(id: ServiceId): { readonly exists: boolean; readonly isHealthy: boolean } {
-    if (this.#deferred?.has(id)) return { exists: true, isHealthy: false }
+    if (this.#deferred?.has(id) || this.#dormant.has(id)) return { exists: true, isHealthy: false }
     const runtime = this.#runtimes.get(id)
     const exists = runtime?.summary !== undefined && !runtime.isRemoved
     return { exists, isHealthy: exists && (runtime.summary?.healthy ?? 0) > 0 }
@@ -453,7 +501,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   /** Counts a request that falls back from one service to an older version. */
   countFallback(from: ServiceId, target: ServiceRuntime): void {
     target.fallbacks.target += 1
-    const source = this.#runtimes.get(from)
+    const source = this.get(from)
     if (source !== undefined) source.fallbacks.source += 1
   }
 
@@ -513,11 +561,6 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     runtime.dispose()
     return true
   }
-}
-
-/** Checks whether a service has no instance and has had no request here, so that a new leader need not hear of it. */
-function isUnused({ summary, leases, isInUse, counts }: ServiceRuntime): boolean {
-  return summary?.requested === 0 && summary.healthy === 0 && leases.size === 0 && counts.total === 0 && !isInUse
 }
 
 /** Checks whether an instance has more requests than assigned slots, because it was removed or its share shrank. */
