@@ -1,4 +1,4 @@
-import { BoundedMap, type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
+import { type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
 import { asSentence, COLD_STARTS_MAX, describeInstances, describeStatus, EVENTS_MAX, stateOf } from '@waiter/protocol'
 import { describeHeld, type Superseded } from '@waiter/scaling'
 import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/status'
@@ -9,6 +9,7 @@ import { summarizeService } from '../services/summarize-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { describeRemains } from './describe-remains.ts'
 import { gatherFacts } from './gather-facts.ts'
+import { PackedMap } from './packed-map.ts'
 import { StatusFeed } from './status-feed.ts'
 
 /** The limits on stopped services that keep their last status and their history. The oldest are dropped first. */
@@ -31,8 +32,8 @@ interface Versions {
 export class StatusReporter {
   readonly #state: LeaderState
   readonly #versions: Versions
-  readonly #stopped = new BoundedMap<ServiceId, ServiceStatus>(STOPPED_MAX)
-  readonly #histories = new BoundedMap<ServiceId, ServiceHistory>(STOPPED_HISTORIES_MAX)
+  readonly #stopped = new PackedMap<ServiceId, ServiceStatus>(STOPPED_MAX)
+  readonly #histories = new PackedMap<ServiceId, ServiceHistory>(STOPPED_HISTORIES_MAX)
   #feed: StatusFeed | undefined
   #feeds = 0
   #cancelDrop: () => void = () => undefined
