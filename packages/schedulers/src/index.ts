@@ -51,5 +51,12 @@ export type {
 } from './scheduler.ts'
 export type { StandbyNote, StandbyRecord } from './standby.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'
-export { type FollowedBuild, type HostTasks, noTasks, type PlatformBuilds, type TaskRunner } from './tasks.ts'
+export {
+  type FollowedBuild,
+  type HostTasks,
+  noTasks,
+  type PlatformBuilds,
+  type StepHistory,
+  type TaskRunner,
+} from './tasks.ts'
 export { type ServiceUsage, UsageTotals } from './usage.ts'

@@ -34,8 +34,8 @@ export interface TaskRunner {
    * @throws WaiterError `WTR_NO_TASKS` if the service's platform has no tasks
    */
   place(definition: ServiceDefinition, avoided?: readonly string[]): Promise<string>
-  /** Returns the finished release steps of a service's token that the place keeps outside the store. */
-  listKeptRuns?(definition: ServiceDefinition, place: string): Promise<readonly StepRun[]>
+  /** Returns undefined if the place knows no more than the store. */
+  readStepHistory?(definition: ServiceDefinition, place: string): Promise<StepHistory | undefined>
   /** Begins a task, unless the place knows its id. It does not wait for the command, and `read` reports a failure. */
   start(task: TaskRef, order: TaskOrder): Promise<void>
   read(task: TaskRef, query: TaskQuery): Promise<TaskReport>
@@ -58,8 +58,15 @@ export interface TaskRunner {
   survey?(adopt: (task: NotedTask) => Promise<void>): Promise<void>
 }
 
+/** What a place knows of the earlier release steps of a service's token, apart from the store. */
+export interface StepHistory {
+  readonly finishedRuns: readonly StepRun[]
+  /** True if the next step gets an empty data directory, of which the store has no record. */
+  readonly isDataMissing: boolean
+}
+
 /** The tasks of Waiter's own hosts, among which the fleet chooses. */
-export interface HostTasks extends Omit<TaskRunner, 'place' | 'listKeptRuns' | 'survey'> {
+export interface HostTasks extends Omit<TaskRunner, 'place' | 'readStepHistory' | 'survey'> {
   /** @throws WaiterError if the host `place` cannot run a task of this service */
   check(place: string, definition: ServiceDefinition): Promise<TaskRoom>
   /** Lists the tasks with a note that are not over. */

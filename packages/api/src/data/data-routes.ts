@@ -174,7 +174,7 @@ async function remove(
   const forgets = query.forget || contactOf(parts, host, view) === 'left'
   // Waiter's rights may be back, so the leader must try once more before the removal can be given up.
   const refusal = record.refusal && { ...record.refusal, isForgettable: false }
-  const removing: DataRecord = { ...record, state: 'removing', refusal }
+  const removing: DataRecord = { ...record, state: 'removing', 'removed-at': Date.now(), refusal }
   await replace(parts, stored, forgets ? undefined : removing)
   parts.options.log.warn({ token, owner, host, name, user: call.env.requester }, 'a user removes a data directory')
   return { ...render(parts, removing, view), ...(forgets && { state: 'forgotten' }) }

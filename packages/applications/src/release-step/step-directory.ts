@@ -22,9 +22,13 @@ export function viewFromDirectory(
   return { runs: record.runs.map(run => (isForAnother(run) ? { ...run, state: 'dismissed' } : run)) }
 }
 
-/** Lets all steps run again, because a directory without a record has gone. */
-export function dismissSuccesses(record: StepRecord | undefined): StepRecord | undefined {
-  return record && { runs: record.runs.map(run => (run.state === 'succeeded' ? { ...run, state: 'dismissed' } : run)) }
+/**
+ * Lets steps run again, because a directory without a record is missing. A step that ran without a directory has lost
+ * nothing, so its success stays unless it is the step `key`, which must now prepare the directory.
+ */
+export function dismissSuccesses(record: StepRecord | undefined, key: string): StepRecord | undefined {
+  const isLost = (run: StepRun): boolean => run.state === 'succeeded' && (run.directory !== null || run.key === key)
+  return record && { runs: record.runs.map(run => (isLost(run) ? { ...run, state: 'dismissed' } : run)) }
 }
 
 /** Binds each run to the first directory that its owner is seen to have. Returns undefined if nothing changes. */

@@ -12,9 +12,11 @@ import {
 } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { ApiError } from '../../src/kubernetes/api/api-error.ts'
 import type { KubernetesOptions } from '../../src/kubernetes/open-kubernetes.ts'
 import { explainSingleWait } from '../../src/kubernetes/state/single-wait.ts'
 import { toStartError } from '../../src/kubernetes/state/trouble.ts'
+import { DataClaims, type DataClaimsOptions } from '../../src/kubernetes/write/data-claims.ts'
 import { createTaskOptions } from '../support/pod-tasks.ts'
 import { createWorld, PODS, web, webOf } from './world.ts'
 
@@ -149,6 +151,29 @@ t.test('the removal of a directory in use stops its pod, and the next one gets a
   )
 })
 
+t.test('a removal from a snapshot spares a later claim, and a new removal deletes it', async t => {
+  const { scheduler, fence, records, uids } = await begin(t)
+  await records.update(SHOP, () => ({
+    ...SHOP,
+    user: 'alice',
+    state: 'planned',
+    host: 'kubernetes/default',
+    name: 'n',
+    'created-at': 5_000,
+  }))
+  await scheduler.create(shop('1'), 0, fence)
+  const restored = { ...records.all()[0]!, state: 'removing', 'created-at': 1_000 } as const
+  for (const [time, claims] of [
+    [{}, 1],
+    [{ 'removed-at': 2_000 }, 1],
+    [{ 'removed-at': 6_000 }, 0],
+  ] as const) {
+    await records.update(SHOP, () => ({ ...restored, ...time }))
+    await eventually(() => records.all().every(({ state }) => state !== 'removing') || undefined, 'the removal')
+    t.equal((await uids()).length, claims)
+  }
+})
+
 t.test('a refused removal keeps its record and says why, and ends when the rights are back', async t => {
   const { cluster, lead, uids } = await begin(t)
   let refused = ''
@@ -207,6 +232,24 @@ t.test('only the release step creates the claim of an object that has one', asyn
   t.strictSame(await uids(claimsIn('team')), [])
   await scheduler.tasks!.start(step, order)
   t.equal((await uids(claimsIn('team'))).length, 1)
+})
+
+t.test("an object's claim counts as missing from the start of its deletion, but not after a 403", async t => {
+  const ofObject = shop('1', { namespace: 'team' }, { token: 'shop.team', owner: 'namespace team' })
+  const parts = {
+    data: { records: createRecords() },
+    policy: { get: () => ({}) },
+    signal: new AbortController().signal,
+  }
+  const isMissing = (get: () => Promise<object>, definition = ofObject) =>
+    new DataClaims({ ...parts, api: { get } } as unknown as DataClaimsOptions).isMissing(definition)
+  const refuse = (httpStatus: number, reason: string) => () =>
+    Promise.reject(new ApiError(reason, { httpStatus, reason }))
+  t.equal(await isMissing(async () => ({ metadata: {} })), false)
+  t.equal(await isMissing(async () => ({ metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } })), true)
+  t.equal(await isMissing(refuse(404, 'NotFound')), true)
+  t.equal(await isMissing(refuse(404, 'NotFound'), shop('1')), false, 'the claim of a token has a record')
+  await t.rejects(isMissing(refuse(403, 'Forbidden')), { httpStatus: 403 })
 })
 
 t.test('a leader without a store adopts the claims of its tokens, and deletes none', async t => {

@@ -16,6 +16,7 @@ import {
   type StepRecord,
 } from '@waiter/applications'
 import { BoundedMap, type Millis, WaiterError, type WorkQueue } from '@waiter/base'
+import type { StepHistory } from '@waiter/schedulers'
 import {
   type Descriptor,
   isSingleInstance,
@@ -191,7 +192,8 @@ export class ReleaseSteps implements StartGate, Migrations {
     // An ordinary wait matters only to the version of the step, and to a service that lacks its first instance.
     const isWaiting = isOwn || (this.#wanting.has(service) && service.requested === 0)
     const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
-    const preparation = shown === undefined ? null : preparationOf(shown, this.#state.clock.nowMs())
+    const isStuck = this.#unplaced.get(service)?.code === 'WTR_START_FAILED'
+    const preparation = shown === undefined ? null : preparationOf(shown, isStuck, this.#state.clock.nowMs())
     if (service.obstacles.setPreparation(preparation)) this.#state.touch(service)
   }
 
@@ -199,7 +201,7 @@ export class ReleaseSteps implements StartGate, Migrations {
   #beginAnew(service: ManagedService, token: string): void {
     const owner = this.#isReady ? this.#tokens.findLive(token)?.owner : undefined
     if (owner !== undefined && service.deletion === undefined && this.#directories.evict(service, owner))
-      void this.#store.update(token, dismissSuccesses)
+      void this.#store.update(token, record => dismissSuccesses(record, this.#stepOf(service)!.key))
   }
 
   #mayRunLine(service: ManagedService, token: string | undefined): boolean {
@@ -294,12 +296,14 @@ export class ReleaseSteps implements StartGate, Migrations {
     if (placed === undefined) return this.#leavesLineToInstances(service) ? undefined : PLACE_RETRY_MS
     if (this.#beginning.has(token) || this.#isLineRunning(token) || !isDue(this.#store.find(token)))
       return PLACE_RETRY_MS
-    const { place, kept } = placed
+    const { place, history } = placed
     const run = this.#describeRun(service, token, place)
     const keys = listStepKeys(this.#tokens.findLive(token), this.#tokens.findRollout(token))
     const add = (stored: StepRecord | undefined): StepRecord | undefined => {
       // A restored store may lack a result that the platform has kept.
-      const record = recoverStepRuns(stored, kept) ?? stored
+      const known = recoverStepRuns(stored, history?.finishedRuns ?? []) ?? stored
+      // This run creates the directory. Afterwards nothing would show that the earlier steps ran on another one.
+      const record = history?.isDataMissing ? dismissSuccesses(known, run.key) : known
       return this.#decide(service, token, record).kind === 'run' ? addStepRun(record, run, keys) : record
     }
     this.#beginning.set(token, service)
@@ -312,7 +316,7 @@ export class ReleaseSteps implements StartGate, Migrations {
     return PLACE_RETRY_MS
   }
 
-  async #place(service: ManagedService): Promise<{ place: string; kept: readonly StepRun[] } | undefined> {
+  async #place(service: ManagedService): Promise<{ place: string; history: StepHistory | undefined } | undefined> {
     try {
       const { tasks } = this.#state.scheduler
       if (tasks === undefined)
@@ -321,12 +325,14 @@ export class ReleaseSteps implements StartGate, Migrations {
       // Each pod has files of its own, so it runs a line in `cmd` by itself.
       if (this.#stepOf(service)?.isOnEachHost && platformOfPlace(place) !== undefined)
         throw new WaiterError('Its instances run the line.', { code: 'WTR_NO_TASKS', status: 400 })
-      const kept = (await tasks.listKeptRuns?.(service.definition, place)) ?? []
+      // A refusal to read, such as a 403, says nothing about the version.
+      const history = await tasks.readStepHistory?.(service.definition, place).catch(cause => {
+        throw toRetryable(cause)
+      })
       this.#unplaced.delete(service)
-      return { place, kept }
+      return { place, history }
     } catch (cause) {
-      const options = { code: 'WTR_START_FAILED', status: 503, retryable: true, cause }
-      this.#unplaced.set(service, cause instanceof WaiterError ? cause : new WaiterError(String(cause), options))
+      this.#unplaced.set(service, cause instanceof WaiterError ? cause : toRetryable(cause))
       this.#state.touch(service)
       return undefined
     }
@@ -399,11 +405,16 @@ export class ReleaseSteps implements StartGate, Migrations {
   }
 }
 
-/** A step that has failed counts as a refusal, and one that cannot be reached counts as trouble. */
-function preparationOf(obstacle: StepObstacle, nowMs: Millis): Preparation {
+/** A step that has failed counts as a refusal, and one that cannot begin or be reached counts as trouble. */
+function preparationOf(obstacle: StepObstacle, isStuck: boolean, nowMs: Millis): Preparation {
   const { cause, message, advice } = obstacle
-  if (cause !== 'release-step-failed') return { obstacle, isTrouble: cause === 'release-step-unreachable' }
+  if (cause !== 'release-step-failed') return { obstacle, isTrouble: isStuck || cause === 'release-step-unreachable' }
   return { obstacle, refusal: { key: cause, message, details: { advice }, sinceMs: nowMs, obstacle } }
+}
+
+function toRetryable(cause: unknown): WaiterError {
+  const message = cause instanceof WaiterError ? cause.message : String(cause)
+  return new WaiterError(message, { code: 'WTR_START_FAILED', status: 503, retryable: true, cause })
 }
 
 function setMember(set: WeakSet<ManagedService>, service: ManagedService, isMember: boolean): void {

@@ -27,8 +27,8 @@ export function joinTasks(
       if (!runner) throw noTasks(name)
       return await runner.place(definition, avoided)
     },
-    listKeptRuns: async (definition, place) =>
-      (await (await runnerAt({ place })).listKeptRuns?.(definition, place)) ?? [],
+    readStepHistory: async (definition, place) =>
+      await (await runnerAt({ place })).readStepHistory?.(definition, place),
     start: async (task, order) => await (await runnerAt(task)).start(task, order),
     read: async (task, query) => await (await runnerAt(task)).read(task, query),
     send: async (task, input) => await (await runnerAt(task)).send(task, input),

@@ -163,15 +163,16 @@ function judgeStanding(standing: TokenStanding, steps: KnownSteps, wasReady: boo
       `${name} fails. ${withRemedy(trouble?.reason ?? service.reason)}`,
     )
   }
-  if (awaitsStep(standing, steps)) return verdict('Reconciling', 'Progressing', `${name} waits for its release step.`)
+  const warning = trouble?.isUrgent ? ` ${withRemedy(trouble.reason)}` : ''
+  if (awaitsStep(standing, steps))
+    return verdict('Reconciling', 'Progressing', `${name} waits for its release step.${warning}`)
   if (latest.isHealthy && isReplaced) {
     const { needsAttention, reason, findings } = diagnose(standing)
-    const warning = needsAttention ? ` ${withRemedy(reason, findings[0]?.remedy)}` : ''
-    return verdict('Ready', 'Serving', `${name} serves.${warning}`)
+    const finding = needsAttention ? ` ${withRemedy(reason, findings[0]?.remedy)}` : ''
+    return verdict('Ready', 'Serving', `${name} serves.${finding}`)
   }
   const isIdle = service === undefined || service.state === 'idle'
   if (isIdle && record['always-on'] !== true) return verdict('Ready', 'Idle', 'The next request starts it.')
-  const warning = trouble?.isUrgent ? ` ${withRemedy(trouble.reason)}` : ''
   // A cold start leaves `Ready` as it is, so that a service that scales to zero does not look unhealthy each time.
   if (wasReady && isReplaced && record['always-on'] !== true)
     return verdict('Ready', 'Starting', `${name} is starting.${warning}`)

@@ -1,13 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX } from '@waiter/applications'
 import type { Clock, WaiterError } from '@waiter/base'
-import { schedulerError, type TaskRunner } from '@waiter/schedulers'
+import { type StepHistory, schedulerError, type TaskRunner } from '@waiter/schedulers'
 import {
   type KeptFiles,
   type NotedTask,
   placeOnPlatform,
   type ServiceDefinition,
-  type StepRun,
   type StopLimit,
   type TaskCode,
   type TaskInput,
@@ -80,8 +79,10 @@ export class PodTasks implements TaskRunner {
     return place
   }
 
-  listKeptRuns(definition: ServiceDefinition, place: string): Promise<readonly StepRun[]> {
-    return fetchFinishedRuns(this.#options.api, definition, place)
+  async readStepHistory(definition: ServiceDefinition, place: string): Promise<StepHistory> {
+    const { api, claims } = this.#options
+    const finishedRuns = await fetchFinishedRuns(api, definition, place)
+    return { finishedRuns, isDataMissing: await claims.isMissing(definition) }
   }
 
   survey(adopt: (task: NotedTask) => Promise<void>): Promise<void> {

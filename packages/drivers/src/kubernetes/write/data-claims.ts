@@ -121,6 +121,16 @@ export class DataClaims {
     return true
   }
 
+  /** Returns true if the claim of an object is missing or being deleted. For a token, the record in the store says that. */
+  async isMissing(definition: ServiceDefinition): Promise<boolean> {
+    const { data, policy } = this.#options
+    const claim = data && dataClaimOf(definition)
+    if (claim === undefined || objectOfService(definition.effective) === undefined) return false
+    const namespace = namespaceOf(definition.effective, policy.get())
+    const found = await this.#read({ namespace, name: nameVolumeClaim(claim) })
+    return found === undefined || found.metadata.deletionTimestamp !== undefined
+  }
+
   /** Returns the background tasks that are due: removals, and claims that a waiting pod lacks. They do not fail. */
   listTasks(): (() => Promise<void>)[] {
     const { cache, clock, times, signal, log } = this.#options
@@ -262,8 +272,9 @@ export class DataClaims {
         throw error
       })
       isReadable = true
-      if (!isDue(await data?.records.read(cached))) return
-      if (found === undefined || this.#isForeign(found)) {
+      const removal = await data?.records.read(cached)
+      if (removal === undefined || !isDue(removal)) return
+      if (found === undefined || this.#isForeign(found) || isNewerThanRemoval(found, removal)) {
         await data?.records.update(cached, record => (isDue(record) ? undefined : record))
         log.info({ token: cached.token, owner: cached.owner, ...place }, 'removed a data directory')
         return
@@ -291,4 +302,9 @@ export class DataClaims {
       for (const { facts } of activePods(service).filter(isPlaced)) await pods.stop(service, facts)
     }
   }
+}
+
+/** A snapshot can bring back a removal that has finished, and the token's next claim has the same name. */
+function isNewerThanRemoval(claim: KubeObject, removal: DataRecord): boolean {
+  return (readCreatedAt(claim) ?? 0) > Math.max(removal['created-at'], removal['removed-at'] ?? 0)
 }

@@ -37,6 +37,8 @@ export interface DataRecord extends PrivateIdentity {
   /** True if the leader has derived the record from a claim that it found. See `isProvisional`. */
   readonly isAdopted?: true | undefined
   readonly 'created-at': Millis
+  /** When a user last asked for the removal. Waiter 0.4.0 does not store it. */
+  readonly 'removed-at'?: Millis
 }
 
 /** Returns true for an adopted claim that no token has used since. A snapshot knows better, and no limit counts it. */
