@@ -50,6 +50,11 @@ export class ProcessCosts {
     return this.#pids[role]
   }
 
+  /** The cores that routers and control processes have used together, on average. */
+  get cores(): number {
+    return (this.#totals.router.cpuMs + this.#totals.control.cpuMs) / (this.#sampledMs - this.#beganMs)
+  }
+
   summarize(): Record<string, unknown> {
     const cores = (cpuMs: number): number => Number((cpuMs / (this.#sampledMs - this.#beganMs)).toFixed(2))
     return Object.fromEntries(

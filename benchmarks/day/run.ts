@@ -9,9 +9,11 @@ import { startWaiter } from '@waiter/testkit'
 import { seeLeader } from '../../test/support/control-nodes.ts'
 import { assertIsolated } from '../../test/support/namespaces/keeper.ts'
 import { restoreEntries } from '../growth/stored-tokens.ts'
+import { medianOf } from '../load/percentile.ts'
 import { startCensus } from '../no-tuning/census.ts'
 import { Clients, type Outcome } from './clients.ts'
 import { Disruptions } from './disruptions.ts'
+import { measureNginx } from './nginx.ts'
 import { describeWrite, listEntries, nameOf } from './population.ts'
 import { ProcessCosts } from './process-costs.ts'
 import { Tally } from './tally.ts'
@@ -19,22 +21,30 @@ import { listArrivals } from './traffic.ts'
 
 const DEPLOY_EVERY_MS = 10_000
 const AWAKE_P99_MS_MAX = 50
+const PERIOD_P99_MS_MAX = 500
+/** In the first periods of 10 s, all busy services start at once. */
+const STARTING_PERIODS = 2
 const SUDDEN_P99_MS_MAX = 1_000
 const GROWTH_MAX = 1.05
 const SETTLED_MS = 600_000
 
 const { values } = parseArgs({
+  allowNegative: true,
   options: {
     traces: { type: 'string' },
     tokens: { type: 'string', default: '100000' },
     rate: { type: 'string', default: '3500' },
     seconds: { type: 'string', default: '180' },
+    calm: { type: 'boolean', default: false },
+    nginx: { type: 'boolean', default: true },
+    programs: { type: 'string' },
   },
 })
 if (values.traces === undefined) throw new Error('--traces must name the folder of the traces. See the README.')
 const [tokens, rate, seconds] = [Number(values.tokens), Number(values.rate), Number(values.seconds)]
 /** All disruptions come in the first three minutes, so that a long run shows what grows afterwards. */
 const stageMs = Math.min(seconds, 180) * 250
+const traffic = { traces: values.traces, tokens, rate, suddenAtSeconds: values.calm ? seconds : stageMs / 1_000 }
 
 assertIsolated()
 await using stack = new AsyncDisposableStack()
@@ -48,10 +58,14 @@ const population = {
   user: userInfo().username,
 }
 const config = { 'scheduler-config': { process: { 'port-range': [10_000, 29_999] } } }
-const where = { dataDirectory: join(work, 'data'), args: ['--nodes', '3'] }
+const programs = values.programs === undefined ? {} : { programs: values.programs }
+const where = { dataDirectory: join(work, 'data'), args: ['--nodes', '3'], ...programs }
 const first = stack.use(await startWaiter({ ...where, config }))
 await restoreEntries(first, listEntries(population))
 await first.stop()
+const nginx = values.nginx
+  ? await measureNginx(work, listArrivals({ ...traffic, seconds: Math.min(seconds, 180) }))
+  : undefined
 const waiter = stack.use(await startWaiter(where))
 const readTerm = async (): Promise<number> => (await seeLeader(waiter, waiter.port)).term
 const firstTerm = await readTerm()
@@ -77,8 +91,11 @@ const disruptions = new Disruptions(waiter, () => clients.nowMs())
 const costs = new ProcessCosts(waiter)
 let settledMib: number | undefined
 let deployments = 0
+const periods: { readonly p99Ms: number; readonly cores: number }[] = []
 const ticker = setInterval(() => {
-  const now = { second: Math.round(clients.nowMs() / 1_000), instances: census.countRunning(), ...costs.sample() }
+  const used = costs.sample()
+  const now = { second: Math.round(clients.nowMs() / 1_000), instances: census.countRunning(), ...used }
+  periods.push({ p99Ms: recent.summarize().p99Ms, cores: used['routerCores']! + used['controlCores']! })
   console.error(JSON.stringify({ ...now, allMib: costs.totalMib, ...recent.summarize(), firstFailure }))
   firstFailure = undefined
   recent = new Tally()
@@ -86,9 +103,9 @@ const ticker = setInterval(() => {
   void disruptions.deploy(nameOf(busyToken), describeWrite(busyToken, ++deployments, population))
 }, DEPLOY_EVERY_MS)
 await Promise.all([
-  clients.run(listArrivals({ traces: values.traces, tokens, rate, seconds, suddenAtSeconds: stageMs / 1_000 })),
-  sleep(2 * stageMs).then(() => disruptions.killLeader()),
-  sleep(3 * stageMs).then(() => disruptions.killRouter()),
+  clients.run(listArrivals({ ...traffic, seconds })),
+  values.calm || sleep(2 * stageMs).then(() => disruptions.killLeader()),
+  values.calm || sleep(3 * stageMs).then(() => disruptions.killRouter()),
 ])
 clearInterval(ticker)
 costs.sample()
@@ -98,15 +115,22 @@ console.table(rows)
 const endSeconds = performance.now() / 1_000
 const instanceSeconds = census.lives.reduce((sum, life) => sum + (life.endedAt ?? endSeconds) - life.startedAt, 0)
 const growth = settledMib && costs.totalMib / settledMib
+const started = periods.slice(STARTING_PERIODS)
+const worstPeriodP99Ms = Math.max(0, ...started.map(({ p99Ms }) => p99Ms))
 const goals = {
+  ...(nginx && { runCounts: nginx.failed === 0 }),
   noFailure: rows['awake']!.failed + rows['asleep']!.failed + rows['sudden']!.failed + disruptions.failed.length === 0,
   awake: rows['awake']!.p99Ms <= AWAKE_P99_MS_MAX,
+  eachPeriod: worstPeriodP99Ms <= PERIOD_P99_MS_MAX,
   sudden: rows['sudden']!.p99Ms <= SUDDEN_P99_MS_MAX,
   ...(growth !== undefined && { memory: growth < GROWTH_MAX }),
 }
 console.log(
   JSON.stringify({
     ...costs.summarize(),
+    medianCores: Number(medianOf(started.map(({ cores }) => cores)).toFixed(2)),
+    ...(nginx && { nginx, cpuRatio: Number((costs.cores / nginx.cores).toFixed(2)) }),
+    worstPeriodP99Ms,
     growth,
     starts: census.lives.length,
     instanceSeconds: Math.round(instanceSeconds),

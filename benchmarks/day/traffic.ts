@@ -12,7 +12,7 @@ const TRACED_TOKENS = 300
 const WAKES_PER_SECOND = 5
 const SUDDEN = { rate: 2_000, seconds: 20 }
 /** The tokens after the traced ones are the sudden one, and then the other sleepers. */
-const SUDDEN_TOKEN = TRACED_TOKENS
+export const SUDDEN_TOKEN: number = TRACED_TOKENS
 
 export interface Arrival {
   readonly atMs: number

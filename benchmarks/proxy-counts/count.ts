@@ -48,6 +48,8 @@ export interface CountOptions {
   /** Holds the function that stops the running proxy. */
   readonly cleanUp: { stop?: () => Promise<void> }
   readonly protocols: Protocols
+  /** True if the requests come one at a time, and not in batches. */
+  readonly isSingle: boolean
   readonly usesValgrind: boolean
   readonly hasShares: boolean
 }
@@ -125,7 +127,7 @@ async function countUnderValgrind({ directory, pid, runWaves }: Running, counts:
 
 async function withProxy(
   subject: Subject,
-  { directory: parent, cleanUp, protocols }: CountOptions,
+  { directory: parent, cleanUp, protocols, isSingle }: CountOptions,
   launchIn: (directory: string) => Pick<Launch, 'wrapper' | 'flags'>,
   work: (running: Running) => Promise<void>,
 ): Promise<void> {
@@ -147,7 +149,7 @@ async function withProxy(
     })
     // A router under valgrind may miss its grace period, which takes nothing from the figures.
     cleanUp.stop = () => stop().catch(error => void process.stderr.write(`${error}\n`))
-    const runWaves = (waves: number) => lockstep.run(pids[0]!, waves)
+    const runWaves = (waves: number) => (isSingle ? lockstep.runSingly(waves) : lockstep.run(pids[0]!, waves))
     await lockstep.connect(port)
     await runWaves(subject.isNode ? WARM_UP_WAVES : SETTLING_WAVES)
     await work({ directory, pid: pids[0]!, port, runWaves })

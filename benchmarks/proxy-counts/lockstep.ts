@@ -73,6 +73,20 @@ export class Lockstep {
     return waves * CONNECTIONS
   }
 
+  /**
+   * Sends as many requests as `run`, but each only after the answer to the last one. So the proxy has one event in each
+   * turn of its event loop, as in calm traffic.
+   */
+  async runSingly(waves: number): Promise<number> {
+    for (let sent = 0; sent < waves * CONNECTIONS; sent++) {
+      this.#due = 1
+      this.#phase = Promise.withResolvers()
+      this.#clients[sent % CONNECTIONS]!()
+      await within(this.#phase.promise, 'a request to pass the proxy', { timeoutMs: WAVE_MS_MAX })
+    }
+    return waves * CONNECTIONS
+  }
+
   close(): void {
     this.#server?.close()
     for (const socket of this.#sockets) socket.destroy()

@@ -2,7 +2,7 @@
  * Instructions, allocated bytes and system calls per request of Waiter's router, a bare relay and nginx.
  *
  *     node benchmarks/proxy-counts/main.ts [--against CHECKOUT] [--only NAME]... [--shares] [--no-valgrind] [--json]
- *                                          [--protocols h1-h1|h2-h1|h2-h2]
+ *                                          [--protocols h1-h1|h2-h1|h2-h2] [--single]
  *
  * README.md has the method.
  */
@@ -32,6 +32,7 @@ const { values } = parseArgs({
     only: { type: 'string', multiple: true },
     protocols: { type: 'string', default: 'h1-h1' },
     shares: { type: 'boolean', default: false },
+    single: { type: 'boolean', default: false },
     valgrind: { type: 'boolean', default: true },
     json: { type: 'boolean', default: false },
   },
@@ -54,7 +55,14 @@ if (missing.length > 0)
   refuse(`${missing.join(' and ')} not installed (apt-get install util-linux valgrind linux-perf wrk nginx-light)`)
 
 const directory = mkdtempSync(join(tmpdir(), 'waiter-counts-'))
-const options: CountOptions = { directory, cleanUp: {}, protocols, usesValgrind, hasShares: values.shares }
+const options: CountOptions = {
+  directory,
+  cleanUp: {},
+  protocols,
+  isSingle: values.single,
+  usesValgrind,
+  hasShares: values.shares,
+}
 process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
 for (const signal of ['SIGINT', 'SIGTERM'] as const)
   process.once(signal, () => void Promise.resolve(options.cleanUp.stop?.()).then(() => process.exit(1)))

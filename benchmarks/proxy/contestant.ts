@@ -68,8 +68,8 @@ export async function stopChild(child: ChildProcess): Promise<void> {
   clearTimeout(timer)
 }
 
-/** Moves running processes with all their threads. */
-export function pin(pids: readonly number[], cpu: number): void {
+/** Moves running processes with all their threads, to one CPU or to a range such as `0-3`. */
+export function pin(pids: readonly number[], cpu: number | string): void {
   for (const pid of pids) execFileSync('taskset', ['-a', '-p', '-c', String(cpu), String(pid)], { stdio: 'ignore' })
 }
 
