@@ -355,6 +355,21 @@ t.test('the history marks the writes that led to another service, and refuses ba
   t.equal((await call({ path: '/history?token=absent' })).status, 404)
 })
 
+t.test("the advice for a token takes only one place in the leader's queue of queries", async t => {
+  const { write, call, link } = await world(t)
+  await write('1')
+  const openAtStarts: number[] = []
+  let open = 0
+  link.readHistory = async () => {
+    openAtStarts.push(++open)
+    await new Promise(resolve => setImmediate(resolve))
+    open -= 1
+    return undefined
+  }
+  t.equal((await call({ path: '/advice?name=shop' })).status, 200)
+  t.strictSame(openAtStarts, [1, 1, 1])
+})
+
 t.test("a rollback skips withdrawn and equal versions, and keeps the token's owner and editor", async t => {
   const { write, withdraw, post, json, call } = await world(t)
   await write('1', { editor: 'eve', 'traffic-split': { percent: 10 } })

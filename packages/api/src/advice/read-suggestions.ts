@@ -35,10 +35,8 @@ export async function readSuggestions(
   const resolved = resolveVersion(record, { token, requester: record.owner, config, entitlements })
   if (!resolved.ok || !mayInspect(requester, resolved.value.core, entitlements)) return []
   const { serviceId, core } = resolved.value
-  const [day, week, tokenWeek, overridden, { answers }] = await Promise.all([
-    readHistory(parts, { serviceId, user: requester }, '24h'),
-    readHistory(parts, { serviceId, user: requester }, '7d'),
-    readHistory(parts, { tokens: [token], user: requester }, '7d'),
+  const [histories, overridden, { answers }] = await Promise.all([
+    readHistories(parts, token, serviceId, requester),
     parts.overrides.read(serviceId),
     askRouters(leaderOf(parts), 'quiet-senders', { serviceId }, ASK_MS),
   ])
@@ -49,13 +47,23 @@ export async function readSuggestions(
     description: { ...core, ...overridden?.overrides },
     effective,
     config,
-    day,
-    week,
-    tokenWeek,
+    ...histories,
     senders: [...answers.values()].flatMap(senders => senders ?? []),
     standby: readStandby(settings, effective.scheduler),
     nowMs: Date.now(),
   })
+}
+
+/**
+ * Sends one query at a time. The leader answers them one by one anyway, and its queue would overflow if each viewer of
+ * the dashboard took three places in it.
+ */
+async function readHistories(parts: ApiParts, token: string, serviceId: string, user: string) {
+  return {
+    day: await readHistory(parts, { serviceId, user }, '24h'),
+    week: await readHistory(parts, { serviceId, user }, '7d'),
+    tokenWeek: await readHistory(parts, { tokens: [token], user }, '7d'),
+  }
 }
 
 /** A change of the configuration restarts the routers, so the budget applies at least since this process began. */
