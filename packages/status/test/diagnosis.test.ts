@@ -72,6 +72,7 @@ t.test('each incident has its cause, remedy and command', async t => {
     [{ ...AT_LIMIT, ...LATE, lastRefusal: { healthy: 0 } }, 'queue-timeout-ms', /cold start/, /always-on.*standby-mem/, update('queue-timeout-ms 30000')],
     [failing({ 'queue-full': 30 }, 'queue'), 'max-queue-length', /30 found the queue at max-queue-length \(5\)/, /raise max-queue-length/, update('max-queue-length 100')],
     [failing({ 'client-queue-timeout': 30 }, 'queue'), 'client-timeout', /own time-out header/, /x-waiter-queue-timeout/, null],
+    [{ ...STANDING, routerLagMs: 60 }, 'routers', /routers cannot keep up.* 60 ms late/, /more CPU, or add routers/, null],
     [{ ...LATE, waiting: 4, obstacle: QUOTA }, 'quota', /quota of bob.* 4 requests wait/, /scaling.quotas/, 'waiter status --all'],
     [{ ...LATE, lastRefusal: { healthy: 2, obstacle: QUOTA } }, 'quota', /has passed. The quota/, /scaling.quotas/, 'waiter status --all'],
     [{ ...COLD, obstacle: faultOfObstacle(OVERSIZE), isHopeless: true }, 'too-large', /cluster is 1\.$/, /^Lower mem/, null],

@@ -44,7 +44,7 @@ export class RuleFacts implements BoundFacts {
     this.effective = definition.effective
     const spec = scaleSpecOf(definition.effective, { isStale: needs.superseded !== undefined })
     this.spec = service.level < spec.concurrencyLevel ? { ...spec, concurrencyLevel: service.level } : spec
-    this.growthLimit = service.learner?.growthLimit
+    this.growthLimit = limitGrowth(service, this.spec, nowMs)
     this.reserve = service.learner?.reserve
     this.scalesToZero = scaler.isChosen ? scaler.choice.scalesToZero : undefined
     this.requested = service.requested - service.pendingRemovals
@@ -94,4 +94,13 @@ export class RuleFacts implements BoundFacts {
     if (exitedAtMs === Number.POSITIVE_INFINITY) return undefined
     return this.#service.staying().filter(({ startedAtMs }) => startedAtMs < exitedAtMs).length
   }
+}
+
+/** Returns the lower of the learner's limit and the one that late routers set. */
+function limitGrowth(service: ManagedService, spec: ScaleSpec, nowMs: Millis): BoundFacts['growthLimit'] {
+  const learned = service.learner?.growthLimit
+  if (learned === undefined) return undefined
+  const slots = service.healthyCount * spec.concurrencyLevel
+  const byRouters = service.loads.lag?.limitGrowth(slots, service.requested - service.pendingRemovals, nowMs)
+  return byRouters !== undefined && byRouters.atMost < learned.atMost ? byRouters : learned
 }

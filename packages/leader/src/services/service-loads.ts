@@ -7,8 +7,8 @@ import {
   type RouterId,
   withEntry,
 } from '@waiter/base'
-import type { ServiceLoadRow } from '@waiter/protocol'
-import type { Hang, RouteWork } from '@waiter/scaling'
+import type { ServiceLoadRow, WorkRow } from '@waiter/protocol'
+import { type Hang, RouterLag, type RouteWork } from '@waiter/scaling'
 import { RouteTotals } from './route-totals.ts'
 import { countFailuresInRow, type KnownInstances, type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
@@ -31,6 +31,8 @@ export class ServiceLoads {
   #failing: Set<RouterId> | undefined
   readonly #meter = new TrafficMeter()
   readonly work: WorkTotals = new WorkTotals()
+  /** Undefined until a router has been late with the service's answers. */
+  lag: RouterLag | undefined
   /** The routers that do not report their work, because they run a release before 0.4.0. */
   #unmeasured = 0
   /** The routers that report no routes, because they run a release before 0.5.0. */
@@ -159,6 +161,7 @@ export class ServiceLoads {
     if (known === undefined) this.#meter.addFirst(row, clocks.wallMs())
     else this.#meter.add(known, row, elapsedMs)
     if (row.work !== undefined) this.work.add(known?.work, row.work, row.isFirst === true)
+    if (row.work !== undefined && known?.work !== undefined) this.#noteLag(known.work, row.work, nowMs)
     this.#unmeasured += Number(row.work === undefined) - Number(known !== undefined && known.work === undefined)
     this.#unsorted += Number(row.knowsRoutes !== true) - Number(known?.knowsRoutes === false)
     if (row.routes?.length) this.#routes ??= new RouteTotals()
@@ -256,6 +259,12 @@ export class ServiceLoads {
         found = withEntry(found, instanceId, isListening === undefined ? 'unknown' : accusation)
       }
     return found
+  }
+
+  #noteLag(before: WorkRow, row: WorkRow, nowMs: Millis): void {
+    if (row.lagMs <= before.lagMs || row.answers <= before.answers) return
+    this.lag ??= new RouterLag()
+    this.lag.add(row.lagMs - before.lagMs, row.answers - before.answers, nowMs)
   }
 
   #noteSession(instanceId: InstanceId, atMs: Millis): void {

@@ -29,6 +29,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     sessionWaiting: loads.sessionWaiting,
     isQueueStanding: loads.waiting > 0 && clocks.nowMs() - loads.waitingSinceMs >= QUEUE_STANDING_MS,
     obstacle: supplyOf(service).obstacle,
+    routerLagMs: loads.lag?.findNotableMs(clocks.nowMs()),
     autoTune: describeAutoTune(service),
     capacity: service.learner?.finding,
     hasAffinity: service.definition.effective.affinity !== undefined,

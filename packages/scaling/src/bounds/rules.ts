@@ -293,7 +293,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'useful-instances',
     summary:
-      'With `adaptive`, at most twice the running and starting instances, or 16 if that is more. With `auto-tune`, an overloaded service grows in steps while each step raises its throughput.',
+      'With `adaptive`, at most twice the running and starting instances, or 16 if that is more. No scale-up while routers are the limit. With `auto-tune`, each step must raise the throughput.',
     find: ({ growthLimit }) => growthLimit && { atMost: growthLimit.atMost, reason: GROWTH_REASONS[growthLimit.cause] },
   },
 ]

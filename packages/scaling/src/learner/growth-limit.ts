@@ -21,6 +21,7 @@ export const GROWTH_REASONS = {
   'no-gain': 'More instances were seen to add no answers. That is tried again from time to time.',
   'full-cpu': 'The instances that run already fill the cores of all hosts.',
   stall: 'The instances answer nothing before their clients leave, so more of them would not help.',
+  routers: 'The routers cannot keep up, so more instances would not help.',
 } as const
 
 /** So many instances may be asked for before any start has begun. A burst on one core must not ask for more. */

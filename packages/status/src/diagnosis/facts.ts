@@ -59,6 +59,8 @@ export interface TroubleFacts {
   /** True if the queue has not been empty for several seconds. */
   readonly isQueueStanding?: boolean | undefined
   readonly obstacle?: Fault | undefined
+  /** How late the routers are with the service's requests, if that is notable. */
+  readonly routerLagMs?: number | undefined
   /** Only `auto-tune` measures it. A leader of release 0.4.0 does so without the key too, and reports no `hold`. */
   readonly capacity?: CapacityFinding | undefined
   /** Absent if the service has turned `auto-tune` off, or its policy does not support the key. */

@@ -25,6 +25,7 @@ export function findTroubles(service: ServiceCondition, context?: TokenContext):
   const supply = explainSupply(patient, queueing, losses)
   const troubles = [
     ...supply,
+    explainRouters(patient, queueing),
     explainSessions(patient),
     explainSick(patient),
     explainSplitSessions(patient),
@@ -80,6 +81,19 @@ function explainSupply(
   // The replacement of a lost instance may have a fault of its own.
   const start = patient.facts.start?.advice ? explainColdStart(patient, queueing) : undefined
   return start === undefined ? [withEffects(loss), ...others] : [start, ...losses]
+}
+
+function explainRouters({ facts }: Patient, { weight, hasManyErrors }: Queueing): Trouble | undefined {
+  if (facts.routerLagMs === undefined) return undefined
+  return {
+    cause: 'routers',
+    reason: `Waiter's routers cannot keep up: they read requests and answers at least ${facts.routerLagMs} ms late.`,
+    remedy: 'An administrator must give the routers more CPU, or add routers.',
+    command: null,
+    isUrgent: hasManyErrors || facts.isQueueStanding === true,
+    // It explains the queue, so it comes before the findings that blame the service's settings.
+    weight: weight + 1,
+  }
 }
 
 function explainCrash(patient: Patient): Trouble | undefined {
