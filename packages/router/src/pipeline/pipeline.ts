@@ -26,6 +26,7 @@ import type { ForeignPages } from '../gates/foreign-pages.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
 import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
 import type { ClientAddresses } from '../request/client-address.ts'
+import { BacklogPacer } from '../request/backlog-pacer.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { FailedRequest, ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
 import type { RequestSession } from '../request/request-session.ts'
@@ -138,6 +139,7 @@ export class Pipeline {
           ? options.clientAddresses.of(exchange)
           : identity.principal,
       asyncRequests: options.asyncRequests,
+      backlog: new BacklogPacer(systemClock),
       needService: (runtime, descriptor) => {
         this.waiting.add(runtime)
         table.need(runtime, descriptor.reference)

@@ -97,7 +97,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.load.routes?.observeArrival(runtime.counts.outstanding, nowMs)) this.#sort(nowMs)
     const slot = this.#reserve(nowMs)
     if (slot === undefined) this.#wait(this.parts.load === undefined ? 0 : NO_WAKE_PRIORITY)
-    else this.#forward(slot, nowMs)
+    else if (this.#take(slot, nowMs)) exchange.forward(this)
   }
 
   #reserve(nowMs: number): Slot | undefined {
@@ -114,13 +114,24 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   }
 
   granted(slot: Slot): void {
-    this.#forward(slot, this.environment.nowMs())
+    if (this.#take(slot, this.environment.nowMs()))
+      this.environment.backlog.add(this.parts.runtime, this.#forwardQueued.bind(this))
   }
 
-  #forward(slot: Slot, nowMs: number): void {
+  /** The time since the request got its slot is the router's, and must not make the instance look slow. */
+  #forwardQueued(): void {
+    const nowMs = this.environment.nowMs()
+    this.load.work?.notePostponed(nowMs - this.grantedAtMs)
+    this.#ticket?.restartClock(nowMs)
+    if (this.#isOver) this.onOutcome({ kind: 'aborted' })
+    else this.parts.exchange.forward(this)
+  }
+
+  /** Counts the request as being at the slot's instance. Returns false if its session cannot use the slot yet. */
+  #take(slot: Slot, nowMs: number): boolean {
     const { exchange, runtime, session } = this.parts
     const sessionLines = session === undefined ? '' : session.takeSlot(this, slot)
-    if (sessionLines === undefined) return
+    if (sessionLines === undefined) return false
     this.#slot = slot
     this.aimAt(slot, sessionLines, nowMs)
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
@@ -128,7 +139,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.load.work?.begin(nowMs)
     this.#ticket?.send(slot.instanceId, nowMs, runtime.machine.isPatient(nowMs - exchange.arrivedAtMs))
     if (!this.#isApart) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
-    exchange.forward(this)
+    return true
   }
 
   #endPending(status: number | undefined, nowMs: number = this.environment.nowMs()): void {
@@ -212,7 +223,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   }
 
   onRequestSent(): void {
-    this.#ticket?.onUploaded(this.environment.nowMs())
+    this.#ticket?.restartClock(this.environment.nowMs())
   }
 
   onResponseBody(): void {

@@ -9,6 +9,7 @@ import type { AsyncRequests } from '../async/async-requests.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { RequestLoad } from '../services/unreported-requests.ts'
 import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
+import type { BacklogPacer } from './backlog-pacer.ts'
 import type { RequestSession } from './request-session.ts'
 
 /** The dependencies that all requests of this router share. */
@@ -30,6 +31,7 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   clientOf(parts: ProxiedRequestParts): string
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
+  readonly backlog: Pick<BacklogPacer, 'add'>
   needService(runtime: ServiceRuntime, descriptor: Descriptor): void
   /** Called when a request waits for an instance again after a failed attempt. */
   onRequeued(request: WaitingRequest): void

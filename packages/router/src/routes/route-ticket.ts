@@ -65,8 +65,8 @@ export class RouteTicket {
     this.client.addInFlight(1, isPatient)
   }
 
-  /** Restarts the clock, because the time of an upload is the client's. */
-  onUploaded(nowMs: number): void {
+  /** Leaves the time so far out of the latency, because the client's upload or the router has taken it. */
+  restartClock(nowMs: number): void {
     this.#sentAtMs = nowMs
   }
 

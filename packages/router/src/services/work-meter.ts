@@ -20,6 +20,11 @@ export class WorkMeter {
     this.#addPending(1, nowMs)
   }
 
+  /** Counts a time for which the router has kept a request that had a slot. A lag is half of the delay that it causes. */
+  notePostponed(delayMs: number): void {
+    this.#lagMs += delayMs / 2
+  }
+
   /** Ends the wait for a response head. @param status undefined if no head came */
   end(status: number | undefined, grantedAtMs: number, nowMs: number): void {
     this.#addPending(-1, nowMs)

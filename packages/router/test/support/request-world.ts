@@ -43,6 +43,8 @@ export class World {
   nowMs = 1_000
   /** What waits for its time, by callback. */
   readonly timers = new Map<() => void, number>()
+  /** Unless a test sets a pacer, a queued request is forwarded as soon as it has a slot. */
+  backlog: RequestEnvironment['backlog'] = { add: (_service, forward) => forward() }
   readonly needs: string[] = []
   onRequeued: (request: ProxiedRequest) => void = () => undefined
   /** How often the leader was told that there is something new. */
@@ -111,6 +113,7 @@ export class World {
       clientOf: ({ exchange }) => exchange.head.get('x-client') ?? '',
       responseLinesOf: () => 'via: 1.1 router-1\r\n',
       requestLinesOf: () => 'authorization: Basic x\r\n',
+      backlog: { add: (service, forward) => this.backlog.add(service, forward) },
       needService: (runtime, descriptor) => this.table.need(runtime, descriptor.tokens),
       onRequeued: request => this.onRequeued(request),
       answerError: (request, error) => {
