@@ -47,6 +47,7 @@ export class ClientConnection implements SocketListener {
   #hasSwallowed = false
   #isClosed = false
   #hasHalfClosed = false
+  #hasSentInterim = false
   #probe: HalfCloseProbe | null = null
   #begunAtTick = 0
   #lastWritableLength = 0
@@ -102,8 +103,9 @@ export class ClientConnection implements SocketListener {
     return this.#side === null && this.#input.length === 0
   }
 
+  /** A client that has been sent nothing for its request has nothing to acknowledge, and TCP keep-alive watches it. */
   get oldestRequest(): object | null {
-    return this.#side
+    return this.hasResponseStarted || this.#hasSentInterim || this.#probe !== null ? this.#side : null
   }
 
   get socket(): ClientSocket {
@@ -112,7 +114,10 @@ export class ClientConnection implements SocketListener {
 
   writeText(text: string): void {
     // Interim responses show that the backend is alive, so they restart the idle timeout.
-    if (!this.hasResponseStarted) this.body.noteLife()
+    if (!this.hasResponseStarted) {
+      this.body.noteLife()
+      this.#hasSentInterim = true
+    }
     this.#socket.writeText(this.#probe === null ? text : this.#withoutLetters(text))
   }
 
@@ -428,6 +433,7 @@ export class ClientConnection implements SocketListener {
     this.body.begin(head)
     this.#minorVersion = head.minorVersion
     this.hasResponseStarted = false
+    this.#hasSentInterim = false
     this.keepAlive = head.keepAlive
     this.chunks = null
     this.#probe = null

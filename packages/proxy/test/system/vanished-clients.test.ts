@@ -6,9 +6,11 @@ import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { DEFAULT_LIMITS } from '../../src/contract/limits.ts'
 import { VanishedClients, type WatchedClient } from '../../src/engine/vanished-clients.ts'
+import type { Http1Exchange } from '../../src/exchanges/http1-exchange.ts'
 import { enableKeepAlive } from '../../src/sockets/keep-alive.ts'
 import { parseTcpTable, type UnacknowledgedSockets } from '../../src/sockets/tcp-table.ts'
 import { TimerWheel } from '../../src/time/timer-wheel.ts'
+import { createHarness, get } from '../support/harness.ts'
 
 const INODE = 7
 type Sample = readonly [attempts: number, queuedBytes: number]
@@ -65,6 +67,18 @@ t.test('the table is not read for idle connections or short requests', async t =
   const stuck = Array.from({ length: 5 }, (): Sample => [9, 10])
   t.strictSame(await watch(stuck, () => null), { cutAt: 0, reads: 0 })
   t.strictSame(await watch(stuck, () => ({})), { cutAt: 0, reads: 0 })
+})
+
+t.test('a waiting request is watched only once its client has been sent something', async t => {
+  const harness = await createHarness(t)
+  for (const head of ['HTTP/1.1 102 Processing\r\n\r\n', 'HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n']) {
+    const { client, exchange, upstream } = await harness.forwarded(get('/'))
+    const connection = (exchange as Http1Exchange).client
+    t.equal(connection.oldestRequest, null)
+    upstream.write(head)
+    await client.until('\r\n\r\n')
+    t.equal(connection.oldestRequest, exchange)
+  }
 })
 
 t.test('the parser finds connections with unanswered retransmissions or window probes', async t => {
