@@ -463,3 +463,25 @@ t.test('idle backend connections age out', async t => {
   await upstream.ended()
   t.match(harness.proxy.stats(), { upstreamIdle: 0, upstreamConnections: 0 })
 })
+
+t.test('one backend connection outlasts a pause, if the backend announces that it keeps connections', async t => {
+  const rows = [
+    { field: 'x-other: 1', limitMs: 60_000, idle: [2, 0, 0, 0] },
+    { field: 'Keep-Alive: timeout=5', limitMs: 60_000, idle: [2, 0, 0, 0] },
+    { field: 'Keep-Alive: timeout=30', limitMs: 60_000, idle: [2, 1, 0, 0] },
+    { field: 'Keep-Alive: timeout=900', limitMs: 60_000, idle: [2, 1, 1, 0] },
+    { field: 'Keep-Alive: timeout=900', limitMs: undefined, idle: [2, 0, 0, 0] },
+  ]
+  for (const { field, limitMs, idle } of rows) {
+    const harness = await createHarness(t, limitMs === undefined ? {} : { upstreamAnnouncedIdleMsMax: limitMs })
+    for (const { upstream, outcome } of [await harness.forwarded(get('/')), await harness.forwarded(get('/'))]) {
+      upstream.write(ok('a', field))
+      await outcome
+    }
+    const counts = [3_500, 1_500, 24_500, 31_500].map(stepMs => {
+      harness.clock.advanceSync(stepMs)
+      return harness.proxy.stats().upstreamIdle
+    })
+    t.strictSame(counts, idle, `${field}, with the limit ${limitMs}`)
+  }
+})

@@ -34,6 +34,14 @@ export class IdleConnections {
     return keptMs - Math.min(MARGIN_MS_MAX, keptMs / 2)
   }
 
+  /**
+   * How long the backend can be trusted to keep a connection, or 0 if it has announced no timeout. Such a backend may
+   * give each connection one of a few threads, and an idle one would then keep other clients out.
+   */
+  get announcedMs(): number {
+    return this.#promisedMs === Number.POSITIVE_INFINITY ? 0 : this.#promisedMs - MARGIN_MS_MAX
+  }
+
   /** Takes the most recently used connection. It is the most likely to be alive, and the others can then expire. */
   take(isRepeatable: boolean): UpstreamConnection | undefined {
     if (!isRepeatable) {

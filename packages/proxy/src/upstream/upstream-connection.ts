@@ -42,6 +42,8 @@ export interface UpstreamFailure {
 export interface UpstreamConnectionOwner {
   /** The TLS settings, or undefined for plain TCP. */
   readonly tls: UpstreamTls | undefined
+  /** Returns the time for which a connection may be idle in all, once the usual timeout has passed. */
+  idleMsMaxOf(connection: UpstreamConnection): number
   /** @param byBackend true if the backend closed the connection, false if the proxy did */
   forget(connection: UpstreamConnection, byBackend: boolean): void
 }
@@ -402,7 +404,10 @@ export class UpstreamConnection {
   }
 
   #onTimer(): void {
-    if (this.handler === null) this.#close()
+    const isResting = this.handler === null && this.#state === State.IDLE
+    const leftMs = isResting ? this.#owner.idleMsMaxOf(this) - this.idleMs : 0
+    if (leftMs > 0) this.timer.arm(leftMs)
+    else if (this.handler === null) this.#close()
     else if (this.#writeFailure !== null && this.#state === State.HEAD) this.#break(this.#writeFailure)
     else this.handler.onTimeout()
   }

@@ -87,6 +87,13 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     this.#idleCount += 1
   }
 
+  /** Lets the last idle connection to a backend outlast a pause, for as long as the backend has announced. */
+  idleMsMaxOf({ host, port }: UpstreamConnection): number {
+    const resting = this.#portsByHost.get(host)?.get(port)
+    const { upstreamAnnouncedIdleMsMax = 0 } = this.#context.limits
+    return resting?.count === 1 ? Math.min(resting.announcedMs, upstreamAnnouncedIdleMsMax) : 0
+  }
+
   /** Called by a connection when it has closed. */
   forget(connection: UpstreamConnection, byBackend: boolean): void {
     this.#open.delete(connection)
