@@ -44,7 +44,7 @@ export class RuleFacts implements BoundFacts {
     this.effective = definition.effective
     const spec = scaleSpecOf(definition.effective, { isStale: needs.superseded !== undefined })
     this.spec = service.level < spec.concurrencyLevel ? { ...spec, concurrencyLevel: service.level } : spec
-    this.growthLimit = limitGrowth(service, this.spec, nowMs)
+    this.growthLimit = limitGrowth(service, this)
     this.reserve = service.learner?.reserve
     this.scalesToZero = scaler.isChosen ? scaler.choice.scalesToZero : undefined
     this.requested = service.requested - service.pendingRemovals
@@ -97,10 +97,15 @@ export class RuleFacts implements BoundFacts {
 }
 
 /** Returns the lower of the learner's limit and the one that late routers set. */
-function limitGrowth(service: ManagedService, spec: ScaleSpec, nowMs: Millis): BoundFacts['growthLimit'] {
+function limitGrowth(
+  service: ManagedService,
+  facts: Pick<BoundFacts, 'spec' | 'nowMs' | 'replacement'>,
+): BoundFacts['growthLimit'] {
   const learned = service.learner?.growthLimit
   if (learned === undefined) return undefined
-  const slots = service.healthyCount * spec.concurrencyLevel
-  const byRouters = service.loads.lag?.limitGrowth(slots, service.requested - service.pendingRemovals, nowMs)
-  return byRouters !== undefined && byRouters.atMost < learned.atMost ? byRouters : learned
+  const slots = service.healthyCount * facts.spec.concurrencyLevel
+  const byRouters = service.loads.lag?.limitGrowth(slots, service.requested - service.pendingRemovals, facts.nowMs)
+  if (byRouters === undefined || byRouters.atMost >= learned.atMost) return learned
+  // Replacements come on top of a limit, so one that follows the requested instances would rise with each of them.
+  return facts.replacement === undefined ? byRouters : learned
 }

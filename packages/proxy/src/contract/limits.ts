@@ -61,11 +61,6 @@ export interface ProxyLimits {
    */
   readonly upstreamIdleTimeoutMs: number
   /**
-   * The last idle connection to a backend is kept for up to this time if the backend announces a longer timeout in its
-   * `Keep-Alive` header. By default, `upstreamIdleTimeoutMs` applies to all connections.
-   */
-  readonly upstreamAnnouncedIdleMsMax?: number
-  /**
    * Concurrent requests on one HTTP/2 connection, even if the backend allows more. Further ones open a new connection.
    */
   readonly upstreamStreamsPerConnectionMax: number

@@ -7,8 +7,6 @@ import { FORWARDED_FIELDS, type OwnAnswers, type Pipeline, type RouterOptions } 
  * browsers refuse a response that has them twice.
  */
 const CORS_ANSWERS = ['access-control-allow-origin', 'access-control-allow-credentials']
-/** nginx keeps its idle connections to backends for the same time. */
-const ANNOUNCED_IDLE_MS_MAX = 60_000
 
 interface ProxyParts {
   readonly pipeline: Pick<Pipeline, 'handle'>
@@ -26,7 +24,6 @@ export function proxyOptionsOf(
       clientIdleTimeoutMs: options.clientIdleTimeoutMs,
       handshakeTimeoutMs: options.handshakeTimeoutMs,
       handshakesMax: options.handshakesMax,
-      upstreamAnnouncedIdleMsMax: ANNOUNCED_IDLE_MS_MAX,
       webSocketAgeMsMax: options.webSocketAgeMsMax,
     },
     headerPolicy: {
