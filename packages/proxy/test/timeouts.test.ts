@@ -473,8 +473,9 @@ t.test('one backend connection outlasts a pause, if the backend announces that i
     { field: 'Keep-Alive: timeout=900', limitMs: undefined, idle: [2, 0, 0, 0] },
   ]
   for (const { field, limitMs, idle } of rows) {
-    const harness = await createHarness(t, limitMs === undefined ? {} : { upstreamAnnouncedIdleMsMax: limitMs })
-    for (const { upstream, outcome } of [await harness.forwarded(get('/')), await harness.forwarded(get('/'))]) {
+    const harness = await createHarness(t)
+    const send = () => harness.forwarded(get('/'), limitMs === undefined ? {} : { announcedIdleMsMax: limitMs })
+    for (const { upstream, outcome } of [await send(), await send()]) {
       upstream.write(ok('a', field))
       await outcome
     }

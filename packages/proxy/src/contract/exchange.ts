@@ -89,6 +89,11 @@ export interface ForwardTarget {
    * retry it again.
    */
   readonly isRepeated?: boolean
+  /**
+   * The last idle HTTP/1.1 connection to the backend is kept for up to this time, if the backend announces a longer
+   * timeout than `upstreamIdleTimeoutMs` in its `Keep-Alive` header.
+   */
+  readonly announcedIdleMsMax?: number
   /** Called when a connection to the backend is ready, before the head is sent. */
   onConnected?(): void
   /** Called about every ten seconds while body bytes flow to or from the backend, to show that it is not stuck. */

@@ -109,6 +109,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   release(isRequestComplete: boolean): void {
     const connection = this.#detach()
     if (connection === null) return
+    connection.announcedIdleMsMax = this.target.announcedIdleMsMax ?? 0
     if (isRequestComplete && connection.writableLength === 0) this.#pool.release(connection)
     else connection.destroy()
   }

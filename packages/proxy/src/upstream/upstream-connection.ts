@@ -70,6 +70,8 @@ export class UpstreamConnection {
   isAbandoned = false
   /** Whether the backend instance is being retired, so that the connection must not return to the pool. */
   isRetired = false
+  /** A copy from the target of the last request. */
+  announcedIdleMsMax = 0
   readonly #context: EngineContext
   readonly #owner: UpstreamConnectionOwner
   readonly #socket: Socket

@@ -88,10 +88,9 @@ export class UpstreamPool implements UpstreamConnectionOwner {
   }
 
   /** Lets the last idle connection to a backend outlast a pause, for as long as the backend has announced. */
-  idleMsMaxOf({ host, port }: UpstreamConnection): number {
+  idleMsMaxOf({ host, port, announcedIdleMsMax }: UpstreamConnection): number {
     const resting = this.#portsByHost.get(host)?.get(port)
-    const { upstreamAnnouncedIdleMsMax = 0 } = this.#context.limits
-    return resting?.count === 1 ? Math.min(resting.announcedMs, upstreamAnnouncedIdleMsMax) : 0
+    return resting?.count === 1 ? Math.min(resting.announcedMs, announcedIdleMsMax) : 0
   }
 
   /** Called by a connection when it has closed. */

@@ -1,11 +1,14 @@
 import type { HeaderPair } from '@waiter/auth'
 import type { BackendProtocol, ForwardTarget } from '@waiter/proxy'
-import type { Slot } from '@waiter/slots'
+import { BorrowedSlot, type Slot } from '@waiter/slots'
 import { debugHeadersOf } from '../client/request-context.ts'
 import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { LoggedRequest } from './logged-request.ts'
 import { abandonedTimeoutMs, grpcTimeLeft, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
+
+/** nginx keeps its idle connections to backends for the same time. */
+const ANNOUNCED_IDLE_MS_MAX = 60_000
 
 /**
  * The part of a `ProxiedRequest` that tells the engine where to send the request, with which headers and timeouts. The
@@ -49,6 +52,11 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
 
   get tunnelIdleTimeoutMs(): number {
     return this.parts.timeouts.socketTimeoutMs
+  }
+
+  /** A router is not told when the instance of a borrowed slot stops, and an open connection could delay that stop. */
+  get announcedIdleMsMax(): number {
+    return this.instance instanceof BorrowedSlot ? 0 : ANNOUNCED_IDLE_MS_MAX
   }
 
   get abandonedTimeoutMs(): number {
