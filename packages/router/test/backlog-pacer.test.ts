@@ -45,5 +45,22 @@ t.test('a postponed request frees its slot unsent if its client leaves or its ti
   nextTurn()
   t.strictSame([leaving.targets, late.targets], [[], []])
   t.equal(w.runtime.machine.slotsInUse, BACKLOG_PER_TURN)
-  t.match(w.runtime.loadRow(), { outstanding: BACKLOG_PER_TURN, work: { pending: BACKLOG_PER_TURN, left: 2 } })
+  t.match(w.runtime.loadRow(), {
+    outstanding: BACKLOG_PER_TURN,
+    work: { pending: BACKLOG_PER_TURN, left: 2, dropped: 0 },
+    failed: 0,
+  })
+})
+
+t.test('new requests overtake no postponed one, and the backlog shrinks however many arrive', async t => {
+  const { w, nextTurn } = pacedWorld(t)
+  const requests = Array.from({ length: 3 * BACKLOG_PER_TURN }, () => w.request())
+  w.assign({ a: 100 })
+  requests.push(...Array.from({ length: 40 }, () => w.request()))
+  t.notOk(requests.at(-1)?.isForwarding)
+  nextTurn()
+  t.equal(
+    requests.findIndex(({ isForwarding }) => !isForwarding),
+    requests.length - BACKLOG_PER_TURN,
+  )
 })

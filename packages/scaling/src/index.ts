@@ -102,6 +102,7 @@ export { DEFAULT_KPA, kpaPolicy } from './policies/kpa.ts'
 export { POLICIES, type PolicyName } from './policies/policies.ts'
 export { EXPIRED_UNHEALTHY_MAX } from './policies/replacements.ts'
 export { decideScale, waiterPolicy } from './policies/waiter.ts'
+export { RouterLag } from './router-lag.ts'
 export { scaleSpecOf } from './scale-spec.ts'
 export type {
   KpaSettings,
@@ -160,4 +161,3 @@ export { CapacityUsage } from './turns/capacity-usage.ts'
 export { ServiceActivity, TURN_TIMES, turnMsOf } from './turns/service-activity.ts'
 export { shareInTurns } from './turns/share-in-turns.ts'
 export type { TurnClaim } from './turns/turn-claim.ts'
-export { RouterLag } from './router-lag.ts'

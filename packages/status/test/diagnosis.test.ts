@@ -2,8 +2,9 @@ import t from 'tap'
 import { describeUnreadable } from '../../applications/src/secrets/sealed-secrets.ts'
 import { DATA_PROBLEMS } from '../../services/src/carried/data/data-problems.ts'
 import type { DataRecord } from '../../services/src/carried/data/data-record.ts'
-import { findOversize } from '../../services/src/description/oversize.ts'
 import type { CapacityFinding } from '../../services/src/causes/capacity-finding.ts'
+import { findOversize } from '../../services/src/description/oversize.ts'
+import type { FailureCounts } from '../../services/src/versions/failure-kinds.ts'
 import { describeCalm } from '../src/diagnosis/describe-calm.ts'
 import type { ServiceCondition, Settings, TroubleFacts } from '../src/diagnosis/facts.ts'
 import { faultOfObstacle } from '../src/diagnosis/faults.ts'
@@ -11,7 +12,6 @@ import { findTroubles } from '../src/diagnosis/find-troubles.ts'
 import type { Hold } from '../src/diagnosis/hold-troubles.ts'
 import { commandOn } from '../src/diagnosis/trouble.ts'
 import { diagnose } from '../src/reports/diagnose.ts'
-import type { FailureCounts } from '../../services/src/versions/failure-kinds.ts'
 
 const SETTINGS: Settings = {
   'concurrency-level': 1,

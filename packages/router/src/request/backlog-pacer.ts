@@ -1,10 +1,16 @@
 import type { Clock } from '@waiter/base'
 
-/** So many of a service's queued requests are forwarded in one turn of the event loop. */
+/** In one turn of the event loop, a service forwards as many requests as have just arrived, and this many more. */
 export const BACKLOG_PER_TURN = 16
+
+interface Service {
+  readonly counts: { readonly total: number }
+}
 
 interface Backlog {
   forwarded: number
+  /** The requests that had arrived when this turn began. */
+  total: number
   /** Each of these requests has a slot, so the service's slots limit their number. */
   readonly postponed: (() => void)[]
 }
@@ -16,16 +22,21 @@ interface Backlog {
  */
 export class BacklogPacer {
   readonly #clock: Pick<Clock, 'soon'>
-  readonly #backlogs = new Map<object, Backlog>()
+  readonly #backlogs = new Map<Service, Backlog>()
   #isScheduled = false
 
   constructor(clock: Pick<Clock, 'soon'>) {
     this.#clock = clock
   }
 
+  /** Returns true if a new request would overtake earlier ones, unless it is added too. */
+  isPostponing(service: Service): boolean {
+    return this.#isScheduled && Boolean(this.#backlogs.get(service)?.postponed.length)
+  }
+
   /** Calls `forward` now if the service has not used up this turn, and otherwise in a later turn. The order stays. */
-  add(service: object, forward: () => void): void {
-    const backlog = this.#backlogs.get(service) ?? { forwarded: 0, postponed: [] }
+  add(service: Service, forward: () => void): void {
+    const backlog = this.#backlogs.get(service) ?? { forwarded: 0, total: service.counts.total, postponed: [] }
     this.#backlogs.set(service, backlog)
     this.#schedule()
     if (backlog.forwarded++ < BACKLOG_PER_TURN && backlog.postponed.length === 0) forward()
@@ -42,7 +53,8 @@ export class BacklogPacer {
     this.#isScheduled = false
     const due: (() => void)[] = []
     for (const [service, backlog] of this.#backlogs) {
-      const next = backlog.postponed.splice(0, BACKLOG_PER_TURN)
+      const next = backlog.postponed.splice(0, BACKLOG_PER_TURN + service.counts.total - backlog.total)
+      backlog.total = service.counts.total
       if (next.length === 0) this.#backlogs.delete(service)
       backlog.forwarded = next.length
       due.push(...next)

@@ -1,10 +1,8 @@
 import type { RequestError } from '@waiter/auth'
 import { type InstanceId, isEventStream } from '@waiter/base'
 import type { ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
-import type { FailureKind } from '@waiter/services'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
-import { isBusyStatus } from '../errors/grpc.ts'
 import { isRefusal, type RouteTicket } from '../routes/route-ticket.ts'
 import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import {
@@ -20,11 +18,10 @@ import { answeredRequest } from './answered-request.ts'
 import { kindOfError, kindOfRefusal } from './failure-kind.ts'
 import { afterFailureNews } from './failure-news.ts'
 import { hasLocation, locationForClient } from './instance-location.ts'
+import { IN_VAIN_MS, JudgedRequest } from './judged-request.ts'
 import { NEVER } from './logged-request.ts'
 import { isClientsDeadline, lateError, queueDeadlineMs } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
-import { TargetedRequest } from './targeted-request.ts'
-import { isUnknownSession } from './unknown-session.ts'
 import { judgeUnsent, mayRetryUnsent } from './unsent-rules.ts'
 
 /** The queue priority of a retry. It has already waited, so it goes ahead of newer requests. */
@@ -35,18 +32,15 @@ const SWITCHING_PROTOCOLS = 101
 /** The status for an accepted WebSocket over HTTP/2, which has no 101 (RFC 8441). */
 const ACCEPTED_CONNECT = 200
 const ACCEPTED = 202
-/** A request that ends without a response after this time has failed at its instance, even if its client ended it. */
-const IN_VAIN_MS = 1_000
 
 /**
  * Proxies one request: gets a slot or waits for one, forwards the request, and releases the slot with the outcome. If a
  * slot is free, forwarding begins before `start` returns.
  */
-export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
-  /** True if an instance may already have received the request. */
-  isRepeated = false
+export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
   #slot: Slot | undefined
-  #isBusy = false
+  /** The slot of a request that the `BacklogPacer` has not let go yet. */
+  #pacedSlot: Slot | undefined
   /** The request's upgraded connection (a tunnel), such as a WebSocket, or its event stream. */
   #lasting: { readonly instanceId: InstanceId; readonly closable: OpenTunnel; readonly isTunnel: boolean } | undefined
   /** The work that continues after a 202 response. */
@@ -97,7 +91,8 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.load.routes?.observeArrival(runtime.counts.outstanding, nowMs)) this.#sort(nowMs)
     const slot = this.#reserve(nowMs)
     if (slot === undefined) this.#wait(this.parts.load === undefined ? 0 : NO_WAKE_PRIORITY)
-    else if (this.#take(slot, nowMs)) exchange.forward(this)
+    else if (this.environment.backlog.isPostponing(runtime)) this.granted(slot)
+    else this.#forward(slot, nowMs)
   }
 
   #reserve(nowMs: number): Slot | undefined {
@@ -114,32 +109,58 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   }
 
   granted(slot: Slot): void {
-    if (this.#take(slot, this.environment.nowMs()))
-      this.environment.backlog.add(this.parts.runtime, this.#forwardQueued.bind(this))
+    const nowMs = this.environment.nowMs()
+    // A session must learn of its slot at once, because it may have to ask the leader.
+    if (this.parts.session !== undefined) this.#forward(slot, nowMs)
+    else {
+      this.#pacedSlot = slot
+      this.#enterRoute(slot, nowMs)
+      this.environment.backlog.add(this.parts.runtime, this.#sendPaced.bind(this, nowMs))
+    }
   }
 
   /** The time since the request got its slot is the router's, and must not make the instance look slow. */
-  #forwardQueued(): void {
-    const nowMs = this.environment.nowMs()
-    this.load.work?.notePostponed(nowMs - this.grantedAtMs)
+  #sendPaced(sinceMs: number): void {
+    const [slot, nowMs] = [this.#pacedSlot, this.environment.nowMs()]
+    if (slot === undefined) return
+    this.#pacedSlot = undefined
+    this.load.work?.notePostponed(nowMs - sinceMs)
     this.#ticket?.restartClock(nowMs)
-    if (this.#isOver) this.onOutcome({ kind: 'aborted' })
-    else this.parts.exchange.forward(this)
+    this.#send(slot, '', nowMs)
   }
 
-  /** Counts the request as being at the slot's instance. Returns false if its session cannot use the slot yet. */
-  #take(slot: Slot, nowMs: number): boolean {
-    const { exchange, runtime, session } = this.parts
+  #dropPacedSlot(): boolean {
+    const slot = this.#pacedSlot
+    if (slot === undefined) return false
+    this.#pacedSlot = undefined
+    this.#ticket?.close(this.environment.nowMs())
+    this.parts.runtime.release(slot, 'unused')
+    return true
+  }
+
+  /** Counts the request towards the limit of its route. */
+  #enterRoute(slot: Slot, nowMs: number): void {
+    const { exchange, runtime } = this.parts
+    this.#ticket?.send(slot.instanceId, nowMs, runtime.machine.isPatient(nowMs - exchange.arrivedAtMs))
+  }
+
+  #forward(slot: Slot, nowMs: number): void {
+    const { session } = this.parts
     const sessionLines = session === undefined ? '' : session.takeSlot(this, slot)
-    if (sessionLines === undefined) return false
+    if (sessionLines === undefined) return
+    this.#enterRoute(slot, nowMs)
+    this.#send(slot, sessionLines, nowMs)
+  }
+
+  #send(slot: Slot, sessionLines: string, nowMs: number): void {
+    const { exchange, runtime } = this.parts
     this.#slot = slot
     this.aimAt(slot, sessionLines, nowMs)
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     this.#isPending = true
     this.load.work?.begin(nowMs)
-    this.#ticket?.send(slot.instanceId, nowMs, runtime.machine.isPatient(nowMs - exchange.arrivedAtMs))
-    if (!this.#isApart) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
-    return true
+    if (!this.isApart) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
+    exchange.forward(this)
   }
 
   #endPending(status: number | undefined, nowMs: number = this.environment.nowMs()): void {
@@ -147,19 +168,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.load.work?.end(status, this.grantedAtMs, nowMs)
     const { instanceId } = this.instance!
     if (status !== undefined) this.load.outcomes?.noteHead(instanceId, this.grantedAtMs, nowMs)
-    else if (!this.#isApart) this.load.outcomes?.drop(instanceId, this.grantedAtMs)
-  }
-
-  /** Records a result for the comparison of the instance with its siblings. */
-  #countOutcome(isFailed: boolean): void {
-    const isOverload =
-      isFailed && (this.status === 503 || this.#isBusy || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS)
-    this.load.outcomes?.count(this.instance!.instanceId, this.parts.exchange.head, isFailed, this.#isApart, isOverload)
-  }
-
-  /** True if a failure says nothing about the instance: its session may be the cause, or the request has failed before. */
-  get #isApart(): boolean {
-    return this.isRepeated || this.parts.session?.isEstablished === true
+    else if (!this.isApart) this.load.outcomes?.drop(instanceId, this.grantedAtMs)
   }
 
   #countLeft(): void {
@@ -243,20 +252,6 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.parts.runtime.noteEarlyAnswer()
   }
 
-  onResponseTrailers(get: HeaderGetter): void {
-    this.#noteGrpcStatus(get)
-  }
-
-  /** Records `grpc-status`, which gRPC uses instead of the HTTP status. */
-  #noteGrpcStatus(get: HeaderGetter): void {
-    if (this.protocol !== 'h2c' && this.protocol !== 'h2') return
-    const status = get('grpc-status')
-    if (status === undefined) return
-    this.grpcStatus = status
-    this.#isBusy ||= isBusyStatus(status)
-    if (isBusyStatus(status)) this.load.outcomes?.noteUnavailable(this.instance!.instanceId)
-  }
-
   onTunnelTraffic(): void {
     this.parts.runtime.touch()
   }
@@ -277,10 +272,10 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     else if (status === 503) this.load.outcomes?.noteUnavailable(this.instance!.instanceId, get('retry-after'))
     else if (hasLocation(status))
       this.replaceLocation(locationForClient(get('location'), this.parts.exchange, this.port))
-    this.#noteGrpcStatus(get)
+    this.noteGrpcStatus(get)
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(get('content-type'))) this.#openStream()
-    if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.#countOutcome(status >= 500)
+    if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.countOutcome(status >= 500)
     if (this.#ticket !== undefined) this.#noteHead(this.#ticket, status)
     this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
     const { accessLog } = this.environment
@@ -333,7 +328,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const { runtime, exchange } = this.parts
     this.record(kind === 'completed' ? undefined : kind)
     runtime.metrics.onStatus(ACCEPTED)
-    this.#tally(undefined)
+    this.tally(undefined)
     runtime.metrics.onEnd(this.environment.nowMs() - exchange.arrivedAtMs)
   }
 
@@ -363,7 +358,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.#ticket?.onOutcome(outcome, this.grpcStatus, this.environment.nowMs())
     if (this.#isPending) {
       const isFault = outcome.kind === 'failed-before-response' || outcome.kind === 'response-timeout'
-      if (isFault || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS) this.#countOutcome(true)
+      if (isFault || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS) this.countOutcome(true)
       if (!this.#isAbandoned) this.#endPending(undefined)
     }
     // Without a slot there is nothing left to do: `#onTotalTimeout` has already responded and taken care of the slot.
@@ -393,8 +388,8 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
       case 'failed-mid-response':
         this.backendFailure = outcome.detail
         this.record(outcome.kind)
-        this.#tally(outcome.isStalled ? 'stream-timeout' : 'broken')
-        if (this.#lasting === undefined) this.#countOutcome(true)
+        this.tally(outcome.isStalled ? 'stream-timeout' : 'broken')
+        if (this.#lasting === undefined) this.countOutcome(true)
         this.#end(slot, 'instance-error', 'instance-error')
         return
       case 'client-gone':
@@ -417,18 +412,13 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const nowMs = this.environment.nowMs()
     this.record(undefined, undefined, nowMs)
     this.parts.runtime.metrics.onStatus(status)
-    if (status >= 400 && status < 500) this.#countClientError(status)
+    if (status >= 400 && status < 500) this.countClientError(status)
     if (isRefusal(status, this.grpcStatus)) this.load.routes?.press(nowMs)
     // A gRPC backend reports UNAVAILABLE in a trailer, which counts like status 503.
-    const isFailed = status >= 500 || this.#isBusy
-    if (tunnelEnd === undefined) this.#tally(isFailed ? 'status' : undefined, nowMs)
-    if (this.#lasting === undefined) this.#countOutcome(isFailed)
-    this.#end(slot, status === 503 || this.#isBusy ? 'instance-busy' : 'success', 'successful', nowMs)
-  }
-
-  #countClientError(status: number): void {
-    this.load.clientErrors += 1
-    if (isUnknownSession(status, this.parts.exchange.head)) this.load.noteFailure('unknown-session')
+    const isFailed = status >= 500 || this.isBusy
+    if (tunnelEnd === undefined) this.tally(isFailed ? 'status' : undefined, nowMs)
+    if (this.#lasting === undefined) this.countOutcome(isFailed)
+    this.#end(slot, status === 503 || this.isBusy ? 'instance-busy' : 'success', 'successful', nowMs)
   }
 
   /** Retries a request that never reached a backend. This is safe for every method. */
@@ -473,7 +463,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.#slot = undefined
     runtime.release(slot, 'instance-error')
     this.#ticket?.close(this.environment.nowMs())
-    this.#tally(outcome.reason === 'request-stalled' ? 'stream-timeout' : 'broken')
+    this.tally(outcome.reason === 'request-stalled' ? 'stream-timeout' : 'broken')
     const isKnown = (): boolean => !isBrokenOff(outcome) || Boolean(runtime.summary?.recentFailure)
     afterFailureNews(this.environment, isKnown, () =>
       this.#fail(unansweredError(outcome, runtime.id, runtime.summary?.recentFailure), 'instance-error'),
@@ -534,10 +524,10 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.#finish('client-error')
   }
 
-  /** Ends the wait for a slot, or for the leader's decision about a new session. Returns false if there is none. */
+  /** Ends the wait for a slot, for the pacer, or for the leader's decision about a new session. Returns false if there is none. */
   #stopWaiting(): boolean {
     const { runtime, session } = this.parts
-    if (!runtime.machine.cancel(this) && !session?.dropSlot()) return false
+    if (!runtime.machine.cancel(this) && !session?.dropSlot() && !this.#dropPacedSlot()) return false
     runtime.armTimer()
     return true
   }
@@ -548,18 +538,12 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.parts.session?.end()
   }
 
-  /** Records the instance's success or failure, which is used to evaluate new versions. */
-  #tally(failure: FailureKind | undefined, nowMs: number = this.environment.nowMs()): void {
-    if (failure !== undefined) this.load.noteFailure(failure)
-    this.load.record(failure !== undefined, nowMs - this.grantedAtMs)
-  }
-
   #endWithError(slot: Slot, status: ReleaseStatus, error: RequestError): void {
     this.recordError(error)
     this.parts.runtime.metrics.onStatus(error.status)
     const kind = kindOfError(error, this.parts)
     if (status === 'unused') this.load.noteFailure(kind)
-    else this.#tally(kind)
+    else this.tally(kind)
     this.environment.answerError(this, error)
     this.#end(slot, status, 'instance-error')
   }
@@ -572,14 +556,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
       return
     }
     this.#count(count, nowMs)
-    this.parts.runtime.release(slot, status, nowMs, this.#latencyMs())
-  }
-
-  /** Returns the latency for load balancing. A quick failure must not make an instance look fast. */
-  #latencyMs(): number {
-    if (!this.parts.runtime.machine.wantsLatency) return NEVER
-    if (this.#isBusy || (this.status ?? 0) >= 500) return Number.POSITIVE_INFINITY
-    return this.answeredAtMs === NEVER ? NEVER : this.answeredAtMs - this.grantedAtMs
+    this.parts.runtime.release(slot, status, nowMs, this.latencyMs())
   }
 
   #fail(error: RequestError, count: CountName): void {

@@ -31,7 +31,7 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   clientOf(parts: ProxiedRequestParts): string
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
-  readonly backlog: Pick<BacklogPacer, 'add'>
+  readonly backlog: Pick<BacklogPacer, 'add' | 'isPostponing'>
   needService(runtime: ServiceRuntime, descriptor: Descriptor): void
   /** Called when a request waits for an instance again after a failed attempt. */
   onRequeued(request: WaitingRequest): void

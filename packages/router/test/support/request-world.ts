@@ -44,7 +44,7 @@ export class World {
   /** What waits for its time, by callback. */
   readonly timers = new Map<() => void, number>()
   /** Unless a test sets a pacer, a queued request is forwarded as soon as it has a slot. */
-  backlog: RequestEnvironment['backlog'] = { add: (_service, forward) => forward() }
+  backlog: RequestEnvironment['backlog'] = { add: (_service, forward) => forward(), isPostponing: () => false }
   readonly needs: string[] = []
   onRequeued: (request: ProxiedRequest) => void = () => undefined
   /** How often the leader was told that there is something new. */
@@ -113,7 +113,10 @@ export class World {
       clientOf: ({ exchange }) => exchange.head.get('x-client') ?? '',
       responseLinesOf: () => 'via: 1.1 router-1\r\n',
       requestLinesOf: () => 'authorization: Basic x\r\n',
-      backlog: { add: (service, forward) => this.backlog.add(service, forward) },
+      backlog: {
+        add: (service, forward) => this.backlog.add(service, forward),
+        isPostponing: service => this.backlog.isPostponing(service),
+      },
       needService: (runtime, descriptor) => this.table.need(runtime, descriptor.tokens),
       onRequeued: request => this.onRequeued(request),
       answerError: (request, error) => {
