@@ -115,5 +115,15 @@ export {
 } from './secrets/change-secrets.ts'
 export { describeUnreadable, openSecrets, renewSecrets } from './secrets/sealed-secrets.ts'
 export { addSecretsId, secretsIdOf } from './secrets/token-with-secrets.ts'
+export {
+  APPROVAL_FILE,
+  demandProof,
+  isObjectTask,
+  nameObjectTask,
+  nameProofPod,
+  PROOF_LABEL,
+  TASK_KEY,
+  TASK_KEY_HEADER,
+} from './tasks/object-run.ts'
 export { planRun, type RunPlan, refuseRun, warnOfRun } from './tasks/plan-run.ts'
 export { isTaskOver, reportTaskState, TASK_ENDS, TASK_ID, TASK_MS_MAX, TASK_WAIT_MS_MAX } from './tasks/task-rules.ts'

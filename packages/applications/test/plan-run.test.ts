@@ -1,4 +1,4 @@
-import { planRun, refuseRun } from '@waiter/applications'
+import { nameObjectTask, nameProofPod, planRun, refuseRun } from '@waiter/applications'
 import { createSimpleEntitlements, type TokenRecord } from '@waiter/services'
 import t from 'tap'
 import { complete, config, record } from '../../services/test/fixtures.ts'
@@ -27,4 +27,13 @@ t.test("TA2 a command runs as the token's user, and never with a former owner's 
     t.match(planRun(latest, write({ version: 'wanted', ...changes }), as('carol')), {
       value: { definition: { effective: { version, 'run-as-user': 'alice' } } },
     })
+})
+
+t.test('TA3 no name allows the command of an object, and a proof holds for one user and key', async t => {
+  const owner = 'namespace team'
+  const token = write({ owner, 'run-as-user': owner, 'kubernetes-object': 'uid' })
+  for (const user of ['root', 'carol', owner])
+    t.match(refuseRun(token, { ...as(user), token: 'shop.team' }), { status: 409, message: /pods\/exec in the namespace team/ })
+  const ids = [nameObjectTask('alice', 'a'), nameObjectTask('alice', 'b'), nameObjectTask('bob', 'a')]
+  t.equal(new Set(ids.map(nameProofPod)).size, 3)
 })

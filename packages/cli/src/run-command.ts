@@ -20,6 +20,7 @@ export function addRun(add: AddCommand): void {
     .usage('[options] [token] -- <command...>')
     .option('--beside', 'with single-instance: leave the instance running')
     .option('--detach', 'print its id and leave it running; see waiter tasks output')
+    .option('--kube-context <name>', 'for a WaiterToken object: the context of kubectl')
     .option('--latest', 'use the latest version, even if another one gets the requests')
     .option('--timeout <seconds>', 'stop it after this time (default: 3600)', wholeNumber(1, TIMEOUT_S_MAX))
     .option('-T, --no-terminal', 'give it no terminal, even if you are at one')

@@ -3,6 +3,7 @@ import type {
   KeptFiles,
   NotedTask,
   PodBuildOrder,
+  ProofContainer,
   ServiceDefinition,
   StepRun,
   StopLimit,
@@ -36,6 +37,8 @@ export interface TaskRunner {
   place(definition: ServiceDefinition, avoided?: readonly string[]): Promise<string>
   /** Returns undefined if the place knows no more than the store. */
   readStepHistory?(definition: ServiceDefinition, place: string): Promise<StepHistory | undefined>
+  /** Returns null if the caller of an object's command has created its proof pod, and otherwise what that pod needs. */
+  findMissingProof?(task: TaskRef, definition: ServiceDefinition): Promise<ProofContainer | null>
   /** Begins a task, unless the place knows its id. It does not wait for the command, and `read` reports a failure. */
   start(task: TaskRef, order: TaskOrder): Promise<void>
   read(task: TaskRef, query: TaskQuery): Promise<TaskReport>
@@ -66,7 +69,7 @@ export interface StepHistory {
 }
 
 /** The tasks of Waiter's own hosts, among which the fleet chooses. */
-export interface HostTasks extends Omit<TaskRunner, 'place' | 'readStepHistory' | 'survey'> {
+export interface HostTasks extends Omit<TaskRunner, 'place' | 'readStepHistory' | 'findMissingProof' | 'survey'> {
   /** @throws WaiterError if the host `place` cannot run a task of this service */
   check(place: string, definition: ServiceDefinition): Promise<TaskRoom>
   /** Lists the tasks with a note that are not over. */

@@ -111,6 +111,7 @@ export {
   isFollowed,
   type KeptFiles,
   type NotedTask,
+  type ProofContainer,
   placeOnPlatform,
   platformOfPlace,
   type RunningTask,

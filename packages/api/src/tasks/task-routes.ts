@@ -1,4 +1,4 @@
-import { TASK_MS_MAX, TASK_WAIT_MS_MAX } from '@waiter/applications'
+import { TASK_KEY, TASK_KEY_HEADER, TASK_MS_MAX, TASK_WAIT_MS_MAX } from '@waiter/applications'
 import { type RunningTask, TASK_SIGNALS, type TaskRef } from '@waiter/services'
 import { z } from 'zod'
 import type { ApiCall, ApiParts } from '../api-context.ts'
@@ -6,7 +6,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, integer, text } from '../contract/query.ts'
 
 /** The id of the task and, after a dot, its place. The prefix keeps users away from the ids of release steps. */
-const TASK_NAME = /^(run-[0-9a-f]{32})\.(.{1,256})$/
+const TASK_NAME = /^((?:run|exec)-[0-9a-f]{32})\.(.{1,256})$/
 
 export const TASK_COMMAND_CHARS_MAX = 32_768
 export const TASK_SECS_DEFAULT = 3_600
@@ -52,6 +52,7 @@ const inputRequest = z.strictObject({
 const reportSchema = z.strictObject({
   state: z.enum(['unknown', 'preparing', 'running', 'ended', 'lost']),
   waiting: z.string().nullable().describe('Why a task that is `preparing` cannot begin yet, if that is known.'),
+  pod: z.string().optional().describe('The pod in which you can now approve the command of an object.'),
   output: z.array(z.strictObject({ stream: z.enum(['stdout', 'stderr']), base64: z.string() })),
   next: z.int().describe('The `from` of the next call.'),
   skipped: z.int().optional().describe('The number of bytes before `output` that are no longer kept.'),
@@ -77,7 +78,8 @@ const runningSchema = z.strictObject({
 
 /** Registers `/tasks`. Every call but `POST /tasks` may be repeated, also at another router. */
 export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const open = async (call: ApiCall) => new (await import('./token-tasks.ts')).TokenTasks(parts, call.env.requester)
+  const open = async (call: ApiCall) =>
+    new (await import('./token-tasks.ts')).TokenTasks(parts, call.env.requester, readKey(call))
   endpoints.add(
     {
       method: 'get',
@@ -119,6 +121,7 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path: '/tasks',
       summary: 'Get the id for a task: a command that runs with the code, variables and secrets of a token',
+      description: `For the token of a Kubernetes object, each call needs the header \`${TASK_KEY_HEADER}\`, and rights in Kubernetes replace those in Waiter.`,
       tag: 'tokens',
       access: 'change-token',
       body: placeRequest,
@@ -189,6 +192,12 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
 
 function renderRunning({ user, client, sinceMs, ...rest }: RunningTask): z.infer<typeof runningSchema> {
   return { ...rest, 'run-as-user': user, 'started-by': client ?? null, since: new Date(sinceMs).toISOString() }
+}
+
+function readKey(call: ApiCall): string | undefined {
+  const key = call.req.header(TASK_KEY_HEADER)
+  if (key === undefined || TASK_KEY.test(key)) return key
+  throw badRequest(`${TASK_KEY_HEADER} must be 64 random hexadecimal digits in lower case.`)
 }
 
 function parseName(name: string): TaskRef {

@@ -1,6 +1,22 @@
 import { randomBytes } from 'node:crypto'
-import { planRun, type RunPlan, refuseRun, warnOfRun } from '@waiter/applications'
-import type { TaskInput, TaskOrder, TaskReceipt, TaskRef } from '@waiter/services'
+import {
+  demandProof,
+  isObjectTask,
+  nameObjectTask,
+  planRun,
+  type RunPlan,
+  refuseRun,
+  warnOfRun,
+} from '@waiter/applications'
+import { WaiterError } from '@waiter/base'
+import {
+  type ObjectName,
+  objectOfToken,
+  type TaskInput,
+  type TaskOrder,
+  type TaskReceipt,
+  type TaskRef,
+} from '@waiter/services'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 import { TokenInspector } from '../status/token-inspector.ts'
@@ -23,24 +39,32 @@ interface StartRequest {
 export class TokenTasks {
   readonly #parts: ApiParts
   readonly #requester: string
+  /** The only command of an object that this call may concern. It follows from the client's key. */
+  readonly #objectTaskId: string | undefined
 
-  constructor(parts: ApiParts, requester: string) {
+  constructor(parts: ApiParts, requester: string, key: string | undefined) {
     this.#parts = parts
     this.#requester = requester
+    this.#objectTaskId = key === undefined ? undefined : nameObjectTask(requester, key)
   }
 
   async place(request: Pick<StartRequest, 'token' | 'latest'>): Promise<TaskRef> {
-    const { definition } = await this.#plan(request)
+    const id = this.#objectTaskId ?? `run-${randomBytes(16).toString('hex')}`
+    const { definition } = await this.#plan(request, id)
     await requireFeature(this.#parts, request.token, 'tasks')
-    return { id: `run-${randomBytes(16).toString('hex')}`, place: await leaderOf(this.#parts).placeTask(definition) }
+    return { id, place: await leaderOf(this.#parts).placeTask(definition) }
   }
 
   async start(task: TaskRef, request: StartRequest): Promise<{ waiting: string | null; warnings?: readonly string[] }> {
     const { token, command, terminal, detach } = request
     if (detach && terminal) throw badRequest('A detached command has no terminal. Leave out detach or terminal.')
-    const plan = await this.#plan(request)
+    const plan = await this.#plan(request, task.id)
     if (detach) await requireFeature(this.#parts, token, 'detach')
-    const { definition, prelude, isSingleInstance } = plan
+    const { definition, prelude, isSingleInstance, object } = plan
+    if (object !== undefined) {
+      const container = await this.#hosts.findMissingProof(task, definition)
+      if (container !== null) throw tokenFailure(demandProof(object, { 'proof-container': container }))
+    }
     const client = { user: this.#requester, ...(terminal && { terminal }), ...(detach && { isDetached: true }) }
     const order = { definition, command: prelude + command, timeMsMax: request['timeout-secs'] * 1_000, client }
     const isExclusive = isSingleInstance && request.beside !== true
@@ -57,15 +81,25 @@ export class TokenTasks {
   }
 
   async read(task: TaskRef, from: number, waitMs: number): Promise<object> {
+    this.#requireKey(task)
     const { state, output, next, skipped } = await this.#hosts.read(task, { from, waitMs, user: this.#requester })
     const end =
       state.kind === 'ended' ? { cause: state.cause, 'exit-code': state.exitCode, message: state.message } : null
     const waiting = (state.kind === 'preparing' && state.why) || null
-    return { state: state.kind, waiting, output, next, end, ...(skipped > 0 && { skipped }) }
+    const pod = state.kind === 'preparing' && state.pod
+    return { state: state.kind, waiting, output, next, end, ...(pod && { pod }), ...(skipped > 0 && { skipped }) }
   }
 
   async send(task: TaskRef, input: TaskInput): Promise<TaskReceipt> {
+    this.#requireKey(task)
     return await this.#hosts.send(task, { ...input, user: this.#requester })
+  }
+
+  /** Several people may share a login in Waiter, so the name alone gives no access to the command of an object. */
+  #requireKey({ id }: TaskRef): void {
+    if (!isObjectTask(id) || id === this.#objectTaskId) return
+    const message = `You have no task ${id}, or its key is missing. Give the whole id that waiter run --detach has printed.`
+    throw new WaiterError(message, { code: 'WTR_NO_SUCH_TASK', status: 404 })
   }
 
   get #hosts(): NonNullable<ApiParts['options']['cluster']>['tasks'] {
@@ -74,18 +108,25 @@ export class TokenTasks {
     return cluster.tasks
   }
 
-  async #plan({ token, latest }: Pick<StartRequest, 'token' | 'latest'>): Promise<RunPlan> {
+  /** If the plan has an `object`, the caller's proof must still be checked. */
+  async #plan(
+    { token, latest }: Pick<StartRequest, 'token' | 'latest'>,
+    id: string,
+  ): Promise<RunPlan & { readonly object: ObjectName | undefined }> {
     const { services: config, entitlements } = this.#parts.options
     const context = { token, requester: this.#requester, config, entitlements }
     const inspector = new TokenInspector(this.#parts)
     const record = await inspector.read(token)
     if (record === undefined)
       throw tokenFailure({ status: 404, message: `Couldn't find token ${token}`, details: { token } })
-    const refusal = refuseRun(record, context)
+    const object = objectOfToken(token, record)
+    const refusal = object !== undefined && id === this.#objectTaskId ? undefined : refuseRun(record, context)
     if (refusal !== undefined) throw tokenFailure(refusal)
+    if (object !== undefined) await requireFeature(this.#parts, token, 'object-commands')
+    else if (isObjectTask(id)) throw badRequest(`No object manages ${token}, so its commands take no key.`)
     const wanted = latest ? record : (await inspector.inspect(token, record, this.#requester)).standing.chosen.record
     const plan = planRun(record, wanted, context)
     if (!plan.ok) throw tokenFailure(plan.error)
-    return plan.value
+    return { ...plan.value, object }
   }
 }

@@ -4,8 +4,8 @@ import {
   type Entitlements,
   isSingleInstance,
   mayOperate,
+  objectOfToken,
   type PreviousToken,
-  refuseOtherWriter,
   resolveVersion,
   type ServiceDefinition,
   type TokenError,
@@ -13,6 +13,7 @@ import {
   tokenError,
   type VersionContext,
 } from '@waiter/services'
+import { demandProof } from './object-run.ts'
 
 /** The programs of the dependencies are on the PATH, and so are the package manager and the Node that `waiter deploy` chose. */
 const FIND_TOOLS =
@@ -32,12 +33,12 @@ export interface RunPlan {
   readonly isEarlier: boolean
 }
 
-/** Returns an error unless the requester may run commands of this token (rule TA1). */
+/** Returns an error unless the requester's name or role allows commands of this token (rules TA1 and TA3). */
 export function refuseRun(latest: TokenRecord, { token, requester, entitlements }: RunContext): TokenError | undefined {
   const { owner, 'run-as-user': user = '*' } = latest
   const refuse = (message: string): TokenError => tokenError(403, message, { token })
-  const otherWriter = refuseOtherWriter(token, latest)
-  if (otherWriter !== undefined) return otherWriter
+  const object = objectOfToken(token, latest)
+  if (object !== undefined) return demandProof(object)
   if (user === '*')
     return entitlements.nameOf(requester) === owner
       ? undefined

@@ -42,7 +42,8 @@ export async function listTasks(context: CommandContext, options: FormatOptions)
 
 /** `waiter tasks stop ID` */
 export async function stopTask(context: CommandContext, id: string): Promise<number> {
-  const { kind, token } = await ask(onlyCluster(context), 'DELETE /tasks', { id })
+  // The key of an object's command must not get into a URL.
+  const { kind, token } = await ask(onlyCluster(context), 'DELETE /tasks', { id: id.replace(/^\w+@/, '') })
   context.io.out(printable(`Stopping the ${kind.replace('-', ' ')} of ${token}.`))
   return EXIT.ok
 }

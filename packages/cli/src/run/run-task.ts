@@ -1,5 +1,7 @@
+import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { formatBytes, quoteWord } from '@waiter/base'
+import { objectNameOf } from '@waiter/services'
 import { type CommandContext, onlyCluster } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
@@ -8,15 +10,18 @@ import { findToken } from '../lookup/find.ts'
 import { printable } from '../output/printable.ts'
 import { ask } from '../status/status-api.ts'
 import { attach, readTerminalSize } from './attach.ts'
+import { NamespaceProof } from './namespace-proof.ts'
 import { TaskClient, type TaskPage } from './task-client.ts'
 
 const START_RETRY_MS = 250
+const APPROVAL_WAIT_MS = 2_000
 /** As with `docker run`, this code says that Waiter has failed, and not the command. */
 const EXIT_UNKNOWN = 125
 
 export interface RunOptions {
   readonly beside?: boolean
   readonly detach?: boolean
+  readonly kubeContext?: string
   readonly latest?: boolean
   readonly timeout?: number
   readonly terminal?: boolean
@@ -36,15 +41,23 @@ export async function runTask(
   const { io } = context
   const { named, command } = splitWords(words, commandLength)
   const token = await chooseToken(context, named)
-  const { api } = await findToken(context, token)
+  const { api, stored } = await findToken(context, token)
+  const object = objectNameOf(token, stored.body['owner'])
+  const proof = object && new NamespaceProof(io, object.namespace, options.kubeContext)
   const { beside, detach, latest, timeout } = options
   const hasTerminal = !detach && options.terminal !== false && io.isInteractive && io.columns !== undefined
   const type = /^[\w.+-]{1,64}$/.exec(io.environment['TERM'] ?? '')?.[0] ?? 'xterm'
-  const task = await TaskClient.open(api, { token, latest })
+  const task = await TaskClient.open(api, { token, latest }, proof && randomBytes(32).toString('hex'))
+  await proof?.requireRights()
   const terminal = hasTerminal ? { ...readTerminalSize(), type } : undefined
-  const start = () => startTask(io, task, { token, latest, command, beside, detach, terminal, 'timeout-secs': timeout })
+  const put = () => task.start({ token, latest, command, beside, detach, terminal, 'timeout-secs': timeout })
+  const start = () => startTask(io, proof === undefined ? put : () => proof.present(task.shortId, put))
   await start()
-  if (detach) return await leaveRunning(io, task, start)
+  if (detach) io.out(printable(task.id))
+  // A restart of its host would forget a detached command that has not begun.
+  if (detach) return leaveRunning(io, task, await untilBegun(io, task, start, proof))
+  // kubectl may need the terminal, so the command gets it only afterwards.
+  if (proof !== undefined) await untilBegun(io, task, start, proof)
   const release = attach(task, hasTerminal)
   const { end } = await passOutput(io, task, start).finally(() => {
     task.close()
@@ -68,17 +81,38 @@ export async function showOutput(context: CommandContext, id: string): Promise<n
   return reportEnd(io, (await passOutput(io, new TaskClient(api, name), refuse)).end)
 }
 
-/** Waits until the command has begun, because until then a restart of its host would forget it. */
-async function leaveRunning(io: Io, task: TaskClient, start: () => Promise<void>): Promise<number> {
-  io.out(printable(task.id))
-  for (let said: string | null = null; ; await pause(START_RETRY_MS)) {
-    const { state, waiting, end } = await task.read(0, 0)
-    if (state === 'lost' || end?.cause === 'not-started') return reportEnd(io, end)
-    if (state === 'running' || state === 'ended') break
-    if (state === 'unknown') await start()
-    if (waiting && waiting !== said) io.err(`waiter: Waiting. ${waiting}`)
-    said = waiting
+/** Waits until the command has begun or is over. With `proof`, it approves the command, or else withdraws it. */
+async function untilBegun(
+  io: Io,
+  task: TaskClient,
+  start: () => Promise<void>,
+  proof: NamespaceProof | undefined,
+): Promise<TaskPage> {
+  const withdraw = () => task.send({ signal: 'SIGINT' }).catch(() => undefined)
+  if (proof !== undefined) process.once('SIGINT', withdraw)
+  try {
+    for (let last: TaskPage | undefined; ; await pause(START_RETRY_MS)) {
+      const page = await task.read(0, 0)
+      if (page.state === 'unknown') await start()
+      else if (page.state !== 'preparing') return page
+      if (page.waiting && page.waiting !== last?.waiting) io.err(`waiter: Waiting. ${page.waiting}`)
+      if (page.pod !== undefined && page.pod !== last?.pod) await proof?.approve(page.pod).catch(withdrawUnlessBegun)
+      last = page
+    }
+  } finally {
+    process.off('SIGINT', withdraw)
   }
+
+  /** kubectl can fail after the approval, for example because a short command has ended and its pod is gone. */
+  async function withdrawUnlessBegun(error: unknown): Promise<void> {
+    if ((await task.read(0, APPROVAL_WAIT_MS)).state !== 'preparing') return
+    await withdraw()
+    throw error
+  }
+}
+
+function leaveRunning(io: Io, task: TaskClient, { state, end }: TaskPage): number {
+  if (state === 'lost' || end?.cause === 'not-started') return reportEnd(io, end)
   io.err(`waiter: The command has begun. For its output and result: waiter tasks output ${quoteWord(task.id)}`)
   return EXIT.ok
 }
@@ -98,9 +132,9 @@ function splitWords(words: readonly string[], commandLength = 0): { named: strin
   return { named, command: command.length === 1 ? command[0]! : command.map(quoteWord).join(' ') }
 }
 
-async function startTask(io: Io, task: TaskClient, request: object): Promise<void> {
+async function startTask(io: Io, put: () => ReturnType<TaskClient['start']>): Promise<void> {
   for (let said: readonly string[] = []; ; await pause(START_RETRY_MS)) {
-    const { waiting, warnings = [] } = await task.start(request)
+    const { waiting, warnings = [] } = await put()
     const lines = waiting === null ? warnings : [...warnings, `Waiting. ${waiting}`]
     for (const line of lines) if (!said.includes(line)) io.err(`waiter: ${line}`)
     if (waiting === null) return

@@ -1,4 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { TASK_KEY_HEADER } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { TaskEnd, TaskInput, TaskOutput, TaskState, TerminalSize } from '@waiter/services'
 import { cliError, ERRORS } from '../errors.ts'
@@ -14,6 +15,7 @@ const PASSING_STATUSES = [429, 502, 503, 504]
 export interface TaskPage {
   readonly state: TaskState['kind']
   readonly waiting: string | null
+  readonly pod?: string
   readonly output: readonly TaskOutput[]
   readonly next: number
   readonly skipped?: number
@@ -28,23 +30,32 @@ interface Input {
 
 /** The calls about one task. They outlast a change of leader and the restart of a router. */
 export class TaskClient {
+  /** For the command of an object, this begins with the task's key and an `@`. */
   readonly id: string
+  /** The id without the key and the place. */
+  readonly shortId: string
+  readonly #headers: Readonly<Record<string, string>>
   readonly #api: WaiterApi
   readonly #path: string
   readonly #ended = new AbortController()
 
   constructor(api: WaiterApi, id: string) {
+    const [, key, name = id] = /^([0-9a-f]{64})@(.+)$/.exec(id) ?? []
     this.id = id
+    this.shortId = name.split('.')[0]!
+    this.#headers = headersOf(key)
     this.#api = api
-    this.#path = `/tasks/${encodeURIComponent(id)}`
+    this.#path = `/tasks/${encodeURIComponent(name)}`
   }
 
-  static async open(api: WaiterApi, body: object): Promise<TaskClient> {
-    const answer = await api.call({ method: 'POST', path: '/tasks', body: JSON.stringify(body) }).catch(error => {
+  static async open(api: WaiterApi, body: object, key?: string): Promise<TaskClient> {
+    const request = { method: 'POST', path: '/tasks', headers: headersOf(key), body: JSON.stringify(body) } as const
+    const answer = await api.call(request).catch(error => {
       if (!(error instanceof WaiterError) || error.status !== 404 || 'token' in (error.details ?? {})) throw error
       throw cliError('refused', 'This Waiter cannot run commands. That needs release 0.4.0.', error)
     })
-    return new TaskClient(api, (answer as { id: string }).id)
+    const { id } = answer as { id: string }
+    return new TaskClient(api, key === undefined ? id : `${key}@${id}`)
   }
 
   get ended(): AbortSignal {
@@ -74,13 +85,18 @@ export class TaskClient {
   async #repeat<Answer>(request: ApiRequest): Promise<Answer> {
     for (let untilMs: number | undefined; ; await pause(RETRY.everyMs, undefined, { signal: this.ended })) {
       try {
-        return (await this.#api.call({ ...request, readTimeoutMs: ANSWER_MS_MAX })) as Answer
+        return (await this.#api.call({ ...request, headers: this.#headers, readTimeoutMs: ANSWER_MS_MAX })) as Answer
       } catch (error) {
         untilMs ??= performance.now() + RETRY.forMs
         if (!isPassing(error) || performance.now() > untilMs) throw error
       }
     }
   }
+}
+
+/** The key travels in a header, because proxies log paths. */
+function headersOf(key: string | undefined): Readonly<Record<string, string>> {
+  return key === undefined ? {} : { [TASK_KEY_HEADER]: key }
 }
 
 function isPassing(error: unknown): boolean {

@@ -2,10 +2,12 @@
 import { randomUUID } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { nameObjectTask, nameProofPod } from '@waiter/applications'
 import type { ServiceDescription, TaskRef } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import { followTask, taskContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { describeProofPod } from '../../../cli/src/run/namespace-proof.ts'
 import { createMemoryStore } from '../../../store/src/memory-store.ts'
 import { CREDENTIAL_HEADER } from '../../src/kubernetes/tasks/in-pod/protocol.ts'
 import { createWorld, PODS, web } from '../kubernetes/world.ts'
@@ -56,6 +58,29 @@ t.test('a task goes on under a new leader, and its outcome outlives its pod', as
   await start()
   t.match(await followTask(tasks(), task), { stdout: 'ready\ndone\n', state: { exitCode: 0 } })
   t.strictSame([runs(), podsOf(task)], ['run\n', []])
+})
+
+t.test('a proof pod counts only for its own task, and only for the leader that has deleted it', async t => {
+  const [own, other] = [nameObjectTask('alice', 'a'), nameObjectTask('alice', 'b')]
+  const findMissing = (id: string) => tasks().findMissingProof!({ id, place }, define())
+  const wanted = await findMissing(own)
+  t.has(wanted, { image: 'node', resources: { requests: { cpu: '50m' } } })
+  await admin.call('POST', PODS, describeProofPod(nameProofPod(own), wanted!))
+  t.strictSame([await findMissing(other), await findMissing(own), await findMissing(own)], [wanted, null, null])
+  await cluster.until(() => cluster.pods().every(pod => pod.metadata.name !== nameProofPod(own)), 'the deletion')
+  await changeLeader()
+  t.strictSame(await findMissing(own), wanted)
+})
+
+t.test('the command of an object does not begin without an approval', async t => {
+  const task = { id: nameObjectTask('alice', 'c'), place }
+  await tasks().start(task, { definition: define(), command: 'echo ran', timeMsMax: 60_000 })
+  const read = async () => (await tasks().read(task, { from: 0, waitMs: 2_000 })).state
+  await eventually(async () => 'pod' in (await read()) || undefined, 'the keeper to run')
+  t.has(await read(), { kind: 'preparing', pod: podsOf(task)[0]!.metadata.name })
+  await tasks().send(task, { signal: 'SIGINT' })
+  t.has(await followTask(tasks(), task), { stdout: '', state: { cause: 'not-started' } })
+  await untilGone(task)
 })
 
 t.test('a task whose pod is deleted is stopped, and does not run again', async t => {

@@ -1,8 +1,8 @@
 import { WaiterError } from '@waiter/base'
-import { platformOfPlace } from '@waiter/services'
 import type {
   KeptFiles,
   NotedTask,
+  ProofContainer,
   ServiceDefinition,
   StopLimit,
   TaskCode,
@@ -14,6 +14,7 @@ import type {
   TaskReport,
   TaskRoom,
 } from '@waiter/services'
+import { platformOfPlace } from '@waiter/services'
 import {
   type CallTaskResponse,
   TaskServiceClient,
@@ -28,7 +29,7 @@ import type { RpcService } from './rpc-server.ts'
 
 /** The time for a call, besides the time that it asks the host to wait. */
 const CALL_MS_MAX = 10_000
-const METHODS = ['check', 'list', 'start', 'read', 'send', 'stop', 'keepFiles'] as const
+const METHODS = ['check', 'list', 'start', 'read', 'send', 'stop', 'keepFiles', 'findMissingProof'] as const
 
 type Method = (typeof METHODS)[number]
 
@@ -45,7 +46,7 @@ interface ControlPlace {
  */
 export function serveTasks(
   hostId: string,
-  own: Pick<TaskClients, Method>,
+  own: Partial<Pick<TaskClients, Method>>,
   findPlatforms: () => Partial<Pick<TaskClients, Method>> | undefined = () => undefined,
 ): RpcService {
   const handlers: TaskServiceServer = {
@@ -86,6 +87,10 @@ export class TaskClients {
 
   list(place: string): Promise<readonly NotedTask[]> {
     return this.#call(place, 'list', [place])
+  }
+
+  findMissingProof(task: TaskRef, definition: ServiceDefinition): Promise<ProofContainer | null> {
+    return this.#call(task.place, 'findMissingProof', [task, definition])
   }
 
   async start(task: TaskRef, order: TaskOrder): Promise<void> {

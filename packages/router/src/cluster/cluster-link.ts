@@ -14,5 +14,5 @@ export interface ClusterLink {
   build(call: BuildCall): AsyncGenerator<BuildEvent>
   readonly builds: RunningBuilds
   /** Reaches a task on its host, without the leader. */
-  readonly tasks: Pick<TaskClients, 'read' | 'send' | 'stop'>
+  readonly tasks: Pick<TaskClients, 'read' | 'send' | 'stop' | 'findMissingProof'>
 }

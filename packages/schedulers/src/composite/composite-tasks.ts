@@ -29,6 +29,13 @@ export function joinTasks(
     },
     readStepHistory: async (definition, place) =>
       await (await runnerAt({ place })).readStepHistory?.(definition, place),
+    findMissingProof: async (task, definition) => {
+      const runner = await runnerAt(task)
+      // Another platform may have a namespace of the same name, in which other users may create pods.
+      if (runner.findMissingProof === undefined || platformOfPlace(task.place) !== platformOf(definition).platform.name)
+        throw schedulerError('WTR_NO_SUCH_TASK', `You have no task ${task.id}.`)
+      return await runner.findMissingProof(task, definition)
+    },
     start: async (task, order) => await (await runnerAt(task)).start(task, order),
     read: async (task, query) => await (await runnerAt(task)).read(task, query),
     send: async (task, input) => await (await runnerAt(task)).send(task, input),

@@ -32,6 +32,12 @@ export interface NotedTask {
 /** The answer of a host that can run a task. Hosts of 0.4.0 answer null. */
 export type TaskRoom = { readonly isFull: boolean } | null
 
+/** An image and resources with which a namespace admits the pod by which a caller proves the right to create pods. */
+export interface ProofContainer {
+  readonly image?: string | undefined
+  readonly resources?: object | undefined
+}
+
 /** Asks the leader to start a task of a token. */
 export interface TaskRequest {
   readonly task: TaskRef
@@ -102,9 +108,9 @@ export type TaskState =
   | { readonly kind: 'unknown' }
   /**
    * The place is fetching the code or the image, or waits for room if it `isFull`. If Waiter restarts there, the task is
-   * `unknown` again.
+   * `unknown` again. `pod` names the pod in which the client can now approve the command of an object.
    */
-  | { readonly kind: 'preparing'; readonly why?: string | undefined; readonly isFull?: true }
+  | { readonly kind: 'preparing'; readonly why?: string | undefined; readonly isFull?: true; readonly pod?: string }
   | { readonly kind: 'running' }
   | TaskEnd
   /** The command may have begun, and no longer runs. Nobody has seen its end, as after a power loss. */

@@ -8,6 +8,7 @@ export const FEATURES_SINCE = {
   deployments: '0.4.0',
   detach: '0.5.0',
   'for-owner': '0.4.0',
+  'object-commands': '0.5.0',
   objects: '0.3.0',
   release: '0.3.0',
   secrets: '0.3.0',

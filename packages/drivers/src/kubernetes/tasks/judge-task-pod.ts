@@ -2,6 +2,7 @@ import { APP_CONTAINER } from '@waiter/services'
 import type { ContainerEnd, Pod } from '../api/objects.ts'
 import { KEEPER_CONTAINER } from '../spec/release-fields.ts'
 import { isLackOfRoom, readPodTrouble, type Trouble, toStartError } from '../state/trouble.ts'
+import { APPROVAL_MS_MAX, EXIT_UNAPPROVED } from './in-pod/protocol.ts'
 
 /** How long a task's pod may take to get a node, its volumes and its images. */
 export const POD_START_MS_MAX: number = 10 * 60_000
@@ -31,6 +32,10 @@ export function hasKeeperEnded(pod: Pod): boolean {
   return pod.status?.phase === 'Failed' || findContainerEnd(pod, KEEPER_CONTAINER) !== undefined
 }
 
+export function isKeeperRunning({ status }: Pod): boolean {
+  return status?.containerStatuses?.find(({ name }) => name === KEEPER_CONTAINER)?.state?.running !== undefined
+}
+
 export function findContainerEnd({ status }: Pod, container: string): ContainerEnd | undefined {
   return status?.containerStatuses?.find(({ name }) => name === container)?.state?.terminated
 }
@@ -39,6 +44,8 @@ function describeEarlyEnd(pod: Pod): string | undefined {
   const { phase, message, initContainerStatuses = [] } = pod.status ?? {}
   const [keeper, app] = [findContainerEnd(pod, KEEPER_CONTAINER), findContainerEnd(pod, APP_CONTAINER)]
   const init = initContainerStatuses.find(({ state }) => state?.terminated?.exitCode)
+  if (keeper?.exitCode === EXIT_UNAPPROVED)
+    return `Its caller did not approve it with kubectl exec within ${APPROVAL_MS_MAX / 1000} s.`
   if (keeper !== undefined)
     return `${describeEnd(KEEPER_CONTAINER, keeper)} The release-image of scheduler-config.kubernetes needs Node 22 or later, and mkfifo.`
   if (app !== undefined) return `${describeEnd(APP_CONTAINER, app)} Its image needs /bin/sh.`

@@ -5,6 +5,7 @@ import { type StepHistory, schedulerError, type TaskRunner } from '@waiter/sched
 import {
   type KeptFiles,
   type NotedTask,
+  type ProofContainer,
   placeOnPlatform,
   type ServiceDefinition,
   type StopLimit,
@@ -28,6 +29,7 @@ import { callPodKeeper } from './keeper-client.ts'
 import { fetchFinishedRuns } from './object-step-gate.ts'
 import { limitRefusalMs, readRefusal } from './pod-refusals.ts'
 import type { PodSurvey } from './pod-survey.ts'
+import { ProofPods } from './proof-pods.ts'
 import { submitTaskPod } from './submit-task-pod.ts'
 import type { TaskFiles } from './task-files.ts'
 import type { CreatePod, TaskFollower } from './task-follower.ts'
@@ -63,9 +65,11 @@ export interface PodMaterial {
  */
 export class PodTasks implements TaskRunner {
   readonly #options: PodTasksOptions
+  readonly #proofs: ProofPods
 
   constructor(options: PodTasksOptions) {
     this.#options = options
+    this.#proofs = new ProofPods(options)
   }
 
   async place({ effective }: ServiceDefinition, avoided: readonly string[] = []): Promise<string> {
@@ -87,6 +91,11 @@ export class PodTasks implements TaskRunner {
 
   survey(adopt: (task: NotedTask) => Promise<void>): Promise<void> {
     return this.#options.survey.run(adopt)
+  }
+
+  findMissingProof({ id }: TaskRef, definition: ServiceDefinition): Promise<ProofContainer | null> {
+    this.#find(id)
+    return this.#proofs.findMissing(id, definition)
   }
 
   start({ id }: TaskRef, order: TaskOrder): Promise<void> {

@@ -1,4 +1,4 @@
-import { TASK_ENDS } from '@waiter/applications'
+import { isObjectTask, TASK_ENDS } from '@waiter/applications'
 import { type Clock, type Logger, type Millis, sleep, WorkQueue } from '@waiter/base'
 import { APP_CONTAINER, type TaskReport, type TaskState } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
@@ -10,7 +10,7 @@ import { readEventTrouble, type Trouble } from '../state/trouble.ts'
 import type { Times } from '../times.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
 import { giveUpPod } from './give-up-pod.ts'
-import { findContainerEnd, hasKeeperEnded, judgeStart, POD_START_MS_MAX } from './judge-task-pod.ts'
+import { findContainerEnd, hasKeeperEnded, isKeeperRunning, judgeStart, POD_START_MS_MAX } from './judge-task-pod.ts'
 import { callPodKeeper, greetPodKeeper } from './keeper-client.ts'
 import { registerStepPod } from './object-step-gate.ts'
 import { hasFilesToTake, type PodTask, type PodTaskRecords, type SaveTask } from './task-records.ts'
@@ -44,8 +44,8 @@ export type CreatePod = (save: SaveTask) => Promise<string | undefined>
 export class TaskFollower {
   readonly #options: TaskFollowerOptions
   readonly #queue: WorkQueue
-  /** Why the pod of a task does not run yet. */
-  readonly #waits = new Map<string, string | undefined>()
+  /** Why the pod of a task does not run yet, and its name if it is ready for the caller's approval. */
+  readonly #waits = new Map<string, { readonly why: string | undefined; readonly pod?: string }>()
   /** The tasks whose pods a quota has refused. The next leader finds no pod, so their callers start them again. */
   readonly #refused = new Map<string, CreatePod>()
 
@@ -68,20 +68,20 @@ export class TaskFollower {
   /** Creates a task's pod, and keeps trying while it must wait. The caller holds the task's record, and marks it. */
   async create(id: string, create: CreatePod, save: SaveTask): Promise<void> {
     const why = await create(save)
-    this.#waits.set(id, why)
+    this.#waits.set(id, { why })
     if (why === undefined) this.#refused.delete(id)
     else this.#refused.set(id, create)
   }
 
   describeWait(id: string): TaskState {
-    return { kind: 'preparing', why: this.#waits.get(id), ...(this.#refused.has(id) && { isFull: true }) }
+    return { kind: 'preparing', why: undefined, ...this.#waits.get(id), ...(this.#refused.has(id) && { isFull: true }) }
   }
 
   async #follow(id: string): Promise<Millis | undefined> {
     const task = this.#options.records.all.get(id)
     if (task !== undefined && task.end === undefined && task.begun === undefined)
       return await this.#prepare(id).catch(error => {
-        if (hasStatus(error, 403)) this.#waits.set(id, error.message)
+        if (hasStatus(error, 403)) this.#waits.set(id, { why: error.message })
         throw error
       })
     this.#refused.delete(id)
@@ -130,8 +130,9 @@ export class TaskFollower {
       // The pod's status is enough for a verdict if Waiter may not list events.
       const noticed = isLate ? await this.#readEvents(pod).catch(() => null) : null
       const verdict = judgeStart(pod, noticed, waitedMs, times.taskErrorMs)
+      const approvable = isObjectTask(id) && isKeeperRunning(pod) && { pod: pod.metadata.name }
       if (verdict.kind === 'fail') await save({ ...task, atMs: clock.wallMs(), end: TASK_ENDS.notStarted(verdict.why) })
-      else this.#waits.set(id, verdict.why)
+      else this.#waits.set(id, { why: verdict.why, ...approvable })
       return isLate ? POLL.laterMs : POLL.soonMs
     })
   }

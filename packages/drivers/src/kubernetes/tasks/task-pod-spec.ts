@@ -1,7 +1,13 @@
 import { randomBytes } from 'node:crypto'
-import { TASK_MS_MAX } from '@waiter/applications'
+import { APPROVAL_FILE, isObjectTask, TASK_MS_MAX } from '@waiter/applications'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
-import { APP_CONTAINER, isFollowed, type ServiceDefinition, type TaskOrder } from '@waiter/services'
+import {
+  APP_CONTAINER,
+  type EffectiveDescription,
+  isFollowed,
+  type ServiceDefinition,
+  type TaskOrder,
+} from '@waiter/services'
 import type { LimitRange, PodSpec } from '../api/objects.ts'
 import type { ObjectName } from '../api/paths.ts'
 import { fitOwnContainers } from '../spec/fit-limit-ranges.ts'
@@ -122,6 +128,15 @@ function createCommandContainer(app: Container, order: TaskPodOrder): object {
   }
 }
 
+/** Returns the fields of the keeper's container that are the same for all tasks of a service. */
+export function describeKeeper(effective: EffectiveDescription, { releases }: ReplicaSetSpecOptions): object {
+  return {
+    ...createOwnContainer(effective, KEEPER_REQUESTS, KEEPER_MEM_MB),
+    name: KEEPER_CONTAINER,
+    image: releases?.image,
+  }
+}
+
 function createKeeperContainer(order: TaskPodOrder, options: ReplicaSetSpecOptions): object {
   const { definition, pod, timeMsMax, hasFiles, program } = order
   const plan: PodKeeperPlan = {
@@ -130,11 +145,10 @@ function createKeeperContainer(order: TaskPodOrder, options: ReplicaSetSpecOptio
     timeMsMax,
     graceMs: computeStopGraceMs(definition.effective),
     follower: isFollowed(order) ? 'user' : 'nobody',
+    ...(isObjectTask(order.id) && { approvalFile: APPROVAL_FILE }),
   }
   return {
-    ...createOwnContainer(definition.effective, KEEPER_REQUESTS, KEEPER_MEM_MB),
-    name: KEEPER_CONTAINER,
-    image: options.releases?.image,
+    ...describeKeeper(definition.effective, options),
     command: ['node', '--input-type=module', '-e', escapeDollars(program)],
     env: [
       { name: 'POD_IP', valueFrom: { fieldRef: { fieldPath: 'status.podIP' } } },

@@ -1,12 +1,16 @@
 /** The keeper of a task that runs as a pod. It has a container of its own, and answers the leader by HTTP. */
 import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
+import { setTimeout as pause } from 'node:timers/promises'
 import { systemClock } from '@waiter/base/node'
 import { TaskKeeper, type TaskResult } from '../../../tasks/keeper.ts'
 import { CommandPipes } from './command-pipes.ts'
 import {
+  APPROVAL_MS_MAX,
   CREDENTIAL_HEADER,
+  EXIT_UNAPPROVED,
   hashCredential,
   KEEPER_PORT,
   type PodKeeperCall,
@@ -17,6 +21,7 @@ import { sendFiles } from './send-files.ts'
 
 /** When its pod is evicted, the keeper stays for this long after the command's end, so that the leader learns of it. */
 const FAREWELL_MS = 3_000
+const APPROVAL_POLL_MS = 50
 
 const { WAITER_KEEPER_PLAN = '', WAITER_TASK_DIR = '', WAITER_TASK_FILES = '', POD_IP } = process.env
 const plan = JSON.parse(WAITER_KEEPER_PLAN) as PodKeeperPlan
@@ -35,10 +40,17 @@ process.on('SIGTERM', () => {
   void running?.then(() => systemClock.schedule(FAREWELL_MS, leave))
 })
 await pipes.untilReady()
+if (plan.approvalFile !== undefined) await untilApproved(`${WAITER_TASK_DIR}/${plan.approvalFile}`)
 createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(
   KEEPER_PORT,
   POD_IP,
 )
+
+async function untilApproved(path: string): Promise<void> {
+  const cancel = systemClock.schedule(APPROVAL_MS_MAX, () => process.exit(EXIT_UNAPPROVED))
+  while (!existsSync(path)) await pause(APPROVAL_POLL_MS)
+  cancel()
+}
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
   if (hashCredential(request.headers.authorization) !== plan.authorizationHash) return response.writeHead(401).end()

@@ -5,6 +5,9 @@ import type { KeeperCall, KeeperPlan } from '../../../tasks/keeper.ts'
 export const KEEPER_PORT = 19_091
 /** A keeper that has not been told to begin ends after this time. */
 export const UNBEGUN_MS_MAX: number = 15 * 60_000
+/** A keeper that needs an approval waits this long for it, and then exits with `EXIT_UNAPPROVED`. */
+export const APPROVAL_MS_MAX = 60_000
+export const EXIT_UNAPPROVED = 77
 
 /**
  * The header with the keeper's credential, a random value that exists only in its memory. Kubernetes gives the address
@@ -16,6 +19,8 @@ export const CREDENTIAL_HEADER = 'x-waiter-keeper'
 export interface PodKeeperPlan extends KeeperPlan<null> {
   /** Every call must bring the key of this one pod. Others may read the pod's spec, so that has only a hash. */
   readonly authorizationHash: string
+  /** The keeper does not listen, and so begins no command, until this file exists beside its pipes. */
+  readonly approvalFile?: string
 }
 
 export function authorizationOf(key: string): string {
