@@ -33,7 +33,10 @@ t.test('TA3 no name allows the command of an object, and a proof holds for one u
   const owner = 'namespace team'
   const token = write({ owner, 'run-as-user': owner, 'kubernetes-object': 'uid' })
   for (const user of ['root', 'carol', owner])
-    t.match(refuseRun(token, { ...as(user), token: 'shop.team' }), { status: 409, message: /pods\/exec in the namespace team/ })
+    t.match(refuseRun(token, { ...as(user), token: 'shop.team' }), {
+      status: 409,
+      message: /pods\/exec in the namespace team/,
+    })
   const ids = [nameObjectTask('alice', 'a'), nameObjectTask('alice', 'b'), nameObjectTask('bob', 'a')]
   t.equal(new Set(ids.map(nameProofPod)).size, 3)
 })

@@ -1,7 +1,8 @@
 import type { ReleaseRecord } from '@waiter/releases'
-import type { ServiceDescription } from '@waiter/services'
+import { type PodBuildOrder, RELEASE_IMAGE, type ServiceDescription, SLIM_PYTHON_IMAGE } from '@waiter/services'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { chooseBuildImage } from '../src/kubernetes/spec/choose-image.ts'
 import { createReplicaSetSpec, type ReplicaSetSpecOptions } from '../src/kubernetes/spec/replica-set-spec.ts'
 import { readPodTrouble } from '../src/kubernetes/state/trouble.ts'
 import { assertLaunchable } from '../src/mesos/tasks/task-info.ts'
@@ -70,6 +71,32 @@ t.test('a release runs in the image that has built it, or in that of its languag
     ],
     ['python:3.13', 'python:3.12', 'node', 'earlier', 'node'],
   )
+})
+
+t.test('build-tools replaces only the slim default images', async t => {
+  const imageOf = (command: string, tools?: object, python: string = SLIM_PYTHON_IMAGE, changes = {}): string =>
+    chooseBuildImage({ definition: define(changes), source: release, command, tools } as PodBuildOrder, {
+      defaultImage: undefined,
+      releases: { ...releases, image: RELEASE_IMAGE, languageImages: { python } },
+    })
+  t.equal(imageOf('python3.11 -m venv .venv'), 'python:3.13-slim-trixie')
+  t.equal(imageOf('npm ci && pip install .', { python: '3.11' }), 'python:3.11-trixie')
+  t.equal(imageOf('pip install .', { python: '3.7' }), 'python:3.13-trixie')
+  t.equal(imageOf('pip install .', { python: '3.11' }, 'own:{python}'), 'own:3.11')
+  t.equal(imageOf('pip install .', {}, 'own', { image: SLIM_PYTHON_IMAGE }), SLIM_PYTHON_IMAGE)
+  t.equal(imageOf('npm ci'), RELEASE_IMAGE)
+  t.match(imageOf('npm ci', {}), /^node:[\d.]+-trixie$/)
+})
+
+t.test("a pod gets a copy of Node only if its command calls Node in another language's image", async t => {
+  const findCopy = (changes: ServiceDescription): boolean[] => {
+    const { spec } = render(changes, { releases: { ...releases, languageImages: { python: 'python' } } }).spec.template
+    return [spec.initContainers[0], spec.containers[0]].map(({ command }) => command.join().includes('node/bin'))
+  }
+  const cmd = 'npm run css && gunicorn app'
+  t.strictSame(findCopy({ cmd }), [true, true])
+  for (const other of [{ cmd, image: 'own' }, { cmd: 'gunicorn app' }, { cmd: 'npm start' }])
+    t.strictSame(findCopy(other), [false, false])
 })
 
 t.test('a release that cannot or may not run is refused with the reason', async t => {

@@ -96,7 +96,14 @@ export {
   parseDataRecord,
   readVolumePlace,
 } from './carried/data/data-record.ts'
-export { findLanguage, LANGUAGES, type Language } from './carried/language.ts'
+export { findLanguage, LANGUAGES, type Language, needsNodeBeside } from './carried/language.ts'
+export {
+  DEFAULT_PYTHON,
+  IMAGE_PYTHONS,
+  RELEASE_IMAGE,
+  SLIM_PYTHON_IMAGE,
+  withBuildTools,
+} from './carried/official-images.ts'
 export type { CallOrder, CallRecord, EntryRecord, ScheduleRecord } from './carried/schedule-record.ts'
 export {
   type OpenSecrets,

@@ -6,8 +6,8 @@ import {
   COMMIT_ID,
   checkTokenName,
   computeEffectiveDescription,
-  describeOversize,
   type DockerfileOrder,
+  describeOversize,
   type Entitlements,
   explainNoDockerfile,
   findEnginePlatform,
@@ -23,9 +23,9 @@ import {
   refuseOtherWriter,
   type ServiceDescription,
   type ServicesConfig,
-  tokenError,
   type TokenError,
   type TokenRecord,
+  tokenError,
   validateTokenBody,
 } from '@waiter/services'
 import { explainNoCommandBuild } from './deploy-problem.ts'
@@ -82,7 +82,9 @@ export function planBuild(
   if (!pod.ok) return pod
   const core = { ...(pod.value as ServiceDescription), 'run-as-user': order.user }
   const definition = { id: 'build', core, effective: computeEffectiveDescription(core, context.config) }
-  return ok({ ...order, source, command, platform, definition })
+  const python = /^3\.\d{1,2}$/.exec(textAt(request.description, 'deploy-versions', 'python') ?? '')?.[0]
+  const tools = request.description['build-tools'] === true && { tools: { python } }
+  return ok({ ...order, source, command, platform, definition, ...tools })
 }
 
 /** Decides with whose logins and within which limits a Dockerfile is built. */

@@ -20,6 +20,7 @@ import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
 import { nameHiddenFiles } from './hidden-files.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
+import { fitToPodImages } from './pod-images.ts'
 import { adviseOnData, fitToProduction } from './production/fit-to-production.ts'
 import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
@@ -77,6 +78,7 @@ export async function deployFolder(
   if (options.rebuild === true) warnOfCachedLayers(opened, plan)
   const planned = { ...opened, project, plan: planFor(opened), flagKeys, commit }
   let target = await settlePlan({ ...planned, plan: await fitToProduction(planned, options.detect === true) })
+  target = { ...target, plan: fitToPodImages(target) }
   reportPlan(report, target.plan)
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
   const description = composeFor(target, target.stored)

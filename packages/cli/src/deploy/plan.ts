@@ -49,6 +49,8 @@ export interface Plan {
   readonly buildMem?: number | undefined
   /** Further files of the upload, by path. */
   readonly files?: Readonly<Record<string, string>>
+  /** The Python for a build in a pod, such as 3.12. */
+  readonly python?: string | undefined
   /** What the build needs on the hosts. */
   readonly runtimes?: readonly string[]
   /** The plan of 0.3.0, if that applies when this build fails or is refused. */

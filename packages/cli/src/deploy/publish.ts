@@ -62,7 +62,7 @@ export async function makeRelease(target: FolderTarget, stored: JsonObject): Pro
   // A router of 0.3.0 refuses the key, even with an empty list.
   const secrets = buildSecrets?.length ? buildSecrets : undefined
   // Earlier routers refuse an unknown key of the request, but ignore one of its description.
-  const described = { ...description, 'deploy-commit': target.commit }
+  const described = { ...description, 'deploy-commit': target.commit, 'deploy-versions': { python: plan.python } }
   const request = { token, source: archive.id, ...recipe, description: described, mem, secrets }
   const { release, isCached, port, volumes } = await runBuild(api, request, {
     tell,

@@ -1,13 +1,12 @@
-import type { Language } from '@waiter/services'
+import { type Language, RELEASE_IMAGE, SLIM_PYTHON_IMAGE } from '@waiter/services'
 
 type LanguageImages = Readonly<Partial<Record<Language, string>>>
 
-export const RELEASE_IMAGE = 'node:24.21.0-trixie-slim'
 export const LANGUAGE_IMAGES: LanguageImages = {
   go: 'golang:1-trixie',
   java: 'maven:3-eclipse-temurin-21',
   php: 'php:8.4-cli-trixie',
-  python: 'python:3.13-slim-trixie',
+  python: SLIM_PYTHON_IMAGE,
   ruby: 'ruby:3.4-trixie',
   rust: 'rust:1-trixie',
 }

@@ -1,9 +1,8 @@
-import { LANGUAGES } from '@waiter/services'
+import { LANGUAGES, RELEASE_IMAGE } from '@waiter/services'
 import { parseRouterService } from '@waiter/services/cluster-names'
 import { z } from 'zod'
 import { containers } from './containers-schema.ts'
 import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
-import { RELEASE_IMAGE } from './pod-images.ts'
 import { httpUrl, ms, positive, section } from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */

@@ -24,6 +24,8 @@ export interface PodBuildOrder extends BuildOrder {
   readonly platform: string
   /** The keys of the token that say in which image, where and how confined its pods run. */
   readonly definition: ServiceDefinition
+  /** Set if the token has `build-tools`. `python` is the version that the project asks for, such as 3.12. */
+  readonly tools?: { readonly python?: string | undefined }
 }
 
 /** A build of a container image. The uploaded release is the context, and `env` has the values for `ARG`. */

@@ -19,10 +19,19 @@ const OWN_NODE = /\$\{WAITER_NODE:-node\}|\$WAITER_NODE\b/g
 
 /** Returns the language whose programs a shell script calls, if any. A program with a path is the project's own. */
 export function findLanguage(script: string): Language | undefined {
+  return listLanguages(script)[0]
+}
+
+/** Whether a shell script calls Node's programs, although it gets the image of another language. */
+export function needsNodeBeside(script: string): boolean {
+  return listLanguages(script).indexOf('node') > 0
+}
+
+function listLanguages(script: string): readonly Language[] {
   const programs = script
     .replace(OWN_NODE, 'node')
     .split(/[;&|(){}\n]/)
     .flatMap(command => command.split(/\s+/).find(word => word !== '' && !PREFIX.test(word)) ?? [])
     .map(word => word.replace(/["']/g, ''))
-  return LANGUAGES.find(language => programs.some(name => PROGRAMS[language].test(name)))
+  return LANGUAGES.filter(language => programs.some(name => PROGRAMS[language].test(name)))
 }

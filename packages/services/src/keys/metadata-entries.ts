@@ -31,6 +31,13 @@ export const METADATA_ENTRIES = {
     check: booleanValue,
     about: 'Deployments and rollbacks [keep the files](kept-paths.md#automatic-keeping) written beside the code.',
   },
+  'build-tools': {
+    since: '0.5.0',
+    isTokenOnly: true,
+    isNotForObjects: true,
+    check: booleanValue,
+    about: "Builds in pods get [compilers, Git and the project's Python](releases-on-platforms.md#build-tools).",
+  },
   'cors-rules': {
     since: '0.1.0',
     check: checkCorsRules,

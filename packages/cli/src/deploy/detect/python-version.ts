@@ -1,5 +1,6 @@
 // Chooses the Python of a build. Only the host knows which ones it has, so the build reports the result.
 import { quoteWord } from '@waiter/base'
+import { IMAGE_PYTHONS } from '@waiter/services'
 import type { Source } from './provider.ts'
 import { type Comparison, parseRanges } from './python-requirements.ts'
 
@@ -17,7 +18,7 @@ interface Wish {
 
 const MINOR_VERSIONS = Array.from({ length: 40 }, (_, minor) => minor)
 const RELEASE = /\b3\.\d+/
-/** These are reported, but choose no Python. */
+/** On a host, these are only reported. In a pod, they choose the image. */
 const RANGES = [
   ['pyproject.toml', /^\s*(?:requires-)?python\s*=\s*["']([^"'\n]{1,80})["']/m],
   ['Pipfile', /^\s*python_(?:full_)?version\s*=\s*["'](3\.\d+)/m],
@@ -32,6 +33,19 @@ export function choosePython(source: Source): ChosenPython {
   const wish = named ?? findRange(source)
   const isUsed = source.build === undefined || ` ${source.build}`.includes(` ${program} -m venv`)
   return { program, report: wish !== undefined && isUsed ? describeChoice(program, wish) : undefined }
+}
+
+/** Returns what the project asks for. `version` fits that and has an official image, if any does. */
+export function choosePodPython(source: Source): (Wish & { readonly version: string | undefined }) | undefined {
+  const wish = findNamed(source) ?? findRange(source)
+  if (wish === undefined) return undefined
+  const fitting = listFitting(wish.versions).map(minor => `3.${minor}`)
+  return { ...wish, version: IMAGE_PYTHONS.find(one => fitting.includes(one)) }
+}
+
+function listFitting(versions: string): readonly number[] {
+  const ranges = parseRanges(versions)
+  return MINOR_VERSIONS.filter(minor => ranges.some(range => range.every(one => admits(one, minor))))
 }
 
 function findNamed({ read, warn }: Source): Wish | undefined {
@@ -61,8 +75,7 @@ function findRange({ read }: Source): Wish | undefined {
 }
 
 function describeChoice(program: string, { file, versions }: Wish): string {
-  const ranges = parseRanges(versions)
-  const fitting = MINOR_VERSIONS.filter(minor => ranges.some(range => range.every(one => admits(one, minor))))
+  const fitting = listFitting(versions)
   const facts = `echo ${quoteWord(`${file} asks for Python ${versions}.`)} "The build uses $(${program} -V)."`
   if (fitting.length === 0) return facts
   const release = `3.${fitting.length === 1 || fitting.includes(MINOR_VERSIONS.at(-1)!) ? fitting[0] : fitting.at(-1)}`

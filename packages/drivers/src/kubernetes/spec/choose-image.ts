@@ -1,10 +1,14 @@
 import { schedulerError } from '@waiter/schedulers'
-import { type EffectiveDescription, findLanguage, type PodBuildOrder } from '@waiter/services'
+import {
+  DEFAULT_PYTHON,
+  type EffectiveDescription,
+  findLanguage,
+  needsNodeBeside,
+  type PodBuildOrder,
+  withBuildTools,
+} from '@waiter/services'
 import { NEEDS_IMAGE } from './refusal.ts'
 import type { PodReleaseSource } from './release-fields.ts'
-
-/** Replaces `{python}` in the name of an image if the project names no version. */
-const DEFAULT_PYTHON = '3.13'
 
 export interface ImageOptions {
   /** The image for services that name none. If undefined, such services are rejected. */
@@ -22,17 +26,36 @@ export interface ImageOptions {
 export function chooseImage(
   { image, release, cmd }: Pick<EffectiveDescription, 'image' | 'release' | 'cmd'>,
   { defaultImage, releases }: ImageOptions,
+  python?: string,
 ): string {
   const named = image ?? defaultImage
   if (named !== undefined) return named
   if (release === undefined || releases === undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', NEEDS_IMAGE)
   const language = findLanguage(cmd)
   const built = language === 'node' ? undefined : releases.findRecord(release)?.build?.podImage
-  const version = /\bpython(3\.\d+)\b/.exec(cmd)?.[1] ?? DEFAULT_PYTHON
+  const version = python ?? /\bpython(3\.\d+)\b/.exec(cmd)?.[1] ?? DEFAULT_PYTHON
   return built ?? (language && releases.languageImages?.[language])?.replace('{python}', version) ?? releases.image
 }
 
-export function chooseBuildImage({ definition, source, command }: PodBuildOrder, options: ImageOptions): string {
-  const { image, cmd } = definition.effective
-  return chooseImage({ ...(image && { image }), release: source, cmd: `${command}\n${cmd}` }, options)
+export function chooseBuildImage(order: PodBuildOrder, options: ImageOptions): string {
+  const { definition, source, tools } = order
+  const named = definition.effective.image ?? options.defaultImage
+  if (named !== undefined) return named
+  const usual = chooseImage({ release: source, cmd: joinCommands(order) }, options, tools?.python)
+  return tools === undefined ? usual : withBuildTools(usual, tools.python)
+}
+
+/** Whether a build gets a copy of Node. It does in a named image too, because the copy costs little beside a build. */
+export function buildCopiesNode(order: PodBuildOrder): boolean {
+  return needsNodeBeside(joinCommands(order))
+}
+
+/** Whether an instance or a task gets a copy of Node. The copy delays each start, so a named image must bring its own. */
+export function podCopiesNode(effective: EffectiveDescription, options: ImageOptions): boolean {
+  const isNamed = (effective.image ?? options.defaultImage) !== undefined
+  return !isNamed && needsNodeBeside(effective.cmd) && chooseImage(effective, options) !== options.releases?.image
+}
+
+function joinCommands({ command, definition }: PodBuildOrder): string {
+  return `${command}\n${definition.effective.cmd}`
 }

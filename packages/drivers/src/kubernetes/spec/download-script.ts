@@ -69,3 +69,19 @@ async function main() {
 // Kubernetes runs init containers again if it recreates the pod's sandbox. The service's files then stay as they are.
 if (!fs.existsSync('ready')) main().then(() => fs.writeFileSync('ready', ''), error => fail('Cannot unpack the release: ' + error.message))
 `
+
+/**
+ * Follows `DOWNLOAD_SCRIPT`, and copies the init container's Node and npm into the directory `node`. A failure is only
+ * printed, because the other image may have its own Node.
+ */
+export const COPY_NODE_SCRIPT: string = `
+if (!fs.existsSync('ready')) try {
+  fs.rmSync('node', { recursive: true, force: true })
+  fs.cpSync(process.execPath, 'node/bin/node')
+  const npm = 'lib/node_modules/npm'
+  fs.cpSync(require('node:path').resolve(process.execPath, '../..', npm), 'node/' + npm, { recursive: true })
+  for (const name of ['npm', 'npx']) fs.symlinkSync('../' + npm + '/bin/' + name + '-cli.js', 'node/bin/' + name)
+} catch (error) {
+  console.error('Cannot copy Node and npm: ' + error.message)
+}
+`

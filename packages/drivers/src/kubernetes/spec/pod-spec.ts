@@ -7,7 +7,7 @@ import {
   type ServiceDefinition,
   type TemplateContainer,
 } from '@waiter/services'
-import { chooseImage, type ImageOptions } from './choose-image.ts'
+import { chooseImage, type ImageOptions, podCopiesNode } from './choose-image.ts'
 import { renderDataVolume, type VolumeFields } from './data-fields.ts'
 import { type DataFields, renderDataSources } from './data-sources.ts'
 import {
@@ -16,6 +16,7 @@ import {
   RELEASE_MOUNT,
   RELEASE_SHELL,
   RELEASE_VOLUME,
+  USE_COPIED_NODE,
 } from './release-fields.ts'
 
 /**
@@ -31,6 +32,8 @@ const FROM_SECRET = '\0'
 export interface PodSpecOptions extends PodFieldsConfig, ImageOptions {
   /** The release in which the service's release step has left its files. Pods download it instead of the token's. */
   readonly stepFiles?: string | undefined
+  /** Whether the pod gets the Node of `release-image`. By default, its image and command decide. */
+  readonly copiesNode?: boolean
   /** If true, the pod gets no token of its service account. */
   readonly hasNoAccountToken?: boolean
   /** If true, pods meet the `restricted` Pod Security Standard instead of `baseline`. */
@@ -56,6 +59,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   const own = containers.find(({ name }) => name === APP_CONTAINER) ?? { name: APP_CONTAINER }
   const createOther = (container: TemplateContainer): object => createOtherContainer(container, effective, options)
   const { release } = effective
+  const copiesNode = options.copiesNode ?? podCopiesNode(effective, options)
   const download =
     release &&
     options.releases &&
@@ -63,6 +67,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
       { ...effective, release: options.stepFiles ?? release },
       options.releases,
       requestsOf(effective),
+      copiesNode,
     )
   // The download comes first, so that the user's init containers can mount the release.
   const init = [...(download ? [download] : []), ...(initContainers ?? []).map(createOther)]
@@ -70,7 +75,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   return {
     ...template,
     containers: [
-      createAppContainer(own, { ...data, secret, volume }, definition, options),
+      createAppContainer(own, { ...data, secret, volume }, definition, { ...options, copiesNode }),
       ...containers.filter(one => one !== own).map(createOther),
     ],
     initContainers: init.length > 0 ? init : undefined,
@@ -104,7 +109,7 @@ function createAppContainer(
   const { release } = effective
   const placeholders = Object.fromEntries(secret?.keys.map(key => [key, FROM_SECRET + key]) ?? [])
   const shell = carryDottedNames({
-    command: effective.cmd,
+    command: (options.copiesNode ? USE_COPIED_NODE : '') + effective.cmd,
     variables: {
       ...options.environmentFor(definition, ports),
       ...(release && { WAITER_RELEASE: release, WAITER_NODE: 'node' }),

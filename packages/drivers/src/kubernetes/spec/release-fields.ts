@@ -2,7 +2,7 @@ import { schedulerError } from '@waiter/schedulers'
 import { cpuLimitOf, type EffectiveDescription, type Language } from '@waiter/services'
 import { assertDownloadable, downloadUrlOf, type ReleaseSource } from '../../release-download.ts'
 import { type AccessPolicy, namespaceOf } from './access.ts'
-import { DOWNLOAD_SCRIPT } from './download-script.ts'
+import { COPY_NODE_SCRIPT, DOWNLOAD_SCRIPT } from './download-script.ts'
 
 /** The name of the init container that downloads a release, and of the volume that holds it. */
 export const RELEASE_CONTAINER = 'waiter-release'
@@ -11,6 +11,8 @@ export const KEEPER_CONTAINER = 'waiter-task'
 export const RELEASE_MOUNT_PATH = '/waiter'
 /** The directory in which the command of a service with a release starts. */
 export const RELEASE_DIRECTORY: string = `${RELEASE_MOUNT_PATH}/release`
+/** The copy comes last, so an image with its own Node keeps using that. */
+export const USE_COPIED_NODE: string = `export PATH="$PATH:${RELEASE_MOUNT_PATH}/node/bin"; `
 export const RELEASE_MOUNT: object = { name: RELEASE_CONTAINER, mountPath: RELEASE_MOUNT_PATH }
 export const RELEASE_VOLUME: object = { name: RELEASE_CONTAINER, emptyDir: {} }
 /**
@@ -68,12 +70,13 @@ export function createDownloadContainer(
   effective: Pick<EffectiveDescription, 'mem' | 'pod-template'> & { readonly release: string },
   source: PodReleaseSource,
   requests: Requests,
+  copiesNode: boolean,
 ): object {
   const { release, mem } = effective
   return {
     name: RELEASE_CONTAINER,
     image: source.image,
-    command: ['node', '-e', DOWNLOAD_SCRIPT],
+    command: ['node', '-e', DOWNLOAD_SCRIPT + (copiesNode ? COPY_NODE_SCRIPT : '')],
     workingDir: RELEASE_MOUNT_PATH,
     env: [
       { name: 'WAITER_RELEASE', value: release },

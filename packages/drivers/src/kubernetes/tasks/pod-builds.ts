@@ -6,8 +6,8 @@ import { POD_ARCHITECTURE } from '@waiter/releases'
 import type { FollowedBuild, PlatformBuilds } from '@waiter/schedulers'
 import {
   type BuildResult,
-  placeOnPlatform,
   type PodBuildOrder,
+  placeOnPlatform,
   type SecretSealer,
   type TaskReport,
   type TaskState,
@@ -21,7 +21,7 @@ import {
 } from '../../tasks/build-errors.ts'
 import { composeBuildCommand, listBuildInputs, listBuildVariables, openBuildSecrets } from '../../tasks/build-inputs.ts'
 import { OutputMask } from '../../tasks/output-mask.ts'
-import { chooseBuildImage } from '../spec/choose-image.ts'
+import { buildCopiesNode, chooseBuildImage } from '../spec/choose-image.ts'
 import type { ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import { describeBuild } from './build-definition.ts'
 import { wrapBuild } from './in-pod/command-shell.ts'
@@ -100,7 +100,11 @@ export class PodBuilds implements PlatformBuilds {
       client: { user: order.owner },
     }
     const material = {
-      options: { environmentFor: () => listBuildVariables(order), hasNoAccountToken: true },
+      options: {
+        environmentFor: () => listBuildVariables(order),
+        hasNoAccountToken: true,
+        copiesNode: buildCopiesNode(order),
+      },
       secrets: order.secrets && secrets,
     }
     progress.start(task.place)
