@@ -5,7 +5,8 @@ import { TokenTasks } from '../src/tasks/token-tasks.ts'
 
 t.test("the output and input of an object's command need both its user and its key", async t => {
   const tasks = { read: async () => ({ state: { kind: 'running' } }), send: async () => ({ taken: 1 }) }
-  const as = (user: string, key?: string) => new TokenTasks({ options: { cluster: { tasks } } } as unknown as ApiParts, user, key)
+  const as = (user: string, key?: string) =>
+    new TokenTasks({ options: { cluster: { tasks } } } as unknown as ApiParts, user, key)
   const task = { id: nameObjectTask('alice', 'key'), place: 'platform:kubernetes' }
   t.has(await as('alice', 'key').read(task, 0, 0), { state: 'running' })
   t.strictSame(await as('alice', 'key').send(task, {}), { taken: 1 })

@@ -4,6 +4,7 @@ import { formatBytes, quoteWord } from '@waiter/base'
 import { objectNameOf } from '@waiter/services'
 import { type CommandContext, onlyCluster } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
+import { textOf } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { chooseToken } from '../lookup/choose-token.ts'
 import { findToken } from '../lookup/find.ts'
@@ -42,7 +43,7 @@ export async function runTask(
   const { named, command } = splitWords(words, commandLength)
   const token = await chooseToken(context, named)
   const { api, stored } = await findToken(context, token)
-  const object = objectNameOf(token, stored.body['owner'])
+  const object = objectNameOf(token, textOf(stored.body, 'owner'))
   const proof = object && new NamespaceProof(io, object.namespace, options.kubeContext)
   const { beside, detach, latest, timeout } = options
   const hasTerminal = !detach && options.terminal !== false && io.isInteractive && io.columns !== undefined
