@@ -21,7 +21,7 @@ t.setTimeout(LONG.timeout)
 t.test('only a caller who may create pods and use exec runs a command for an object', LONG, async t => {
   const { url, key } = await findWaiter()
   const cli = createCommandLine(url)
-  t.teardown(() => kubectl(['delete', TEAM, 'wt/ledger']).finally(cli.remove))
+  t.teardown(() => kubectl(['delete', TEAM, '--ignore-not-found', 'wt/ledger']).finally(cli.remove))
   const kubeconfig = join(cli.directory, cli.file('kubeconfig', await createAccounts()))
   Object.assign(cli.environment, { KUBECONFIG: kubeconfig })
   t.has(await cli.runHere(['login', url], { stdin: key, url: '' }), { code: 0 })
@@ -37,6 +37,7 @@ t.test('only a caller who may create pods and use exec runs a command for an obj
     const headers = {
       authorization: `Bearer ${key}`,
       accept: 'application/json',
+      'content-type': 'application/json',
       ...(taskKey && { [TASK_KEY_HEADER]: taskKey }),
     }
     const response = await fetch(url + path, { method, headers, ...(body && { body: JSON.stringify(body) }) })
@@ -112,7 +113,7 @@ async function createAccounts(): Promise<object> {
         ...rbac,
         kind: 'RoleBinding',
         metadata,
-        roleRef: { kind: 'Role', name },
+        roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'Role', name },
         subjects: [{ kind: 'ServiceAccount', ...metadata }],
       },
     )
