@@ -144,7 +144,7 @@ export class TaskFollower {
     if (verdict === undefined || verdict === 'registered') return undefined
     const why = verdict === 'gone' ? 'Its object was deleted.' : 'The status of its object does not list the step.'
     const atMs = clock.wallMs()
-    if (verdict === 'unlisted' && atMs < task.atMs + POD_START_MS_MAX) this.#waits.set(id, why)
+    if (verdict === 'unlisted' && atMs < task.atMs + POD_START_MS_MAX) this.#waits.set(id, { why })
     else await save({ ...task, atMs, end: verdict === 'taken' ? { kind: 'lost' } : TASK_ENDS.notStarted(why) })
     return POLL.laterMs
   }
