@@ -26,7 +26,13 @@ t.test('a Python project builds its assets with npm', { skip, timeout }, async t
     Procfile: 'web: python -m http.server $PORT',
     'requirements.txt': 'gunicorn\n',
     'package.json': { scripts: { build: 'node -p process.execPath >made.txt' } },
-    'waiter-app.yaml': { image: await pushImageWithoutNode(), cpus: 0.2, mem: 128, 'build-mem': 256 },
+    'waiter-app.yaml': {
+      image: await pushImageWithoutNode(),
+      'build-tools': true,
+      cpus: 0.2,
+      mem: 128,
+      'build-mem': 256,
+    },
   })
   const deployed = await cli.runHere(['deploy', 'styled', '--watch-secs', '0', '--wait-timeout', '180'])
   t.equal(deployed.code, 0, 'it serves', deployed)

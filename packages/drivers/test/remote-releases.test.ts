@@ -1,8 +1,11 @@
+import { execFileSync } from 'node:child_process'
+import { dirname } from 'node:path'
 import type { ReleaseRecord } from '@waiter/releases'
 import { type PodBuildOrder, RELEASE_IMAGE, type ServiceDescription, SLIM_PYTHON_IMAGE } from '@waiter/services'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
-import { chooseBuildImage } from '../src/kubernetes/spec/choose-image.ts'
+import { buildCopiesNode, chooseBuildImage } from '../src/kubernetes/spec/choose-image.ts'
+import { USE_COPIED_NODE } from '../src/kubernetes/spec/release-fields.ts'
 import { createReplicaSetSpec, type ReplicaSetSpecOptions } from '../src/kubernetes/spec/replica-set-spec.ts'
 import { readPodTrouble } from '../src/kubernetes/state/trouble.ts'
 import { assertLaunchable } from '../src/mesos/tasks/task-info.ts'
@@ -97,6 +100,24 @@ t.test("a pod gets a copy of Node only if its command calls Node in another lang
   t.strictSame(findCopy({ cmd }), [true, true])
   for (const other of [{ cmd, image: 'own' }, { cmd: 'gunicorn app' }, { cmd: 'npm start' }])
     t.strictSame(findCopy(other), [false, false])
+})
+
+t.test('a build in a named image gets a copy of Node only with build-tools', async t => {
+  const command = 'command -v npm || apk add npm; npm ci && pip install .'
+  const image = 'python:3.13-alpine'
+  const copies = (changes: ServiceDescription, tools?: object, defaultImage?: string): boolean =>
+    buildCopiesNode({ definition: define(changes), command, tools } as PodBuildOrder, { defaultImage, releases })
+  t.strictSame([copies({ image }), copies({}, undefined, image)], [false, false])
+  t.strictSame([copies({ image }, {}), copies({})], [true, true])
+})
+
+t.test('the copy of Node is in the PATH only if it runs', async t => {
+  const pathWith = (bin: string): string => {
+    const script = `${USE_COPIED_NODE.replaceAll('/waiter/node/bin', bin)}printf %s "$PATH"`
+    return execFileSync('/bin/sh', ['-ec', script], { env: { PATH: '/bin' }, encoding: 'utf8' })
+  }
+  t.equal(pathWith(dirname(process.execPath)), `/bin:${dirname(process.execPath)}`)
+  t.equal(pathWith('/nonexistent'), '/bin')
 })
 
 t.test('a release that cannot or may not run is refused with the reason', async t => {

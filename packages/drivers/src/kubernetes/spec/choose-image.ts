@@ -45,9 +45,10 @@ export function chooseBuildImage(order: PodBuildOrder, options: ImageOptions): s
   return tools === undefined ? usual : withBuildTools(usual, tools.python)
 }
 
-/** Whether a build gets a copy of Node. It does in a named image too, because the copy costs little beside a build. */
-export function buildCopiesNode(order: PodBuildOrder): boolean {
-  return needsNodeBeside(joinCommands(order))
+/** Whether a build gets a copy of Node. A named image needs `build-tools`, because its build may install its own. */
+export function buildCopiesNode(order: PodBuildOrder, options: ImageOptions): boolean {
+  const isNamed = (order.definition.effective.image ?? options.defaultImage) !== undefined
+  return (!isNamed || order.tools !== undefined) && needsNodeBeside(joinCommands(order))
 }
 
 /** Whether an instance or a task gets a copy of Node. The copy delays each start, so a named image must bring its own. */

@@ -103,7 +103,7 @@ export class PodBuilds implements PlatformBuilds {
       options: {
         environmentFor: () => listBuildVariables(order),
         hasNoAccountToken: true,
-        copiesNode: buildCopiesNode(order),
+        copiesNode: buildCopiesNode(order, this.#options.specOptions()),
       },
       secrets: order.secrets && secrets,
     }
