@@ -261,6 +261,13 @@ t.test('a dormant service has no runtime until somebody needs one', async t => {
     [asleep, asleep],
     'it is listed',
   )
+  t.strictSame(
+    Array.from(table.summaries(), one => [one.definition.id, one.summary, 'machine' in one]),
+    [
+      [ID, asleep, true],
+      [other.id, asleep, false],
+    ],
+  )
   t.strictSame([table.size, table.statusOf(other.id)], [2, { exists: true, isHealthy: false }])
   t.strictSame(listRuntimes(), [ID], 'a runtime that was opened here stays')
   t.equal(table.get(other.id)?.summary, asleep)

@@ -124,7 +124,7 @@ async function findVersions(parts: ApiParts, viewer: string, token: string): Pro
       return resolved.ok ? [resolved.value] : []
     }),
   )
-  const running = [...parts.table.values()].filter(({ summary }) =>
+  const running = [...parts.table.summaries()].filter(({ summary }) =>
     summary?.sourceTokens.some(sources => sources.some(source => source.token === token)),
   )
   return [...versions, ...running].map(({ definition }) => definition)

@@ -151,6 +151,12 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     for (const dormant of this.#dormant.values()) yield this.#recreate(dormant)
   }
 
+  /** Lists the definitions and summaries of all services, and creates no runtime. */
+  *summaries(): IterableIterator<Pick<ServiceRuntime, 'definition' | 'summary'>> {
+    yield* this.#runtimes.values()
+    yield* this.#dormant.values()
+  }
+
   /** Lists all services but the dormant ones, which have no figures. */
   runtimes(): IterableIterator<ServiceRuntime> {
     return this.#runtimes.values()
