@@ -125,6 +125,15 @@ export class StoreMirror<T> {
     return this.#get(name)?.value
   }
 
+  /** Checks for an entry without reading it. */
+  has(name: string): boolean {
+    return this.#entries.has(name) || this.isUnread(name)
+  }
+
+  isUnread(name: string): boolean {
+    return this.#unread.get(this.#options.prefix + name) !== undefined
+  }
+
   entries(): Generator<[name: string, value: T]> {
     this.#readAll()
     return this.entriesRead()

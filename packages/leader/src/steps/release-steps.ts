@@ -49,6 +49,7 @@ const BEGINNING: StepObstacle = { cause: 'release-step', message: 'A release ste
 
 /** The leader's knowledge of tokens. */
 export interface StepTokens {
+  isLive(token: string): boolean
   findLive(token: string): TokenRecord | undefined
   findRollout(token: string): RolloutRecord | undefined
   findServing(token: string, requester: string | undefined): Descriptor | undefined
@@ -149,7 +150,7 @@ export class ReleaseSteps implements StartGate, Migrations {
 
   /** Forgets the finished runs of a deleted token, so that a new token of its name runs its steps. */
   tokenChanged(token: string): void {
-    if (this.#tokens.findLive(token) !== undefined) return void this.#awaited.delete(token)
+    if (this.#tokens.isLive(token)) return void this.#awaited.delete(token)
     if (!this.#isReady || this.#store.find(token) === undefined || this.#awaited.has(token)) return
     void this.#store.update(token, record => {
       const run = findUnfinishedRun(record)
@@ -387,7 +388,8 @@ export class ReleaseSteps implements StartGate, Migrations {
   #recordChanged(token: string): void {
     if (!this.#isReady) return
     this.#runs.mark(token)
-    const bind = (record: StepRecord | undefined) => this.#directories.bind(record, token, this.#tokens.findLive(token))
+    const bind = (record: StepRecord | undefined) =>
+      this.#directories.bind(record, token, () => this.#tokens.findLive(token))
     if (bind(this.#store.find(token)) !== undefined) void this.#store.update(token, record => bind(record) ?? record)
     for (const service of this.#tokens.servicesOf(token)) this.#state.touch(service)
   }

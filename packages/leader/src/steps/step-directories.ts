@@ -56,9 +56,15 @@ export class StepDirectories {
     return claim !== undefined && this.#find(claim) !== undefined
   }
 
-  /** See `bindToDirectories`. */
-  bind(record: StepRecord | undefined, token: string, latest: TokenRecord | undefined): StepRecord | undefined {
-    return bindToDirectories(record, latest ?? {}, owner => this.#find({ token, owner }))
+  /** See `bindToDirectories`. The token is read only if a run had no directory, and one exists now. */
+  bind(
+    record: StepRecord | undefined,
+    token: string,
+    findLatest: () => TokenRecord | undefined,
+  ): StepRecord | undefined {
+    const findDirectory = (owner: string) => this.#find({ token, owner })
+    const needsToken = record?.runs.some(run => run.directory === null && findDirectory(run.owner) !== undefined)
+    return bindToDirectories(record, (needsToken && findLatest()) || {}, findDirectory)
   }
 
   #find(identity: PrivateIdentity): Millis | undefined {

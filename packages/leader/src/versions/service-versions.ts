@@ -64,6 +64,8 @@ export class ServiceVersions {
   readonly #unlinked: UnlinkedServices
   /** Resolves when the stored records of all services have been read once. */
   readonly #restored = Promise.withResolvers<void>()
+  /** The services that users have killed until then. The listing takes many turns, and may have their older records. */
+  #killedEarly: Set<ServiceId> | undefined = new Set()
   /** The write that has recorded the end of each service. */
   readonly #lastWrites = new WeakMap<ManagedService, Promise<void>>()
   readonly #tracker = new StalenessTracker()
@@ -168,6 +170,10 @@ export class ServiceVersions {
     return this.#knowledge.ready
   }
 
+  isLive(token: string): boolean {
+    return this.#knowledge.isLive(token)
+  }
+
   findLive(token: string): TokenRecord | undefined {
     return this.#knowledge.findLive(token)
   }
@@ -233,12 +239,16 @@ export class ServiceVersions {
     )
     if (isRead) this.#unlinked.collect()
     if (!isRead) this.#state.later(RESTORE_RETRY_MS, () => void this.restore(isFirst))
-    else if (isFirst) this.#restored.resolve()
+    else if (isFirst) {
+      this.#killedEarly = undefined
+      this.#restored.resolve()
+    }
   }
 
   /** Notes that a user kills the service. Resolves when it has gone, and a later leader would not start it again. */
   async kill(service: ManagedService): Promise<void> {
     this.#alwaysOn.noteKill(service)
+    this.#killedEarly?.add(service.id)
     await service.gone
     await this.#lastWrites.get(service)
   }
@@ -299,6 +309,7 @@ export class ServiceVersions {
   #addAbsent(id: ServiceId, record: ArchivedService): void {
     const tokens = record['source-tokens'].flat().map(({ token }) => token)
     this.onAbsent(id, [...new Set(tokens)])
+    if (this.#killedEarly?.has(id)) return
     if (record['is-replaced']) this.#deleted.removeLater(id)
     else this.#alwaysOn.addAbsent(id, record)
   }

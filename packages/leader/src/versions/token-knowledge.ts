@@ -105,7 +105,13 @@ export class TokenKnowledge {
 
   /** Returns true if the token exists or is soft-deleted. Returns true for every name until the tokens are loaded. */
   hasToken(name: string): boolean {
-    return !this.#tokens.isSynced || this.#tokens.find(name) !== undefined
+    return !this.#tokens.isSynced || this.#tokens.has(name)
+  }
+
+  /** This is cheaper than `findLive`. A deleted token has no summary, so it is not among the unread ones. */
+  isLive(name: string): boolean {
+    if (this.#tokens.isUnread(name)) return true
+    return this.mentions(name, 'deleted') ? this.findLive(name) !== undefined : this.#tokens.has(name)
   }
 
   findLive(name: string): TokenRecord | undefined {

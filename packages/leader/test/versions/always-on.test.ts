@@ -1,3 +1,4 @@
+import { STORE_PREFIXES } from '@waiter/services'
 import t from 'tap'
 import { cpus } from '../support/scaling-world.ts'
 import { beginWithToken, type TokenWorld } from '../support/token-world.ts'
@@ -151,4 +152,23 @@ t.test('an always-on service that is too large for the cluster is not deleted fo
   await w.pass(40 * MINUTE, 5 * MINUTE)
   t.equal(w.view(w.resolve().serviceId)?.summary.status, 'Failing')
   t.equal(w.scheduler.count('delete'), 0)
+})
+
+t.test('a kill holds if a new leader is still listing the older record of the service', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1', ALWAYS)
+  const { list } = w.store
+  const resumed = Promise.withResolvers<void>()
+  w.store.list = async function* (prefix) {
+    const entries = await Array.fromAsync(list(prefix))
+    if (prefix === STORE_PREFIXES.services) await resumed.promise
+    yield* entries
+  }
+  await w.changeLeader()
+  const { serviceId, reference } = w.resolve()
+  w.leader.reference([{ serviceId, sourceTokens: [...reference] }])
+  await kill(w)
+  resumed.resolve()
+  await w.pass(MINUTE)
+  t.strictSame(w.versions(), [])
 })
