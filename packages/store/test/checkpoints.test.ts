@@ -1,7 +1,9 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { silentLogger } from '@waiter/base'
+import { MemoryDisk, MemoryLogStorage } from 'raft-ts/node'
 import t, { type Test } from 'tap'
-import type { RaftStore } from '../src/index.ts'
+import { openRaftStore, type RaftStore, type RaftStoreOptions } from '../src/index.ts'
 import { RaftGroup } from './support/raft-group.ts'
 
 const COUNT = 300
@@ -76,4 +78,36 @@ t.test('a start from a checkpoint does not put off the next snapshot', async t =
   for (let at = 0; at < 40; at++) await store.compareAndSet(`more/${at}`, 0, 'a')
   await group.closeAll()
   t.equal(store.node.metrics.snapshotsCreated, 1)
+})
+
+t.test(
+  'a snapshot removes the older checkpoint of a store that has shrunk, and an unfinished file goes too',
+  async t => {
+    const { group, checkpoint, reopen } = await start(t)
+    await reopen(() => writeFileSync(`${checkpoint.path}.tmp`, 'left by a crash'))
+    t.strictSame(readdirSync(t.testdirName), ['checkpoint'])
+    const store = group.store(1)
+    for (const { key, version } of await listAll(store)) await store.compareAndSet(key, version, undefined)
+    await store.node.takeSnapshot()
+    await group.closeAll()
+    t.strictSame(readdirSync(t.testdirName), [])
+  },
+)
+
+t.test('a rejected checkpoint stays if the snapshot cannot be read', async t => {
+  const checkpoint = { path: join(t.testdir({ checkpoint: 'rejected' }), 'checkpoint'), writer: 'one' }
+  const storage = new MemoryLogStorage(new MemoryDisk())
+  storage.openSnapshot = () => Promise.reject(new Error('The snapshot is damaged.'))
+  const options = { id: 1, bootstrap: [1], storage, checkpoint, ticker: { tickMs: 20 }, log: silentLogger }
+  await t.rejects(openRaftStore(options as unknown as RaftStoreOptions), /snapshot is damaged/)
+  t.ok(existsSync(checkpoint.path))
+})
+
+t.test('no checkpoint is written to a nearly full disk', async t => {
+  const { checkpoint, reopen } = await start(t)
+  const disk = { bsize: 2 ** 20, blocks: 10_000, bavail: 300 }
+  Object.assign(checkpoint, { measureDisk: async () => disk })
+  t.equal(await reopen(), COUNT)
+  disk.bavail = 400
+  t.equal(await reopen(), 0)
 })

@@ -5,6 +5,7 @@
  */
 import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
+import type { MeasureDisk } from '@waiter/base'
 import type { SnapshotId } from 'raft-ts/node'
 import { createBufferSweeper } from '../buffer-sweeper.ts'
 import type { Versioned } from '../key-value-store.ts'
@@ -16,6 +17,7 @@ export interface CheckpointFile {
   readonly path: string
   /** Names the Raft group and the release. The file of another writer is not used. */
   readonly writer: string
+  readonly measureDisk?: MeasureDisk
 }
 
 export interface Checkpoint {
@@ -45,6 +47,11 @@ export async function writeCheckpoint(
   } finally {
     await rm(temporary, { force: true })
   }
+}
+
+/** Removes what a crash during `writeCheckpoint` has left. */
+export function removeUnfinished({ path }: CheckpointFile): Promise<void> {
+  return rm(`${path}.tmp`, { force: true })
 }
 
 /** @throws {Error} if the file is missing, damaged or from another writer, or if `fits` refuses it */

@@ -108,7 +108,7 @@ export async function openRaftStore(options: RaftStoreOptions): Promise<RaftStor
   const checkpoints = file && new Checkpoints({ file, machine, storage: options.storage, log })
   await checkpoints?.load()
   const node = await RaftNode.start({ ...rest, machine, limits: { ...limitsOfNode(options.id), ...limits } })
-  checkpoints?.follow(node)
+  await checkpoints?.follow(node)
   return new Member({ node, machine, checkpoints, forward, patienceMs: patienceMs ?? PATIENCE_MS, log })
 }
 
