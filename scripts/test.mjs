@@ -16,7 +16,7 @@ import { TestSummary } from './lib/test-summary.mjs'
 const JOBS = 4
 const END_TO_END_JOBS = 5
 /** This catches a process that hangs. On two slow cores, a test can take minutes beside the other jobs. */
-const TIMEOUT_SECS = 600
+const TIMEOUT_SECS = 1_200
 const OPTIONS = {
   e2e: { type: 'boolean' },
   long: { type: 'boolean' },
