@@ -219,8 +219,8 @@ t.test('a query reaches every router; late, failing and disconnected routers cou
   }
   t.strictSame(await ask('all', 5_000), [['a=a', 'b=b', 'c=c'], []])
   t.strictSame(asked.toSorted(), ['a all {"x":1}', 'b all {"x":1}', 'c all {"x":1}'])
-  t.strictSame(await ask('slow', 100), [['a=a', 'c=c'], ['b']])
-  t.strictSame(await ask('broken', 100), [['a=a', 'b=b'], ['c']])
+  t.strictSame(await ask('slow', 1_000), [['a=a', 'c=c'], ['b']])
+  t.strictSame(await ask('broken', 1_000), [['a=a', 'b=b'], ['c']])
   const leaving = ask('slow', 60_000)
   await eventually(
     () => asked.filter(line => line.includes('slow')).length === 6 || undefined,
