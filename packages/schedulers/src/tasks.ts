@@ -61,7 +61,7 @@ export interface TaskRunner {
   survey?(adopt: (task: NotedTask) => Promise<void>): Promise<void>
 }
 
-/** What a place knows of the earlier release steps of a service's token, apart from the store. */
+/** The earlier release steps of a service's token, as its platform records them outside the store. */
 export interface StepHistory {
   readonly finishedRuns: readonly StepRun[]
   /** True if the next step gets an empty data directory, of which the store has no record. */

@@ -12,7 +12,7 @@ const BLOCK_CHARS = 196_608
 const ROW_CHARS = 64
 const LENGTH_BYTES = 4
 
-/** What is known about an entry without its value. */
+/** The facts about an entry that can be read without its value. */
 type Facts = readonly [key: Key, version: Version, keyHash: number, checksum: number, summary: unknown]
 
 /**

@@ -1,4 +1,4 @@
-// What the leader does for the token of a Kubernetes object when the store or the data has been lost.
+// These tests show how the leader recovers an object's token when the store or the data has been lost.
 import { WaiterError } from '@waiter/base'
 import { createServicesConfig, listVersions } from '@waiter/services'
 import { computeStanding } from '@waiter/status'

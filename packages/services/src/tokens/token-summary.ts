@@ -7,7 +7,7 @@ const FORMAT = 1
 /** A process must act on a token with one of these in its history, even if the token gets no request. */
 const NEEDS_ATTENTION = /"(?:always-on":true|schedule":\[\{|deleted":true|kubernetes-object":)/
 
-/** What a starting process must know about a live token that does nothing until it gets a request. */
+/** The facts that a starting process needs about a live token which does nothing until it gets a request. */
 export interface TokenSummary {
   readonly writtenAtMs: number
   /** The record's size in the store. */

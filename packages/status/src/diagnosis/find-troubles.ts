@@ -91,7 +91,7 @@ function explainRouters({ facts }: Patient, { weight, hasManyErrors }: Queueing)
     remedy: 'An administrator must give the routers more CPU, or add routers.',
     command: null,
     isUrgent: hasManyErrors || facts.isQueueStanding === true,
-    // It explains the queue, so it comes before the findings that blame the service's settings.
+    // The lag explains the queue, so it comes before the findings that blame the service's settings.
     weight: weight + 1,
   }
 }
