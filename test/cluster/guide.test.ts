@@ -8,9 +8,9 @@ import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { missingLines, readExamples } from '../support/console-examples.ts'
 import { run } from '../support/namespaces/commands.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { apply, findWaiter, get, helm, IMAGES, kubectl, pushImage } from './fixture.ts'
 
-const TEST_MS_MAX = 240_000
 const OBJECT_FILE = 'examples/kubernetes/web.yaml'
 const NGINX = 'registry.test/nginx:stable'
 const POLL = { everyMs: 1_000, timeoutMs: 120_000 }

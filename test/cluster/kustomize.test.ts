@@ -4,9 +4,8 @@ import { writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import t from 'tap'
 import { parseManifests } from '../platforms/kubernetes/manifests.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { get, kubectl } from './fixture.ts'
-
-const TEST_MS_MAX = 180_000
 
 t.setTimeout(TEST_MS_MAX)
 const directory = t.testdir()

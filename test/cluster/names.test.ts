@@ -3,9 +3,10 @@ import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { TestNamespace } from '../platforms/kubernetes/test-namespace.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { apply, get, IMAGES, kubectl } from './fixture.ts'
 
-t.setTimeout(180_000)
+t.setTimeout(TEST_MS_MAX)
 const WAIT = { everyMs: 300, timeoutMs: 90_000 }
 /** Requests the URL in its path, or looks a name up, and answers with the result. It answers any other request with its `Host`. */
 const APPLICATION = `

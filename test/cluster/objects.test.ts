@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { OBJECT_API_VERSION, OBJECT_KIND } from '@waiter/services'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { startApiProxy } from './api-proxy.ts'
 import { apply, createNamespace, get, IMAGES, kubectl } from './fixture.ts'
 
@@ -13,7 +14,7 @@ const DEFINITION = fileURLToPath(new URL('../../deploy/helm/waiter/crds/waiterto
 const SERVER = `node -e 'require("http").createServer((_, response) => response.end(process.env.WORD + process.env.SAID)).listen(8080)'`
 const SPEC = { image: IMAGES.shell, cpus: 0.01, mem: 128, cmd: SERVER, secrets: [{ name: 'words' }] }
 
-t.setTimeout(600_000)
+t.setTimeout(TEST_MS_MAX)
 await kubectl(['apply', '--server-side', '--force-conflicts', `--filename=${DEFINITION}`])
 await kubectl(['wait', '--for=condition=Established', `--filename=${DEFINITION}`])
 const stack = new AsyncDisposableStack()

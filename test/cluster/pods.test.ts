@@ -2,6 +2,7 @@
 import { eventually, startWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { TestNamespace } from '../platforms/kubernetes/test-namespace.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { apply, get, IMAGES, kubectl, pushImage } from './fixture.ts'
 
 /** Holds a POST until `/finish`, and tells on `/held` how many it holds. On SIGTERM it exits, unless it is stubborn. */
@@ -24,7 +25,7 @@ const access = [{ users: ['*'], namespaces: [namespace.name], secrets: ['late'] 
 const kubernetes = { kubeconfig: namespace.kubeconfig, access, 'capacity-wait-secs': 0 }
 const first = await startWaiter({ config: { 'scheduler-config': { kind: 'kubernetes', kubernetes } } })
 let waiter = first
-t.setTimeout(240_000)
+t.setTimeout(TEST_MS_MAX)
 t.teardown(async () => {
   if (waiter !== first) await waiter.stop()
   await first.stop()

@@ -4,9 +4,9 @@ import { OBJECT_API_VERSION, OBJECT_KIND } from '@waiter/services'
 import { eventually, request } from '@waiter/testkit'
 import t from 'tap'
 import { run } from '../support/namespaces/commands.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { apply, findWaiter, IMAGES, kubectl } from './fixture.ts'
 
-const TEST_MS_MAX = 240_000
 const WAIT = { everyMs: 500, timeoutMs: 90_000 }
 const NAMESPACE = 'pr-7'
 const TOKEN = `ledger.${NAMESPACE}`

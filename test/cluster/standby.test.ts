@@ -2,6 +2,7 @@
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { TestNamespace } from '../platforms/kubernetes/test-namespace.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { apply, get, IMAGES, kubectl } from './fixture.ts'
 
 /** The delay makes the start slow enough for standby on any machine. */
@@ -10,7 +11,7 @@ const server = require('http').createServer((_, response) => response.end(requir
 setTimeout(() => server.listen(8080), 500)`
 const WAIT = { everyMs: 300, timeoutMs: 60_000 }
 
-t.setTimeout(180_000)
+t.setTimeout(TEST_MS_MAX)
 const namespace = new TestNamespace()
 const inNamespace = `--namespace=${namespace.name}`
 const metadata = { name: 'standby', namespace: namespace.name }

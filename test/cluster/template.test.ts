@@ -8,6 +8,7 @@ import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { TestNamespace } from '../platforms/kubernetes/test-namespace.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { apply, get, IMAGES, kubectl } from './fixture.ts'
 import { CONTROL_PLANE_HOST, NETWORKS } from './layout.ts'
 
@@ -41,7 +42,7 @@ t.teardown(async () => {
   remove()
   namespace[Symbol.dispose]()
 })
-t.setTimeout(300_000)
+t.setTimeout(TEST_MS_MAX)
 t.jobs = 4
 
 const core = (kind: string, name: string) => ({ apiVersion: 'v1', kind, metadata: { name, namespace: namespace.name } })

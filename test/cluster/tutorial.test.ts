@@ -8,9 +8,8 @@ import { pipeline } from 'node:stream'
 import t from 'tap'
 import { readExamples } from '../support/console-examples.ts'
 import { maskIds, openPageShell } from '../support/follow-page.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { findWaiter } from './fixture.ts'
-
-const TEST_MS_MAX = 400_000
 
 t.setTimeout(TEST_MS_MAX)
 t.test('the tutorial works as it is written', { timeout: TEST_MS_MAX }, async t => {

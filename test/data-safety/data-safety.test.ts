@@ -1,12 +1,13 @@
 import t from 'tap'
 import { MAY_ISOLATE } from '../support/other-user.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { findJournalFaults } from './journal.ts'
 import { runSeeds } from './run-seeds.ts'
 
 /** They share one host, which has the default data directory. */
 const SEEDS = [0, 3, 6]
 
-t.setTimeout(240_000)
+t.setTimeout(TEST_MS_MAX)
 
 t.test('the journal shows migrations that were repeated, skipped or not alone', async t => {
   const check = (...lines: string[]) => [...findJournalFaults(lines, true)]
@@ -18,9 +19,13 @@ t.test('the journal shows migrations that were repeated, skipped or not alone', 
   ])
 })
 
-t.test('no write is lost in random sequences', { skip: !MAY_ISOLATE && 'needs root', timeout: 240_000 }, async t => {
-  const results = await runSeeds(SEEDS, { jobs: 1 })
-  t.equal(results.length, SEEDS.length)
-  for (const { seed, faults, transcript } of results)
-    t.strictSame(faults, [], `npm run chaos -- data --seed ${seed}`, { steps: transcript.join('\n') })
-})
+t.test(
+  'no write is lost in random sequences',
+  { skip: !MAY_ISOLATE && 'needs root', timeout: TEST_MS_MAX },
+  async t => {
+    const results = await runSeeds(SEEDS, { jobs: 1 })
+    t.equal(results.length, SEEDS.length)
+    for (const { seed, faults, transcript } of results)
+      t.strictSame(faults, [], `npm run chaos -- data --seed ${seed}`, { steps: transcript.join('\n') })
+  },
+)

@@ -33,8 +33,8 @@ import { maskIds, openPageShell, type PageShell } from '../support/follow-page.t
 import { readSpans } from '../support/otlp.ts'
 import { describeService, helloService, postToken } from '../support/services.ts'
 import { createHosts } from '../support/several-hosts.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 
-const TEST_MS_MAX = 420_000
 const START_MS_MAX = 120_000
 const KEY = 'the-key-of-admin'
 const GUEST = guestEnvironment(resolve('.'))

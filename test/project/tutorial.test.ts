@@ -5,8 +5,8 @@ import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { readExamples } from '../support/console-examples.ts'
 import { maskIds, openPageShell } from '../support/follow-page.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 
-const TEST_MS_MAX = 420_000
 /** The guides whose first console block runs here, in this order. The first one deploys the token `shop` for the others. */
 const GUIDES = [
   'deploy',

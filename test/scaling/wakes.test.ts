@@ -3,8 +3,9 @@ import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { controlPidOf, keepAsking, untilAllKnown, untilLed } from '../support/control-nodes.ts'
 import { chainService, describeService, postToken } from '../support/services.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 
-t.setTimeout(180_000)
+t.setTimeout(TEST_MS_MAX)
 const waiter = await startWaiter({ args: ['--nodes', '3', '--workers', '1'] })
 t.teardown(() => waiter.stop())
 await untilAllKnown(waiter)

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { TEST_MS_MAX } from '../../support/time-limit.ts'
 import { testCompare } from './compare.ts'
 import { testConfiguration } from './configuration.ts'
 import { testScripts } from './scripts.ts'
@@ -7,7 +8,7 @@ import { testTokenFiles } from './token-files.ts'
 import { startTwoClusters } from './two-clusters.ts'
 
 // The script starts a dozen programs, which is slow on a busy machine.
-t.setTimeout(480_000)
+t.setTimeout(TEST_MS_MAX)
 
 /** Tests compatibility with the original's command (docs/reference/cli-compatibility.md). All parts share two Waiters. */
 const clusters = await startTwoClusters(t)
