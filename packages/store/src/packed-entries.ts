@@ -1,6 +1,7 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import type { Key, Summarize, Version, Versioned } from './key-value-store.ts'
-import { TextPacker } from './text-packer.ts'
+import { TextPacker, UsedDictionary } from './text-packer.ts'
 
 /** Packing a shorter value would save next to nothing. */
 const VALUE_CHARS_MIN = 200
@@ -11,6 +12,7 @@ const BLOCK_CHARS = 196_608
 /** About what an entry's numbers and summary add to a block. */
 const ROW_CHARS = 64
 const LENGTH_BYTES = 4
+const ENTRIES_PER_TURN = 2_000
 
 /** The facts about an entry that can be read without its value. */
 type Facts = readonly [key: Key, version: Version, keyHash: number, checksum: number, summary: unknown]
@@ -71,8 +73,27 @@ export class EntryPacker {
   }
 }
 
-/** Encodes entries for a file or another process without unpacking them. They must be in key order. */
-export function* writeBlocks(entries: readonly Versioned[]): Generator<Buffer> {
+type UsedDictionaries = ReadonlyMap<TextPacker, UsedDictionary>
+
+/** Finds the parts of their dictionaries that the entries need. Other work runs in between. */
+export async function findUsedDictionaries(entries: readonly Versioned[]): Promise<UsedDictionaries> {
+  const used = new Map<TextPacker, UsedDictionary>()
+  let count = 0
+  for (const entry of entries) {
+    if (!(entry instanceof PackedEntry) || entry.packer === undefined) continue
+    if (!used.has(entry.packer)) used.set(entry.packer, new UsedDictionary(entry.packer))
+    used.get(entry.packer)!.add(entry.text)
+    if (++count % ENTRIES_PER_TURN === 0) await nextTurn()
+  }
+  return used
+}
+
+/**
+ * Encodes entries for a file or another process without unpacking them. They must be in key order.
+ *
+ * @param used replaces the whole dictionaries, which may hold text of deleted entries
+ */
+export function* writeBlocks(entries: readonly Versioned[], used?: UsedDictionaries): Generator<Buffer> {
   let packer: TextPacker | undefined
   for (let next = 0; next < entries.length; ) {
     const head: BlockHead = { entries: [], values: [] }
@@ -83,7 +104,7 @@ export function* writeBlocks(entries: readonly Versioned[]): Generator<Buffer> {
       if (isPacked && entry.packer !== packer) {
         if (packed !== '') break
         packer = entry.packer
-        head.dictionary = { prefix: prefixOf(entry), text: entry.packer.dictionary }
+        head.dictionary = { prefix: prefixOf(entry), text: used?.get(packer)?.render() ?? packer.dictionary }
       }
       const text = isPacked ? entry.text : entry.value
       head.entries.push(factsOf(entry, entry.summary))

@@ -108,6 +108,8 @@ export class TextPacker {
       let left = Math.min(RUN_BYTES_MAX, end - at)
       for (bytes[to++] = left; left > 0; left--) bytes[to++] = bytes[at++]!
       bytes[to] = 0
+      // The position is not read, but it must not keep two bytes of an earlier text.
+      this.#view.setUint16(to + 1, 0)
       to += STEP_BYTES - 1
     } while (at < end)
     return to
@@ -126,5 +128,35 @@ export class TextPacker {
   #hash(at: number): number {
     const first = Math.imul(this.#view.getInt32(at, true), 0x85ebca6b)
     return Math.imul(first ^ this.#view.getInt32(at + 4, true), 0x9e3779b1) >>> (32 - HASH_BITS)
+  }
+}
+
+/** The parts of a packer's dictionary that some of its texts copy. The other parts may stem from deleted texts. */
+export class UsedDictionary {
+  readonly #packer: TextPacker
+  /** The length of the longest copy from each position. */
+  readonly #lengths = new Uint8Array(DICTIONARY_BYTES)
+
+  constructor(packer: TextPacker) {
+    this.#packer = packer
+  }
+
+  add(packed: string): void {
+    for (let at = 0; at < packed.length; at += STEP_BYTES) {
+      at += packed.charCodeAt(at)
+      const length = packed.charCodeAt(at + 1)
+      const from = (packed.charCodeAt(at + 2) << 8) | packed.charCodeAt(at + 3)
+      if (from < DICTIONARY_BYTES && length > this.#lengths[from]!) this.#lengths[from] = length
+    }
+  }
+
+  /** Returns the dictionary in Base64, with zeros in place of all bytes that no added text copies. */
+  render(): string {
+    const bytes = Buffer.from(this.#packer.dictionary, 'base64')
+    for (let at = 0, usedUntil = 0; at < DICTIONARY_BYTES; at++) {
+      usedUntil = Math.max(usedUntil, at + this.#lengths[at]!)
+      if (at >= usedUntil) bytes[at] = 0
+    }
+    return bytes.toString('base64')
   }
 }

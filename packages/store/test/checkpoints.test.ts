@@ -111,3 +111,28 @@ t.test('no checkpoint is written to a nearly full disk', async t => {
   disk.bavail = 400
   t.equal(await reopen(), 0)
 })
+
+t.test('the dictionaries of a checkpoint keep no text of deleted or replaced values', async t => {
+  const { group, checkpoint, reopen } = await start(t)
+  const write = async (key: string, secret?: string) => {
+    const version = (await group.store(1).get(key))?.version ?? 0
+    await group.store(1).compareAndSet(key, version, secret && `{"password":"${secret}"}`.padEnd(2_000, 'lmnopqrstuv'))
+  }
+  const secrets = ['DELETED-4f1c9a7e', 'REPLACED-b83d02c6', 'SHARED-5e7790ad']
+  const findSecrets = () => {
+    const found = readFileSync(checkpoint.path, 'latin1').matchAll(/"text":"([^"]+)"/g)
+    const dictionaries = [...found].map(([, text]) => atob(text!)).join()
+    return secrets.filter(secret => dictionaries.includes(secret))
+  }
+  for (let at = 0; at < 20; at++) await write(`tokens/${at}`, secrets[at] ?? `other ${at}`)
+  await write('tokens/copy', secrets[2])
+  await write('tokens/0')
+  await write('tokens/1', 'new')
+  t.equal(await reopen(), 0)
+  t.strictSame(findSecrets(), [secrets[2]])
+  await write('tokens/2')
+  await write('tokens/copy', `${'\0'.repeat(40)} is like the erased text`)
+  await group.store(1).node.takeSnapshot()
+  t.equal(await reopen(), 0)
+  t.strictSame(findSecrets(), [], 'the same holds for a dictionary that came from a checkpoint')
+})

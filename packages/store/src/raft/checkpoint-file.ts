@@ -9,7 +9,7 @@ import type { MeasureDisk } from '@waiter/base'
 import type { SnapshotId } from 'raft-ts/node'
 import { createBufferSweeper } from '../buffer-sweeper.ts'
 import type { Versioned } from '../key-value-store.ts'
-import { type EntryPacker, writeBlocks } from '../packed-entries.ts'
+import { type EntryPacker, findUsedDictionaries, writeBlocks } from '../packed-entries.ts'
 
 const FRAME_HEAD_BYTES = 8
 
@@ -41,7 +41,8 @@ export async function writeCheckpoint(
   const head: Head = { writer, id, count: entries.length }
   const temporary = `${path}.tmp`
   try {
-    const frames = frameAll([Buffer.from(JSON.stringify(head)), rest], writeBlocks(entries))
+    const blocks = writeBlocks(entries, await findUsedDictionaries(entries))
+    const frames = frameAll([Buffer.from(JSON.stringify(head)), rest], blocks)
     await writeFile(temporary, frames, { mode: 0o600 })
     await rename(temporary, path)
   } finally {
