@@ -39,6 +39,8 @@ import { ServiceLifecycle } from './service-lifecycle.ts'
 
 /** When a user deletes a service, its in-flight requests get this long to finish. */
 const DELETE_DRAIN_MS = 5_000
+/** A kill waits at most this long for a new leader to load, so that it also works while Redis is unreachable. */
+const LOADING_WAIT_MS = 5_000
 
 /**
  * Makes the decisions for the whole cluster. It takes the reports of the routers and the scheduler, scales every
@@ -238,6 +240,13 @@ export class Leader {
 
   /** Drains the service briefly, then stops every instance. Resolves when the service is deleted. */
   async delete(serviceId: ServiceId): Promise<boolean> {
+    // The record of a kill names the service's tokens and their latest writes, which a new leader must read first.
+    const { loading } = this.#lifecycle.tokens
+    if (loading !== undefined) {
+      const timeout = new Promise<void>(resolve => this.#state.later(LOADING_WAIT_MS, resolve))
+      await Promise.race([loading, timeout, this.#deposed])
+      if (this.#stopped.signal.aborted) throw notLeader('')
+    }
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return false
     // Replace a pending deletion for idleness with the user's deletion, which a new request cannot cancel.

@@ -111,7 +111,7 @@ export class ServiceLifecycle implements ServiceCommands {
     return this.#firstListing.promise
   }
 
-  get tokens(): Pick<ServiceVersions, 'tokensLoaded' | 'findLive' | 'findRollout'> {
+  get tokens(): Pick<ServiceVersions, 'tokensLoaded' | 'loading' | 'findLive' | 'findRollout'> {
     return this.#versions
   }
 

@@ -128,8 +128,17 @@ export class AlwaysOnServices {
       return latest === undefined ? [] : [{ token, version: tokenEtag(latest) }]
     })
     // Before the start it is unknown which services are always on.
-    const isStored = writes.length > 0 && (isAlwaysOn(service) || !this.#isStarted)
+    const isStored = writes.length > 0 && (!this.#isStarted || isAlwaysOn(service) || this.#mayBeKept(service))
     this.#killed.set(service, { writes, isStored })
+  }
+
+  /** Asks the service's tokens, because they may still wait in the queue. A window counts as open until it is planned. */
+  #mayBeKept({ id, references, staleness }: ManagedService): boolean {
+    if (staleness !== undefined) return false
+    return references.tokenNames.some(name => {
+      const isOpen = this.#scheduled.get(name) ?? this.#input.findLive(name)?.schedule?.some(one => 'instances' in one)
+      return planAlwaysOnToken(name, this.#input, Boolean(isOpen)).kept.includes(id)
+    })
   }
 
   /** Handles a service that the scheduler no longer has. @returns its record, if that must stay in the store */

@@ -66,6 +66,7 @@ export class ServiceVersions {
   readonly #restored = Promise.withResolvers<void>()
   /** The services that users have killed until then. The listing takes many turns, and may have their older records. */
   #killedEarly: Set<ServiceId> | undefined = new Set()
+  #loading: Promise<void> | undefined
   /** The write that has recorded the end of each service. */
   readonly #lastWrites = new WeakMap<ManagedService, Promise<void>>()
   readonly #tracker = new StalenessTracker()
@@ -104,9 +105,10 @@ export class ServiceVersions {
       deleted: this.#deleted,
       findOverrides: serviceId => overrides.find(serviceId)?.overrides,
     })
-    void Promise.all([this.#knowledge.ready, overrides.ready, this.#restored.promise]).then(() =>
-      this.#alwaysOn.start(),
-    )
+    this.#loading = Promise.all([this.#knowledge.ready, overrides.ready, this.#restored.promise]).then(() => {
+      this.#loading = undefined
+      this.#alwaysOn.start()
+    })
     this.holds = new TokenHolds({
       entitlements: state.options.entitlements ?? createSimpleEntitlements(),
       findLive: name => this.#knowledge.findLive(name),
@@ -168,6 +170,11 @@ export class ServiceVersions {
   /** Resolves when all tokens are known. */
   get tokensLoaded(): Promise<void> {
     return this.#knowledge.ready
+  }
+
+  /** Resolves when the tokens, the overrides and the records of services are known. It is undefined from then on. */
+  get loading(): Promise<void> | undefined {
+    return this.#loading
   }
 
   isLive(token: string): boolean {

@@ -7,12 +7,29 @@ const SECOND = 1_000
 const MINUTE = 60_000
 const KEPT = { 'min-instances': 1, 'idle-timeout-mins': 0 }
 const ALWAYS = { 'always-on': true }
+const WINDOW = { schedule: [{ cron: '* * * * *', instances: 1, 'duration-mins': 20 }] }
 const MAINTENANCE = { maintenance: { message: 'Back soon' } }
 
-async function kill(w: TokenWorld, serviceId: string = w.resolve().serviceId): Promise<void> {
+async function kill(w: TokenWorld, serviceId: string = w.resolve().serviceId, takesMs = SECOND): Promise<void> {
   const killed = w.leader.delete(serviceId)
-  await w.pass(SECOND, SECOND)
+  await w.pass(takesMs, SECOND)
   await killed
+}
+
+/** Holds back the listings and new watches of a prefix, until the result is called. */
+function delayReads({ store }: TokenWorld, slowPrefix: string): () => void {
+  const { list, watch } = store
+  const resumed = Promise.withResolvers<void>()
+  store.list = async function* (prefix) {
+    const entries = await Array.fromAsync(list(prefix))
+    if (prefix === slowPrefix) await resumed.promise
+    yield* entries
+  }
+  store.watch = async function* (prefix, ...rest) {
+    if (prefix === slowPrefix) await resumed.promise
+    yield* watch(prefix, ...rest)
+  }
+  return resumed.resolve
 }
 
 t.test('a write starts nothing without always-on, but a running service survives updates and reboots', async t => {
@@ -157,18 +174,41 @@ t.test('an always-on service that is too large for the cluster is not deleted fo
 t.test('a kill holds if a new leader is still listing the older record of the service', async t => {
   const w = await beginWithToken(t)
   await w.write('1', ALWAYS)
-  const { list } = w.store
-  const resumed = Promise.withResolvers<void>()
-  w.store.list = async function* (prefix) {
-    const entries = await Array.fromAsync(list(prefix))
-    if (prefix === STORE_PREFIXES.services) await resumed.promise
-    yield* entries
-  }
+  const resume = delayReads(w, STORE_PREFIXES.services)
   await w.changeLeader()
   const { serviceId, reference } = w.resolve()
   w.leader.reference([{ serviceId, sourceTokens: [...reference] }])
-  await kill(w)
-  resumed.resolve()
+  await kill(w, serviceId, 10 * SECOND)
+  resume()
   await w.pass(MINUTE)
   t.strictSame(w.versions(), [])
+})
+
+for (const [kind, keys] of Object.entries({ 'always-on': ALWAYS, 'a window': WINDOW }))
+  for (const slow of ['services', 'tokens'] as const)
+    t.test(`with ${kind}, a kill holds if it comes before a new leader has read the ${slow}`, async t => {
+      const w = await beginWithToken(t)
+      await import('@waiter/applications/schedule')
+      await w.write('1', keys)
+      await w.pass(2 * MINUTE)
+      t.strictSame(w.versions(), ['1'])
+      const resume = delayReads(w, STORE_PREFIXES[slow])
+      await w.changeLeader()
+      const killed = w.leader.delete(w.resolve().serviceId)
+      await w.pass(SECOND, SECOND)
+      resume()
+      await w.pass(10 * SECOND)
+      t.strictSame([await killed, w.versions()], [true, []])
+      await w.reboot()
+      t.strictSame(w.versions(), [], 'a later leader knows of the kill')
+    })
+
+t.test('a kill stops the service even if a new leader cannot read the tokens', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1', ALWAYS)
+  const resume = delayReads(w, STORE_PREFIXES.tokens)
+  await w.changeLeader()
+  await kill(w, w.resolve().serviceId, 10 * SECOND)
+  t.strictSame(w.versions(), [])
+  resume()
 })
