@@ -77,6 +77,8 @@ export function createAnswers({
     references: async ({ serviceId }) => findReferences(serviceId),
     'quiet-senders': async ({ serviceId }) => table.quietSenders.list(serviceId),
     'guards-internal': async () => true,
+    'request-rate': async () =>
+      [...table.runtimes()].reduce((sum, { metrics }) => sum + metrics.requestRate.rate(performance.now()), 0),
     usage: async () => usageOf(table),
     'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),

@@ -49,7 +49,9 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
     try {
       callback(null, await work())
     } catch (error) {
-      log.warn({ err: error }, 'the leader could not serve a call from a router')
+      // A starting router may call a node that has been elected, but does not lead yet.
+      const level = (error as { code?: unknown }).code === 'WTR_NOT_LEADER' ? 'debug' : 'warn'
+      log[level]({ err: error }, 'the leader could not serve a call from a router')
       callback(toServiceError(error))
     }
   }

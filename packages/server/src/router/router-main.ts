@@ -1,11 +1,12 @@
 /** The entry point of a router process. */
 import { randomBytes } from 'node:crypto'
-import type { Logger } from '@waiter/base'
+import { devNull } from 'node:os'
+import { type Logger, silentLogger } from '@waiter/base'
 import {
   type BuildCall,
+  ControlDirectory,
   callBuild,
   confirmTerm,
-  ControlDirectory,
   createClusterCalls,
   createRemoteStore,
   createRpcClients,
@@ -54,6 +55,7 @@ import { createOthersTest } from './ask-other-routers.ts'
 import { watchFullDisks } from './full-disks.ts'
 import { keepGossip } from './keep-gossip.ts'
 import { type Router, startRouter } from './start-router.ts'
+import { askRequestRates, warmUpIfBusy } from './warm-up-if-busy.ts'
 import { watchHostClocks } from './watch-host-clocks.ts'
 
 const nowMs = (): number => performance.now()
@@ -138,6 +140,11 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     endProcess: () => void end(settings['shutdown-grace-ms']).finally(() => process.exit(0)),
     log,
   })
+  const warmUpRequests = await warmUpIfBusy({
+    askRates: () => askRequestRates(clients, directory.leader()),
+    warmUp: () => loadAndWarmUp(message),
+    log,
+  })
   const port = await listenOrExplain(() => router.listen({ ...bind, reusePort: bind.isShared }), bind)
   if (message.publicPort !== undefined) insidePort = port
   const publicPort = await listenPublicly(router, message)
@@ -171,7 +178,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   parent.onRouterEnded(routerId => agent.reportEnded(routerId))
   parent.onDrain(isDraining => router.setDraining(isDraining))
   const end = (graceMs: number): Promise<unknown> => Promise.all([gossip?.stop(), router.stop(graceMs)])
-  log.info({ httpUrl, httpsUrl, publicUrl, routerId }, 'router ready')
+  log.info({ httpUrl, httpsUrl, publicUrl, routerId, warmUpRequests }, 'router ready')
   return {
     address: httpUrl,
     secureAddress: httpsUrl,
@@ -328,6 +335,17 @@ async function listenSecurely(router: Router, bind: RouterStart['bind'], tls: Op
     where,
     SECURE_PORT_OPTION,
   )
+}
+
+async function loadAndWarmUp(message: RouterStart): Promise<number> {
+  const { settings } = message
+  const { warmUp } = await import('./warm-up.ts')
+  return await warmUp({
+    cors: toCors(settings),
+    ejection: toEjection(settings),
+    trustedProxies: settings['trusted-proxies'],
+    accessLog: createAccessLog({ ...message, requestLogFile: devNull }, silentLogger),
+  })
 }
 
 function createAccessLog({ settings, requestLogFile }: RouterStart, log: Logger): AccessLog | undefined {
