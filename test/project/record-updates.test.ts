@@ -25,6 +25,7 @@ const DIRECT_CALLS = {
   'cluster membership-requests.ts': 1,
   'cluster release-collector.ts': 2,
   'drivers host-pins.ts': 3, // One of the three only passes on the write of `updateRecord`.
+  'server warm-up.ts': 1,
   // This one overwrites its own records without reading them.
   'drivers framework-store.ts': 1,
 }
