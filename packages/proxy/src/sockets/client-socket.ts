@@ -72,13 +72,14 @@ export class ClientSocket {
   /** Reads what has arrived since the event loop last looked. Returns false if there is nothing, or with TLS. */
   readNow(): boolean {
     if (this.#readBuffer === null || this.#isPaused) return false
+    const buffer = this.#readBuffer
     let length = 0
     try {
-      length = readSync(descriptorOf(this.#socket), this.#readBuffer)
+      length = withoutStackTraces(() => readSync(descriptorOf(this.#socket), buffer))
     } catch {
       // Nothing has arrived (EAGAIN), or the connection has failed.
     }
-    if (length > 0) this.onBytes(this.#readBuffer, length)
+    if (length > 0) this.onBytes(buffer, length)
     return length > 0
   }
 
@@ -122,13 +123,7 @@ export class ClientSocket {
    * of a router's CPU while the clients of an overloaded service gave up.
    */
   writeProbe(text: string): void {
-    const { stackTraceLimit } = Error
-    Error.stackTraceLimit = 0
-    try {
-      this.#writer.writeText(text)
-    } finally {
-      Error.stackTraceLimit = stackTraceLimit
-    }
+    withoutStackTraces(() => this.#writer.writeText(text))
   }
 
   /**
@@ -204,6 +199,16 @@ export class ClientSocket {
   destroy(): void {
     this.flush()
     this.#socket.destroy()
+  }
+}
+
+function withoutStackTraces<Value>(act: () => Value): Value {
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
+  try {
+    return act()
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit
   }
 }
 
