@@ -145,6 +145,13 @@ t.test('a refusal names the crowd that its request met', async t => {
   t.has(routesOf(w)[0], { sends: 2, crowdAtSends: 2, crowdAtRefusals: 2 })
 })
 
+t.test('requests whose refusal is under way do not count in the crowd', async t => {
+  const w = begin(t, PRESSED)
+  const fakes = Array.from({ length: 4 }, () => w.request())
+  for (const fake of fakes.slice(1)) fake.end(completed(429))
+  t.has(routesOf(w)[0], { sends: 4, refusals: 3, crowdAtSends: 3, crowdAtRefusals: 3, refusedBeside: 3 })
+})
+
 t.test('requests are sorted only under pressure, and only with auto-tune and adaptive', async t => {
   const crowd = (w: World) => [w.request(), w.request(), w.request()].map(fake => fake.end(completed(200)))
   const rows: readonly (readonly [string, World, (w: World) => unknown, boolean])[] = [

@@ -127,6 +127,20 @@ t.test('H10 a limit just above the level of the only instance does not keep furt
   within(t, timelyShare(result, undefined, 40), [0.99, 1], 'timely')
 })
 
+t.test('H12 a full instance is noticed although its refusals take time, also after a backlog', async t => {
+  for (const [seed, refusalSeconds] of [
+    [1, 0.005],
+    [9, 0.02],
+    [13, 0.06],
+  ] as const) {
+    const drawn = drawFull('refusals', seed)
+    const application = { ...drawn.scenario.application, refusalSeconds, startWaitSeconds: 3 }
+    const slow = { ...drawn, scenario: { ...drawn.scenario, application } }
+    const result = simulate(slow, 'deployed', { hostKind: 'noisy', seed })
+    within(t, timelyShare(result, undefined, 40), [0.97, 1], `timely with refusals of ${refusalSeconds} s`)
+  }
+})
+
 t.test('H9 trials do not start hundreds of instances for a full database', async t => {
   const seed = 380_028
   within(

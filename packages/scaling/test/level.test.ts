@@ -273,7 +273,7 @@ t.test('H12 refusals teach a level only near the highest count, and only if fewe
     const refusals = new Refusals()
     const found = { hasChecked: false, level: undefined as number | undefined }
     let now = 0
-    refusals.observe(seenOf({ fullest: peak }), slots, now)
+    for (; now < 0.5; now += TICK) refusals.observe(seenOf({ fullest: peak }), slots, now)
     repeat(3, () => {
       now += TICK
       found.level ??= refusals.observe(seenOf({ routes: [refusals.check ? checked : before, ...others] }), slots, now)

@@ -65,6 +65,7 @@ t.test('H12 refusals of an instance that works for clients who have left do not 
     refusals.observe(seenOf({ routes: [work] }), 250, now)
   }
   tick(workOf({ inFlight: 4, sends: 4, crowdAtSends: 6 }))
+  repeat(0.5, () => tick(workOf({ inFlight: 4 })))
   tick(workOf({ dropped: 4 }))
   repeat(10, () => tick(workOf({ sends: 1, refusals: 1 })))
   const full = answered(2, 0.1, { inFlight: 4, sends: 3, refusals: 1, crowdAtSends: 8, crowdAtRefusals: 4 })

@@ -34,7 +34,7 @@ export class WorkTotals {
     const logSeconds = answers === 0 ? 0 : answers * Math.log(quickestSeconds + LATENCY_OFFSET_SECONDS)
     const ends = { answers, logSeconds, quickestSeconds, dropped, left: Math.max(0, this.#left - dropped) }
     const instants = { instants: 0, instantLogSeconds: 0, quickestOtherSeconds: quickestSeconds }
-    const sends = { sends: answers + dropped, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0 }
+    const sends = { sends: answers + dropped, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0, refusedBeside: 0 }
     this.#answers = 0
     this.#answerMs = 0
     this.#left = 0

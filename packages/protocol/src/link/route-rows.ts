@@ -19,6 +19,7 @@ export interface RouteNews {
   sends: number
   crowdAtSends: number
   crowdAtRefusals: number
+  refusedBeside: number
 }
 
 /** One route at one router: its requests now, and its news since the router's last report. */
@@ -57,6 +58,7 @@ export function createRouteNews(): RouteNews {
     sends: 0,
     crowdAtSends: 0,
     crowdAtRefusals: 0,
+    refusedBeside: 0,
   }
 }
 
@@ -75,4 +77,5 @@ export function addRouteNews(sum: RouteNews, news: Readonly<RouteNews>): void {
   sum.sends += news.sends
   sum.crowdAtSends += news.crowdAtSends
   sum.crowdAtRefusals += news.crowdAtRefusals
+  sum.refusedBeside += news.refusedBeside
 }

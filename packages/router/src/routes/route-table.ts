@@ -4,6 +4,7 @@ import { RouteShare } from '@waiter/slots'
 import { ClientTable } from './client-table.ts'
 import { RouteMeter } from './route-meter.ts'
 import { keyOfRoute, RouteNamer } from './route-name.ts'
+import type { Crowd } from './route-ticket.ts'
 
 /** The limit on the routes of one service at one router. `other` and the limited routes come on top. */
 export const ROUTES_MAX = 16
@@ -18,8 +19,8 @@ const namer = new RouteNamer()
 export class RouteTable {
   readonly #meters = new Map<number, RouteMeter>()
   readonly #other = new RouteMeter(OTHER_ROUTE, keyOfRoute(OTHER_ROUTE))
-  /** The number of sorted requests in flight, for each instance that has any. */
-  readonly crowds: Map<string, number> = new Map()
+  /** An instance without requests stays here until `take`, because a deletion rebuilds a small map. */
+  readonly crowds: Map<string, Crowd> = new Map()
   /** The first requests of named sessions wait as one route, with each session as a client, and so stay in order. */
   readonly newSessions: ClientTable = new ClientTable(new RouteShare(0))
 
@@ -52,6 +53,7 @@ export class RouteTable {
     const rows = [...this.#meters.values(), this.#other].flatMap(meter => meter.take(nowMs) ?? [])
     for (const meter of this.#meters.values())
       if (mayGo(meter) && nowMs - meter.usedAtMs >= IDLE_MS) this.#forget(meter)
+    for (const [instanceId, { inFlight }] of this.crowds) if (inFlight === 0) this.crowds.delete(instanceId)
     return rows
   }
 

@@ -18,9 +18,17 @@ export function isRefusal(status: number, grpcStatus?: string): boolean {
   return status === 429 || status === 503 || grpcStatus === '8' || grpcStatus === '14'
 }
 
+/** Counts one router's sorted requests at one instance. */
+export interface Crowd {
+  inFlight: number
+  /** These two are running totals. */
+  sends: number
+  refusals: number
+}
+
 /** The state that all tickets of a service share. */
 export interface TicketOffice {
-  readonly crowds: Map<InstanceId, number>
+  readonly crowds: Map<InstanceId, Crowd>
   readonly lagMs: number
 }
 
@@ -30,8 +38,11 @@ export class RouteTicket {
   readonly #meter: RouteMeter
   readonly #office: TicketOffice
   /** Set while the request is in flight. */
-  #instanceId: InstanceId | undefined
-  #crowd = 0
+  #crowd: Crowd | undefined
+  /** The figures of `#crowd` just before the request was sent. */
+  #inFlightBefore = 0
+  #sendsBefore = 0
+  #refusalsBefore = 0
   #sentAtMs = 0
   #status = 0
   #isStream = false
@@ -53,14 +64,20 @@ export class RouteTicket {
   /** @param isPatient true if the request has outlasted most clients in the queue */
   send(instanceId: InstanceId, nowMs: number, isPatient: boolean): void {
     const { crowds } = this.#office
-    this.#instanceId = instanceId
-    this.#crowd = crowds.get(instanceId) ?? 0
+    let crowd = crowds.get(instanceId)
+    if (crowd === undefined) {
+      crowd = { inFlight: 0, sends: 0, refusals: 0 }
+      crowds.set(instanceId, crowd)
+    }
+    this.#crowd = crowd
+    this.#inFlightBefore = crowd.inFlight++
+    this.#sendsBefore = crowd.sends++
+    this.#refusalsBefore = crowd.refusals
     this.#sentAtMs = nowMs
     this.#isPatient = isPatient
     this.#isJudged = false
-    crowds.set(instanceId, this.#crowd + 1)
     this.#meter.news.sends += 1
-    this.#meter.news.crowdAtSends += this.#crowd
+    this.#meter.news.crowdAtSends += this.#inFlightBefore
     this.#meter.addInFlight(1, nowMs)
     this.client.addInFlight(1, isPatient)
   }
@@ -86,7 +103,7 @@ export class RouteTicket {
     const { news } = this.#meter
     if (isRefusal(status, grpcStatus)) {
       news.refusals += 1
-      news.crowdAtRefusals += this.#crowd
+      if (this.#crowd !== undefined) this.#countRefusal(this.#crowd)
     } else if (status < 500) {
       const tookMs = nowMs - this.#sentAtMs
       const withoutLag = (tookMs - LAG_FACTOR * this.#office.lagMs) / 1_000
@@ -100,7 +117,7 @@ export class RouteTicket {
         news.instants += 1
         news.instantLogSeconds += logSeconds
       } else if (seconds < news.quickestOtherSeconds) news.quickestOtherSeconds = seconds
-      this.#isStreaming = this.#isStream && this.#instanceId !== undefined
+      this.#isStreaming = this.#isStream && this.#crowd !== undefined
       if (this.#isStreaming) this.#meter.streams += 1
       // A stream may last for hours, and must not use up the share of patient requests.
       if (this.#isStreaming && this.#isPatient) {
@@ -111,9 +128,22 @@ export class RouteTicket {
     this.#isJudged = true
   }
 
+  /**
+   * A refused request has not occupied its instance, so it must not count among the requests that others found there.
+   * An instance refuses in the order of arrival: the refusals since this request was sent are those of earlier ones.
+   */
+  #countRefusal(crowd: Crowd): void {
+    const { news } = this.#meter
+    const refusedBeside = Math.min(this.#inFlightBefore, crowd.refusals - this.#refusalsBefore)
+    news.refusedBeside += refusedBeside
+    news.crowdAtRefusals += this.#inFlightBefore - refusedBeside
+    news.crowdAtSends -= crowd.sends - this.#sendsBefore - 1
+    crowd.refusals += 1
+  }
+
   /** Ends an attempt. The request stays in flight while the instance goes on working. */
   onOutcome(outcome: Outcome, grpcStatus: string | undefined, nowMs: number): void {
-    if (this.#instanceId === undefined) return
+    if (this.#crowd === undefined) return
     const { kind } = outcome
     if (kind === 'completed') this.judge(nowMs, grpcStatus, outcome.status)
     else if (kind === 'failed-before-response' || kind === 'response-timeout' || kind === 'failed-mid-response')
@@ -123,13 +153,13 @@ export class RouteTicket {
 
   /** Ends a request whose response nobody has waited for. @param status that of a head that came after the outcome */
   onBackendFree(status: number | undefined, hasAnswered: boolean, nowMs: number): void {
-    if (this.#instanceId !== undefined && hasAnswered) this.judge(nowMs, undefined, status)
+    if (this.#crowd !== undefined && hasAnswered) this.judge(nowMs, undefined, status)
     this.#land(nowMs)
   }
 
   /** Counts a client that has given up before any byte of the body. Time in the router is not the instance's fault. */
   onLeft(nowMs: number): void {
-    const heldMs = this.#instanceId === undefined || this.#isPatient ? 0 : nowMs - this.#sentAtMs
+    const heldMs = this.#crowd === undefined || this.#isPatient ? 0 : nowMs - this.#sentAtMs
     this.#meter.news[heldMs >= DROPPED_MS_MIN && heldMs <= DROPPED_MS_MAX ? 'dropped' : 'left'] += 1
   }
 
@@ -143,15 +173,11 @@ export class RouteTicket {
   }
 
   #land(nowMs: number): void {
-    const instanceId = this.#instanceId
-    if (instanceId === undefined) return
-    this.#instanceId = undefined
+    if (this.#crowd === undefined) return
+    this.#crowd.inFlight -= 1
+    this.#crowd = undefined
     if (this.#isStreaming) this.#meter.streams -= 1
     this.#isStreaming = false
-    const { crowds } = this.#office
-    const crowd = crowds.get(instanceId)! - 1
-    if (crowd === 0) crowds.delete(instanceId)
-    else crowds.set(instanceId, crowd)
     this.#meter.addInFlight(-1, nowMs)
     this.client.addInFlight(-1, this.#isPatient)
   }

@@ -46,10 +46,15 @@ export interface RouteWork {
   readonly refusals: number
   /** The requests that got a slot. */
   readonly sends: number
-  /** The sum over `sends` of the requests that the same router already had in flight at that instance. */
+  /**
+   * The sum over `sends` of the requests that the same router already had in flight at that instance. A refused request
+   * is subtracted again when its refusal arrives, so the figure of one observation can be negative.
+   */
   readonly crowdAtSends: number
   /** The same sum over the requests that were then refused. */
   readonly crowdAtRefusals: number
+  /** The requests that are left out of `crowdAtRefusals`, because they were refused too. */
+  readonly refusedBeside: number
 }
 
 /** The state of one service at a decision, and its work since the last one. */

@@ -1,5 +1,6 @@
 /** Tells the refusals of a full instance from those of a rate limit, which come at any number in flight (rule H12). */
 import { clamp } from '../policies/decision.ts'
+import { AcceptedPeak } from './accepted-peak.ts'
 import type { Observation, RouteWork } from './observation.ts'
 import { Pauses } from './pauses.ts'
 import { sumOf } from './sums.ts'
@@ -37,8 +38,8 @@ export class Refusals {
   readonly #byRoute = new Map<string, { sends: number; refusals: number }>()
   #bursts = { count: 0, lastAt: -NONE }
   /** The most requests that one instance has lately had, and the most beside which it has accepted another. */
-  #peak = 0
-  #acceptedCrowd = 0
+  readonly #peak = new AcceptedPeak()
+  readonly #acceptedCrowd = new AcceptedPeak()
   /** Instances may work for clients who have left until shortly after their next answer. */
   #abandonedUntil = 0
   readonly #pauses = new Pauses(MEMORY_SECONDS / 2, 2 * MEMORY_SECONDS)
@@ -50,16 +51,16 @@ export class Refusals {
    */
   observe({ routes, seconds, fullest, waiting }: Observation, slots: number, now: number): number | undefined {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
-    const fading = Math.exp(-seconds / (FEW * MEMORY_SECONDS))
-    const accepted = sumOf(routes, route => route.crowdAtSends - route.crowdAtRefusals) / Math.max(1, sends - count)
-    this.#peak = Math.max(fullest, this.#peak * fading)
-    this.#acceptedCrowd = Math.max(sends > count ? accepted : 0, this.#acceptedCrowd * fading)
+    const crowdAtSends = sumOf(routes, route => route.crowdAtSends)
+    this.#peak.observe(fullest, count, seconds, now)
+    this.#acceptedCrowd.observe(crowdAtSends / Math.max(1, sends), count, seconds, now)
+    const peak = this.#peak.value
     if (this.check !== undefined && fullest >= this.check.slots) this.check.filled += 1
     if (routes.some(route => route.dropped > 0)) this.#abandonedUntil = NONE
     else if (routes.some(route => route.answers > 0))
       this.#abandonedUntil = Math.min(this.#abandonedUntil, now + CHECK_SECONDS)
     // Requests whose clients have left may still fill an instance, and no router counts them.
-    const isExplained = count > 0 && now < this.#abandonedUntil && fullest < this.#peak - 1 / 2
+    const isExplained = count > 0 && now < this.#abandonedUntil && fullest < peak - 1 / 2
     if (isExplained) return this.check && this.#review(this.check, 0, 0, now)
     if (this.check !== undefined && holdsTooMuch(this.check, waiting)) {
       this.check = undefined
@@ -78,11 +79,13 @@ export class Refusals {
     // While all slots are in use, the count is the same for every request, and proves nothing.
     if (count > 0 && fullest >= slots) return undefined
     refused.count = kept * refused.count + count
-    refused.crowd = kept * refused.crowd + sumOf(routes, route => route.crowdAtRefusals)
-    refused.fullest = kept * refused.fullest + count * fullest
+    const [held, beside] = [sumOf(routes, route => route.crowdAtRefusals), sumOf(routes, route => route.refusedBeside)]
+    refused.crowd = kept * refused.crowd + held
+    // `fullest` includes requests whose refusal is under way, in about the share that the refused ones have seen.
+    refused.fullest = kept * refused.fullest + count * fullest * (beside === 0 ? 1 : held / (held + beside))
     const keptSends = refused.count < 1 / 2 ? 0 : kept
     sent.count = keptSends * sent.count + sends
-    sent.crowd = keptSends * sent.crowd + sumOf(routes, route => route.crowdAtSends)
+    sent.crowd = keptSends * sent.crowd + crowdAtSends
     const sparesRoutes = this.#followRoutes(routes, keptSends)
     if (count > 0 && now > this.#bursts.lastAt + CHECK_SECONDS)
       this.#bursts = { count: this.#bursts.count + 1, lastAt: now }
@@ -95,7 +98,7 @@ export class Refusals {
     // An instance that refuses most requests is always nearly full. Otherwise a large crowd differs more by chance.
     const margin = Math.max(FULL_SHARE, (1 / 2 - refused.count / sent.count) * Math.sqrt(atRefusal))
     const dependsOnCrowd = crowd > 0 && crowd - atOthers >= (margin * crowd) / atRefusal
-    if (dependsOnCrowd && atRefusal >= Math.min(this.#peak - 1, FULL_SHARE * this.#peak))
+    if (dependsOnCrowd && atRefusal >= Math.min(peak - 1, FULL_SHARE * peak))
       this.check = {
         beganAt: now,
         slots: Math.max(1, Math.floor(atRefusal + 0.01)),
@@ -111,7 +114,7 @@ export class Refusals {
   /** True if an instance has accepted a request beside as many others as it had at its refusals. A full one would not. */
   get #isRefuted(): boolean {
     const { count, crowd, fullest } = this.#refused
-    return Math.max(crowd, fullest) < count * (this.#acceptedCrowd + 1 / 2)
+    return Math.max(crowd, fullest) < count * (this.#acceptedCrowd.value + 1 / 2)
   }
 
   /** The backlog of a `limited-user` exceeds its rate limit in one burst. So one route of several must show a second one. */

@@ -35,6 +35,6 @@ export class RouteCounter {
 function noCounts(): Counts {
   const answered = { answers: 0, logSeconds: 0, quickestSeconds: Number.POSITIVE_INFINITY }
   const instant = { instants: 0, instantLogSeconds: 0, quickestOtherSeconds: Number.POSITIVE_INFINITY }
-  const sent = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0 }
+  const sent = { sends: 0, refusals: 0, crowdAtSends: 0, crowdAtRefusals: 0, refusedBeside: 0 }
   return { inFlightSeconds: 0, arrivals: 0, dropped: 0, left: 0, ...answered, ...instant, ...sent }
 }

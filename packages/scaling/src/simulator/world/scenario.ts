@@ -62,6 +62,8 @@ export interface Application {
   readonly pool?: number
   /** An instance that has so many requests refuses further ones at once. */
   readonly refusal?: { readonly beyond: number; readonly status: 429 | 503 }
+  /** The time for which a refused request stays in flight, as on a real network. By default it takes none. */
+  readonly refusalSeconds?: number
   /** An instance computes on one core at a time, or on one for each of its `workers`. */
   readonly cpuSeconds?: number
   readonly waitSeconds?: number

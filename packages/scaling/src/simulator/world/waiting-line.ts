@@ -14,6 +14,8 @@ export interface Ticket {
   grantedAt: number
   /** The requests that its instance already had. */
   crowd: number
+  /** Those of `crowd` that have since been refused. */
+  refusedBeside: number
   /** True once a stream has sent its first event. */
   hasBody: boolean
   /** True if it has got its slot as a patient request. */

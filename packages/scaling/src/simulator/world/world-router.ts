@@ -42,6 +42,7 @@ export interface RouterSetup {
   /** True if instances close the connection of a client that has left, as Node does. The work goes on without a slot. */
   readonly freesSlots: boolean
   readonly refusal: Application['refusal']
+  readonly refusalSeconds: number
 }
 
 export class WorldRouter implements Door {
@@ -61,6 +62,8 @@ export class WorldRouter implements Door {
   readonly #inUse = new Map<Instance<Ticket>, number>()
   /** The requests that each route with a rate limit has had in one second. */
   readonly #rates = new Map<Route, { second: number; count: number }>()
+  /** The refused requests that are still in flight, oldest first. */
+  readonly #refused: Ticket[] = []
   #pressedAt: number = -NONE
   /** When requests last waited for the first instance. */
   #coldAt: number = -NONE
@@ -107,6 +110,7 @@ export class WorldRouter implements Door {
       state: 'waiting',
       grantedAt: 0,
       crowd: 0,
+      refusedBeside: 0,
       hasBody: false,
       isPatient: false,
     }
@@ -156,6 +160,7 @@ export class WorldRouter implements Door {
 
   /** Fills the free slots of the oldest instances first. To spread requests, it does so in layers of one request each. */
   assign(): void {
+    this.#takeRefusals()
     if (this.#setup.queueTimeoutSeconds < NONE) this.#timeOut()
     if (this.waiting === 0) return
     const serving = this.#machine.instances.filter(({ state, isDraining }) => state === 'ready' && !isDraining)
@@ -217,8 +222,16 @@ export class WorldRouter implements Door {
       counter.counts.sends += 1
       counter.counts.crowdAtSends += ticket.crowd
     }
-    if (this.#isRefused(visit.route, instance)) this.#refuse(ticket)
+    if (this.#isRefused(visit.route, instance)) this.#refused.push(ticket)
     else this.#machine.send(instance, ticket, visit.route, visit.size)
+    this.#takeRefusals()
+  }
+
+  #takeRefusals(): void {
+    while (this.#refused.length > 0 && this.#refused[0]!.grantedAt + this.#setup.refusalSeconds <= this.now) {
+      const ticket = this.#refused.shift()!
+      if (this.#slots.has(ticket)) this.#refuse(ticket)
+    }
   }
 
   #isRefused(route: Route, { jobs }: Instance<Ticket>): boolean {
@@ -231,11 +244,16 @@ export class WorldRouter implements Door {
   }
 
   #refuse(ticket: Ticket): void {
-    const { counter, crowd, visit } = ticket
+    const { counter, crowd, refusedBeside, visit } = ticket
+    const beside = [...this.#slots.keys()].filter(other => this.#slots.get(other) === this.#slots.get(ticket))
+    const later = beside.slice(beside.indexOf(ticket) + 1)
+    for (const other of later) other.refusedBeside += 1
     this.#pressedAt = this.now
     if (counter !== undefined) {
       counter.counts.refusals += 1
-      counter.counts.crowdAtRefusals += crowd
+      counter.counts.crowdAtRefusals += crowd - refusedBeside
+      counter.counts.refusedBeside += refusedBeside
+      counter.counts.crowdAtSends -= later.length
     }
     respond(visit, false)
     this.#release(ticket)

@@ -54,7 +54,7 @@ export class WorldService {
     setup: ServiceSetup,
     onCall: (job: Job<Ticket>) => void,
   ) {
-    const { workers, refusal } = parts.application
+    const { workers, refusal, refusalSeconds = 0 } = parts.application
     const { spec, isAutoTuned: takesTurns, queueTimeoutSeconds = NONE } = setup
     this.#setup = setup
     this.#probe = new WorldProbe(workers)
@@ -74,6 +74,7 @@ export class WorldService {
       queueTimeoutSeconds,
       freesSlots,
       refusal,
+      refusalSeconds,
     })
   }
 

@@ -247,6 +247,7 @@ export interface RouteLoad {
   instants: number;
   instantLogSeconds: number;
   quickestOtherSeconds: number;
+  refusedBeside: number;
 }
 
 /** See `OutcomeRow` (packages/protocol). */
@@ -2462,6 +2463,7 @@ function createBaseRouteLoad(): RouteLoad {
     instants: 0,
     instantLogSeconds: 0,
     quickestOtherSeconds: 0,
+    refusedBeside: 0,
   };
 }
 
@@ -2520,6 +2522,9 @@ export const RouteLoad: MessageFns<RouteLoad> = {
     }
     if (message.quickestOtherSeconds !== 0) {
       writer.uint32(145).double(message.quickestOtherSeconds);
+    }
+    if (message.refusedBeside !== 0) {
+      writer.uint32(153).double(message.refusedBeside);
     }
     return writer;
   },
@@ -2679,6 +2684,14 @@ export const RouteLoad: MessageFns<RouteLoad> = {
             }
 
             message.quickestOtherSeconds = reader.double();
+            continue;
+          }
+          case 19: {
+            if (tag !== 153) {
+              break;
+            }
+
+            message.refusedBeside = reader.double();
             continue;
           }
         }

@@ -1,0 +1,23 @@
+import { FEW, MEMORY_SECONDS } from './tuning.ts'
+
+/** A refusal reaches the leader within about this time after its request was reported as in flight. */
+const REFUSAL_SECONDS = 0.25
+
+/**
+ * The recent maximum of a number of requests at one instance. A request that will be refused is in flight until its
+ * refusal arrives, so a reading counts only if no refusal comes with it or shortly after it.
+ */
+export class AcceptedPeak {
+  value = 0
+  /** The readings that a refusal may still void, oldest first. */
+  readonly #unsure: { readonly value: number; readonly at: number }[] = []
+
+  observe(value: number, refusals: number, seconds: number, now: number): void {
+    const unsure = this.#unsure
+    this.value *= Math.exp(-seconds / (FEW * MEMORY_SECONDS))
+    if (refusals > 0) unsure.length = 0
+    else if (value > this.value) unsure.push({ value, at: now })
+    while (unsure.length > 0 && unsure[0]!.at <= now - REFUSAL_SECONDS)
+      this.value = Math.max(this.value, unsure.shift()!.value)
+  }
+}
