@@ -90,6 +90,11 @@ export class Learner {
     return { ...learned, ...(trouble && { trouble }), ...(reserve > 0 && { reserve, reserveAgeSeconds }) }
   }
 
+  /** True if there is something to remember while the service has no instance. */
+  get hasLearned(): boolean {
+    return this.handover !== undefined || this.#reserve.isKept || this.#refusals.hasSeenAny
+  }
+
   /** Begins with what an earlier leader or version knew. A version that has had requests before keeps its own level. */
   recall({ level, accepted, isUnsure, trouble, reserve, reserveAgeSeconds }: Handover): void {
     if (reserve !== undefined) this.#reserve.recall(reserve, reserveAgeSeconds ?? 0)

@@ -29,6 +29,8 @@ interface Check {
 }
 
 export class Refusals {
+  /** True once an instance has refused a request. */
+  hasSeenAny = false
   /** Set while fewer slots are being tried. */
   check: Check | undefined
   /** These are sums that fade, over the refusals and over all requests since refusals began. */
@@ -55,6 +57,7 @@ export class Refusals {
     this.#peak.observe(fullest, count, seconds, now)
     this.#acceptedCrowd.observe(crowdAtSends / Math.max(1, sends), count, seconds, now)
     const peak = this.#peak.value
+    this.hasSeenAny ||= count > 0
     if (this.check !== undefined && fullest >= this.check.slots) this.check.filled += 1
     if (routes.some(route => route.dropped > 0)) this.#abandonedUntil = NONE
     else if (routes.some(route => route.answers > 0))

@@ -29,6 +29,11 @@ export class Reserve {
   /** The time since the instances last filled the cores. */
   #freeSeconds: number = NONE
 
+  /** True if instances are kept, or will be when the service wakes. */
+  get isKept(): boolean {
+    return this.#kept > 1
+  }
+
   get isFresh(): boolean {
     return this.instances > 0 && this.ageSeconds < FRESH_SECONDS
   }

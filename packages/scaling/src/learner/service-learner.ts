@@ -59,6 +59,11 @@ export class ServiceLearner {
     return this.#orders?.isProbing === true
   }
 
+  /** True while there is a limit, a test or a reserve, so that each report matters. */
+  get isAtWork(): boolean {
+    return this.nextSeconds < NONE || this.isProbing
+  }
+
   /** The next observation is due after this time, or when an input changes. */
   get nextSeconds(): number {
     return this.#orders?.isWatching ? WATCH_SECONDS : this.reserve > 0 ? FADE_SECONDS : NONE
@@ -91,6 +96,8 @@ export class ServiceLearner {
   observe(seen: Observation): void {
     this.#learner = seen.isTuned ? (this.#learner ?? new Learner()) : undefined
     this.#orders = this.#learner?.observe(seen)
+    // Most services fall asleep without having learned anything, and the learner would be their largest part.
+    if (seen.requested + seen.healthy + seen.outstanding === 0 && !this.#learner?.hasLearned) this.#learner = undefined
     const [byHosts, learned] = [limitByHosts(seen), this.#orders?.growthLimit]
     this.growthLimit = learned !== undefined && learned.atMost <= byHosts.atMost ? learned : byHosts
   }
