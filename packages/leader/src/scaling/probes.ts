@@ -17,6 +17,9 @@ export class Probes {
 
   constructor(state: LeaderState) {
     this.#state = state
+    state.signal.addEventListener('abort', () => {
+      for (const service of state.services.values()) this.abort(service)
+    })
   }
 
   /**
@@ -41,7 +44,7 @@ export class Probes {
     const probe = known ?? new InstanceProbe(state.clock)
     this.#probes.set(service, probe)
     probe.send(instance.instanceId, isCalm, (onConnected, signal) =>
-      state.options.callInstance({ ...call, onConnected }, AbortSignal.any([state.signal, signal])),
+      state.options.callInstance({ ...call, onConnected }, signal),
     )
   }
 

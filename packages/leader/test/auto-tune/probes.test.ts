@@ -23,7 +23,12 @@ function setUp(changes: object = {}, isProbing = true) {
     staying: () => staying,
   }
   const leader = new AbortController()
-  const probes = new Probes({ options: { callInstance }, clock, signal: leader.signal })
+  const probes = new Probes({
+    options: { callInstance },
+    clock,
+    services: new Map([['s', service]]),
+    signal: leader.signal,
+  })
   const send = () => probes.send(service)
   return { calls, clock, service, staying, leader, probes, send }
 }
