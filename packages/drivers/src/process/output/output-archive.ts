@@ -135,7 +135,7 @@ export class OutputArchive {
   }
 
   #noteOwner(serviceId: ServiceId, name: string): void {
-    const owner = hash('sha256', name).slice(0, 16)
+    const owner = hash('sha256', name, 'buffer').toString('hex', 0, 8)
     try {
       writeFileSync(this.#pathOfOwner(serviceId, owner), '', { mode: 0o600 })
       this.#owners.set(serviceId, owner)
@@ -179,7 +179,7 @@ export class OutputArchive {
   }
 
   #addSegment(serviceId: ServiceId, first: number): Segment {
-    const segments = this.#segments.get(serviceId) ?? []
+    const segments = this.segmentsOf(serviceId)
     const previous = segments.at(-1)
     if (previous !== undefined) previous.last = Math.min(previous.last, first - 1)
     const segment = {
@@ -190,8 +190,8 @@ export class OutputArchive {
       writtenAtMs: Number.POSITIVE_INFINITY,
       openUntilMs: 0,
     }
-    segments.push(segment)
-    this.#segments.set(serviceId, segments)
+    // `push` would reserve room for 17 segments, and most services have one.
+    this.#segments.set(serviceId, segments.concat(segment))
     return segment
   }
 }
