@@ -67,7 +67,7 @@ export class RouterReports {
     const before = service.loads.of(session.routerId)
     if (before === undefined || isRenewalDue(before.reportedAtMs, nowMs))
       this.#subscriptions.follow(service, session.routerId)
-    const { unserved } = service.traffic
+    const { unserved, errors } = service.traffic
     service.traffic.absorb(before, row, nowMs)
     if (service.traffic.unserved > unserved) service.journal.lastRefusal = supplyOf(service)
     this.#state.recorder?.noteReport(service, before, row)
@@ -90,8 +90,10 @@ export class RouterReports {
     if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
     if (row.outstanding > 0 && isAskedAnew) service.revokeDeletion()
     const isTrialDue = takeOutcomes(service, row, nowMs)
+    const hasRefusals = row.routes?.some(({ refusals }) => refusals > 0) === true
+    const hasProblems = hasRefusals || news.left > 0 || service.traffic.errors > errors
     if (isTrialDue || service.loads.failingRevision !== failingRevision) this.#state.touch(service)
-    else this.#reviewer.noteLoad(service, nowMs)
+    else this.#reviewer.noteLoad(service, nowMs, hasProblems)
   }
 
   takeUse(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {

@@ -101,11 +101,18 @@ export class ServiceReviewer {
     return Number.POSITIVE_INFINITY
   }
 
-  /** Schedules a review after a load report, unless an early enough review is already queued. */
-  noteLoad(service: ManagedService, nowMs: number): void {
+  /**
+   * Schedules a review after a load report, unless an early enough review is already queued.
+   *
+   * @param hasProblems true if the report has requests that have failed, were refused, or have lost their clients
+   */
+  noteLoad(service: ManagedService, nowMs: number, hasProblems: boolean): void {
     if (service.loads.outstanding <= service.reviewsLoadAbove) return
-    this.#state.reviews.touchBy(service, this.#loadReviewAtMs(service, nowMs), nowMs)
-    service.reviewsLoadAbove = service.lastDecision?.to ? calmLoadMaxOf(service) : 0
+    const dueMs = this.#loadReviewAtMs(service, nowMs)
+    const atMs = hasProblems ? dueMs : Math.max(dueMs, this.#autoscaler.calmUntilMs(service))
+    this.#state.reviews.touchBy(service, atMs, nowMs)
+    // While the review of a calm service waits, any further report may bring it forward.
+    if (atMs === dueMs) service.reviewsLoadAbove = service.lastDecision?.to ? calmLoadMaxOf(service) : 0
   }
 
   /** Returns when a new load report needs a review. This is usually the time of the next scaling decision. */

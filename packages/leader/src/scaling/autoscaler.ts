@@ -18,6 +18,7 @@ import type { Shortage } from '../services/service-obstacles.ts'
 import type { StartGate } from '../services/start-gate.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
+import { isCalm, MANY_SERVICES, nextCalmReviewMs } from './calm-services.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { feedLearner } from './feed-learner.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
@@ -129,6 +130,12 @@ export class Autoscaler {
     const isAtZero = last.to === 0 && service.requested <= service.pendingRemovals
     const isColdStart = isAtZero && service.obstacles.shortage === null && service.isAskedFor(nowMs)
     return isColdStart ? nowMs : nextDecisionAtMs(service, last.atMs, this.#state.settings)
+  }
+
+  /** Returns until when a report of ordinary traffic needs no decision. In a full cluster, even a short pause may end a turn. */
+  calmUntilMs(service: ManagedService): Millis {
+    const mayWait = this.#state.services.size >= MANY_SERVICES && !this.#shares.isAnyShort && isCalm(service)
+    return mayWait ? nextCalmReviewMs(service.lastDecision!.atMs) : Number.NEGATIVE_INFINITY
   }
 
   /** Makes and applies a scaling decision if one is due. @returns when the next decision is due */

@@ -68,6 +68,10 @@ export class PlatformShares {
     return grant
   }
 
+  get isAnyFull(): boolean {
+    return this.#places.size > 0
+  }
+
   forget(service: ManagedService): void {
     this.#gaveWay.delete(service)
     if (this.#wanted.delete(service)) for (const place of this.#places.values()) place.remove(service)

@@ -6,10 +6,13 @@ import type { LeaderState } from '../state/leader-state.ts'
 
 const PREFIX = STORE_PREFIXES.scalingHistory
 export const HISTORIES_MAX = 10_000
-/** The delay before a history is saved. Histories change slowly, so losing the last minute is harmless. */
-const SAVE_AFTER_MS = 60_000
-/** The pause between history writes. Each goes through Raft, and a burst of them would delay token writes. */
-const WRITE_PAUSE_MS = 50
+/** The delay before a history joins the next batch. Histories change slowly, so losing the last minute is harmless. */
+const SAVE_AFTER_MS = 58_000
+/**
+ * Histories are written in batches, which share a round of Raft and its fsync on every control node. A larger batch
+ * would delay the writes of tokens.
+ */
+const BATCH = { everyMs: 2_000, writesMax: 40 }
 const RETRY_MS = 5_000
 
 interface HistoryRecord {
@@ -26,12 +29,13 @@ export class ScalingHistory {
   readonly #stored = new Map<ServiceId, string>()
   /** The services with unsaved history. Nothing is saved until the histories have been loaded. */
   readonly #unsaved: WorkQueue<ManagedService>
+  #nextBatch: Promise<void> | undefined
   #loading: Promise<void> | undefined
 
   constructor(state: LeaderState) {
     this.#state = state
     this.#writer = state.openWriter(PREFIX, 'serviceId')
-    this.#unsaved = state.openQueue({ work: service => this.#save(service), atOnce: 1, isPaused: true })
+    this.#unsaved = state.openQueue({ work: service => this.#save(service), atOnce: BATCH.writesMax, isPaused: true })
   }
 
   /** Reads all histories when the first is needed. Scaling does not wait for this. */
@@ -71,16 +75,19 @@ export class ScalingHistory {
     this.#unsaved.markAfter(service, nowMs + SAVE_AFTER_MS - this.#state.clock.nowMs())
   }
 
-  async #save({ id, scaler, lastModifiedMs }: ManagedService): Promise<void> {
+  async #save(service: ManagedService): Promise<void> {
+    this.#nextBatch ??= new Promise(resolve => this.#state.later(BATCH.everyMs, resolve))
+    await this.#nextBatch
+    this.#nextBatch = undefined
+    const { id, scaler, lastModifiedMs } = service
     const { clock } = this.#state
     const learned = scaler.learned()?.map(value => Number(value.toPrecision(4)))
     if (learned === undefined) return
     const [oldest] = this.#stored.keys()
     if (oldest !== undefined && this.#stored.size >= HISTORIES_MAX && !this.#stored.has(id))
-      await this.#write(oldest, undefined)
+      void this.#write(oldest, undefined)
     const record: HistoryRecord = { learned, 'used-at': wallTimeOf(lastModifiedMs, clock) }
     await this.#write(id, JSON.stringify(record))
-    await new Promise<void>(resolve => this.#state.later(WRITE_PAUSE_MS, resolve))
   }
 
   async #write(id: ServiceId, text: string | undefined): Promise<void> {

@@ -17,12 +17,17 @@ export class Shares {
   readonly #configured: FairShares | undefined
   readonly #platform: PlatformShares
   /** Only services whose last claim was not met have an entry. */
-  readonly #cuts = new WeakMap<ManagedService, Cut>()
+  readonly #cuts = new Map<ManagedService, Cut>()
 
   constructor(state: LeaderState, standby: StandbyKeeper) {
     const { capacity } = state.settings
     this.#configured = capacity && new FairShares(state, capacity, standby)
     this.#platform = new PlatformShares(state, standby)
+  }
+
+  /** True if some service lacks room, so that others may have to give way. */
+  get isAnyShort(): boolean {
+    return this.#cuts.size > 0 || this.#platform.isAnyFull
   }
 
   /** Counts the instances that a service has when the leader finds it. @returns why it has to shrink, if it has */
@@ -65,6 +70,7 @@ export class Shares {
   }
 
   forget(service: ManagedService): void {
+    this.#cuts.delete(service)
     this.#configured?.forget(service)
     this.#platform.forget(service)
   }

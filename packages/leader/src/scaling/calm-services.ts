@@ -1,0 +1,28 @@
+/**
+ * Each router reports a service with steady traffic about once a second. A leader with many services reviews the calm
+ * ones once for all these reports, so its work does not grow with the number of routers.
+ */
+import type { Millis } from '@waiter/base'
+import type { ManagedService } from '../services/managed-service.ts'
+
+/** With fewer services, a review of every report costs little. */
+export const MANY_SERVICES = 50
+/** A single router delays its reports of steady traffic by as much, so the scaling policy already allows for this delay. */
+const CALM_REVIEW_MS = 1_000
+/** More requests than these may be the beginning of a queue inside an instance, which the learner must see at once. */
+const CALM_REQUESTS_MAX = 3
+
+/** Returns true if a service's only instance has ample room for its requests, and nothing is about to change. */
+export function isCalm(service: ManagedService): boolean {
+  const { loads, learner, scaler, lastDecision, requested, healthyCount, removals, successions } = service
+  if (requested !== 1 || healthyCount !== 1 || lastDecision?.to !== 1) return false
+  if (scaler.policyName !== 'adaptive' || learner?.isAtWork) return false
+  if (removals.size + successions.size > 0 || service.standby !== undefined || service.deletion !== undefined)
+    return false
+  return loads.waiting === 0 && loads.outstanding <= Math.min(CALM_REQUESTS_MAX, service.level / 2)
+}
+
+/** Returns the next full second after a decision, so that one timer serves all calm services. */
+export function nextCalmReviewMs(decidedAtMs: Millis): Millis {
+  return (Math.floor(decidedAtMs / CALM_REVIEW_MS) + 1) * CALM_REVIEW_MS
+}
