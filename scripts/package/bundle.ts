@@ -55,11 +55,33 @@ const unusedLibraries: Plugin = {
   },
 }
 
+/**
+ * An import of `node:http` reads all its getters, which load Node's WebSocket client and `fetch`: 2 MiB. This gives
+ * importers, such as the Kubernetes client, a module without the getters.
+ */
+const plainHttp: Plugin = {
+  name: 'plain-http',
+  resolveId: {
+    filter: { id: /^(?:node:)?http$/ },
+    handler: (_id, _importer, { kind }) => (kind === 'import-statement' ? 'waiter:http' : null),
+  },
+  load: {
+    filter: { id: /^waiter:http$/ },
+    handler() {
+      const properties = Object.entries(Object.getOwnPropertyDescriptors(process.getBuiltinModule('node:http')))
+      const names = properties.filter(([, { get }]) => get === undefined).map(([name]) => name)
+      return `const http = process.getBuiltinModule('node:http')
+        export default http
+        export const { ${names.join()} } = http`
+    },
+  },
+}
+
 const { output } = await build({
   cwd: ROOT,
   input: { 'cli-main': 'packages/cli/src/main.ts', 'server-main': 'packages/server/src/main.ts' },
   platform: 'node',
-  plugins: [fileUrls, embeddedTexts, unusedLibraries],
+  plugins: [fileUrls, embeddedTexts, unusedLibraries, plainHttp],
   treeshake: {
     moduleSideEffects: [
       // The Kubernetes client does not declare this. Without it, the bundle would have a class for each API of Kubernetes.

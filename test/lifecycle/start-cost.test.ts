@@ -75,6 +75,14 @@ t.test('a router loads the implementation of fetch only for its first API call',
   t.notMatch(loaded, 'undici')
 })
 
+t.test('the Kubernetes driver does not load the implementation of fetch', async t => {
+  const [chunk] = /kubernetes-[\w-]{8}\.js/.exec(readFileSync('dist/control-main.js', 'utf8')) ?? []
+  const script = `import('./dist/${chunk}').then(() => console.log(process.moduleLoadList.join()))`
+  const loaded = execFileSync(process.execPath, ['-e', script], { encoding: 'utf8' })
+  t.match(loaded, 'NativeModule https')
+  t.notMatch(loaded, 'undici')
+})
+
 /** What an import of this file loads, as paths within the checkout. */
 function listModules(file: string): readonly string[] {
   const script = `
