@@ -14,10 +14,15 @@ const BUSY_CPU_SHARE_MIN = 0.1
  * process for about 0.1 s; a longer pause could cause a Raft election.
  */
 const HEAP_BYTES_MAX = 80 * 1024 * 1024
+/** By how much light use must grow the heap for another collection. */
+const GROWTH_BYTES_MIN = 3 * 1024 * 1024
 
 /**
  * Runs a garbage collection when the process becomes idle after startup or a busy period. Garbage can be half of the
  * process's memory, and V8 would keep it for minutes.
+ *
+ * Light use is followed by a collection if it has grown the heap to a new size. That size only rises, so steady light
+ * load does not pause the process again and again.
  *
  * A large heap is collected by V8 itself, in small steps. It is told to save memory until the next check.
  *
@@ -25,13 +30,17 @@ const HEAP_BYTES_MAX = 80 * 1024 * 1024
  * gossip and keepalive pings would touch all of it within minutes.
  */
 export function releaseMemoryWhenIdle(
-  collect: () => void = collectGarbage,
+  collect: (onDone: () => void) => void = collectGarbage,
   collectYoung: () => void = collectYoungGarbage,
   saveMemory: (isOn: boolean) => void = setMemorySaver,
 ): void {
   let before = process.cpuUsage()
   let isDue = true
   let isSaving = false
+  let knownBytes = 0
+  const noteSize = (): void => {
+    knownBytes = Math.max(knownBytes, process.memoryUsage().heapUsed)
+  }
   setInterval(() => {
     if (isSaving) saveMemory(false)
     isSaving = false
@@ -40,10 +49,15 @@ export function releaseMemoryWhenIdle(
     const share = (user + system) / 1_000 / CHECK_EVERY_MS
     if (share > BUSY_CPU_SHARE_MIN) isDue = true
     if (share > IDLE_CPU_SHARE_MAX) return
-    isSaving = isDue && process.memoryUsage().heapUsed > HEAP_BYTES_MAX
+    collectYoung()
+    const { heapUsed } = process.memoryUsage()
+    if (heapUsed > HEAP_BYTES_MAX) isSaving = isDue
+    else if (isDue) collect(noteSize)
+    else if (heapUsed > knownBytes + GROWTH_BYTES_MIN) {
+      knownBytes = heapUsed
+      collect(noteSize)
+    }
     if (isSaving) saveMemory(true)
-    if (isDue && !isSaving) collect()
-    else collectYoung()
     isDue = false
   }, CHECK_EVERY_MS).unref()
 }
@@ -62,10 +76,15 @@ function collectYoungGarbage(): void {
  * Collects garbage through an in-process inspector session, which opens no port. Unlike `gc()`, it needs no flag and
  * shrinks the heap.
  */
-function collectGarbage(): void {
+function collectGarbage(onDone: () => void): void {
   if (!process.features.inspector) return
   const session = new (process.getBuiltinModule('node:inspector').Session)()
   session.connect()
   // Disconnect later, because the inspector holds a lock during the callback and `disconnect` needs that lock.
-  session.post('HeapProfiler.collectGarbage', () => setImmediate(() => session.disconnect()))
+  session.post('HeapProfiler.collectGarbage', () =>
+    setImmediate(() => {
+      session.disconnect()
+      onDone()
+    }),
+  )
 }
