@@ -26,6 +26,8 @@ export interface ArenaOptions {
   readonly parallel: number
   /** A case waits while the requests per second of all runs could exceed this. One that does so by itself runs alone. */
   readonly rateMax: number
+  /** A case is left out if one of its runs could exceed so many requests per second. */
+  readonly peakMax: number
   readonly isTraced: boolean
   /** The time between the beginnings of two runs. By default, the contestants of a case begin together. */
   readonly apartMs?: number
@@ -50,7 +52,7 @@ export async function playAll<Case extends LiveCase>(
   const isFull = (rate: number): boolean =>
     running.size >= Math.min(parallel, countWanted(matches)) ||
     [...running.values()].reduce((a, b) => a + b, rate) > rateMax
-  for (const drawn of cases) {
+  for (const drawn of cases.filter(one => peakRateOf(one) <= options.peakMax)) {
     const rate = contestants.length * peakRateOf(drawn)
     while (running.size > 0 && isFull(rate)) await Promise.race(running.keys())
     if (running.size > 0) await sleep(contestants.length * apartMs)

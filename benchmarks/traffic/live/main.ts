@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- traffic [--part healthy] [--seed 1] [--cases N] [--kind NAME] [--contestant NAME] [--seconds 120]
- * [--parallel N] [--rate N] [--nodes 1] [--kubernetes] [--no-build] [--trace] [--json]`:
+ * [--parallel N] [--rate N] [--peak N] [--nodes 1] [--kubernetes] [--no-build] [--trace] [--json]`:
  * whether the autoscaler harms services with mixed, real traffic.
  * It exits with 1 if a goal is missed. Method: ../README.md. Progress goes to stderr.
  */
@@ -38,6 +38,7 @@ const { values } = parseArgs({
     contestant: { type: 'string', multiple: true },
     seconds: { type: 'string' },
     parallel: { type: 'string' },
+    peak: { type: 'string' },
     rate: { type: 'string' },
     nodes: { type: 'string', default: '1' },
     kubernetes: { type: 'boolean', default: false },
@@ -59,6 +60,7 @@ const [baseline, ...others] = part.contestants
 const contestants = [baseline, ...choose('contestant', others)]
 const parallel = readNumber('parallel', part.defaults.parallel, 40)
 const rateMax = readNumber('rate', RATE_PER_CORE * availableParallelism(), 100_000)
+const peakMax = readNumber('peak', 100_000, 100_000)
 const nodes = ['1', '3'].includes(values.nodes) ? Number(values.nodes) : refuse('--nodes must be 1 or 3')
 if (values.kubernetes && nodes !== 1) refuse('--kubernetes takes no --nodes')
 part.requirePrograms?.(choice)
@@ -66,7 +68,7 @@ part.requirePrograms?.(choice)
 await using waiters = await (values.kubernetes ? installWaiters() : startWaiters(contestants, nodes))
 // Waiter and its instances must not inherit the priority, so this comes second.
 using _priority = preferThisProcess()
-print(await part.run(choice, { waiters, contestants, parallel, rateMax, isTraced: values.trace }))
+print(await part.run(choice, { waiters, contestants, parallel, rateMax, peakMax, isTraced: values.trace }))
 
 async function installWaiters(): Promise<Waiters> {
   await moveIntoCluster(releasesOf(contestants), !values['no-build'])
@@ -90,7 +92,11 @@ function print({ matches, rows, goals }: Report): void {
     console.log(`The generator or a router fell behind, so these cases do not count: ${behind.join('; ')}.`)
 }
 
-function readNumber(option: 'seed' | 'cases' | 'seconds' | 'parallel' | 'rate', usual: number, most: number): number {
+function readNumber(
+  option: 'seed' | 'cases' | 'seconds' | 'parallel' | 'rate' | 'peak',
+  usual: number,
+  most: number,
+): number {
   const value = Number(values[option] ?? usual)
   if (Number.isInteger(value) && value >= 1 && value <= most) return value
   return refuse(`--${option} must be a whole number from 1 to ${most}`)
