@@ -145,11 +145,17 @@ t.test('a refusal names the crowd that its request met', async t => {
   t.has(routesOf(w)[0], { sends: 2, crowdAtSends: 2, crowdAtRefusals: 2 })
 })
 
-t.test('requests whose refusal is under way do not count in the crowd', async t => {
-  const w = begin(t, PRESSED)
-  const fakes = Array.from({ length: 4 }, () => w.request())
-  for (const fake of fakes.slice(1)) fake.end(completed(429))
-  t.has(routesOf(w)[0], { sends: 4, refusals: 3, crowdAtSends: 3, crowdAtRefusals: 3, refusedBeside: 3 })
+t.test('requests whose refusal is under way do not count in the crowd, unless it is slow', async t => {
+  for (const [tookMs, crowd, refusedBeside] of [
+    [20, 3, 3],
+    [2_000, 6, 0],
+  ] as const) {
+    const w = begin(t, PRESSED)
+    const fakes = Array.from({ length: 4 }, () => w.request())
+    w.nowMs += tookMs
+    for (const fake of fakes.slice(1)) fake.end(completed(429))
+    t.has(routesOf(w)[0], { refusals: 3, crowdAtSends: crowd, crowdAtRefusals: crowd, refusedBeside }, `${tookMs} ms`)
+  }
 })
 
 t.test('requests are sorted only under pressure, and only with auto-tune and adaptive', async t => {

@@ -199,6 +199,25 @@ t.test('H12 a full instance is checked if it refuses many requests that are a sm
   t.equal(refusals.check?.slots, 20)
 })
 
+t.test('H12 a check finds the level although each of two routers sees only half of the requests', async t => {
+  const refusals = new Refusals()
+  const work = answered(1, 0.2, { inFlight: 2, sends: 5, refusals: 4, crowdAtSends: 4.25, crowdAtRefusals: 4 })
+  for (const [tick, fullest] of [1, 2, 2, 2].entries())
+    refusals.observe(seenOf({ routes: [work], fullest }), 250, tick * TICK)
+  t.equal(refusals.check?.slots, 2)
+})
+
+t.test('H12 steady refusals do not hide the highest count', async t => {
+  const refusals = new Refusals()
+  let now = 0
+  for (; now < 3; now += TICK) refusals.observe(seenOf({ routes: [refusing(12, 12, now === 0 ? 90 : 12)] }), 250, now)
+  for (; now < 8; now += TICK) {
+    refusals.observe(seenOf({ routes: [refusing(20, 12, 20)] }), 250, now)
+    if (refusals.check !== undefined) break
+  }
+  t.equal(refusals.check, undefined)
+})
+
 t.test('H12 a check of refusals does not pass in a pause, in which nothing is sent', async t => {
   const refusals = new Refusals()
   const found: (number | undefined)[] = []

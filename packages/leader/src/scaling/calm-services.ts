@@ -1,13 +1,13 @@
 /**
- * Each router reports a service with steady traffic about once a second. A leader with many services reviews the calm
- * ones once for all these reports, so its work does not grow with the number of routers.
+ * Each router reports a service with steady traffic one to five times a second. A leader with many services reviews the
+ * calm ones once a second for all these reports, so its work does not grow with the number of routers.
  */
 import type { Millis } from '@waiter/base'
 import type { ManagedService } from '../services/managed-service.ts'
 
 /** With fewer services, a review of every report costs little. */
 export const MANY_SERVICES = 50
-/** A single router delays its reports of steady traffic by as much, so the scaling policy already allows for this delay. */
+/** This adds to a router's own delay of steady reports, so the last instance may stop that much later. */
 const CALM_REVIEW_MS = 1_000
 /** More requests than these may be the beginning of a queue inside an instance, which the learner must see at once. */
 const CALM_REQUESTS_MAX = 3

@@ -12,6 +12,8 @@ const INSTANT_SECONDS = 0.03
 /** A client that leaves an instance sooner has changed its mind, or has waited in the router. A later one ends a long poll. */
 const DROPPED_MS_MIN = 500
 const DROPPED_MS_MAX = 15_000
+/** A request that is refused later than this has occupied its instance, for example while it waited for a database. */
+const QUICK_REFUSAL_MS = 500
 
 /** Returns true if an instance has said that it is full. gRPC says so with RESOURCE_EXHAUSTED or UNAVAILABLE. */
 export function isRefusal(status: number, grpcStatus?: string): boolean {
@@ -103,7 +105,8 @@ export class RouteTicket {
     const { news } = this.#meter
     if (isRefusal(status, grpcStatus)) {
       news.refusals += 1
-      if (this.#crowd !== undefined) this.#countRefusal(this.#crowd)
+      news.crowdAtRefusals += this.#inFlightBefore
+      if (this.#crowd !== undefined && nowMs - this.#sentAtMs < QUICK_REFUSAL_MS) this.#discount(this.#crowd)
     } else if (status < 500) {
       const tookMs = nowMs - this.#sentAtMs
       const withoutLag = (tookMs - LAG_FACTOR * this.#office.lagMs) / 1_000
@@ -129,14 +132,14 @@ export class RouteTicket {
   }
 
   /**
-   * A refused request has not occupied its instance, so it must not count among the requests that others found there.
+   * A quickly refused request has not occupied its instance, so it must not count among the requests that others found there.
    * An instance refuses in the order of arrival: the refusals since this request was sent are those of earlier ones.
    */
-  #countRefusal(crowd: Crowd): void {
+  #discount(crowd: Crowd): void {
     const { news } = this.#meter
     const refusedBeside = Math.min(this.#inFlightBefore, crowd.refusals - this.#refusalsBefore)
     news.refusedBeside += refusedBeside
-    news.crowdAtRefusals += this.#inFlightBefore - refusedBeside
+    news.crowdAtRefusals -= refusedBeside
     news.crowdAtSends -= crowd.sends - this.#sendsBefore - 1
     crowd.refusals += 1
   }

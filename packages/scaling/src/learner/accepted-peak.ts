@@ -5,18 +5,18 @@ const REFUSAL_SECONDS = 0.25
 
 /**
  * The recent maximum of a number of requests at one instance. A request that will be refused is in flight until its
- * refusal arrives, so a reading counts only if no refusal comes with it or shortly after it.
+ * refusal arrives, so the refusals that come with a reading or shortly after it are subtracted from it.
  */
 export class AcceptedPeak {
   value = 0
-  /** The readings that a refusal may still void, oldest first. */
-  readonly #unsure: { readonly value: number; readonly at: number }[] = []
+  /** The readings that a refusal may still lower, oldest first. */
+  readonly #unsure: { value: number; readonly at: number }[] = []
 
   observe(value: number, refusals: number, seconds: number, now: number): void {
     const unsure = this.#unsure
     this.value *= Math.exp(-seconds / (FEW * MEMORY_SECONDS))
-    if (refusals > 0) unsure.length = 0
-    else if (value > this.value) unsure.push({ value, at: now })
+    if (value > this.value) unsure.push({ value, at: now })
+    for (const reading of unsure) reading.value -= refusals
     while (unsure.length > 0 && unsure[0]!.at <= now - REFUSAL_SECONDS)
       this.value = Math.max(this.value, unsure.shift()!.value)
   }

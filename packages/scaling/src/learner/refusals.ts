@@ -54,8 +54,9 @@ export class Refusals {
   observe({ routes, seconds, fullest, waiting }: Observation, slots: number, now: number): number | undefined {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
     const crowdAtSends = sumOf(routes, route => route.crowdAtSends)
+    const [held, beside] = [sumOf(routes, route => route.crowdAtRefusals), sumOf(routes, route => route.refusedBeside)]
     this.#peak.observe(fullest, count, seconds, now)
-    this.#acceptedCrowd.observe(crowdAtSends / Math.max(1, sends), count, seconds, now)
+    this.#acceptedCrowd.observe(sends > count ? (crowdAtSends - held) / (sends - count) : 0, count, seconds, now)
     const peak = this.#peak.value
     this.hasSeenAny ||= count > 0
     if (this.check !== undefined && fullest >= this.check.slots) this.check.filled += 1
@@ -82,7 +83,6 @@ export class Refusals {
     // While all slots are in use, the count is the same for every request, and proves nothing.
     if (count > 0 && fullest >= slots) return undefined
     refused.count = kept * refused.count + count
-    const [held, beside] = [sumOf(routes, route => route.crowdAtRefusals), sumOf(routes, route => route.refusedBeside)]
     refused.crowd = kept * refused.crowd + held
     // `fullest` includes requests whose refusal is under way, in about the share that the refused ones have seen.
     refused.fullest = kept * refused.fullest + count * fullest * (beside === 0 ? 1 : held / (held + beside))
@@ -104,7 +104,8 @@ export class Refusals {
     if (dependsOnCrowd && atRefusal >= Math.min(peak - 1, FULL_SHARE * peak))
       this.check = {
         beganAt: now,
-        slots: Math.max(1, Math.floor(atRefusal + 0.01)),
+        // Even a full instance has a free place at times, so the mean of `fullest` is a little too low.
+        slots: Math.max(1, Math.floor(crowd + 0.01), Math.round(refused.fullest / refused.count)),
         share: refused.count / sent.count,
         waiting,
         refusals: 0,
@@ -165,7 +166,8 @@ export class Refusals {
     this.#forget()
     // Slots that were never all in use cannot be what has ended the refusals.
     if (isBlocked || (haveEnded && check.filled > 0)) return check.slots
-    this.#pauses.postpone(now)
+    // A check with too many slots has held nobody back. While most requests are refused, the next one must not wait.
+    if (check.filled > 1 || check.share <= 1 / 2) this.#pauses.postpone(now)
     return undefined
   }
 }
