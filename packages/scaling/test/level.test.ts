@@ -202,7 +202,7 @@ t.test('H12 a full instance is checked if it refuses many requests that are a sm
 t.test('H12 a check finds the level although each of two routers sees only half of the requests', async t => {
   const refusals = new Refusals()
   const work = answered(1, 0.2, { inFlight: 2, sends: 5, refusals: 4, crowdAtSends: 4.25, crowdAtRefusals: 4 })
-  for (const [tick, fullest] of [1, 2, 2, 2].entries())
+  for (const [tick, fullest] of [1, 1, 2, 1].entries())
     refusals.observe(seenOf({ routes: [work], fullest }), 250, tick * TICK)
   t.equal(refusals.check?.slots, 2)
 })

@@ -42,6 +42,8 @@ export class Refusals {
   /** The most requests that one instance has lately had, and the most beside which it has accepted another. */
   readonly #peak = new AcceptedPeak()
   readonly #acceptedCrowd = new AcceptedPeak()
+  /** These sums fade within a second. They give the mean number of accepted requests at an instance. */
+  readonly #busy = { requestSeconds: 0, instanceSeconds: 0 }
   /** Instances may work for clients who have left until shortly after their next answer. */
   #abandonedUntil = 0
   readonly #pauses = new Pauses(MEMORY_SECONDS / 2, 2 * MEMORY_SECONDS)
@@ -51,12 +53,15 @@ export class Refusals {
    *
    * @param slots the slots of one instance now
    */
-  observe({ routes, seconds, fullest, waiting }: Observation, slots: number, now: number): number | undefined {
+  observe({ routes, seconds, fullest, waiting, healthy }: Observation, slots: number, now: number): number | undefined {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
     const crowdAtSends = sumOf(routes, route => route.crowdAtSends)
     const [held, beside] = [sumOf(routes, route => route.crowdAtRefusals), sumOf(routes, route => route.refusedBeside)]
     this.#peak.observe(fullest, count, seconds, now)
     this.#acceptedCrowd.observe(sends > count ? (crowdAtSends - held) / (sends - count) : 0, count, seconds, now)
+    // Requests whose refusal is under way are in flight too, in about the share that the refused ones have seen.
+    const acceptedShare = beside === 0 ? 1 : held / (held + beside)
+    const mean = this.#followMean(acceptedShare * sumOf(routes, route => route.inFlightSeconds), healthy, seconds)
     const peak = this.#peak.value
     this.hasSeenAny ||= count > 0
     if (this.check !== undefined && fullest >= this.check.slots) this.check.filled += 1
@@ -65,14 +70,14 @@ export class Refusals {
       this.#abandonedUntil = Math.min(this.#abandonedUntil, now + CHECK_SECONDS)
     // Requests whose clients have left may still fill an instance, and no router counts them.
     const isExplained = count > 0 && now < this.#abandonedUntil && fullest < peak - 1 / 2
-    if (isExplained) return this.check && this.#review(this.check, 0, 0, now)
+    if (isExplained) return this.check && this.#review(this.check, { refusals: 0, sends: 0, waiting }, now)
     if (this.check !== undefined && holdsTooMuch(this.check, waiting)) {
       this.check = undefined
       this.#forget()
       // For a while, only frequent refusals begin another check.
       this.#bursts.lastAt = now + 2 * MEMORY_SECONDS
     }
-    if (this.check !== undefined) return this.#review(this.check, count, sends, now)
+    if (this.check !== undefined) return this.#review(this.check, { refusals: count, sends, waiting }, now)
     if (this.#isRefuted) {
       this.#forget()
       this.#pauses.dueAt = Math.max(this.#pauses.dueAt, now + MEMORY_SECONDS / 2)
@@ -84,8 +89,8 @@ export class Refusals {
     if (count > 0 && fullest >= slots) return undefined
     refused.count = kept * refused.count + count
     refused.crowd = kept * refused.crowd + held
-    // `fullest` includes requests whose refusal is under way, in about the share that the refused ones have seen.
-    refused.fullest = kept * refused.fullest + count * fullest * (beside === 0 ? 1 : held / (held + beside))
+    // A router reports a fall of its load sooner than a rise, so `fullest` can be below the mean.
+    refused.fullest = kept * refused.fullest + count * Math.max(acceptedShare * fullest, mean)
     const keptSends = refused.count < 1 / 2 ? 0 : kept
     sent.count = keptSends * sent.count + sends
     sent.crowd = keptSends * sent.crowd + crowdAtSends
@@ -113,6 +118,13 @@ export class Refusals {
         filled: 0,
       }
     return undefined
+  }
+
+  #followMean(requestSeconds: number, healthy: number, seconds: number): number {
+    const [busy, kept] = [this.#busy, Math.exp(-seconds / CHECK_SECONDS)]
+    busy.requestSeconds = kept * busy.requestSeconds + requestSeconds
+    busy.instanceSeconds = kept * busy.instanceSeconds + Math.max(1, healthy) * seconds
+    return busy.instanceSeconds > 0 ? busy.requestSeconds / busy.instanceSeconds : 0
   }
 
   /** True if an instance has accepted a request beside as many others as it had at its refusals. A full one would not. */
@@ -152,7 +164,11 @@ export class Refusals {
     return (spared * this.#refused.count) / Math.max(1, this.#sent.count - spared) > FEW
   }
 
-  #review(check: Check, refusals: number, sends: number, now: number): number | undefined {
+  #review(
+    check: Check,
+    { refusals, sends, waiting }: Pick<Check, 'refusals' | 'sends' | 'waiting'>,
+    now: number,
+  ): number | undefined {
     if (now < check.beganAt + SILENCE_SECONDS / 2) return undefined
     check.refusals += refusals
     check.sends += sends
@@ -166,8 +182,8 @@ export class Refusals {
     this.#forget()
     // Slots that were never all in use cannot be what has ended the refusals.
     if (isBlocked || (haveEnded && check.filled > 0)) return check.slots
-    // A check with too many slots has held nobody back. While most requests are refused, the next one must not wait.
-    if (check.filled > 1 || check.share <= 1 / 2) this.#pauses.postpone(now)
+    // A check with too many slots holds nobody back. While most requests are refused, the next one must not wait.
+    if (waiting > 0 || check.share <= 1 / 2) this.#pauses.postpone(now)
     return undefined
   }
 }
