@@ -1,20 +1,29 @@
-import { FEW, MEMORY_SECONDS } from './tuning.ts'
+import { FEW, MANY, MEMORY_SECONDS } from './tuning.ts'
 
 /** A refusal reaches the leader within about this time after its request was reported as in flight. */
 const REFUSAL_SECONDS = 0.25
 
+interface Period {
+  readonly seconds: number
+  readonly answers: number
+  readonly refusals: number
+}
+
 /**
  * The recent maximum of a number of requests at one instance. A request that will be refused is in flight until its
  * refusal arrives, so the refusals that come with a reading or shortly after it are subtracted from it.
+ *
+ * A cold instance may hold a backlog for seconds before it refuses it. So the maximum also fades quickly while most
+ * requests are refused.
  */
 export class AcceptedPeak {
   value = 0
   /** The readings that a refusal may still lower, oldest first. */
   readonly #unsure: { value: number; readonly at: number }[] = []
 
-  observe(value: number, refusals: number, seconds: number, now: number): void {
+  observe(value: number, { refusals, answers, seconds }: Period, now: number): void {
     const unsure = this.#unsure
-    this.value *= Math.exp(-seconds / (FEW * MEMORY_SECONDS))
+    this.value *= Math.exp(-seconds / (FEW * MEMORY_SECONDS) - Math.max(0, refusals - answers) / MANY)
     if (value > this.value) unsure.push({ value, at: now })
     for (const reading of unsure) reading.value -= refusals
     while (unsure.length > 0 && unsure[0]!.at <= now - REFUSAL_SECONDS)

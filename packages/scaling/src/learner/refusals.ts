@@ -57,8 +57,9 @@ export class Refusals {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
     const crowdAtSends = sumOf(routes, route => route.crowdAtSends)
     const [held, beside] = [sumOf(routes, route => route.crowdAtRefusals), sumOf(routes, route => route.refusedBeside)]
-    this.#peak.observe(fullest, count, seconds, now)
-    this.#acceptedCrowd.observe(sends > count ? (crowdAtSends - held) / (sends - count) : 0, count, seconds, now)
+    const period = { seconds, refusals: count, answers: sumOf(routes, route => route.answers) }
+    this.#peak.observe(fullest, period, now)
+    this.#acceptedCrowd.observe(sends > count ? (crowdAtSends - held) / (sends - count) : 0, period, now)
     // Requests whose refusal is under way are in flight too, in about the share that the refused ones have seen.
     const acceptedShare = beside === 0 ? 1 : held / (held + beside)
     const mean = this.#followMean(acceptedShare * sumOf(routes, route => route.inFlightSeconds), healthy, seconds)
@@ -111,7 +112,8 @@ export class Refusals {
         beganAt: now,
         // Even a full instance has a free place at times, so the mean of `fullest` is a little too low.
         slots: Math.max(1, Math.floor(crowd + 0.01), Math.round(refused.fullest / refused.count)),
-        share: refused.count / sent.count,
+        // The requests of a backlog may have been sent before the first refusal, and are then missing from `sent`.
+        share: Math.min(1, refused.count / sent.count),
         waiting,
         refusals: 0,
         sends: 0,
