@@ -5,8 +5,9 @@ const REFUSAL_SECONDS = 0.25
 
 interface Period {
   readonly seconds: number
-  readonly answers: number
   readonly refusals: number
+  /** The refusals beyond the number of answers, unless abandoned work explains them. */
+  readonly excess: number
 }
 
 /**
@@ -21,9 +22,9 @@ export class AcceptedPeak {
   /** The readings that a refusal may still lower, oldest first. */
   readonly #unsure: { value: number; readonly at: number }[] = []
 
-  observe(value: number, { refusals, answers, seconds }: Period, now: number): void {
+  observe(value: number, { refusals, excess, seconds }: Period, now: number): void {
     const unsure = this.#unsure
-    this.value *= Math.exp(-seconds / (FEW * MEMORY_SECONDS) - Math.max(0, refusals - answers) / MANY)
+    this.value *= Math.exp(-seconds / (FEW * MEMORY_SECONDS) - excess / MANY)
     if (value > this.value) unsure.push({ value, at: now })
     for (const reading of unsure) reading.value -= refusals
     while (unsure.length > 0 && unsure[0]!.at <= now - REFUSAL_SECONDS)

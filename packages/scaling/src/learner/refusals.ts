@@ -57,7 +57,8 @@ export class Refusals {
     const [count, sends] = [sumOf(routes, route => route.refusals), sumOf(routes, route => route.sends)]
     const crowdAtSends = sumOf(routes, route => route.crowdAtSends)
     const [held, beside] = [sumOf(routes, route => route.crowdAtRefusals), sumOf(routes, route => route.refusedBeside)]
-    const period = { seconds, refusals: count, answers: sumOf(routes, route => route.answers) }
+    const excess = now < this.#abandonedUntil ? 0 : Math.max(0, count - sumOf(routes, route => route.answers))
+    const period = { seconds, refusals: count, excess }
     this.#peak.observe(fullest, period, now)
     this.#acceptedCrowd.observe(sends > count ? (crowdAtSends - held) / (sends - count) : 0, period, now)
     // Requests whose refusal is under way are in flight too, in about the share that the refused ones have seen.
