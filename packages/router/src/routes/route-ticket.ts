@@ -23,7 +23,7 @@ export function isRefusal(status: number, grpcStatus?: string): boolean {
 /** Counts one router's sorted requests at one instance. */
 export interface Crowd {
   inFlight: number
-  /** These two are running totals. */
+  /** `sends` and `refusals` are running totals. */
   sends: number
   refusals: number
 }

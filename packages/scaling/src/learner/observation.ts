@@ -47,8 +47,8 @@ export interface RouteWork {
   /** The requests that got a slot. */
   readonly sends: number
   /**
-   * The sum over `sends` of the requests that the same router already had in flight at that instance. A refused request
-   * is subtracted again when its refusal arrives, so the figure of one observation can be negative.
+   * The sum over `sends` of the requests that the same router already had in flight at that instance. A quickly refused
+   * request is subtracted again when its refusal arrives, so the figure of one observation can be negative.
    */
   readonly crowdAtSends: number
   /** The same sum over the requests that were then refused. */

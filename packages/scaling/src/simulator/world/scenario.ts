@@ -60,7 +60,7 @@ export interface Application {
   readonly workers?: number
   /** The connections that an instance has for routes with `usesPool`. Its other routes do not wait for them. */
   readonly pool?: number
-  /** An instance that has so many requests refuses further ones at once. */
+  /** An instance that has so many requests refuses further ones. */
   readonly refusal?: { readonly beyond: number; readonly status: 429 | 503 }
   /** The time for which a refused request stays in flight, as on a real network. By default it takes none. */
   readonly refusalSeconds?: number

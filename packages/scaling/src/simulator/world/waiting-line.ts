@@ -14,7 +14,7 @@ export interface Ticket {
   grantedAt: number
   /** The requests that its instance already had. */
   crowd: number
-  /** Those of `crowd` that have since been refused. */
+  /** The number of requests in `crowd` that the instance has since refused. */
   refusedBeside: number
   /** True once a stream has sent its first event. */
   hasBody: boolean
