@@ -11,7 +11,7 @@ import { WorkQueue } from './work-queue.ts'
 /** The limit on the unfinished writes of one writer. Further ones are rejected. */
 export const RECORD_WRITES_MAX = 100_000
 /** How many records one writer writes at once. The writes of users share the store, which takes 512 at once. */
-const RECORDS_AT_ONCE = 32
+export const RECORDS_AT_ONCE = 32
 /** After this many conflicts in a row, a write backs off as after a failure. */
 const CONFLICTS_MAX = 5
 const RETRY: BackoffLimits = { firstMs: 100, maxMs: 2_000 }

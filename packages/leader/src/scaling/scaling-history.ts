@@ -1,4 +1,11 @@
-import { type LeaderWriter, type Millis, type ServiceId, type WorkQueue, wallTimeOf } from '@waiter/base'
+import {
+  type LeaderWriter,
+  type Millis,
+  RECORDS_AT_ONCE,
+  type ServiceId,
+  type WorkQueue,
+  wallTimeOf,
+} from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Restored } from '../services/service-scaler.ts'
@@ -9,10 +16,10 @@ export const HISTORIES_MAX = 10_000
 /** The delay before a history joins the next batch. Histories change slowly, so losing the last minute is harmless. */
 const SAVE_AFTER_MS = 58_000
 /**
- * Histories are written in batches, which share a round of Raft and its fsync on every control node. A larger batch
- * would delay the writes of tokens.
+ * Histories are written in batches, which share a round of Raft and its fsync on every control node. The writer would
+ * split a larger batch into two rounds.
  */
-const BATCH = { everyMs: 2_000, writesMax: 40 }
+const BATCH = { everyMs: 2_000, writesMax: RECORDS_AT_ONCE }
 const RETRY_MS = 5_000
 
 interface HistoryRecord {

@@ -1,3 +1,4 @@
+import { RECORDS_AT_ONCE } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { MANY_SERVICES } from '../../src/scaling/calm-services.ts'
@@ -58,4 +59,13 @@ t.test('the histories of services that were used at about the same time are writ
   for (const name of ['a', 'b', 'c']) await w.serve(service(name))
   await w.pass(61_000)
   t.strictSame([times.length, new Set(times).size], [3, 1])
+})
+
+t.test('a batch has no more histories than the writer sends at once', async t => {
+  const w = await begin(t)
+  const times: number[] = []
+  w.beforeWrite = key => key.startsWith(STORE_PREFIXES.scalingHistory) && times.push(w.clock.nowMs())
+  for (let index = 0; index <= RECORDS_AT_ONCE; index++) w.front.request(service(`s${index}`))
+  await w.pass(65_000, 1_000)
+  t.strictSame([times.length, times.filter(atMs => atMs === times[0]).length], [RECORDS_AT_ONCE + 1, RECORDS_AT_ONCE])
 })
