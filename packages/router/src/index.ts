@@ -63,6 +63,7 @@ export { createPeerTest, FORWARDED_FIELDS, ForwardedFields } from './request/for
 export { SESSION_COOKIE_CHARS_MAX, SessionCookies } from './request/session-cookies.ts'
 export type { SpanEnd, Tracer } from './request/tracer.ts'
 export type { RouterOptions } from './router-options.ts'
+export type { ServiceFigures } from './services/dormant-services.ts'
 export { KnownDescriptions } from './services/known-descriptions.ts'
 export { ReferenceRecorder } from './services/reference-recorder.ts'
 export {

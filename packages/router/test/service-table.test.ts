@@ -257,20 +257,13 @@ t.test('a dormant service has no runtime until somebody needs one', async t => {
   const listRuntimes = (): string[] => Array.from(table.runtimes(), ({ id }) => id)
   assign()
   t.strictSame(
-    Array.from(table.values(), runtime => runtime.summary),
-    [asleep, asleep],
+    Array.from(table.values(), ({ id }) => id),
+    [ID, other.id],
     'it is listed',
-  )
-  t.strictSame(
-    Array.from(table.summaries(), one => [one.definition.id, one.summary, 'machine' in one]),
-    [
-      [ID, asleep, true],
-      [other.id, asleep, false],
-    ],
   )
   t.strictSame([table.size, table.statusOf(other.id)], [2, { exists: true, isHealthy: false }])
   t.strictSame(listRuntimes(), [ID], 'a runtime that was opened here stays')
-  t.equal(table.get(other.id)?.summary, asleep)
+  t.strictSame(table.get(other.id)?.summary, asleep)
   t.equal(table.size, 2)
 
   for (const isFull of [false, true]) {

@@ -124,10 +124,7 @@ async function findVersions(parts: ApiParts, viewer: string, token: string): Pro
       return resolved.ok ? [resolved.value] : []
     }),
   )
-  const running = [...parts.table.summaries()].filter(({ summary }) =>
-    summary?.sourceTokens.some(sources => sources.some(source => source.token === token)),
-  )
-  return [...versions, ...running].map(({ definition }) => definition)
+  return [...versions.map(({ definition }) => definition), ...parts.table.definitionsOfToken(token)]
 }
 
 function parseTime(name: string, given: string | undefined): number | undefined {

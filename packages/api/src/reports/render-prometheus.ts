@@ -20,11 +20,12 @@ export async function* measureForPrometheus(sources: MetricsSources, nowMs: numb
   const routerPage = new Page(labels)
   addRouterFigures(routerPage, sources, nowMs)
   yield routerPage.families()
-  const services = [...sources.table.runtimes()].filter(hasFigures)
-  for (let first = 0; first < services.length; first += SERVICES_PER_PIECE) {
+  const ids = sources.table.countedIds()
+  for (let first = 0; first < ids.length; first += SERVICES_PER_PIECE) {
     await nextTurn()
     const page = new Page(labels)
-    for (const service of services.slice(first, first + SERVICES_PER_PIECE)) addServiceFigures(page, service)
+    const services = ids.slice(first, first + SERVICES_PER_PIECE).flatMap(id => sources.table.view(id) ?? [])
+    for (const service of services.filter(hasFigures)) addServiceFigures(page, service)
     yield page.families()
   }
 }

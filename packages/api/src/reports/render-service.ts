@@ -1,11 +1,11 @@
-import type { LogHistogram, Meter, ServiceRuntime } from '@waiter/router'
+import type { LogHistogram, Meter, ServiceFigures } from '@waiter/router'
 
 type Json = Record<string, unknown>
 
 const US_PER_SECOND = 1e6
 
 /** Renders this router's metrics for one service in the format of `/metrics`. */
-export function renderServiceMetrics(runtime: ServiceRuntime, nowMs: number): Json {
+export function renderServiceMetrics(runtime: ServiceFigures, nowMs: number): Json {
   const { counts, machine, metrics, summary } = runtime
   const slots = machine.counts()
   const states = machine.instanceStates()

@@ -292,6 +292,10 @@ export interface AgentHost {
   collectLoads(all: boolean, lagMs?: number): readonly ServiceLoadRow[]
   /** Marks every service that has requests as changed, so that the next `collectLoads` includes all of them. */
   markLoaded?(): void
+  /** Frees the memory of services without instances. It is called every 30 s. */
+  packDormant?(): void
+  /** Returns the definition that the last assignment of a service had. Without this method, the agent keeps them all. */
+  definitionOf?(serviceId: ServiceId): ServiceDefinition | undefined
   /** Returns the in-flight requests of the given services on all their instances. */
   collectUse(serviceIds: readonly ServiceId[]): readonly ServiceUseRow[]
   /**

@@ -71,7 +71,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   /** Undefined until a leader has accepted this router. Start requests and loads are collected anew for each leader. */
   #uplink: RouterUplink | undefined
   #platforms: readonly PlatformStatus[] = []
-  /** The definitions of services. The leader sends each only once. */
+  /** The definitions that the host cannot return yet. The leader sends each only once. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
   /** The parts of a split assignment that have arrived so far. */
   #pieces: AssignmentChange | undefined
@@ -269,10 +269,16 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
       this.#options.log.warn({ term: assignment.term, version: assignment.version }, 'ignored a stale slot assignment')
       return
     }
+    const { host } = this.#options
+    for (const { serviceId, definitionJson } of assignment.upserts) {
+      const known = definitionJson === '' && !this.#definitions.has(serviceId) && host.definitionOf?.(serviceId)
+      if (known) this.#definitions.set(serviceId, known)
+    }
     const change = joinAssignments(this.#pieces, toAssignmentChange(assignment, this.#definitions))
     this.#pieces = assignment.moreFollows ? change : undefined
     if (assignment.moreFollows) return
-    this.#options.host.applyAssignment(change)
+    host.applyAssignment(change)
+    if (host.definitionOf !== undefined) this.#definitions.clear()
     this.#backoff.reset()
     const serviceIds = change.upserts.map(({ definition }) => definition.id)
     this.#uplink?.acknowledge(assignment.version, serviceIds)
@@ -312,6 +318,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#cancelRepeat = this.clock.schedule(REPEAT_LOADS_MS, () => {
       this.#repeatLoadsLater()
       this.#uplink?.repeatLoads()
+      this.#options.host.packDormant?.()
     })
   }
 

@@ -23,6 +23,10 @@ export class DueReports<Service extends { readonly isSteady: boolean }> {
     return this.#withTraffic.size > 0
   }
 
+  has(service: Service): boolean {
+    return this.#changed.has(service) || this.#withTraffic.has(service)
+  }
+
   /** Marks a service for the next report. */
   noteChange(service: Service): void {
     this.#changed.add(service)

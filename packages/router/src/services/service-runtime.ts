@@ -73,9 +73,26 @@ export interface RequestCounts {
   'instance-error': number
 }
 
+/** What a runtime has counted and learned. It passes to the next runtime when a dormant service is used again. */
+export interface ServiceTotals
+  extends Pick<
+    ServiceRuntime,
+    'counts' | 'fallbacks' | 'outcomes' | 'refused' | 'clientErrors' | 'lastRequestMs' | 'lastOpenedMs'
+  > {
+  readonly results: RequestResults
+  readonly reported: ReportedLoad | undefined
+  readonly outstandingMs: number
+  readonly slowestSuccess: RecentMaximum
+  readonly metrics: ServiceMetrics | undefined
+  readonly retries: RetryBudget | undefined
+  readonly work: WorkMeter | undefined
+  readonly leaveMs: number | undefined
+}
+
 /**
  * One service's state on this router: the state machine that queues requests and gives them slots, the leader's latest
- * slot assignment, and counters. It owns the one timer that the state machine needs.
+ * slot assignment, and counters. It owns the one timer that the state machine needs. A field that must outlast a time
+ * without instances belongs in `ServiceTotals`.
  */
 export class ServiceRuntime implements SharedService {
   readonly id: ServiceId
@@ -126,6 +143,7 @@ export class ServiceRuntime implements SharedService {
   backendProto: BackendProtocol
   sourceTokens: readonly SourceToken[] = NO_TOKENS
   summary: ServiceSummary | undefined
+  routeOrders: RouteOrders | undefined
   lastRequestMs = 0
   /** When the last client request arrived, by the monotonic clock. */
   lastArrivalMs: number = Number.NEGATIVE_INFINITY
@@ -141,8 +159,8 @@ export class ServiceRuntime implements SharedService {
   isRemoved = false
   /** True once the table has dropped this runtime. A later request for the service needs a new one. */
   isDisposed = false
-  /** True once a part of this router has asked the table for this runtime, and so may still refer to it. */
-  isOpenedHere = false
+  /** When a part of this router last asked the table to open the service, by the monotonic clock. */
+  lastOpenedMs: number = Number.NEGATIVE_INFINITY
   /** True while the table has it among the services that may be busy. This spares a request the look-up there. */
   mayBeBusy = false
   /** True if other routers have slots of this service. */
@@ -156,15 +174,15 @@ export class ServiceRuntime implements SharedService {
   #suspicionVersion = 0
   #refusal: ServiceFailure | undefined
 
-  constructor(definition: ServiceDefinition, options: RuntimeOptions) {
+  constructor(definition: ServiceDefinition, options: RuntimeOptions, totals?: ServiceTotals) {
     this.id = definition.id
     this.definition = definition
     this.backendProto = definition.effective['backend-proto']
     this.#listener = options.listener
     this.#clock = options.clock
     this.#openedAtMs = options.clock.nowMs()
-    this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, this.#openedAtMs)
-    this.outcomes = new InstanceOutcomes(this.#openedAtMs)
+    this.#slowestSuccess = totals?.slowestSuccess ?? new RecentMaximum(SLOWEST_KEPT_MS, this.#openedAtMs)
+    this.outcomes = totals?.outcomes ?? new InstanceOutcomes(this.#openedAtMs)
     this.sessions = definition.effective.affinity === undefined ? undefined : new ServiceSessions()
     this.routes = isTuned(definition.effective, undefined) ? new ServiceRoutes() : undefined
     this.machine = new ReservationMachine({
@@ -175,6 +193,43 @@ export class ServiceRuntime implements SharedService {
       maxQueueLength: definition.effective['max-queue-length'],
       prng: options.random,
     })
+    if (totals === undefined) return
+    this.counts = totals.counts
+    this.fallbacks = totals.fallbacks
+    this.refused = totals.refused
+    this.clientErrors = totals.clientErrors
+    this.lastRequestMs = totals.lastRequestMs
+    this.lastOpenedMs = totals.lastOpenedMs
+    this.#results = totals.results
+    this.#reported = totals.reported
+    this.#outstandingMs = totals.outstandingMs
+    this.#metrics = totals.metrics
+    this.#retries = totals.retries
+    this.#work = totals.work
+    if (totals.leaveMs !== undefined) this.machine.noteLeft(totals.leaveMs)
+  }
+
+  /** Undefined if this router has had nothing to count. */
+  get totals(): ServiceTotals | undefined {
+    if (this.lastOpenedMs === Number.NEGATIVE_INFINITY && this.counts.total + this.fallbacks.source === 0)
+      return undefined
+    return {
+      counts: this.counts,
+      fallbacks: this.fallbacks,
+      outcomes: this.outcomes,
+      refused: this.refused,
+      clientErrors: this.clientErrors,
+      lastRequestMs: this.lastRequestMs,
+      lastOpenedMs: this.lastOpenedMs,
+      results: this.#results,
+      reported: this.#reported,
+      outstandingMs: this.#outstandingMs,
+      slowestSuccess: this.#slowestSuccess,
+      metrics: this.#metrics,
+      retries: this.#retries,
+      work: this.#work,
+      leaveMs: this.machine.leaveMs,
+    }
   }
 
   get metrics(): ServiceMetrics {
@@ -406,6 +461,7 @@ export class ServiceRuntime implements SharedService {
     this.definition = definition
     this.backendProto = definition.effective['backend-proto']
     this.summary = summary
+    this.routeOrders = orders
     this.machine.configure({
       loadBalancing: isSpread && described === 'oldest' ? 'spread' : described,
       concurrencyLevel: definition.effective['concurrency-level'],

@@ -22,10 +22,10 @@ import {
   type Slot,
 } from '@waiter/slots'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
-import { type DormantService, isUnused, toDormant } from './dormant-service.ts'
+import { DormantServices, isDormant, isUnused, type ServiceFigures, tokenNamesOf } from './dormant-services.ts'
 import { DueReports } from './due-reports.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
-import { type RuntimeListener, ServiceRuntime } from './service-runtime.ts'
+import { type RuntimeListener, type RuntimeOptions, ServiceRuntime } from './service-runtime.ts'
 
 /** The minimum interval between repeated start requests for a service. Each one carries the whole definition. */
 const NEED_REPEAT_MS = 1_000
@@ -76,8 +76,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #options: ServiceTableOptions
   readonly #clock: Clock
   readonly #runtimes = new Map<ServiceId, ServiceRuntime>()
-  /** The services without a runtime. A router may know thousands that others have woken. */
-  readonly #dormant = new Map<ServiceId, DormantService>()
+  readonly #runtimeOptions: RuntimeOptions
+  readonly #dormant: DormantServices
   readonly #due = new DueReports<ServiceRuntime>()
   /** The services whose last load report had requests. The leader counts those requests until the next report. */
   readonly #reportedInUse = new Set<ServiceRuntime>()
@@ -119,6 +119,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   constructor(options: ServiceTableOptions) {
     this.#options = options
     this.#clock = options.clock ?? systemClock
+    this.#runtimeOptions = { ejection: options.ejection, random: options.random, clock: this.#clock, listener: this }
+    this.#dormant = new DormantServices(this.#runtimeOptions)
   }
 
   /** Connects the table to the leader link. Call it once; until then, changes are only recorded. */
@@ -141,23 +143,44 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return this.#exchange?.counts()
   }
 
+  /** Returns the runtime of a service. A dormant service gets one again, until the next `packDormant`. */
   get(id: ServiceId): ServiceRuntime | undefined {
     return this.#runtimes.get(id) ?? this.#restore(id)
   }
 
-  /** Lists all services for display. A dormant one gets a runtime that the table does not keep. */
-  *values(): IterableIterator<ServiceRuntime> {
-    yield* this.#runtimes.values()
-    for (const dormant of this.#dormant.values()) yield this.#recreate(dormant)
+  /** Like `get`, but returns undefined for a dormant service. */
+  getActive(id: ServiceId): ServiceRuntime | undefined {
+    return this.#runtimes.get(id)
   }
 
-  /** Lists the definitions and summaries of all services, and creates no runtime. */
-  *summaries(): IterableIterator<Pick<ServiceRuntime, 'definition' | 'summary'>> {
-    yield* this.#runtimes.values()
-    yield* this.#dormant.values()
+  /** Like `get`, for reading only. A dormant service gets a runtime that the table does not keep. */
+  view(id: ServiceId): ServiceRuntime | undefined {
+    return this.#runtimes.get(id) ?? this.#dormant.unpack(id)
   }
 
-  /** Lists all services but the dormant ones, which have no figures. */
+  definitionOf(id: ServiceId): ServiceDefinition | undefined {
+    return this.view(id)?.definition
+  }
+
+  /** Lists all services for display. */
+  *values(): IterableIterator<ServiceFigures> {
+    yield* this.#runtimes.values()
+    for (const id of this.#dormant.ids()) yield this.#dormant.figuresOf(id)
+  }
+
+  /** Lists the services that the leader knows to have been reached through a token. */
+  definitionsOfToken(token: string): readonly ServiceDefinition[] {
+    const active = [...this.#runtimes.values()].filter(runtime => tokenNamesOf(runtime).includes(token))
+    const dormantIds = this.#dormant.findIds(({ tokenNames }) => tokenNames.includes(token))
+    return [...active.map(({ id }) => id), ...dormantIds].map(id => this.definitionOf(id)!)
+  }
+
+  /** Lists all services but the dormant ones for which this router has counted nothing. */
+  countedIds(): readonly ServiceId[] {
+    return [...this.#runtimes.keys(), ...this.#dormant.findIds(({ totals }) => totals !== undefined)]
+  }
+
+  /** Lists all services but the dormant ones. */
   runtimes(): IterableIterator<ServiceRuntime> {
     return this.#runtimes.values()
   }
@@ -183,43 +206,29 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** Returns the service's runtime, and creates it on first use. */
   open(definition: ServiceDefinition): ServiceRuntime {
-    const runtime = this.#open(definition)
-    runtime.isOpenedHere = true
-    return runtime
-  }
-
-  #open(definition: ServiceDefinition): ServiceRuntime {
-    const known = this.get(definition.id)
-    if (known !== undefined) return known
-    const runtime = this.#add(this.#create(definition))
-    this.#exchange?.serviceOpened(definition.id)
+    const runtime = this.get(definition.id) ?? this.#create(definition)
+    runtime.lastOpenedMs = this.#clock.nowMs()
     return runtime
   }
 
   #restore(id: ServiceId): ServiceRuntime | undefined {
-    const dormant = this.#dormant.get(id)
-    this.#dormant.delete(id)
-    return dormant && this.#add(this.#recreate(dormant))
+    const runtime = this.#dormant.unpack(id)
+    this.#dormant.take(id)
+    return runtime && this.#add(runtime)
   }
 
+  /** Adds a runtime without an assignment. It continues the totals of a dormant service. */
   #create(definition: ServiceDefinition): ServiceRuntime {
-    const { ejection, random } = this.#options
-    const runtime = new ServiceRuntime(definition, { ejection, random, clock: this.#clock, listener: this })
-    runtime.suspension = this.#suspensionOf(definition.id)
-    return runtime
-  }
-
-  #recreate({ definition, summary, routeOrders }: DormantService): ServiceRuntime {
-    const runtime = this.#create(definition)
-    runtime.apply(definition, [], summary, routeOrders)
-    return runtime
+    return this.#add(new ServiceRuntime(definition, this.#runtimeOptions, this.#dormant.take(definition.id)))
   }
 
   #add(runtime: ServiceRuntime): ServiceRuntime {
     this.#runtimes.set(runtime.id, runtime)
+    runtime.suspension = this.#suspensionOf(runtime.id)
     const advice = this.#gossip?.adviceOn(runtime.id) ?? []
     if (advice.length > 0) runtime.advise(advice)
     if (this.#refusal !== undefined) runtime.refuseWaiting(this.#refusal)
+    this.#exchange?.serviceOpened(runtime.id)
     return runtime
   }
 
@@ -321,7 +330,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const listed = new Set<ServiceId>()
     for (const service of change.upserts) {
       listed.add(service.definition.id)
-      const runtime = this.#open(service.definition)
+      const runtime = this.#runtimes.get(service.definition.id) ?? this.#create(service.definition)
       runtime.machine.noteWaitingElsewhere(service.waitingElsewhere ?? 0)
       runtime.serveNewestFirst(service.isNewestFirst === true)
       runtime.isRemoved = false
@@ -330,12 +339,12 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       runtime.tunnels.closeOn(service.closingInstanceIds ?? [])
       this.#exchange?.setLenders(runtime.id, service.lenderIds ?? [])
     }
-    for (const id of change.removals) this.#remove(this.get(id))
+    for (const id of change.removals) this.#remove(id)
     const removed = new Set(change.removals)
     if (change.isFull) {
-      const known = [...this.#runtimes.keys(), ...this.#dormant.keys()]
+      const known = [...this.#runtimes.keys(), ...this.#dormant.ids()]
       for (const id of known.filter(id => !listed.has(id) && !this.#deferred?.has(id))) {
-        this.#remove(this.get(id))
+        this.#remove(id)
         removed.add(id)
       }
       this.#applyPeers(change)
@@ -355,17 +364,23 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // Abort requests only after the new slots are applied, so that their retries get other instances.
     if (change.unreachable?.length) this.#endRequestsOn(change.unreachable)
     for (const listener of [...this.#assignmentListeners]) listener()
-    for (const service of change.upserts) this.#shrinkIfDormant(service)
+    this.packDormant(listed)
   }
 
-  #shrinkIfDormant(service: AssignmentChange['upserts'][number]): void {
-    const runtime = this.#runtimes.get(service.definition.id)
-    if (runtime === undefined || runtime.summary !== service.summary || this.#reportedInUse.has(runtime)) return
-    const dormant = this.#reduced.has(runtime) ? undefined : toDormant(runtime, service)
-    if (dormant === undefined) return
-    this.#runtimes.delete(runtime.id)
-    this.#dormant.set(runtime.id, dormant)
-    runtime.dispose()
+  /** Replaces the runtimes of dormant services by small records. */
+  packDormant(ids: Iterable<ServiceId> = this.#runtimes.keys()): void {
+    const nowMs = this.#clock.nowMs()
+    for (const id of ids) {
+      const runtime = this.#runtimes.get(id)
+      if (runtime === undefined || !isDormant(runtime, nowMs)) continue
+      const isReportDue = this.#due.has(runtime) || this.#reportedInUse.has(runtime) || this.#reduced.has(runtime)
+      if (!isReportDue && this.#forgetIfIdle(runtime)) this.#dormant.add(runtime)
+    }
+  }
+
+  /** Lists the dormant services that have had requests here. A new leader must learn their totals. */
+  #listServedDormant(): readonly ServiceId[] {
+    return this.#dormant.findIds(({ totals }) => totals !== undefined && totals.counts.total > 0)
   }
 
   #noteDeferred({ isFull, deferred, upserts, removals }: AssignmentChange): void {
@@ -456,6 +471,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       if (runtime.isInUse) this.#reportedInUse.add(runtime)
       else this.#reportedInUse.delete(runtime)
     }
+    if (all) for (const id of this.#listServedDormant()) rows.push(this.#dormant.figuresOf(id).loadRow(lagMs))
     this.#finalLoads.clear()
     // Ask for another report, because no further request may come.
     if (this.#due.hasTraffic) this.#link?.noteLoadChange()
@@ -484,12 +500,13 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // Report borrowed slots as our own, because their lenders may never attach to this leader.
     this.#exchange?.adoptAll()
     const used = [...this.#runtimes.values()].filter(runtime => !isUnused(runtime))
-    return used.map(runtime => ({
+    const rows = used.map(runtime => ({
       serviceId: runtime.id,
       instances: runtime.machine
         .instanceStates()
         .map(({ instanceId, slots, inUse, isRetired }) => ({ instanceId, slots: isRetired ? 0 : slots, inUse })),
     }))
+    return [...rows, ...this.#listServedDormant().map(serviceId => ({ serviceId, instances: [] }))]
   }
 
   collectNeeds(): readonly { definition: ServiceDefinition; sourceTokens: readonly SourceToken[] }[] {
@@ -515,7 +532,9 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     for (const runtime of this.#runtimes.values()) runtime.dispose()
   }
 
-  #remove(runtime: ServiceRuntime | undefined): void {
+  #remove(id: ServiceId): void {
+    this.#dormant.take(id)
+    const runtime = this.#runtimes.get(id)
     if (runtime === undefined) return
     runtime.isRemoved = true
     this.#apply(runtime, undefined)

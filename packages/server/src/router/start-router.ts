@@ -114,7 +114,7 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
     onInstanceUnreachable: (host, port) => proxy?.breakUpstream(host, port),
     references,
   })
-  const exchange = options.createSlotExchange?.(serviceId => table.get(serviceId))
+  const exchange = options.createSlotExchange?.(serviceId => table.getActive(serviceId))
   const gossip =
     options.gossip && new RouterGossip({ log, settings: options.gossip, table, nowMs, repeat: repeatOnBeat })
   const versions: VersionChooser = new VersionChooser({

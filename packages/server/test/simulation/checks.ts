@@ -85,7 +85,9 @@ export class Checks {
       const assigned = new Map<string, number>()
       for (const router of this.#world.livingRouters()) {
         if (router.isGivenUp) continue
-        for (const { instanceId, slots, isRetired } of router.table.get(definition.id)?.machine.instanceStates() ?? [])
+        for (const { instanceId, slots, isRetired } of router.table
+          .getActive(definition.id)
+          ?.machine.instanceStates() ?? [])
           if (!isRetired) assigned.set(instanceId, (assigned.get(instanceId) ?? 0) + slots)
       }
       for (const { record } of this.#world.scheduler.running(definition.id)) {
@@ -109,7 +111,7 @@ export class Checks {
           this.fail('kill', `${what} of ${instanceId} in term ${term}: a request of ${run.router.id} runs there`)
       for (const router of this.#world.livingRouters()) {
         if (router.isGivenUp) continue
-        const state = router.table.get(service.definition.id)?.machine.instanceStates() ?? []
+        const state = router.table.getActive(service.definition.id)?.machine.instanceStates() ?? []
         if (state.some(entry => entry.instanceId === instanceId && !entry.isRetired && entry.slots > 0))
           this.fail('kill', `${what} of ${instanceId} in term ${term}: ${router.id} may still send there`)
       }
@@ -273,6 +275,8 @@ export class Checks {
         return rows.filter(({ serviceId, total }) => total === table.get(serviceId)?.counts.total)
       },
       markLoaded: () => table.markLoaded(),
+      packDormant: () => table.packDormant(),
+      definitionOf: (id: ServiceId) => table.definitionOf(id),
       collectUse: (ids: readonly ServiceId[]) => table.collectUse(ids),
       collectReducedUse: () => table.collectReducedUse(),
       collectSlots: () => table.collectSlots(),

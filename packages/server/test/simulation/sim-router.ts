@@ -65,7 +65,7 @@ export class SimRouter {
     this.exchange = new SlotExchange({
       routerId: id,
       clients,
-      find: serviceId => this.table.get(serviceId),
+      find: serviceId => this.table.getActive(serviceId),
       clock,
       random,
       log,
@@ -133,7 +133,7 @@ export class SimRouter {
   }
 
   outstanding(id: ServiceId): number {
-    return this.table.get(id)?.counts.outstanding ?? 0
+    return this.table.getActive(id)?.counts.outstanding ?? 0
   }
 }
 

@@ -16,11 +16,12 @@ export class TurnOrder {
   nowMs: number = Number.NEGATIVE_INFINITY
   /** When the first instance came, after a time without any. */
   warmSinceMs: number = Number.NEGATIVE_INFINITY
-  #leaveMs: number | undefined
+  /** How long clients wait on average before they give up. Undefined until one has. */
+  leaveMs: number | undefined
 
   /** Returns true if the newest requests go first, and this one has outlasted most clients (rule N4). */
   isPatient(waitedMs: number): boolean {
-    return this.isNewestFirst && waitedMs >= PATIENCE_FACTOR * (this.#leaveMs ?? FIRST_LEAVE_MS)
+    return this.isNewestFirst && waitedMs >= PATIENCE_FACTOR * (this.leaveMs ?? FIRST_LEAVE_MS)
   }
 
   /** True while the requests that have waited for the first instance keep their order (rule N7). */
@@ -34,8 +35,8 @@ export class TurnOrder {
 
   noteLeft(waitedMs: number): void {
     if (waitedMs < LEAVE_MS_MIN) return
-    const before = this.#leaveMs ?? waitedMs
-    this.#leaveMs = before + LEAVE_WEIGHT * (waitedMs - before)
+    const before = this.leaveMs ?? waitedMs
+    this.leaveMs = before + LEAVE_WEIGHT * (waitedMs - before)
   }
 }
 

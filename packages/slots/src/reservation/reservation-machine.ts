@@ -1,4 +1,5 @@
 import { assert, type InstanceId, type Prng } from '@waiter/base'
+import { type EjectionKind, InstanceEntry } from '../balancing/instance-entry.ts'
 import type { Balancing } from '../balancing/policies.ts'
 import { PinnedQueues } from '../queue/pinned-queues.ts'
 import type { QueuedRequest, QueueFailure, ServiceFailure } from '../queue/queued-request.ts'
@@ -7,7 +8,6 @@ import { mayBeHeld, RouteGate, type RouteLimit } from '../queue/route-gate.ts'
 import type { AssignedInstance, EjectionConfig, ReleaseStatus, Slot } from '../slot.ts'
 import type { EjectionReport } from './advice.ts'
 import type { BorrowedInstance } from './borrowed-instance.ts'
-import { type EjectionKind, InstanceEntry } from '../balancing/instance-entry.ts'
 import { InstancePool } from './instance-pool.ts'
 
 /** The settings of a service's reservation machine. */
@@ -137,6 +137,11 @@ export class ReservationMachine {
   /** Records how long a client waited before it gave up (rule N4). */
   noteLeft(waitedMs: number): void {
     this.#queue.order.noteLeft(waitedMs)
+  }
+
+  /** The average of the times that `noteLeft` has recorded. */
+  get leaveMs(): number | undefined {
+    return this.#queue.order.leaveMs
   }
 
   /** Returns true if a request that gets its slot after this wait is a patient one (rule N4). */
