@@ -53,7 +53,8 @@ const ODDITIES: Readonly<Record<string, (dice: Dice, inFlight: number) => Sketch
   }),
 }
 
-export function drawHealthy(seed: number, seconds?: number): TrafficCase {
+/** The `kind` of a case is `chain` if it has a callee, and otherwise the name of its server. */
+export function drawHealthy(seed: number, seconds?: number): TrafficCase & { readonly kind: string } {
   const dice = new Dice(seed)
   const length = dice.oneOf(120, 120, 120, 300)
   const { server, level, ...limits } = drawServer(dice)
@@ -81,7 +82,7 @@ export function drawHealthy(seed: number, seconds?: number): TrafficCase {
     load: drawChanges(dice, seconds ?? length),
     patienceSeconds: PATIENCE_SECONDS,
   }
-  return { scenario, level, ...(hasCallee && { calleeLevel: CALLEE_WORKERS }) }
+  return { scenario, level, kind: server, ...(hasCallee && { kind: 'chain', calleeLevel: CALLEE_WORKERS }) }
 }
 
 export type Server = Pick<Application, 'workers' | 'pool' | 'refusal'> & {

@@ -15,11 +15,13 @@ const COST_MAX = 1.5
 
 export const HEALTHY_PART: Part = {
   contestants: ['alone', 'plain', 'tuned'],
-  kinds: [],
+  kinds: ['async', 'workers', 'pool', 'refusing', 'chain'],
   defaults: { cases: 20, parallel: 8 },
-  async run({ seed: first, cases, seconds }, arena) {
+  async run({ seed: first, cases, seconds, kinds }, arena) {
     const seeds = listSeeds(first, DRAWS_MAX * cases)
-    const drawn = seeds.map(seed => ({ ...drawHealthy(seed, seconds), id: `healthy-${seed}`, seed }))
+    const drawn = seeds
+      .map(seed => ({ ...drawHealthy(seed, seconds), id: `healthy-${seed}`, seed }))
+      .filter(({ kind }) => kinds.includes(kind))
     const countWanted = (some: readonly Match[]): number =>
       some.filter(({ isBehind }) => isBehind).length >= BEHIND_MAX
         ? 0

@@ -106,8 +106,7 @@ function readNumber(
 function choose<Name extends string>(option: 'kind' | 'contestant', known: readonly Name[]): readonly Name[] {
   const chosen: readonly string[] = values[option] ?? known
   if (chosen.every(name => known.some(one => one === name))) return known.filter(name => chosen.includes(name))
-  const rule = known.length === 0 ? 'has no meaning' : `must be one of ${known.join(', ')}`
-  return refuse(`with --part ${values.part}, --${option} ${rule}`)
+  return refuse(`with --part ${values.part}, --${option} must be one of ${known.join(', ')}`)
 }
 
 function toJson(value: unknown): string {
