@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createPrng, silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
@@ -125,4 +126,28 @@ t.test('services stay dormant beside the exchange of slots, and while their metr
   await nextTurn()
   t.strictSame(await readMetrics(), before)
   t.strictSame([table.size, [...table.runtimes()].length], [IDS.length, 0])
+})
+
+t.test('among many routers, a service that was dormant keeps the lenders that the leader has listed', async t => {
+  const called: string[] = []
+  const clients = {
+    router(address: string) {
+      called.push(address)
+      return { close() {}, borrow: () => Object.assign(new EventEmitter(), { write() {}, end() {}, cancel() {} }) }
+    },
+  }
+  const { router } = await startTestRouter(t, {
+    createSlotExchange: find => new SlotExchange({ routerId: 'r', clients: clients as never, find, log: silentLogger }),
+  })
+  const { table } = router
+  const peers = Array.from({ length: 20 }, (_, index) => ({ routerId: `r${index}`, address: `peer-${index}` }))
+  table.applyAssignment({ isFull: false, upserts: [], removals: [], peers: { isFull: true, peers, dead: [] } })
+  assign(table, 'a', 0)
+  t.equal(table.getActive('a'), undefined)
+  countRequest(table.get('a')!, performance.now(), 5)
+  await nextTurn()
+  t.strictSame(called, [])
+  countRequest(table.open(VIEWS.get('b')!.definition), performance.now(), 5)
+  await nextTurn()
+  t.ok(called.length > 0, 'an unknown service asks its home routers')
 })

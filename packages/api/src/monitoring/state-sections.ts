@@ -1,11 +1,11 @@
 import type { ClusterView, ServiceView } from '@waiter/protocol'
 import { askRouters, renderGossip, type TokenWatchers, type UsageRow } from '@waiter/router'
 import type { BorrowedUse } from '@waiter/slots'
-import { usageOf } from '../operations/answers.ts'
-import type { InstanceWatch } from '../operations/instance-watch.ts'
 import type { ApiParts } from '../api-context.ts'
 import { renderInstance } from '../apps/render-app.ts'
 import { renderMembers } from '../cluster/cluster-routes.ts'
+import { usageOf } from '../operations/answers.ts'
+import type { InstanceWatch } from '../operations/instance-watch.ts'
 import type { SectionRequest } from './section-request.ts'
 import { renderExternalMetrics, renderTokenIndex, renderTrackedInstances } from './tracker-states.ts'
 
@@ -108,7 +108,7 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
     ['router-metrics', plain(request => readRouterMetrics(parts, request))],
     ['scheduler', plain(async () => readScheduler(await viewOf(parts)))],
     ['service-description-builder', plain(() => ({}))],
-    ['service-maintainer', plain(() => ({ 'service-ids': [...table.values()].map(runtime => runtime.id) }))],
+    ['service-maintainer', plain(() => ({ 'service-ids': table.ids() }))],
     ['statsd', plain(() => ({}))],
     [
       'token-watch-maintainer',
@@ -155,7 +155,7 @@ function readLeader(parts: ApiParts): Json {
 }
 
 function availabilityOf({ table }: ApiParts): Json {
-  const known = [...table.values()].map(({ id }) => id).filter(id => table.statusOf(id).exists)
+  const known = table.ids().filter(id => table.statusOf(id).exists)
   return {
     'available-service-ids': known,
     'healthy-service-ids': known.filter(id => table.statusOf(id).isHealthy),
@@ -326,7 +326,7 @@ async function readMaintainer(parts: ApiParts, { baseUrl, mayLookInside }: Secti
 }
 
 function availableIds({ table }: ApiParts): string[] {
-  return [...table.values()].map(runtime => runtime.id).filter(id => table.statusOf(id).exists)
+  return table.ids().filter(id => table.statusOf(id).exists)
 }
 
 function routerDetailsOf(routerId: string, httpUrl: string): Json {

@@ -113,11 +113,13 @@ export class SlotExchange {
   /**
    * Registers a new service. Until the leader lists its lenders, the router borrows from the service's home routers,
    * which every router can compute by hashing (rule H2). This saves one message and works without a leader.
+   *
+   * @param isAssigned true if the leader has listed the lenders already, as for a service that was dormant
    */
-  serviceOpened(serviceId: ServiceId): void {
+  serviceOpened(serviceId: ServiceId, isAssigned: boolean): void {
     this.#lender.serviceOpened(serviceId)
     const { routerId } = this.#options
-    if (this.#addresses.size < EVERYBODY_MAX) return
+    if (isAssigned || this.#addresses.size < EVERYBODY_MAX) return
     const routers = [routerId, ...this.#addresses.keys()].map(id => ({ routerId: id, hash: hashText(id) }))
     const homes = chooseHomes(hashText(serviceId), routers).filter(id => id !== routerId)
     this.#borrower.setLenders(serviceId, homes)

@@ -162,6 +162,10 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return this.view(id)?.definition
   }
 
+  ids(): readonly ServiceId[] {
+    return [...this.#runtimes.keys(), ...this.#dormant.ids()]
+  }
+
   /** Lists all services for display. */
   *values(): IterableIterator<ServiceFigures> {
     yield* this.#runtimes.values()
@@ -228,7 +232,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const advice = this.#gossip?.adviceOn(runtime.id) ?? []
     if (advice.length > 0) runtime.advise(advice)
     if (this.#refusal !== undefined) runtime.refuseWaiting(this.#refusal)
-    this.#exchange?.serviceOpened(runtime.id)
+    this.#exchange?.serviceOpened(runtime.id, runtime.summary !== undefined)
     return runtime
   }
 
@@ -342,8 +346,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     for (const id of change.removals) this.#remove(id)
     const removed = new Set(change.removals)
     if (change.isFull) {
-      const known = [...this.#runtimes.keys(), ...this.#dormant.ids()]
-      for (const id of known.filter(id => !listed.has(id) && !this.#deferred?.has(id))) {
+      for (const id of this.ids().filter(id => !listed.has(id) && !this.#deferred?.has(id))) {
         this.#remove(id)
         removed.add(id)
       }
