@@ -7,10 +7,10 @@ import { type RuntimeOptions, ServiceRuntime, type ServiceTotals } from './servi
 /** A runtime stays this long after its last request, and after somebody has opened it, who may still refer to it. */
 const KEPT_MS = 60_000
 
-/** What a runtime is created with if only its figures are read. None of them depends on the definition. */
+/** This empty definition is for a runtime of which only the figures are read. No figure depends on the definition. */
 const BLANK = { core: {}, effective: { 'load-balancing': 'oldest', 'concurrency-level': 1, 'max-queue-length': 0 } }
 
-/** What a listing of all services may read of each. A dormant service is listed without a summary. */
+/** A listing of all services may read these fields of each. A dormant service is listed without a summary. */
 export type ServiceFigures = Pick<
   ServiceRuntime,
   'id' | 'counts' | 'fallbacks' | 'lastRequestMs' | 'leases' | 'loadRow' | 'machine' | 'metrics'

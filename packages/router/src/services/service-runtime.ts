@@ -73,7 +73,7 @@ export interface RequestCounts {
   'instance-error': number
 }
 
-/** What a runtime has counted and learned. It passes to the next runtime when a dormant service is used again. */
+/** These counters and estimates of a runtime pass to the next one when a dormant service is used again. */
 export interface ServiceTotals
   extends Pick<
     ServiceRuntime,
