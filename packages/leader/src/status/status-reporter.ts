@@ -160,6 +160,7 @@ export class StatusReporter {
       waiting: service.loads.waiting,
       // The feed renews a status over time only while it has recent requests, so without them this would go stale.
       isScalingDown: service.pendingRemovals > 0 || (hasShrunk && recent.requests > 0),
+      hasOpenOrder: service.isScaling && service.lacksInstances,
       hold: job ?? (showsHold ? (lastDecision.hold ?? describeOnlyHeld(service)) : undefined),
       known: gatherFacts(service, sinceMs, clock),
       sinceMs: journal.sinceMs,

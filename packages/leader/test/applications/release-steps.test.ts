@@ -95,6 +95,24 @@ t.test('the old version keeps an instance during a step that outlasts the fallba
   t.strictSame(w.versions(), ['2'])
 })
 
+t.test('a new version is not idle between its step and its first instance', async t => {
+  const { w, deploy, exit } = await begin(t)
+  const readState = () => w.leader.status.explain([w.resolve().serviceId])[0]?.status.state
+  await deploy('1')
+  await exit(0)
+  await w.visit()
+  await deploy('2')
+  t.equal(readState(), 'starting', 'during the step')
+  const platform = Promise.withResolvers<void>()
+  const scale = w.scheduler.scale.bind(w.scheduler)
+  w.scheduler.scale = (...order) => platform.promise.then(() => scale(...order))
+  await exit(0)
+  t.equal(readState(), 'starting', 'until the platform has taken the order')
+  platform.resolve()
+  await w.pass(6_000, 250)
+  t.equal(readState(), 'running')
+})
+
 t.test('the old version stops after the fallback period if nobody has asked for the version with the step', async t => {
   const { w, deploy, exit, runs } = await begin(t)
   await deploy('1')

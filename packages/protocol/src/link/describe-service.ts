@@ -29,6 +29,8 @@ export interface ServiceFacts {
   readonly wanted: number
   readonly waiting: number
   readonly isScalingDown: boolean
+  /** True while the leader has ordered instances, and the platform has not confirmed the order. */
+  readonly hasOpenOrder?: boolean
   /** Names the rule or the job that keeps instances, if one does. */
   readonly hold?: string | undefined
   readonly known: LeaderFacts
@@ -49,7 +51,8 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
   const { definition, summary, recent, waiting, standby } = facts
   const { healthy, requested, problem } = summary
   const isErring = healthy > 0 && doInstancesFail(recent)
-  const state = isErring ? 'failing' : stateOf(healthy, requested + Number(waitsForRoom(facts)), problem !== null)
+  const awaitsInstance = facts.hasOpenOrder === true || waitsForRoom(facts)
+  const state = isErring ? 'failing' : stateOf(healthy, requested + Number(awaitsInstance), problem !== null)
   const settings = Object.fromEntries(QUOTED_SETTINGS.map(name => [name, definition.effective[name]])) as Settings
   const figures = {
     healthy,
