@@ -1,6 +1,7 @@
 // Runs detected builds with the real tools. A private and a public index both have `acme-lib`, with different code.
 import t from 'tap'
 import { createFolder } from '../../packages/cli/test/support/folders.ts'
+import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import {
   index,
   needing,
@@ -17,7 +18,7 @@ const BY_TOOL = /^(?!.*Trying pip).*\nprivate$/s
 t.setTimeout(TIMEOUT_MS)
 
 for (const { name, lock, files } of TOOLS)
-  t.test(`a project of ${name} gets its private package`, needing(name), async t => {
+  t.test(`a project of ${name} gets its private package`, needing(name, SKIPS_LONG_TESTS), async t => {
     const { real, twin, owned, own, open, withLock, build } = await setUp(t, name)
     const locked = await withLock(files(own, open), lock)
     t.match(await build(locked), BY_TOOL, 'with a lock file')
@@ -27,7 +28,7 @@ for (const { name, lock, files } of TOOLS)
     t.match(await build(locked), /hash.*failed$/is, 'a file with another hash is refused')
   })
 
-t.test('other places that name an index, and hosts that cannot reach it', needing('uv'), async t => {
+t.test('other places that name an index, and hosts that cannot reach it', needing('uv', SKIPS_LONG_TESTS), async t => {
   const { real, twin, plain, owned, own, open, run, withLock, build } = await setUp(t, 'uv')
   const settings = { 'uv.toml': index('index', 'own', own) }
   t.match(await build({ ...settings, 'pyproject.toml': PROJECT }), BY_TOOL, 'uv.toml')
@@ -52,12 +53,16 @@ t.test('other places that name an index, and hosts that cannot reach it', needin
   )
 })
 
-t.test('a list beside an old lock file works on a host that has only the private index', needing('uv'), async t => {
-  const { plain, owned, own, open, withLock, build } = await setUp(t, 'uv')
-  owned.set(...plain)
-  const locked = await withLock({ 'pyproject.toml': PROJECT }, 'uv.lock', { UV_DEFAULT_INDEX: own })
-  const oldLock = String(locked['uv.lock']).replaceAll('version = "1.0"', 'version = "0.9"')
-  const files = { ...locked, 'uv.lock': oldLock, 'requirements.txt': 'acme-lib==1.0\nplain' }
-  t.match(await build(files, { PIP_INDEX_URL: `${own}/` }), /private$/)
-  t.match(await build(files, { PIP_INDEX_URL: own, PIP_EXTRA_INDEX_URL: open }), /failed$/, 'with a public index too')
-})
+t.test(
+  'a list beside an old lock file works on a host that has only the private index',
+  needing('uv', SKIPS_LONG_TESTS),
+  async t => {
+    const { plain, owned, own, open, withLock, build } = await setUp(t, 'uv')
+    owned.set(...plain)
+    const locked = await withLock({ 'pyproject.toml': PROJECT }, 'uv.lock', { UV_DEFAULT_INDEX: own })
+    const oldLock = String(locked['uv.lock']).replaceAll('version = "1.0"', 'version = "0.9"')
+    const files = { ...locked, 'uv.lock': oldLock, 'requirements.txt': 'acme-lib==1.0\nplain' }
+    t.match(await build(files, { PIP_INDEX_URL: `${own}/` }), /private$/)
+    t.match(await build(files, { PIP_INDEX_URL: own, PIP_EXTRA_INDEX_URL: open }), /failed$/, 'with a public index too')
+  },
+)

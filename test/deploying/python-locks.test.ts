@@ -2,12 +2,13 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { createFolder } from '../../packages/cli/test/support/folders.ts'
+import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { index, makeWheel, mockPypi, needing, PROJECT, setUp, TIMEOUT_MS, TOOLS } from '../support/python-builds.ts'
 
 t.setTimeout(TIMEOUT_MS)
 
 for (const { name, lock } of TOOLS)
-  t.test(`${name} installs a lock file of public packages`, needing(name), async t => {
+  t.test(`${name} installs a lock file of public packages`, needing(name, SKIPS_LONG_TESTS), async t => {
     const { real, twin, plain, published, open, withLock, build } = await setUp(t, name)
     const pypi = await mockPypi(t, published)
     const Pipfile = `${index('source', 'pypi', 'https://pypi.org/simple', 'verify_ssl = true')}[packages]\nplain = "*"\nacme-lib = "*"`
@@ -28,7 +29,7 @@ for (const { name, lock } of TOOLS)
     t.match(await build(locked, ownWheels), /checks no hashes.*private$/s, 'but not on a host without an index')
   })
 
-t.test('pip gets the conditions, and a server beside hashes', needing('python3'), async t => {
+t.test('pip gets the conditions, and a server beside hashes', needing('python3', SKIPS_LONG_TESTS), async t => {
   const { twin, plain, published, build } = await setUp(t, 'python3')
   const absent = 'a = {version = "*", platform = "win32"}\nb = {version = "*", python = "~2.7 || >=3.0 <3.4"}'
   const poetry = `[tool.poetry.dependencies]\nacme-lib = {version = "^1", python = "^3.6"}\nplain = "*"\n${absent}`

@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process'
+import { globSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import t from 'tap'
 import { hasLongTests, listSuite, planProcesses } from '../../scripts/lib/test-plan.mjs'
@@ -206,4 +207,10 @@ t.test('npm test has the simulations and a first request, and none of the long t
   )
   t.ok(files.some(file => file.endsWith('/first-request.test.ts')))
   t.strictSame(files.filter(hasLongTests), [])
+})
+
+t.test('no helper hides a long test from --long, which reads only the test files', async t => {
+  const helpers = globSync('test/**/*.ts').filter(file => !/(\.test|test-main)\.ts$/.test(file))
+  t.ok(helpers.includes('test/support/python-builds.ts'))
+  t.strictSame(helpers.filter(hasLongTests), [])
 })

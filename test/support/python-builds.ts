@@ -11,7 +11,6 @@ import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { createFolder, type Files, writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { planFolder } from '../../packages/cli/test/support/plans.ts'
-import { SKIPS_LONG_TESTS } from './long-tests.ts'
 
 export type Variables = Readonly<Record<string, string>>
 
@@ -59,8 +58,8 @@ export const TOOLS: readonly Tool[] = [
 ]
 
 const locate = (tool: string): string => String(spawnSync('sh', ['-c', `command -v ${tool}`]).stdout).trim()
-export const needing = (tool: string): object => ({
-  skip: SKIPS_LONG_TESTS || (locate(tool) === '' && `needs ${tool}`),
+export const needing = (tool: string, skip: string | false): object => ({
+  skip: skip || (locate(tool) === '' && `needs ${tool}`),
   timeout: TIMEOUT_MS,
 })
 
