@@ -18,6 +18,10 @@ t.test('a whole cluster under faults keeps its promises (simulation/README.md)',
   }
 })
 
+t.test('an order to abort requests may arrive after their host has come back', async t => {
+  t.strictSame((await simulate({ seed: 12 })).violation, undefined)
+})
+
 t.test('the invariants also hold with the adaptive policy', async t => {
   for (let seed = 1; seed <= SEEDS / 2; seed++)
     t.strictSame((await simulate({ seed, policy: 'adaptive' })).violation, undefined, `seed ${seed}`)

@@ -1,7 +1,7 @@
+import { planSchedule } from '@waiter/applications/schedule'
 import { createPrng, type Prng, silentLogger } from '@waiter/base'
 import { stepAsideIfRefused } from '@waiter/cluster'
 import { describeClocks, type ReadClock, watchClocks } from '@waiter/protocol'
-import { planSchedule } from '@waiter/applications/schedule'
 import type { ScheduleRecord } from '@waiter/services'
 import { SimHost } from './sim-host.ts'
 import { SimNetwork } from './sim-network.ts'

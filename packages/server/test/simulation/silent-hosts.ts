@@ -19,6 +19,7 @@ export class SilentHosts {
   readonly #time: SimTime
   readonly #machine: MemoryMachine
   readonly #silent = new Map<InstanceId, Silent>()
+  readonly #returnedAtMs = new Map<InstanceId, number>()
 
   constructor(time: SimTime, machine: MemoryMachine) {
     this.#time = time
@@ -45,6 +46,11 @@ export class SilentHosts {
   givenUpForMs(instanceId: InstanceId): number {
     const { nowMs } = this.#time
     return nowMs - (this.#silent.get(instanceId)?.givenUpAtMs ?? nowMs)
+  }
+
+  /** When the instance's host last came back after it had been given up. */
+  returnedAtMs(instanceId: InstanceId): number | undefined {
+    return this.#returnedAtMs.get(instanceId)
   }
 
   /** The instances of a service that were given up since a moment. The machine does not count them. */
@@ -97,7 +103,9 @@ export class SilentHosts {
   #repair({ record, givenUpAtMs }: Silent): void {
     this.#end(record.instanceId)
     this.#machine.report(record)
-    if (givenUpAtMs !== undefined) this.#count(record.serviceId, 1)
+    if (givenUpAtMs === undefined) return
+    this.#returnedAtMs.set(record.instanceId, this.#time.nowMs)
+    this.#count(record.serviceId, 1)
   }
 
   #count(serviceId: ServiceId, change: number): void {

@@ -71,6 +71,15 @@ export class SilentPeerChecks {
       checks.fail('lost host', `${router.id} sends to ${slot.instanceId}, although a reachable instance is assigned`)
   }
 
+  /** S8. The order to abort may have been under way when the host came back. */
+  toldToAbortInVain({ router }: SimRequest, { instanceId }: Slot): void {
+    const { time, scheduler, checks } = this.#world
+    const returnedAtMs = scheduler.silentHosts.returnedAtMs(instanceId)
+    const mayBeLate =
+      returnedAtMs !== undefined && (time.nowMs < returnedAtMs + NEWS_MS || !this.#world.isCalm(router, NEWS_MS))
+    if (!mayBeLate) checks.fail('lost host', `${router.id} is told to abort a request on ${instanceId}, which answers`)
+  }
+
   /** S9 */
   #checkLoad(id: ServiceId, routers: readonly SimRouter[]): void {
     const { time, controls, checks } = this.#world

@@ -234,14 +234,10 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
     } else if (this.#silence?.isConnecting) this.#end('client-error')
   }
 
-  /** The router was told that the instance at this port is unreachable. */
+  /** The router was told that the instance at this port is unreachable. The engine's probe spares one that answers. */
   breakConnectionTo(port: number): void {
     if (this.#slot?.port !== port) return
-    if (this.instance !== undefined)
-      this.#world.checks.fail(
-        'lost host',
-        `${this.router.id} ends a request on ${this.#slot.instanceId}, which answers`,
-      )
+    if (this.instance !== undefined) this.#world.checks.silentPeers.toldToAbortInVain(this, this.#slot)
     if (this.#silence !== undefined) this.#retry(this.#slot)
   }
 
