@@ -72,7 +72,9 @@ function listLaterParts(token: JsonObject = {}): readonly Novelty[] {
 
 /** Lists the keys that the driver of the token's platform has gained later than Waiter's other drivers. */
 function listLaterOnPlatform(token: ServiceDescription, config: ServicesConfig): readonly Novelty[] {
-  const platform = findPlatform(token, config)
+  // The token is not validated yet, and only keys with a text decide its platform.
+  const texts = Object.fromEntries(Object.entries(token).filter(([, value]) => typeof value === 'string'))
+  const platform = findPlatform(texts, config)
   return listUsedKeys(token, platform.kind).flatMap((used): Novelty[] => {
     if (used.state !== 'yes' || used.since === undefined) return []
     return [
