@@ -83,7 +83,7 @@ export class Pods {
 
   /** The API server ends a watch after some time, or if its reader falls behind. The next one continues from there. */
   async #watch(): Promise<void> {
-    let version = ''
+    let version = await this.#list()
     for (let count = 0; count < WATCHES_MAX && !this.#isStopped; count++)
       try {
         for await (const { type, object } of this.#client.watch(`/api/v1/pods?watch=true&resourceVersion=${version}`)) {
@@ -97,6 +97,18 @@ export class Pods {
         await sleep(REWATCH_MS)
       }
     if (!this.#isStopped) throw new Error(`The watch of the pods has ended ${WATCHES_MAX} times.`)
+  }
+
+  /**
+   * Records the existing pods in one step, and returns the version of that list. A watch would bring them one by one,
+   * and a measurement could then begin with only some of a system's pods.
+   */
+  async #list(): Promise<string> {
+    const { status, text, body } = await this.#client.call('GET', '/api/v1/pods')
+    if (status !== 200) throw new Error(`Kubernetes answered the list of the pods with ${status}: ${text}`)
+    const { items, metadata } = body as unknown as { items: Pod[]; metadata: { resourceVersion: string } }
+    for (const pod of items) this.#record(pod, false)
+    return metadata.resourceVersion
   }
 
   #record(pod: Pod, isGone: boolean): void {

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import t from 'tap'
 import { withElections } from '../../benchmarks/knative/bench.ts'
 import { sumPodUse } from '../../benchmarks/knative/pod-seconds.ts'
+import { Pods } from '../../benchmarks/knative/pods.ts'
 import { measureRows, type RowPlan } from '../../benchmarks/knative/rows.ts'
 import type { System } from '../../benchmarks/knative/system.ts'
 import { send } from '../../benchmarks/knative/traffic.ts'
@@ -22,6 +23,25 @@ void t.test('pod-seconds cover only the window, and count terminating pods separ
   ] as const
   for (const [fromMs, toMs, use] of cases) t.strictSame(sumPodUse(lives, fromMs, toMs), use)
   t.strictSame(sumPodUse([], 0, 1_000), { podSeconds: 0, terminatingSeconds: 0, starts: 0, peakPods: 0 })
+})
+
+void t.test('all existing pods are known as soon as one is, however slowly the watch brings them', async t => {
+  const items = ['a', 'b', 'c'].map(name => ({
+    metadata: { name, uid: name, namespace: 'waiter' },
+    status: { phase: 'Running' },
+  }))
+  const watched: string[] = []
+  const pods = new Pods({
+    call: async () => ({ status: 200, body: { items, metadata: { resourceVersion: '7' } } }),
+    async *watch(path: string) {
+      watched.push(path)
+      yield { type: 'MODIFIED', object: items[0] }
+      await new Promise(() => undefined)
+    },
+  } as never)
+  await pods.until('a pod', () => pods.runningIn('waiter').length > 0)
+  t.equal(pods.runningIn('waiter').length, 3)
+  t.strictSame(watched, ['/api/v1/pods?watch=true&resourceVersion=7'])
 })
 
 void t.test('turns alternate, figures are medians, and the errors of one bad round stay visible', async t => {
