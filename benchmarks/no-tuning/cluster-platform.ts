@@ -16,6 +16,7 @@ import { toLives } from './pod-lives.ts'
 /** With the 0.5 of `waiter deploy`, the nodes have room for only six pods, which would hide a policy that wants too many. */
 const POD_CPUS = 0.1
 const CALL_MS_MAX = 10_000
+const RECOVERY = { everyMs: 1_000, timeoutMs: 120_000 }
 
 /** Gives each run a new token of the installed Waiter, whose instances are pods. */
 export async function connectCluster(servers: ReadonlySet<Server>): Promise<Platform & Disposable> {
@@ -40,13 +41,13 @@ export async function connectCluster(servers: ReadonlySet<Server>): Promise<Plat
           ...{ image: images.get(server)!, cpus: POD_CPUS, authentication: 'disabled', 'permitted-user': '*' },
         }),
         listLives: () => toLives(pods.livesOf(token), census.lives, stopwatch.at),
-        readTerm: () => eventually(() => readTerm(url, key), 'the Raft term', { everyMs: 1_000, timeoutMs: 60_000 }),
+        readTerm: () => eventually(() => readTerm(url, key), 'the Raft term', RECOVERY),
         readLog: () => readControlLogs(since),
         async [Symbol.asyncDispose]() {
-          await runCommands({ url, key }, [
-            ['kill', token, '--force'],
-            ['delete', token],
-          ])
+          // An overloaded cluster can be without a leader for a while, and an error here would lose the run's figures.
+          const kill = () => runCommands({ url, key }, [['kill', token, '--force']]).then(() => true)
+          await eventually(kill, `the end of ${token}`, RECOVERY)
+          await runCommands({ url, key }, [['delete', token]])
           await pods.clear(token)
         },
       }

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Scenario } from '@waiter/scaling/simulator'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
@@ -47,7 +47,8 @@ export async function runCommands(
   const command = createCommandLine(url)
   try {
     writeFiles(join(command.directory, FOLDER), files)
-    if (key !== undefined) command.file('.waiter.json', { http: { auth: { type: 'bearer', bearer: { key } } } })
+    const settings = JSON.stringify({ http: { auth: { type: 'bearer', bearer: { key } } } })
+    if (key !== undefined) writeFileSync(join(command.directory, '.waiter.json'), settings, { mode: 0o600 })
     for (const args of commands) {
       const { code, stdout, stderr } = await command.run(args)
       if (code !== 0) throw new Error(`waiter ${args.join(' ')} failed:\n${stdout}${stderr}`)
