@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { updateRecord } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
-import type { AsideRow } from '@waiter/services/data'
+import type { AsideRow, AsideScope } from '@waiter/services/data'
 import t from 'tap'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 
@@ -55,4 +55,16 @@ t.test("files go only to the owner who wrote them, to that owner's editor and to
   const order = { method: 'POST', path: '/set-aside/recovery?token=shop&id=former' }
   t.equal((await call({ ...order, headers: { authorization: 'Bearer key-of-ann' } })).status, 403)
   t.equal((await call({ ...order, headers: { authorization: 'Bearer key-of-bob' } })).status, 404)
+})
+
+t.test('hosts skip the directories of tools only if the client asks for that', async t => {
+  const asked: unknown[] = []
+  const listAside = async (_token: string, _users: string[], { skipsTools }: AsideScope) => {
+    asked.push(skipsTools)
+    return []
+  }
+  const members = async () => ({ members: [{ hostId: 'a', nodeId: 'a-1', address: '' }], hosts: [] })
+  const { call } = await startTestRouter(t, { cluster: { members, diskOf: () => ({ listAside }) } as never })
+  for (const more of ['', '&skip-tools=false', '&skip-tools=true']) await call({ path: `/set-aside?token=shop${more}` })
+  t.strictSame(asked, [false, false, true])
 })

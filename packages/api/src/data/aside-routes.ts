@@ -2,7 +2,7 @@ import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
 import { problemsSchema } from '../ask-hosts.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, text } from '../contract/query.ts'
+import { badRequest, flag, text } from '../contract/query.ts'
 
 const PATH = '/set-aside'
 const TOKEN = { token: text('The token, which may be deleted. For a service without a single token, its id.') }
@@ -49,7 +49,10 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: "List the files that a token's processes have left behind",
       description:
         "An entry is shown to the token's owner at the time of writing, that owner's editor and administrators.",
-      query: TOKEN,
+      query: {
+        ...TOKEN,
+        'skip-tools': flag('Hosts may leave out the files in directories such as `node_modules`, and answer sooner.'),
+      },
       answers: {
         200: {
           description: 'The entries, newest first, and the hosts that have not answered.',
@@ -57,7 +60,10 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
         },
       },
     },
-    async ({ call, query }) => call.json(await (await load()).listEntries(call, parts, need(query, 'token'))),
+    async ({ call, query }) => {
+      const scope = { skipsTools: query['skip-tools'] }
+      return call.json(await (await load()).listEntries(call, parts, need(query, 'token'), scope))
+    },
   )
   endpoints.add(
     {

@@ -13,6 +13,7 @@ import {
   ASIDE_KEPT_MS,
   type AsideEntry,
   type AsideRow,
+  type AsideScope,
   type HostAsideCalls,
   type RecoveryState,
 } from '@waiter/services/data'
@@ -28,6 +29,7 @@ export async function listEntries(
   call: ApiCall,
   parts: ApiParts,
   token: string,
+  scope: AsideScope = {},
 ): Promise<{ readonly entries: readonly AsideRow[]; readonly problems: Hosts['problems'] }> {
   const [{ record }, hosts] = await Promise.all([parts.tokenService.read(token), openHosts(parts)])
   const users = new Set([parts.options.services.oneUser ?? userOf(call)])
@@ -47,7 +49,7 @@ export async function listEntries(
     )
   }
   const lists = await hosts.askAll(async (disk, _, host) =>
-    (await disk.listAside(token, [...users])).map(entry => ({
+    (await disk.listAside(token, [...users], scope)).map(entry => ({
       ...render(entry, host, findOwner(entry, record), taken),
       keep: suggestKeep(entry),
     })),

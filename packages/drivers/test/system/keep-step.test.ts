@@ -66,7 +66,7 @@ async function begin(t: Test) {
         : []
     })
   const aside = new HostAside(runner.host, dataDir, NOTES as never)
-  const list = () => aside.listAside('shop', ['ann'])
+  const list = (scope = {}) => aside.listAside('shop', ['ann'], scope)
   return {
     one,
     two,
@@ -110,6 +110,17 @@ t.test('a token starts and rolls back after somebody has removed its release dir
   t.equal(run(await start(two), 'cat code'), '2')
   t.equal(run(await start(one), 'cat code'), '1')
 })
+
+for (const [where, keys] of Object.entries({ 'release directory': {}, 'fixed directory': FIXED }))
+  t.test(`a list without the tools of a ${where} suggests the same paths`, async t => {
+    const { one, start, list } = await begin(t)
+    const files = ['.waiter-kept/old%%before/a', 'a.db', 'venv', 'web/node_modules/b', 'node_modules/c']
+    const write = files.map(file => `mkdir -p $(dirname ${file}); printf x >${file}`).join('; ')
+    run(await start(one, keys), write)
+    const [all, some] = [(await list())[0]!.content, (await list({ skipsTools: true }))[0]!.content]
+    t.strictSame(some.examples.toSorted(), ['a.db', 'old/a', 'venv', 'web/node_modules/b'])
+    t.strictSame([all.files, all.keep], [files.length, some.keep])
+  })
 
 t.test('a replaced link is rescued while the host stops', async t => {
   const { one, start, shutDown, dataDirectory } = await begin(t)

@@ -42,7 +42,8 @@ export async function keepWrittenFiles(
   const look = await ask(api, 'POST /temporary-files', { token })
   const [read, { entries, problems }, { services }] = await Promise.all([
     api.readToken(token),
-    ask(api, 'GET /set-aside', { token }),
+    // A path that the token has kept before can lie anywhere, also in `node_modules`.
+    ask(api, 'GET /set-aside', { token, 'skip-tools': String(look.unkept === undefined) }),
     ask(api, 'GET /overview', { name: token }),
   ])
   const stored = (read?.body ?? {}) as JsonObject

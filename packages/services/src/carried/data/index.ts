@@ -23,15 +23,16 @@ export {
   sumDiskUsers,
 } from './disks.ts'
 export { admitsFixedDirectory, usesFixedDirectory } from './fixed-directory.ts'
-export type { TemporaryFilesNotice, WrittenPlace } from './temporary-files.ts'
 export { DATABASE_HEAD_BYTES, isDatabaseHead, isWaiterFile, judgeByName } from './scratch-files.ts'
 export {
   ASIDE_KEPT_MS,
   type AsideContent,
   type AsideEntry,
   type AsideRow,
+  type AsideScope,
   type AsideWriter,
   type HostAsideCalls,
   type RecoveryOrder,
   type RecoveryState,
 } from './set-aside.ts'
+export type { TemporaryFilesNotice, WrittenPlace } from './temporary-files.ts'

@@ -70,10 +70,18 @@ export type RecoveryState =
   | { readonly state: 'done'; readonly files: number; readonly replaced: number; readonly skipped: readonly string[] }
   | { readonly state: 'failed'; readonly message: string }
 
+export interface AsideScope {
+  /**
+   * Leaves out `node_modules` and the like at the top of a directory that is still in place. Their files never count as
+   * data, and looking through them takes seconds.
+   */
+  readonly skipsTools?: boolean
+}
+
 /** The caller checks the rights. Archives travel in pieces, which are encoded in base64. */
 export interface HostAsideCalls {
   /** @param users the users that the token has run as, by which directories of Waiter 0.4.0 are found */
-  listAside(token: string, users: readonly string[]): Promise<readonly AsideEntry[]>
+  listAside(token: string, users: readonly string[], scope?: AsideScope): Promise<readonly AsideEntry[]>
   /** Begins a tar archive of an entry, or of some paths in it. @returns the name of the transfer */
   packAside(id: string, paths: readonly string[]): Promise<string>
   /** Returns the next piece, which is empty at the end. */

@@ -3,6 +3,7 @@ import { basename } from 'node:path'
 import { alignPause, sleep, WaiterError } from '@waiter/base'
 import {
   type AsideEntry,
+  type AsideScope,
   type HostAsideCalls,
   liesIn,
   type RecoveryOrder,
@@ -59,7 +60,7 @@ export class HostAside implements HostAsideCalls {
     }))
   }
 
-  async listAside(token: string, users: readonly string[]): Promise<readonly AsideEntry[]> {
+  async listAside(token: string, users: readonly string[], scope?: AsideScope): Promise<readonly AsideEntry[]> {
     const { directories } = this.#host
     const tenants = users.map(user => nameTenant(token, user))
     const isMeant = (one: Origin): boolean =>
@@ -70,7 +71,7 @@ export class HostAside implements HostAsideCalls {
         directories.aside.label(path, directories.originOf(basename(path)))
     const entries = new Map<string, AsideEntry>()
     for (const label of (await directories.aside.labels.all()).filter(isMeant)) {
-      const found = await surveyInPlace(label)
+      const found = await surveyInPlace(label, scope)
       if (!isEmpty(found))
         entries.set(label.id, { ...describe(label), state: 'in-place', content: summarize(found, label) })
     }

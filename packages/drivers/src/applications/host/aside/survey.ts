@@ -2,7 +2,15 @@
 import type { Stats } from 'node:fs'
 import { lstat, readlink, rmdir, unlink } from 'node:fs/promises'
 import { isGeneratedAsset, suggestKeptPaths } from '@waiter/applications'
-import { type AsideContent, isWaiterFile, judgeByName, KEPT_FOLDER, KEPT_HOME, overlaps } from '@waiter/services/data'
+import {
+  type AsideContent,
+  type AsideScope,
+  isWaiterFile,
+  judgeByName,
+  KEPT_FOLDER,
+  KEPT_HOME,
+  overlaps,
+} from '@waiter/services/data'
 import { isDatabase, type WalkedEntry, walkTree } from '../../../process/ended/walk-tree.ts'
 import type { Origin } from './aside-records.ts'
 
@@ -30,7 +38,7 @@ export interface Survey {
   readonly isComplete: boolean
 }
 
-interface Scope {
+interface Scope extends AsideScope {
   /** Only these paths and the directories above them are looked at. */
   readonly within?: readonly string[] | undefined
   /** Recognises the release's own files where their times do not tell. */
@@ -45,6 +53,7 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
     const { names, kind, at } = entry
     const path = names.join('/')
     if (origin.except?.includes(path) || scope.within?.every(one => !overlaps(one, path))) return undefined
+    if (scope.skipsTools && isToolDirectory(entry)) return undefined
     if (left-- <= 0) return 'leave'
     // A name that is not UTF-8 cannot be opened by its text.
     hasGaps ||= names.length >= DEPTH_MAX || kind.name.includes('\uFFFD')
@@ -119,6 +128,11 @@ export async function prune(directory: string, paths: readonly string[]): Promis
     return undefined
   }
   await walkTree(directory, visit)
+}
+
+/** A deeper directory does not count, because its code decides whether the directories above it can be kept. */
+function isToolDirectory({ names, kind }: WalkedEntry): boolean {
+  return names.length === 1 && kind.isDirectory() && !isWaiterFile(kind.name) && judgeByName(`${kind.name}/`) === 'tool'
 }
 
 async function isWritten(

@@ -1,7 +1,7 @@
 // Makes the unkept files of a fixed directory an entry of `waiter data recover`, whichever version runs later.
 import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
+import { type AsideScope, KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { listFiles } from '../../../process/ended/list-files.ts'
 import { type Label, writerOf } from '../aside/aside-records.ts'
 import { createId, type SetAside } from '../aside/set-aside.ts'
@@ -38,12 +38,12 @@ export function labelFixed(aside: SetAside, { definition, dataDirectory }: Keepi
 }
 
 /** Surveys a directory that is still in its place. A fixed one also has code and kept files, which do not count. */
-export function surveyInPlace(label: Label): Promise<Survey> {
-  if (label.name !== FIXED_FOLDER) return survey(label.directory, label)
+export function surveyInPlace(label: Label, scope: AsideScope = {}): Promise<Survey> {
+  if (label.name !== FIXED_FOLDER) return survey(label.directory, label, scope)
   const dataDirectory = dirname(label.directory)
   const stamps = Object(readJsonBelow(dataDirectory, locateCodeFiles(KEPT_FOLDER), LIST_BYTES_MAX))
   const origin = { ...label, except: listKeptInFixed(dataDirectory) }
-  return survey(label.directory, origin, { isCode: (path, at, stats) => stamps[path] === stampOf(at, stats) })
+  return survey(label.directory, origin, { ...scope, isCode: (path, at, stats) => stamps[path] === stampOf(at, stats) })
 }
 
 /** Describes the copy of a newly kept path that is still in the directory. */
