@@ -44,9 +44,7 @@ export async function connectCluster(servers: ReadonlySet<Server>): Promise<Plat
         readTerm: () => eventually(() => readTerm(url, key), 'the Raft term', RECOVERY),
         readLog: () => readControlLogs(since),
         async [Symbol.asyncDispose]() {
-          // An overloaded cluster can be without a leader for a while, and an error here would lose the run's figures.
-          const kill = () => runCommands({ url, key }, [['kill', token, '--force']]).then(() => true)
-          await eventually(kill, `the end of ${token}`, RECOVERY)
+          await killService({ url, key }, token)
           await runCommands({ url, key }, [['delete', token]])
           await pods.clear(token)
         },
@@ -57,6 +55,20 @@ export async function connectCluster(servers: ReadonlySet<Server>): Promise<Plat
       client[Symbol.dispose]()
     },
   }
+}
+
+/** An overloaded cluster can be without a leader for a while, and an error here would lose the run's figures. */
+async function killService(waiter: { readonly url: string; readonly key: string }, token: string): Promise<void> {
+  const attempt = async (): Promise<true> => {
+    await runCommands(waiter, [['kill', token, '--force']]).catch(error => {
+      // An attempt that has reported a failure may have stopped the service nevertheless.
+      if (String(error).includes('nothing runs for token')) return
+      console.error(String(error))
+      throw error
+    })
+    return true
+  }
+  await eventually(attempt, `the end of ${token}`, RECOVERY)
 }
 
 /** Otherwise the first contestant would wait for the download of its image. */
