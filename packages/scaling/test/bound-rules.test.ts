@@ -35,7 +35,7 @@ type Changes = Partial<Omit<State, 'facts' | 'growth'>> & {
 function stateOf(route: RouteHistory, { seen, growth, ...changes }: Changes = {}): State {
   return {
     facts: factsOf([route], seen),
-    growth: { step: undefined, useful: 1, finding: undefined, hasAnswered: true, ...growth },
+    growth: { step: undefined, useful: 1, doubled: 8, finding: undefined, hasAnswered: true, ...growth },
     ...{ limit: undefined, level: 250, isMeasured: false, served: 0, offered: 0, ...changes },
   }
 }
@@ -105,7 +105,7 @@ const INSTANCES: readonly (readonly [story: string, RouteHistory, Changes, expec
   ],
   ['H10 a limit leaves room for a step', QUEUED, stepping(false, 1), ['more-slots', 4]],
   ['H10 a measured level plans for the arrivals', BACKLOG, { ...MEASURED, offered: 22 }, ['step', 6]],
-  ['H10 a measured level grows in steps', WELL, { ...MEASURED, offered: 9_000 }, ['step', 16]],
+  ['H10 a measured level grows in steps', WELL, { ...MEASURED, offered: 9_000 }, ['step', 8]],
   ['H10 a suspect goes one step beyond the useful instances', QUEUED, { growth: { useful: 3 } }, ['step', 12]],
   ['H10 a queue at a known level gets a larger first step', BACKLOG, { seen: KNOWN }, ['step', 16]],
   ['H13 full cores stop growth', WELL, { seen: { healthy: 2, filledCores: 2 } }, ['full-cpu', 2]],

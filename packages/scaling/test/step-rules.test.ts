@@ -60,7 +60,8 @@ type Changes = Parameters<typeof factsOf>[1]
 
 function startOf(route: RouteHistory, changes: Changes = {}, rest: Partial<Start> = {}): Start {
   const facts = factsOf([route], changes)
-  return { facts, troubled: [route], useful: facts.healthy, hasAnswered: true, hasFailed: false, ...rest }
+  const [useful, doubled] = [facts.healthy, 2 * facts.healthy]
+  return { facts, troubled: [route], useful, doubled, hasAnswered: true, hasFailed: false, ...rest }
 }
 
 /** These routes answer 100 requests a second. */
@@ -90,6 +91,7 @@ for (const [story, start, expected] of [
   ['a step at a known level only doubles', startOf(overrun(50), { healthy: 3, isLevelKnown: true }), 6],
   ['a step stays near the instances that are of use', startOf(overrun(50), { healthy: 8 }, { useful: 2 }), 8],
   ['a small reserve may double in an emergency', startOf(DEEP, { healthy: 4, hasProbeWaited: true }, { useful: 1 }), 8],
+  ['a known level waits for its last doubling', startOf(DEEP, { healthy: 4, isLevelKnown: true }, { doubled: 4 }), 4],
   ['it may not without one', startOf(SHALLOW, { healthy: 4 }, { useful: 1 }), 4],
   ['steps end at a small number of instances', startOf(overrun(50), { healthy: 12 }), 16],
   ['few requests get few instances', startOf(overrun(50), { healthy: 3, outstanding: 10 }), 5],

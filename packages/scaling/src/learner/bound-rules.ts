@@ -11,7 +11,7 @@ import { NONE } from './tuning.ts'
 
 export interface State {
   readonly facts: Facts
-  readonly growth: Pick<Growth, 'step' | 'useful' | 'finding' | 'hasAnswered'>
+  readonly growth: Pick<Growth, 'step' | 'useful' | 'doubled' | 'finding' | 'hasAnswered'>
   readonly limit: Pick<Limit, 'phase' | 'value' | 'routes'> | undefined
   /** The slots of one instance to plan with, and whether steps have measured that number. */
   readonly level: number
@@ -144,8 +144,8 @@ export const INSTANCE_RULES: readonly Rule<GrowthLimit['cause'], State>[] = [
   {
     // A measured level may be far too low, and the policy would plan for the whole queue.
     name: 'step',
-    find({ facts: { healthy, requested }, level, isMeasured, offered }) {
-      const most = healthy > 0 ? STEP.most * healthy : FIRST_INSTANCES_MAX
+    find({ facts: { healthy, requested }, growth, level, isMeasured, offered }) {
+      const most = healthy > 0 ? growth.doubled : FIRST_INSTANCES_MAX
       // A cold start offers no load until its first requests have had their time.
       return isMeasured ? Math.max(2, requested, Math.min(most, Math.ceil(offered / level + 1 / 2))) : undefined
     },

@@ -3,6 +3,7 @@
  * needless instance for a minute is cheap, and a lost request is not.
  */
 import type { CapacityFinding } from '@waiter/services'
+import { Doubling } from './doubling.ts'
 import { answersOf, type Facts, type Routes, someHave, totalOf } from './facts.ts'
 import type { Limit } from './limit.ts'
 import { Pauses } from './pauses.ts'
@@ -33,6 +34,7 @@ export class Growth {
   finding: CapacityFinding['growth']
   hasAnswered = false
   readonly #useful = new UsefulInstances()
+  readonly #doubling = new Doubling()
   #troubledSeconds = 0
   #calmSeconds = 0
   #vainSeconds = 0
@@ -42,6 +44,11 @@ export class Growth {
   /** The instances that are known to be of use. */
   get useful(): number {
     return this.#useful.count
+  }
+
+  /** At a known level, a step may lead to this number of instances. At a measured one, the policy too stays below it. */
+  get doubled(): number {
+    return this.#doubling.most
   }
 
   /** The instances that run may not be needed. So the service may not grow beyond this number without a gain in answers. */
@@ -64,6 +71,7 @@ export class Growth {
     this.#troubledSeconds = Number(isTroubled) * (this.#troubledSeconds + seconds)
     this.#calmSeconds = isTroubled || limit !== undefined ? 0 : this.#calmSeconds + seconds
     this.#useful.observe(facts, !isLevelKnown && (hasReserve || (step ?? limit) !== undefined), isCut)
+    this.#doubling.observe(facts)
     if (this.#calmSeconds > FINDING_SECONDS) this.finding = undefined
     if (step === undefined) this.#judgePolicy(facts)
     if (step === undefined) return this.#consider(facts, troubled, limit)
@@ -87,8 +95,8 @@ export class Growth {
   #consider(facts: Facts, troubled: Routes, limit: Limit | undefined): undefined {
     const patienceSeconds = facts.evidence === undefined ? PATIENCE_SECONDS.suspect : PATIENCE_SECONDS.evidence
     if (this.#troubledSeconds < patienceSeconds || facts.now < this.#pauses.dueAt || isShared(facts, limit)) return
-    const { useful, hasAnswered } = this
-    const start = { facts, troubled, useful, hasAnswered, hasFailed: this.finding?.hasHelped === false }
+    const { useful, doubled, hasAnswered } = this
+    const start = { facts, troubled, useful, doubled, hasAnswered, hasFailed: this.finding?.hasHelped === false }
     const to = isWorthAStep(start) ? sizeStep(start) : 0
     if (to > facts.requested) this.step = new Step(facts, troubled, to)
   }

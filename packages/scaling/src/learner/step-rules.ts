@@ -19,6 +19,8 @@ export interface Start {
   readonly troubled: Routes
   /** The instances that are known to be of use. */
   readonly useful: number
+  /** The instances that the last doubling has justified. */
+  readonly doubled: number
   readonly hasAnswered: boolean
   /** True if the last step of this trouble has not helped. */
   readonly hasFailed: boolean
@@ -35,7 +37,7 @@ export function isWorthAStep({ facts, troubled }: Start): boolean {
 }
 
 /** Returns the instances that a step should lead to. */
-export function sizeStep({ facts, troubled, useful, hasAnswered, hasFailed }: Start): number {
+export function sizeStep({ facts, troubled, useful, doubled, hasAnswered, hasFailed }: Start): number {
   const { healthy, outstanding, waiting, hasProbeWaited, isLevelKnown } = facts
   // An instance that has never answered may be loading a model, which each further one would load too.
   if (!hasAnswered) return 2
@@ -43,6 +45,7 @@ export function sizeStep({ facts, troubled, useful, hasAnswered, hasFailed }: St
     (sumOf(troubled, route => route.arrivalsPerSecond) + waiting / STEP.backlogSeconds) / answersOf(troubled)
   const least = facts.evidence === 'overrun' || facts.evidence === 'blocked' ? STEP.whenOverrun : STEP.least
   const factor = hasFailed || isLevelKnown ? STEP.least : clamp(least, STEP.most, needed || STEP.most)
+  if (isLevelKnown && STEP.least * healthy > doubled) return healthy
   // A small reserve that proves too small may double once, although it was never proven to help.
   const isUrgent = hasProbeWaited || someHave(troubled, 'isOverrun') || someHave(troubled, 'isHarmed')
   const most = Math.max(STEP.most * useful, isUrgent && healthy <= STEP.most ? STEP.least * healthy : 0)
