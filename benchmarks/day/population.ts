@@ -19,15 +19,19 @@ export interface Population {
   readonly cmd: string
   /** The account that runs the services. */
   readonly user: string
+  /** True if the tokens get `auto-tune: false`. */
+  readonly isUntuned?: boolean
 }
 
 export const nameOf = (index: number): string => `service-${index}`
 
 /** Returns the keys that a deployment writes. Each has a commit and a key of its own, which do not compress. */
-export function describeWrite(index: number, write: number, { cmd, user }: Population): Record<string, unknown> {
+export function describeWrite(index: number, write: number, population: Population): Record<string, unknown> {
+  const { cmd, user, isUntuned } = population
   const random = (what: string): string => createHash('sha1').update(`${what} ${index}`).digest('hex')
   return {
     ...SCALING,
+    ...(isUntuned && { 'auto-tune': false }),
     authentication: 'disabled',
     cmd,
     cpus: 0.1,

@@ -37,6 +37,7 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '180' },
     calm: { type: 'boolean', default: false },
     nginx: { type: 'boolean', default: true },
+    untuned: { type: 'boolean', default: false },
     programs: { type: 'string' },
   },
 })
@@ -56,6 +57,7 @@ const population = {
   updatedShare: 0.5,
   cmd: `exec ${work}/backend ${census.port}`,
   user: userInfo().username,
+  isUntuned: values.untuned,
 }
 const config = { 'scheduler-config': { process: { 'port-range': [10_000, 29_999] } } }
 const programs = values.programs === undefined ? {} : { programs: values.programs }
