@@ -79,6 +79,15 @@ t.test('H18 a few clients stay on one instance, however slow their dependency be
   t.equal(run({ dependency: { querySeconds: 0.1 }, routes, load }).instancesMax, 1)
 })
 
+t.test('H18 a page with many assets starts no instance when it is opened after a pause', async t => {
+  const learner = new ServiceLearner()
+  for (let visit = 0; visit < 5; visit++) {
+    learner.observe(seenOf({ seconds: 5, routes: [workOf({ arrivals: 12, inFlight: 12, inFlightSeconds: 0.1 })] }))
+    t.equal(learner.scaleOut, 0)
+    learner.observe(seenOf({ routes: [answered(12, 0.05, { arrivals: 0, inFlight: 0 })] }))
+  }
+})
+
 t.test('H18 a blocked instance that has never answered gets one further instance at first', async t => {
   const learner = new ServiceLearner()
   const backlog = workOf({ inFlight: 12, waiting: 40, arrivals: 1 })

@@ -29,6 +29,12 @@ export interface Answers {
   readonly quickestSeconds: number
 }
 
+export interface Open {
+  readonly inFlight: number
+  /** For how long in this observation requests have been in flight. */
+  readonly openSeconds: number
+}
+
 export class Latency {
   /** The logarithm of the latency without a queue. It is undefined until the first answer. */
   base: number | undefined
@@ -92,7 +98,7 @@ export class Latency {
   }
 
   /** @param isSteered true while a limit keeps a short queue on purpose, which must not become the base */
-  observe(last: Answers, seconds: number, inFlight: number, isSteered: boolean): void {
+  observe(last: Answers, seconds: number, { inFlight, openSeconds }: Open, isSteered: boolean): void {
     const { answers, logSeconds, quickestSeconds } = last
     this.last = last
     this.rate.add(answers, seconds, this.rateSeconds)
@@ -102,7 +108,7 @@ export class Latency {
     )
     this.#evenSeconds += seconds
     this.#evenAnswers += answers
-    this.silentSeconds = answers === 0 && inFlight > 0 ? this.silentSeconds + seconds : 0
+    this.silentSeconds = answers === 0 && inFlight > 0 ? this.silentSeconds + openSeconds : 0
     if (answers === 0) return
     const [mean, quickest] = [logSeconds / answers, Math.log(quickestSeconds + LATENCY_OFFSET_SECONDS)]
     if (this.base === undefined) this.#recent = mean

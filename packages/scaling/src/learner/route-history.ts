@@ -1,6 +1,6 @@
 /** Knows what is usual for one route, and what it does now (rules H1 and H2). */
 import { keyOf, type UsualRoute } from './handover.ts'
-import { Latency } from './latency.ts'
+import { Latency, type Open } from './latency.ts'
 import { Losses } from './losses.ts'
 import type { RouteWork } from './observation.ts'
 import { Pauses } from './pauses.ts'
@@ -99,9 +99,13 @@ export class RouteHistory implements RouteFigures {
 
   /** @param isSteered true while a limit keeps a short queue on purpose, which must not become usual */
   observe(work: RouteWork, seconds: number, isSteered: boolean): void {
+    const wasIdle = this.inFlight === 0
     this.work = work
     this.#now += seconds
-    this.#count(work, seconds, isSteered)
+    this.busySeconds = Math.max(0, work.inFlightSeconds - work.streams * seconds)
+    // An idle service is observed again when requests arrive. The time before them is no silence.
+    const openSeconds = wasIdle ? Math.min(seconds, this.busySeconds / Math.max(1, this.inFlight)) : seconds
+    this.#count(work, seconds, { inFlight: this.inFlight, openSeconds }, isSteered)
     this.idleSeconds = work.arrivals + work.inFlight + work.waiting > 0 ? 0 : this.idleSeconds + seconds
     this.pilingSeconds = this.longInFlight < 1 && isPiling(this) ? this.pilingSeconds + seconds : 0
     if (this.#doHitsHideQueue) this.latency = this.misses
@@ -142,13 +146,12 @@ export class RouteHistory implements RouteFigures {
     this.#usualBusy.add(inFlight * USUAL_SECONDS, USUAL_SECONDS, USUAL_SECONDS)
   }
 
-  #count(work: RouteWork, seconds: number, isSteered: boolean): void {
+  #count(work: RouteWork, seconds: number, open: Open, isSteered: boolean): void {
     const [{ answers, instants }, rates] = [work, this.#steadyRates]
     const logSeconds = work.logSeconds - work.instantLogSeconds
     const misses = { answers: answers - instants, logSeconds, quickestSeconds: work.quickestOtherSeconds }
-    this.busySeconds = Math.max(0, work.inFlightSeconds - work.streams * seconds)
-    this.all.observe(work, seconds, this.inFlight, isSteered)
-    this.misses.observe(misses, seconds, this.inFlight, isSteered)
+    this.all.observe(work, seconds, open, isSteered)
+    this.misses.observe(misses, seconds, open, isSteered)
     this.#hitShare += (instants - answers * this.#hitShare) / (answers + HITS.answers)
     this.#arrivals.add(work.arrivals - work.refusals, seconds, this.all.rateSeconds)
     rates.arrivals.add(work.arrivals - work.refusals, seconds, STEADY_SECONDS)
