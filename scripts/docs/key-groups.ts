@@ -39,6 +39,7 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
       'keep',
       'auto-keep',
       'fixed-directory',
+      'automatic-keys',
       'single-instance',
       'stream-close-secs',
       'affinity',

@@ -203,6 +203,7 @@ export {
   type StatusPageInput,
   type StatusPageRecord,
 } from './description/status-page.ts'
+export { GUESSED_AFFINITY, isAffinityGuessed } from './description/guessed-affinity.ts'
 export { type BusyCheck, busyCheckOf, sessionIdleSecsOf } from './description/stay-parameters.ts'
 export type { SuspensionRecord } from './description/suspension.ts'
 export {
@@ -366,6 +367,7 @@ export { mayGoBack } from './rollout/going-back.ts'
 export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
 export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
 export { isRolledBack } from './rollout/rolled-back.ts'
+export { maySessionsReach } from './rollout/session-reach.ts'
 export { RolloutReader } from './rollout/rollout-reader.ts'
 export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
 export { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES, STORED_KINDS, type StoredKind } from './store-keys.ts'

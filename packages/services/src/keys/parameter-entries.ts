@@ -9,6 +9,7 @@ import {
   oneOf,
 } from '../values/value-checks.ts'
 import { checkAffinity } from './checks/affinity.ts'
+import { checkAutomaticKeys } from './checks/automatic-keys.ts'
 import { checkKeep } from './checks/kept-paths.ts'
 import { checkAllowedParams, checkEnv, checkMetadata, listLaterVariables } from './checks/map-checks.ts'
 import {
@@ -73,6 +74,13 @@ export const PARAMETER_ENTRIES = {
     check: booleanValue,
     about:
       'With `adaptive`: Waiter [limits routes whose requests queue](scaling-policies.md#auto-tune), and tests if more instances help. Default: `false`.',
+  },
+  'automatic-keys': {
+    since: '0.6.0',
+    isTokenOnly: true,
+    isNotForObjects: true,
+    check: checkAutomaticKeys,
+    about: 'The paths and values that [`waiter deploy` chose](kept-paths.md#who-chose-a-key) in order to keep files.',
   },
   'backend-proto': {
     since: '0.1.0',

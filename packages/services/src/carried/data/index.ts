@@ -1,4 +1,5 @@
 /** The paths that a token keeps, and the files that it would lose. */
+export { hasOnlyAutomaticData, isAutomatic, listAutomaticPaths } from '../../keys/checks/automatic-keys.ts'
 export {
   beginsAsDirectory,
   CONTAINER_DATA_PATH,
