@@ -4,7 +4,7 @@ import { openSource } from '../src/deploy/detect/open-source.ts'
 import { adviseNewToken, adviseOnData } from '../src/deploy/production/fit-to-production.ts'
 import { type Circumstances, meetNeeds } from '../src/deploy/production/meet-needs.ts'
 import { readProject } from '../src/deploy/read-project.ts'
-import { composeBody } from '../src/deploy/token-body.ts'
+import { composeBody, composeImageBody } from '../src/deploy/token-body.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'
 import { createFolder, type Files } from './support/folders.ts'
 import { planFiles, planFolder } from './support/plans.ts'
@@ -141,7 +141,7 @@ t.test('Gunicorn stays if Daphne would serve no pages', async t => {
 
 t.test('only a chosen affinity marks the token, and the mark stays', async t => {
   const files = node('express-session')
-  const mark = { 'secrets-wait': 'new-instances' }
+  const mark = { 'secrets-wait': 'new-instances', 'guessed-affinity': 'cookie' }
   const { body } = await deploy(t, files, { metadata: { team: 'web' } })
   t.strictSame(body['metadata'], { ...mark, team: 'web' })
   t.strictSame((await deploy(t, files, { metadata: { a: 'b' } }, { stored: body })).body['metadata'], {
@@ -150,6 +150,41 @@ t.test('only a chosen affinity marks the token, and the mark stays', async t => 
   })
   t.strictSame((await deploy(t, files, {}, { stored: body })).body['metadata'], mark)
   t.strictSame((await deploy(t, files, { affinity: 'cookie' })).body['metadata'], undefined)
+})
+
+const guessOf = ({ metadata }: JsonObject) => (metadata as JsonObject)['guessed-affinity']
+
+t.test('an affinity waits for evidence unless a session can begin without any', async t => {
+  const mcp = 'new StreamableHTTPServerTransport({ sessionIdGenerator })'
+  const rows: readonly (readonly [Files, string | undefined])[] = [
+    [node('express', 'const hook = { secret: randomUUID() }'), 'cookie'],
+    [{ Procfile: 'web: php -S $HOST:$PORT', 'index.php': '<?php session_start();' }, 'cookie'],
+    [node('@modelcontextprotocol/sdk', mcp), 'header:mcp-session-id'],
+    [{ 'app.py': 'import streamlit' }, undefined],
+    [flask('', 'gradio'), undefined],
+    [flask('', 'nicegui'), undefined],
+    [node('express-session socket.io'), undefined],
+    [node('express-session @modelcontextprotocol/sdk', mcp), undefined],
+  ]
+  for (const [files, guess] of rows) t.equal(guessOf((await deploy(t, files)).body), guess, JSON.stringify(files))
+})
+
+t.test('a guess ends when the owner writes affinity, or when the application needs it from the first page', async t => {
+  const files = node('express-session')
+  const { body: stored, plan } = await deploy(t, files)
+  const own = { affinity: 'cookie' }
+  const grown = await deploy(t, node('express-session socket.io'), {}, { stored })
+  const input = { token: 'shop', stored, flagKeys: own, user: 'ann', routerUrl: 'https://waiter.test' }
+  for (const body of [
+    grown.body,
+    (await deploy(t, files, own, { stored })).body,
+    composeBody({ ...input, plan: { ...plan, defaults: {} }, fileKeys: {} }),
+    composeImageBody({ ...input, image: 'shop', version: '2' }),
+  ])
+    t.strictSame([body['affinity'], body['metadata']], ['cookie', { 'secrets-wait': 'new-instances' }])
+  t.match(grown.said, 'With socket.io, affinity now binds every client')
+  const earlier = await deploy(t, files, {}, { stored: grown.body, isAsked: true })
+  t.equal(guessOf(earlier.body), undefined, 'an affinity without the record counts as chosen by the owner')
 })
 
 t.test('only streams raise the level', async t => {

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer, type ServerResponse } from 'node:http'
+import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createSealedBox } from '@waiter/auth'
 import { type Descriptor, STORE_PREFIXES } from '@waiter/services'
@@ -9,22 +9,27 @@ import t, { type Test } from 'tap'
 import { SESSION_COOKIE_CHARS_MAX, SessionCookies } from '../src/request/session-cookies.ts'
 import { exampleView, startTestRouter } from './support/started-router.ts'
 
+const GUESS = { metadata: { 'guessed-affinity': 'cookie' } }
 const SERVICE = { cmd: 'serve', cpus: 0.1, mem: 64, version: '1', 'run-as-user': 'alice', 'permitted-user': '*' }
 
 /** Starts a router with the token `shop` and two instances of one slot, `a` and `b`. The test plays the leader. */
-async function begin(t: Test, affinity: string) {
+async function begin(t: Test, affinity: string, keys: object = {}) {
   const { router, call, link, store, watch } = await startTestRouter(t)
   const { table } = router
   const held: ServerResponse[] = []
   const ports = new Map<string, number>()
   for (const name of ['a', 'b']) {
-    const backend = createServer(({ url }, response) => (url === '/hold' ? held.push(response) : response.end(name)))
+    const backend = createServer(({ url }, response) => {
+      if (url === '/login') response.setHeader('set-cookie', 'sid=1')
+      if (url === '/hold') held.push(response)
+      else response.end(name)
+    })
     await once(backend.listen(0, '127.0.0.1'), 'listening')
     t.teardown(() => void backend.close().closeAllConnections())
     ports.set(name, (backend.address() as AddressInfo).port)
   }
   const write = async (changes: object = {}): Promise<void> => {
-    const body = JSON.stringify({ ...SERVICE, affinity, ...changes })
+    const body = JSON.stringify({ ...SERVICE, affinity, ...keys, ...changes })
     const headers = { 'content-type': 'application/json' }
     const answer = await call({ method: 'POST', path: '/token?token=shop', headers, body })
     if (answer.status !== 200) throw new Error(answer.text)
@@ -192,4 +197,65 @@ t.test('visitors reach both instances although each fetches a manifest without i
     t.equal((await ask({ 'sec-fetch-dest': 'manifest' })).status, 200)
   }
   t.equal(reached, 'baba')
+})
+
+/** Returns Waiter's cookie from a response, as a client would send it back. */
+function sessionCookieOf({ headers }: { readonly headers: IncomingHttpHeaders }): string | undefined {
+  return headers['set-cookie']?.find(line => line.startsWith('x-waiter-session-'))?.split(';')[0]
+}
+
+t.test('a guessed affinity binds a client only once the application has given it a cookie', async t => {
+  const { runtime, ask, assign, nextQuery, reply } = await begin(t, 'cookie', GUESS)
+  const listUsed = () => runtime.loadRow().instances.filter(one => one.sessionIdleMs !== undefined)
+  assign(['a', 'b'])
+  const [one, two] = [await ask(), await ask()]
+  t.strictSame(
+    [one.text, two.text, one.headers['set-cookie'], one.headers['cache-control']],
+    ['b', 'a', undefined, undefined],
+  )
+  t.strictSame(listUsed(), [], 'the leader hears of no session')
+  const login = await ask({}, '/login')
+  const cookie = sessionCookieOf(login)!
+  t.strictSame(
+    [login.text, login.headers['set-cookie']?.[0], login.headers['cache-control']],
+    ['b', 'sid=1', 'private'],
+  )
+  t.strictSame(
+    listUsed().map(({ instanceId }) => instanceId),
+    ['b'],
+  )
+  const again = await ask({ cookie }, '/login')
+  t.strictSame([again.text, again.headers['set-cookie'], (await ask({ cookie })).text], ['b', ['sid=1'], 'b'])
+  assign(['a'])
+  const moved = ask({ cookie })
+  reply((await nextQuery()).queryId)
+  t.type(sessionCookieOf(await moved), 'string', 'a client whose instance has gone is bound anew')
+})
+
+t.test('a guessed affinity binds a client that has a cookie of the application already', async t => {
+  const { ask } = await begin(t, 'cookie', GUESS)
+  for (const [cookie, isBound] of [
+    ['PHPSESSID=1', true],
+    ['_ga=1; connect.sid=1', true],
+    ['__Host-id=1', true],
+    ['_ga=1; __cf_bm=1;', false],
+    ['x-waiter-session-0123=other; x-waiter-consent=1', false],
+    ['', false],
+  ] as const) {
+    const { headers } = await ask({ cookie }, '/login')
+    t.strictSame(
+      [sessionCookieOf(await ask({ cookie })) !== undefined, headers['set-cookie']?.length],
+      [isBound, 2],
+      cookie,
+    )
+  }
+})
+
+t.test("an affinity is the owner's if the guess has another value, or if the folder has set it", async t => {
+  for (const [keys, isBound] of [
+    [{ metadata: { 'guessed-affinity': 'header:mcp-session-id' } }, true],
+    [{ ...GUESS, 'deploy-keys': ['affinity'] }, true],
+    [{ ...GUESS, 'deploy-keys': ['affinity', 'metadata.guessed-affinity'] }, false],
+  ] as const)
+    t.equal((await begin(t, 'cookie', keys)).cookie !== '', isBound, JSON.stringify(keys))
 })

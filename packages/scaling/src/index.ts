@@ -28,6 +28,7 @@ export {
 } from './apply-limits.ts'
 export { type Bound, boundOf, findBounds, findLastInstanceBounds, rankOf } from './bounds/bound.ts'
 export { type BoundFacts, isAskedFor, type Superseded } from './bounds/bound-facts.ts'
+export { lastingSessionSecsOf } from './bounds/lasting-sessions.ts'
 export { countBelow, countFirm, findLongest, rangeForPolicy, resolveBounds } from './bounds/resolve-bounds.ts'
 export { describeHeld, LAST_INSTANCE_RULES, POLICY_RULES, type SuppliedRule, TOTAL_RULES } from './bounds/rules.ts'
 export { keepLast } from './bounds/terms.ts'

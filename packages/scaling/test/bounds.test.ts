@@ -35,6 +35,7 @@ function factsOf({ keys, ...changes }: Changes): BoundFacts {
     outstanding: 0,
     usedAtMs: NOW - 10_000,
     hasSessionRequests: false,
+    sessionsUsedAtMs: NOW - 10_000,
     expectsRequestUntilMs: 0,
     isAlwaysOn: false,
     scheduledInstances: 0,
@@ -61,6 +62,8 @@ function resolve(changes: Changes, wanted: number, supplied: readonly Bound[] = 
 
 const WARM = { 'keep-warm-secs': 15 }
 const SESSIONS = { affinity: 'cookie', 'session-idle-secs': 20 }
+const GUESSED = { ...SESSIONS, metadata: { 'guessed-affinity': 'cookie' } }
+const NO_SESSION = { sessionsUsedAtMs: -NEVER }
 const HELD = { hold: { untilMs: LATER, size: 4 } }
 
 const rows: readonly (readonly [string, Changes, wanted: number, to: number, winner?: string, nextMs?: number])[] = [
@@ -144,8 +147,13 @@ const rows: readonly (readonly [string, Changes, wanted: number, to: number, win
   ['keep-warm replaces an expired instance', { keys: WARM, replacement: 'none' }, 0, 2, 'keep-warm', LATER],
   ['the surplus stops before that', { keys: WARM, replacement: 'none', requested: 3 }, 0, 1, 'keep-warm', LATER],
   ['sessions outlast their version', { keys: SESSIONS, superseded: OLD }, 0, 1, 'sessions', NOW + 10_000],
+  ['but only if one has begun', { keys: SESSIONS, superseded: OLD, ...NO_SESSION }, 0, 0],
+  ['and can reach it', { keys: SESSIONS, superseded: { ...OLD, isBeyondSessions: true } }, 0, 0],
   ['but not its end', { keys: SESSIONS, superseded: { ...OLD, endsAtMs: NOW } }, 0, 0],
   ['nor the expiry of its instance', { keys: SESSIONS, superseded: OLD, replacement: 'none' }, 0, 0],
+  ["any request counts for an owner's affinity", { keys: SESSIONS, ...NO_SESSION }, 0, 1, 'sessions', NOW + 10_000],
+  ['but not for a guessed one', { keys: GUESSED, ...NO_SESSION }, 0, 0],
+  ['for which a session counts', { keys: GUESSED, sessionsUsedAtMs: NOW - 15_000 }, 0, 1, 'sessions', LATER],
 ]
 
 t.test('R1 each rule bounds the number, and names the time of its end', async t => {

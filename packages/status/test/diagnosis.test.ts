@@ -109,6 +109,7 @@ t.test('each incident has its cause, remedy and command', async t => {
     [{ ...LEAVING, autoTune: 'on' }, 'concurrency-level', /\(1\) gives/, /raise concurrency-level/, update('concurrency-level 2')],
     [{ ...LEAVING, autoTune: 'on', settings: { 'concurrency-level': 80 } }, 'concurrency-level', /auto-tune chooses.*up to concurrency-level \(80\)/, /^If the application can serve[^.]*auto-tune to false\.$/, null],
     [SPLIT, 'split-sessions', /over 2 instances.* 14 requests/, /affinity/, update('max-instances 1')],
+    [{ ...SPLIT, hasAffinity: true, awaitsCookies: true }, 'split-sessions', /Socket\.IO/, /affinity/, update('max-instances 1')],
     [{ ...SPLIT, settings: { 'min-instances': 2 } }, 'split-sessions', /Socket\.IO/, /affinity/, null],
   ]
   for (const [changes, cause, reason, remedy, command] of rows) {

@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { checkTokenName, createServicesConfig, findTokenKeyProblems, localAddress, tokenUrls } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
+import { withOwnAffinity, withoutGuess } from '../documents/guessed-affinity.ts'
 import { commonPaths, isMap, type JsonObject, mergeDeep } from '../documents/json-document.ts'
 import { type DocumentFormat, readDocument } from '../documents/read-document.ts'
 import { nameOf, readText } from '../documents/read-text.ts'
@@ -54,7 +55,9 @@ export async function writeToken(
   if (!checked.ok) throw cliError('usage', explainName(checked.error))
   const { api, stored } = await chooseTarget(context, name)
   const before = withoutSystemKeys((stored?.body ?? {}) as JsonObject)
-  const kept = withoutVariables(withoutKeys(before, options.unset ?? []), options.removeEnv ?? [])
+  const unset = options.unset ?? []
+  const own = unset.includes('affinity') ? withoutGuess(before) : withOwnAffinity(before, [wanted.file, wanted.flags])
+  const kept = withoutVariables(withoutKeys(own, unset), options.removeEnv ?? [])
   // When updating, a top-level key in the file replaces the stored value entirely. A flag such as `--env.COLOUR`
   // changes only one entry of the stored map.
   const body =

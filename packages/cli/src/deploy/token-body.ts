@@ -1,5 +1,6 @@
 import { quoteWord } from '@waiter/base'
 import { BUILT_IMAGE, hostEntriesOf, isBypassService, type ServiceDescription, tokenUrls } from '@waiter/services'
+import { withOwnAffinity, withoutGuess } from '../documents/guessed-affinity.ts'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { RECORD, readRecord } from './deploy-keys.ts'
@@ -63,11 +64,12 @@ export function composeBody({
 }: BodyInput): JsonObject {
   // The command of a process would replace the image's own.
   const replaced = 'dockerfile' in plan.start && stored['image'] === undefined ? ['cmd'] : []
+  const own = plan.endsGuess ? withoutGuess(stored) : withOwnAffinity(stored, [fileKeys, flagKeys])
   const {
     release: _release,
     version: _version,
     ...kept
-  } = withoutKeys(unsettleFixedPort(withoutSystemKeys(stored)), [
+  } = withoutKeys(unsettleFixedPort(withoutSystemKeys(own)), [
     RECORD,
     ...readRecord(stored),
     ...replaced,
@@ -126,7 +128,7 @@ export function composeImageBody({
   stored,
   user,
 }: ImageBodyInput): JsonObject {
-  const own = unsettleFixedPort(withoutSystemKeys(stored))
+  const own = unsettleFixedPort(withoutSystemKeys(withOwnAffinity(stored, [flagKeys])))
   const before = readRecord(own)
   // A port that the last deployment took from an image does not apply to this one. A file's port is recorded alike.
   const isPortStale = port !== undefined && before.includes(PORT)

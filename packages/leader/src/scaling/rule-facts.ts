@@ -3,7 +3,9 @@ import { type BoundFacts, type ScaleSpec, type Superseded, scaleSpecOf } from '@
 import type { EffectiveDescription } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Migrations } from '../services/migrations.ts'
+import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { findSessionUseMs } from '../stay/session-use.ts'
 
 /** Shows one service to the rules for the number of instances. A fact that takes a loop is computed only if it is read. */
 export class RuleFacts implements BoundFacts {
@@ -77,6 +79,12 @@ export class RuleFacts implements BoundFacts {
 
   get hasSessionRequests(): boolean {
     return this.#service.staying().some(({ instanceId }) => this.#service.loads.hasSessionRequests(instanceId))
+  }
+
+  /** Instances that are being removed count too, because the deletion of the service would end their sessions. */
+  get sessionsUsedAtMs(): Millis {
+    const live = [...this.#service.instances.values()].filter(record => !isEnded(record))
+    return Math.max(...live.map(record => findSessionUseMs(this.#state, this.#service, record, this.nowMs)))
   }
 
   get replacement(): BoundFacts['replacement'] {

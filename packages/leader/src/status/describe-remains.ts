@@ -1,6 +1,5 @@
 import { type Clocks, wallTimeOf } from '@waiter/base'
-import type { Superseded } from '@waiter/scaling'
-import { sessionIdleSecsOf } from '@waiter/services'
+import { lastingSessionSecsOf, type Superseded } from '@waiter/scaling'
 import type { ServiceDetails } from '@waiter/status'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
@@ -13,9 +12,14 @@ export function describeRemains(
   superseded: Superseded,
   clocks: Clocks,
 ): ServiceDetails['remains'] {
-  const { loads, definition, deletion, isWithdrawn } = service
+  const { loads, definition, deletion, isWithdrawn, hasOnlyDeletedTokens } = service
   const endsAtMs = Math.round(wallTimeOf(deletion?.drainUntilMs ?? superseded.endsAtMs, clocks))
-  const idleSecs = isWithdrawn || superseded.isRolledBack ? undefined : sessionIdleSecsOf(definition.effective)
+  const idleSecs = lastingSessionSecsOf({
+    effective: definition.effective,
+    superseded,
+    isWithdrawn,
+    hasOnlyDeletedTokens,
+  })
   if (idleSecs === undefined) return { endsAtMs }
   const idleSinceMs = clocks.nowMs() - idleSecs * MS_PER_SECOND
   const instances = [...service.instances.values()].filter(

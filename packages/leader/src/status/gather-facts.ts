@@ -1,7 +1,7 @@
 import type { Clocks, Millis } from '@waiter/base'
 import type { LeaderFacts } from '@waiter/protocol'
 import { explainStart, type StartCause } from '@waiter/scaling'
-import { describeObstacle } from '@waiter/services'
+import { describeObstacle, isAffinityGuessed } from '@waiter/services'
 import type { Fault, Supply } from '@waiter/status/diagnosis'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded, onLeaderClock, recordOf } from '../services/tracked-instance.ts'
@@ -22,6 +22,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
   const lost = live.filter(({ hostContact }) => hostContact !== undefined)
   const { lockWait } = service.obstacles
   const isStarting = service.healthyCount === 0 && !lockWait?.awaitsJob && !lockWait?.awaitsTask
+  const { effective } = service.definition
   const platform = live.find(({ isPlatformDown }) => isPlatformDown)?.extra['platform']
   return {
     overridden: Object.keys(service.appliedOverrides ?? {}),
@@ -32,7 +33,8 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     routerLagMs: loads.lag?.findNotableMs(clocks.nowMs()),
     autoTune: describeAutoTune(service),
     capacity: describeCapacity(service),
-    hasAffinity: service.definition.effective.affinity !== undefined,
+    hasAffinity: effective.affinity !== undefined,
+    ...(effective.affinity === 'cookie' && isAffinityGuessed(effective) && { awaitsCookies: true }),
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),
     symptom: starts.symptom ?? null,

@@ -1,12 +1,19 @@
 import type { InstanceId, Millis } from '@waiter/base'
-import { type Bound, type DecideStayInput, decideStay, type Stay, type Stop } from '@waiter/scaling'
-import { sessionIdleSecsOf } from '@waiter/services'
+import {
+  type Bound,
+  type DecideStayInput,
+  decideStay,
+  lastingSessionSecsOf,
+  type Stay,
+  type Stop,
+} from '@waiter/scaling'
 import { isClosed } from '../services/find-failing.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { type Deletion, GOODBYE_MS, type Removal } from '../services/service-ending.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { BusyChecks } from './busy-checks.ts'
+import { findSessionUseMs } from './session-use.ts'
 
 /** Routers report a session within this time. */
 const REPORT_MS = 500
@@ -73,7 +80,7 @@ export class ServiceStays {
   /** Withdraws the instances whose sessions are idle or must end from the routers. */
   endIdleSessions(nowMs: Millis): void {
     const service = this.#service
-    const { settings, startedAtMs, settledAtMs } = this.#state
+    const { settings } = this.#state
     if (service.removals.size === 0) return
     const inUse = service.loads.inUseByInstance()
     const failuresMin = settings.suspectAfterFailures
@@ -81,11 +88,8 @@ export class ServiceStays {
       const record = service.instances.get(instanceId)
       if (removal.stay !== 'sessions' || removal.isHurried || record === undefined) continue
       // Any running request counts, because its response may begin a session.
-      const isInUse = Boolean(inUse.get(instanceId)) || service.loads.hasSessionRequests(instanceId)
-      const reportedMs = isInUse ? nowMs : (service.loads.lastSessionMs(instanceId) ?? -NEVER)
-      // The leader cannot know when a session was last used under its predecessor, so it assumes the latest moment.
-      const unknownUntilMs = record.startedAtMs < startedAtMs ? settledAtMs : -NEVER
-      const usedAtMs = Math.max(unknownUntilMs, reportedMs)
+      const runningMs = inUse.get(instanceId) ? nowMs : -NEVER
+      const usedAtMs = Math.max(runningMs, findSessionUseMs(this.#state, service, record, nowMs))
       const deadlineMs = (removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs) - GOODBYE_MS
       const isBroken = record.healthyAtMs === null || isClosed({ service, record, failuresMin, nowMs })
       const sessions = isBroken ? undefined : this.#sessionsOf(usedAtMs, deadlineMs)
@@ -138,8 +142,8 @@ export class ServiceStays {
 
   #sessionsOf(usedAtMs: Millis, deadlineMs: Millis): DecideStayInput['sessions'] {
     const { definition, isWithdrawn, hasOnlyDeletedTokens, needs } = this.#service
-    const haveEnded = isWithdrawn || hasOnlyDeletedTokens || needs.superseded?.isRolledBack
-    const secs = haveEnded ? undefined : sessionIdleSecsOf(definition.effective)
+    const { effective } = definition
+    const secs = lastingSessionSecsOf({ effective, superseded: needs.superseded, isWithdrawn, hasOnlyDeletedTokens })
     return secs === undefined ? undefined : { secs, usedAtMs, deadlineMs }
   }
 }

@@ -6,8 +6,10 @@ import {
   type FindRollout,
   isBypassService,
   isRolledBack,
+  maySessionsReach,
   RAW_SERVICE_ID_PREFIX,
   type RolloutRecord,
+  type SourceToken,
   type Staleness,
   type TokenRecord,
 } from '@waiter/services'
@@ -60,7 +62,20 @@ export class SupersededVersions {
       isOutlived: isOutOfUse || this.#outlived.get(service) === service.usage().total,
       isOutOfUse,
       isRolledBack: service.references.sourceTokens.every(sources => isRolledBack(sources, this.#tokens.findRollout)),
+      isBeyondSessions: this.#isBeyondSessions(service),
     }
+  }
+
+  /** Returns true if the version has `affinity`, but none of the ways by which it was reached leads a session to it. */
+  #isBeyondSessions(service: ManagedService): boolean {
+    const { core, effective } = service.definition
+    if (effective.affinity === undefined || isAddressedDirectly(service)) return false
+    const config = this.#state.options.services
+    const leadsToIt = ({ token, version: etag }: SourceToken): boolean => {
+      const [latest, record] = [this.#tokens.findLive(token), this.#tokens.findRollout(token)]
+      return latest === undefined || maySessionsReach({ core, effective, etag, latest, record, config })
+    }
+    return !service.references.sourceTokens.some(sources => sources.every(leadsToIt))
   }
 
   /**

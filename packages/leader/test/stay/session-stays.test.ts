@@ -5,7 +5,7 @@ import type { LeaderSettings } from '../../src/state/leader-settings.ts'
 import { service } from '../support/leader-world.ts'
 import { begin, cpus, type World } from '../support/scaling-world.ts'
 import { causesOf, idsOf, Jobs } from '../support/stay-world.ts'
-import { beginWithToken } from '../support/token-world.ts'
+import { beginWithToken, type TokenWorld } from '../support/token-world.ts'
 
 const SECOND = 1_000
 const MINUTE = 60_000
@@ -175,6 +175,7 @@ async function update(t: Test, keys: object, settings: Partial<LeaderSettings> =
   await w.write('1', token)
   await w.visit()
   const old = w.resolve().definition
+  w.front.useSession(old.id, idsOf(w, old)[0]!)
   await w.write('2', token)
   await w.visit()
   return { w, old, ids: idsOf(w, old) }
@@ -215,6 +216,66 @@ t.test('sessions do not keep a version for ever after it has left the history of
     await w.write('2', { ...SESSIONS, 'fallback-period-secs': 2 + count, 'stale-timeout-mins': 1 })
   t.strictSame(await use(w, old, ids, 5 * MINUTE), ids)
 })
+
+const LOGINS = { affinity: 'cookie', 'session-idle-secs': 1_800, 'fallback-period-secs': 1 }
+
+/** Writes a version and sends it one request, which begins a session if `hasSession` is true. */
+async function deploy(w: TokenWorld, version: string, hasSession: boolean, keys: object = {}): Promise<void> {
+  await w.write(version, { ...LOGINS, ...keys })
+  await w.visit()
+  const { definition } = w.resolve()
+  if (hasSession) w.front.useSession(definition.id, idsOf(w, definition)[0]!)
+  await w.pass(10 * SECOND, 2 * SECOND)
+}
+
+t.test('an old version stays only if a session has begun on it', async t => {
+  const w = await beginWithToken(t)
+  for (const version of '1234') await deploy(w, version, version === '2')
+  await w.pass(2 * MINUTE, 10 * SECOND)
+  t.strictSame(w.versions(), ['2', '4'])
+})
+
+t.test('RB4 an old version stops when it leaves the history of its token, although it has sessions', async t => {
+  const w = await beginWithToken(t)
+  for (const version of '12345678') await deploy(w, version, true)
+  await w.pass(2 * MINUTE, 10 * SECOND)
+  t.strictSame(w.versions(), [...'345678'])
+})
+
+t.test('RB4 a write that no request has used keeps its version in the history', async t => {
+  const w = await beginWithToken(t)
+  await deploy(w, '1', true)
+  await w.write('1', { ...LOGINS, 'queue-timeout-ms': 1_000 })
+  for (const version of '23456') await deploy(w, version, false)
+  await w.pass(2 * MINUTE, 10 * SECOND)
+  t.strictSame(w.versions(), ['1', '6'])
+})
+
+for (const affinity of ['header:room', undefined])
+  t.test(`RB4 an old version does not stay for its sessions if the affinity becomes ${affinity}`, async t => {
+    const w = await beginWithToken(t)
+    await deploy(w, '1', true)
+    await deploy(w, '1', false, { affinity, 'min-instances': 1 })
+    await w.pass(2 * MINUTE, 10 * SECOND)
+    t.strictSame([w.versions(), w.count(w.resolve().definition)], [['1'], 1])
+  })
+
+t.test('a new leader keeps an old version, because it cannot know whether that has sessions', async t => {
+  const w = await beginWithToken(t)
+  for (const version of '12') await deploy(w, version, true)
+  for (const { sessionUsedAtMs } of w.front.services.values()) sessionUsedAtMs.clear()
+  await w.changeLeader()
+  await w.pass(5 * MINUTE, 10 * SECOND)
+  t.strictSame(w.versions(), ['1', '2'])
+})
+
+for (const hasSession of [false, true])
+  t.test(`a guessed affinity keeps the last instance only for a session: ${hasSession}`, async t => {
+    const w = await beginWithToken(t)
+    await deploy(w, '1', hasSession, { metadata: { 'guessed-affinity': 'cookie' } })
+    await w.pass(20 * MINUTE, 30 * SECOND)
+    t.strictSame(w.versions(), hasSession ? ['1'] : [])
+  })
 
 t.test('a request that waits for the last instance keeps it', async t => {
   const w = await begin(t)

@@ -56,7 +56,7 @@ export interface ForwardTarget {
   readonly extraRequestHead: string
   /** Replaces the value of one field (lower-case name) of a request that arrived over HTTP/2. */
   readonly changedRequestField?: { readonly name: string; readonly value: string } | undefined
-  /** Additional response header lines, created with `renderHeader`. */
+  /** Additional response header lines, created with `renderHeader`. The engine reads them after `onResponseHead`. */
   readonly extraResponseHead: string
   /**
    * An id that the request and the response both get as `x-cid`, after their extra lines. Only visible ASCII is allowed.

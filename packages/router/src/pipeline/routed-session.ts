@@ -15,6 +15,8 @@ export interface Sought {
   readonly header: string | undefined
   /** The hash of the request's value for that header, if it has one. */
   readonly key: string | undefined
+  /** True if the client gets Waiter's cookie only together with a cookie of the application. */
+  readonly awaitsCookie: boolean
   /** The versions that may have the session. */
   readonly serviceIds: ServiceId[]
   readonly restarts: number
@@ -72,13 +74,10 @@ export class RoutedSession implements RequestSession {
       this.#runtime.armTimer()
       return ''
     }
-    const { header, key, serviceIds } = this.#sought
-    const proposal = this.#placeOf(slot)
-    if (header === undefined) {
-      this.#countOn(slot.instanceId)
-      return this.#steps.renderCookie(this.#sought, proposal)
-    }
+    const { header, key, serviceIds, awaitsCookie } = this.#sought
+    if (header === undefined) return awaitsCookie ? '' : this.#issueCookie(slot)
     if (key === undefined) return ''
+    const proposal = this.#placeOf(slot)
     // Another router may have a first request with the same value, so the leader decides.
     const onAnswer = (lookup: Lookup): void => this.#settleClaim(request, slot, lookup)
     this.#claim = { slot, cancel: this.#steps.ask(this.#sought, { serviceIds, key, proposal }, onAnswer) }
@@ -94,12 +93,14 @@ export class RoutedSession implements RequestSession {
     return true
   }
 
-  onResponseHead(slot: Slot, get: HeaderGetter): void {
-    const { header } = this.#sought
-    const value = header === undefined ? undefined : get(header)
-    if (!value) return
+  onResponseHead(slot: Slot, get: HeaderGetter): string {
+    const { header, awaitsCookie } = this.#sought
+    if (header === undefined) return awaitsCookie && get('set-cookie') ? this.#issueCookie(slot) : ''
+    const value = get(header)
+    if (!value) return ''
     this.#countOn(slot.instanceId)
     this.#steps.bind(this.#placeOf(slot), sessionKeyOf(value))
+    return ''
   }
 
   end(): void {
@@ -108,6 +109,11 @@ export class RoutedSession implements RequestSession {
 
   restart(request: QueuedRequest): void {
     this.#steps.restart(this.#sought, request)
+  }
+
+  #issueCookie(slot: Slot): string {
+    this.#countOn(slot.instanceId)
+    return this.#steps.renderCookie(this.#sought, this.#placeOf(slot))
   }
 
   #settleClaim(request: QueuedRequest, slot: Slot, lookup: Lookup): void {

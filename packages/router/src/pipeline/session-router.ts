@@ -1,7 +1,8 @@
 import type { ClientFacts, RequestError } from '@waiter/auth'
 import type { Clock } from '@waiter/base'
-import { type Descriptor, sessionHeaderOf } from '@waiter/services'
+import { type Descriptor, isAffinityGuessed, sessionHeaderOf } from '@waiter/services'
 import type { QueuedRequest, SessionPlace, SessionQuestion } from '@waiter/slots'
+import { hasApplicationCookie } from '../request/application-cookies.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { ProxiedRequestParts } from '../request/request-environment.ts'
 import type { RequestSession } from '../request/request-session.ts'
@@ -64,7 +65,9 @@ export class SessionRouter implements SessionSteps {
     const named = header === undefined ? cookies.read(exchange.head.get('cookie'), descriptor) : undefined
     const candidates = key === undefined && named === undefined ? [] : versions.findSessionVersions(descriptor)
     const serviceIds = candidates.map(({ serviceId }) => serviceId)
-    const sought = { parts, header, key, serviceIds, restarts }
+    // A client whose instance has gone gets a new cookie at once, or each of its requests would look for that instance.
+    const awaitsCookie = header === undefined && named === undefined && lacksEvidence(parts)
+    const sought = { parts, header, key, awaitsCookie, serviceIds, restarts }
     if (key !== undefined) {
       const place = table.sessions.locate(serviceIds, key)
       if (place === undefined) this.#lookUp(sought, candidates, { serviceIds, key, proposal: undefined })
@@ -155,4 +158,10 @@ export class SessionRouter implements SessionSteps {
       new RoutedSession(sought, runtime, version && place?.instanceId, this)
     this.#options.start(parts, version ?? parts.descriptor, open)
   }
+}
+
+/** Returns true if Waiter has only guessed the `affinity`, and nothing in the request shows that the client has a session. */
+function lacksEvidence({ descriptor: { effective, discovery }, exchange }: ProxiedRequestParts): boolean {
+  const isGuessed = isAffinityGuessed(effective, discovery.metadata['deploy-keys'])
+  return isGuessed && !hasApplicationCookie(exchange.head.get('cookie'))
 }

@@ -268,7 +268,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
     this.status = status
     this.answeredAtMs = this.environment.nowMs()
     if (this.#isPending) this.#endPending(status, this.answeredAtMs)
-    if (this.#slot !== undefined) this.parts.session?.onResponseHead(this.#slot, get)
+    if (this.#slot !== undefined) this.extraResponseHead += this.parts.session?.onResponseHead(this.#slot, get) ?? ''
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
     else if (status === 503) this.load.outcomes?.noteUnavailable(this.instance!.instanceId, get('retry-after'))
     else if (hasLocation(status))

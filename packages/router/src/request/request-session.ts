@@ -19,7 +19,8 @@ export interface RequestSession {
   takeSlot(request: QueuedRequest, slot: Slot): string | undefined
   /** Releases a slot that `takeSlot` has kept. Returns false if there is none. */
   dropSlot(): boolean
-  onResponseHead(slot: Slot, get: HeaderGetter): void
+  /** Begins a session if the application's response shows one. Returns further lines to add to the response. */
+  onResponseHead(slot: Slot, get: HeaderGetter): string
   /** Stops counting the request as a use of its instance. It may be called twice. */
   end(): void
   /** Looks for the session's instance again, if the request still waits. */

@@ -39,6 +39,8 @@ export interface BoundFacts {
   readonly usedAtMs: Millis
   /** True if a request waits for the instance of its session. Such a request does not count as outstanding. */
   readonly hasSessionRequests: boolean
+  /** When a session of any instance was last in use. It is `-Infinity` if no session has begun. */
+  readonly sessionsUsedAtMs: Millis
   /** A router has announced a request, which may arrive until this time. */
   readonly expectsRequestUntilMs: Millis
 
@@ -76,6 +78,8 @@ export interface Superseded {
   readonly isOutOfUse?: boolean
   /** True if a rollback has left the version, which ends its sessions. */
   readonly isRolledBack?: boolean
+  /** True if routers send no session to the version, because it has left the history or has another `affinity`. */
+  readonly isBeyondSessions?: boolean
 }
 
 /** Returns true if a request is in flight, waiting or announced. */

@@ -3,12 +3,13 @@
  * function `find`. The leader supplies the terms of the others, because they depend on other services or on a question.
  */
 import { countOf } from '@waiter/base'
-import { sessionIdleSecsOf } from '@waiter/services'
+import { isAffinityGuessed } from '@waiter/services'
 import { decideStay } from '../decide-stay.ts'
 import { GROWTH_REASONS } from '../learner/bound-rules.ts'
 import { limitFailingStarts } from '../limit-failing-starts.ts'
 import { limitSuperseded } from '../limit-superseded.ts'
 import { type BoundFacts, isAskedFor, isRunning } from './bound-facts.ts'
+import { lastingSessionSecsOf } from './lasting-sessions.ts'
 import { keepLast, type Terms } from './terms.ts'
 
 const MS_PER_SECOND = 1_000
@@ -102,13 +103,14 @@ export const TOTAL_RULES: readonly Rule[] = [
 export const LAST_INSTANCE_RULES: readonly Rule[] = [
   {
     name: 'sessions',
-    summary: 'At least 1, until the sessions have been idle for `session-idle-secs`.',
+    summary:
+      'At least 1, until the sessions have been idle for `session-idle-secs`. A superseded version, or one with a guessed `affinity`, stays only for sessions that have begun and can reach it.',
     find(facts) {
       const { effective, nowMs, superseded } = facts
-      const haveEnded = facts.isWithdrawn || facts.hasOnlyDeletedTokens || superseded?.isRolledBack
-      const secs = haveEnded ? undefined : sessionIdleSecsOf(effective)
+      const secs = lastingSessionSecsOf(facts)
       if (secs === undefined) return undefined
-      const usedAtMs = facts.hasSessionRequests ? nowMs : facts.usedAtMs
+      const countsAnyRequest = superseded === undefined && !isAffinityGuessed(effective) && !facts.hasSessionRequests
+      const usedAtMs = countsAnyRequest ? facts.usedAtMs : facts.sessionsUsedAtMs
       const verdict = decideStay({ sessions: { secs, usedAtMs, deadlineMs: superseded?.endsAtMs ?? NEVER }, nowMs })
       return verdict.kind === 'stop' ? undefined : keepLast(facts, verdict)
     },

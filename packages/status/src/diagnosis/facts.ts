@@ -67,6 +67,8 @@ export interface TroubleFacts {
   readonly autoTune?: 'on' | 'possible' | undefined
   /** True if the service has `affinity`. */
   readonly hasAffinity?: boolean | undefined
+  /** True if its `affinity` binds only the clients that the application has given a cookie. */
+  readonly awaitsCookies?: boolean | undefined
   /** True if requests do not wait for the obstacle to pass, but fail at once. */
   readonly isHopeless?: boolean | undefined
   /** The supply when a request last ended in the queue. */

@@ -8,7 +8,8 @@ const UNKNOWN_SESSIONS_MIN = 3
 export function explainSplitSessions(patient: Patient): Trouble | undefined {
   const { healthy, recent, facts } = patient
   const { 'unknown-session': count = 0 } = facts.failures
-  if (healthy < 2 || facts.hasAffinity || count < UNKNOWN_SESSIONS_MIN) return undefined
+  const bindsAll = facts.hasAffinity && !facts.awaitsCookies
+  if (healthy < 2 || bindsAll || count < UNKNOWN_SESSIONS_MIN) return undefined
   const remedy =
     'If the instances keep sessions or rooms in memory, set max-instances to 1. If clients need not reach each other, or the instances share their rooms, set affinity instead.'
   return {

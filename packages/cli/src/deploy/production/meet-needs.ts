@@ -1,7 +1,7 @@
 // Fits a plan to production. A new token gets the defaults, and an existing one is told what `--detect` would mend.
 import { embedReleaseLine } from '@waiter/applications'
 import { quoteWord } from '@waiter/base'
-import { hostEntriesOf, tokenUrls } from '@waiter/services'
+import { GUESSED_AFFINITY, hostEntriesOf, tokenUrls } from '@waiter/services'
 import { APP_FILE } from '../../documents/app-file.ts'
 import { isMap, type JsonObject, mergeDeep } from '../../documents/json-document.ts'
 import { SECRETS_WAIT } from '../../status/secrets-wait.ts'
@@ -64,10 +64,12 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
   const added = effective.filter(edit => taken.includes(edit)).map(({ name }) => name)
   const problems = effective.filter(edit => !taken.includes(edit)).map(({ problem }) => problem)
   const sessions = keepSessions(needs, deployment.keys, isFresh)
+  const unseen = findEndOfGuess(needs, circumstances)
   return {
     plan: {
       ...applyEdits(plan, taken, deployment, application),
       defaults: mergeDeep(plan.defaults, sessions.defaults ?? {}),
+      ...(unseen && { endsGuess: true }),
       fallback: plan.fallback && meetNeeds(source, plan.fallback, circumstances).plan,
     },
     notes: [
@@ -76,6 +78,7 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
         ? []
         : [`The token keeps its plan. waiter deploy --detect would mend this: ${problems.join('; ')}.`]),
       ...sessions.notes,
+      ...(unseen ? [`With ${unseen.name}, affinity now binds every client from its first request.`] : []),
       ...advise(needs, application, deployment, circumstances),
     ],
   }
@@ -172,9 +175,23 @@ function keepSessions(needs: readonly Need[], keys: JsonObject, isFresh: boolean
     const split = `${SEVERAL}, and with ${name} only one of them knows a session. Write affinity: ${affinity} in ${APP_FILE}${other}.`
     return { notes: [...notes, split] }
   }
-  const note = `With ${name}, only one instance knows a session, so the token gets affinity: ${affinity}. After an update, open sessions stay on the old version.`
-  const metadata = { [SECRETS_WAIT.name]: SECRETS_WAIT.value }
+  const isGuess = findUnseenSessions(needs, affinity) === undefined
+  const limit = isGuess ? ' It binds a client only once the application has given it a session.' : ''
+  const note = `With ${name}, only one instance knows a session, so the token gets affinity: ${affinity}.${limit} After an update, open sessions stay on the old version.`
+  const metadata = { [SECRETS_WAIT.name]: SECRETS_WAIT.value, ...(isGuess && { [GUESSED_AFFINITY]: affinity }) }
   return { defaults: { ...level, affinity, 'session-idle-secs': idleSecs, metadata }, notes: [note, ...notes] }
+}
+
+/** Finds sessions whose beginning a router with this `affinity` would not see in a response. */
+function findUnseenSessions(needs: readonly Need[], affinity: string): Need | undefined {
+  return needs.find(({ sessions }) => sessions && (sessions.beginsUnseen || sessions.affinity !== affinity))
+}
+
+/** Finds a framework that an application has gained since the guess, and that needs every client to be bound. */
+function findEndOfGuess(needs: readonly Need[], { stored }: Circumstances): Need | undefined {
+  const { affinity, metadata } = withoutFolderKeys(stored)
+  const isGuess = affinity === 'cookie' && isMap(metadata) && metadata[GUESSED_AFFINITY] === affinity
+  return isGuess ? findUnseenSessions(needs, affinity) : undefined
 }
 
 /** Sessions of a second kind are split too, because a token has only one `affinity`. */

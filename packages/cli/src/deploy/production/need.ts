@@ -48,6 +48,8 @@ export interface Sessions {
   readonly idleSecs: number
   /** Set if each client keeps a stream open. */
   readonly hasStreams?: true
+  /** Set if a session may begin without a cookie or a header that shows it, so that every client must be bound. */
+  readonly beginsUnseen?: true
 }
 
 /** An entry of a table. It applies if all of its conditions hold. */

@@ -1,7 +1,8 @@
 import type { Need, Sessions } from './need.ts'
 
 /** An open page holds a stream, which keeps its instance. The time only has to cover a lost connection. */
-const PAGE: Sessions = { affinity: 'cookie', idleSecs: 300, hasStreams: true }
+const PAGE: Sessions = { affinity: 'cookie', idleSecs: 300, hasStreams: true, beginsUnseen: true }
+/** A login begins with a cookie of the application. Until then, a client may use any instance. */
 const LOGIN: Sessions = { affinity: 'cookie', idleSecs: 1800 }
 const SOCKET_IO = /^(?:socket\.io|@nestjs\/platform-socket\.io|flask-socketio|python-socketio)$/
 const RANDOM_KEY =
@@ -17,7 +18,7 @@ export const SESSION_NEEDS: readonly Need[] = [
       /^connect-(?:redis|mongo|pg|session-|sqlite|dynamodb|memcached|typeorm)|session-store|^express-\w+-session$|^koa-redis$/,
     sessions: LOGIN,
   },
-  { package: /^(?:gradio|nicegui|chainlit)$/, sessions: { ...LOGIN, hasStreams: true } },
+  { package: /^(?:gradio|nicegui|chainlit)$/, sessions: { ...PAGE, idleSecs: LOGIN.idleSecs } },
   { package: /^python-fasthtml$/, sessions: LOGIN },
   { package: /^flask-session$/, code: /SESSION_TYPE.{1,60}(?:filesystem|cachelib)/, sessions: LOGIN },
   { package: /^cherrypy$/, code: /\bcherrypy\.session\b/, sessions: LOGIN },
