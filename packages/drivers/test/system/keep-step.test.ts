@@ -1,11 +1,21 @@
 import { execFileSync } from 'node:child_process'
-import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  chownSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { DirectoryUpkeep } from '../../src/applications/host/releases/directory-upkeep.ts'
 import { HostAside } from '../../src/applications/host/aside/host-aside.ts'
 import { KeepStep } from '../../src/applications/host/kept/keep-step.ts'
 import { listFixed } from '../../src/applications/host/kept/list-fixed.ts'
+import { DirectoryUpkeep } from '../../src/applications/host/releases/directory-upkeep.ts'
 import { StepFiles } from '../../src/applications/host/releases/step-files.ts'
 import { type PendingStart, runStartSteps } from '../../src/process/start-steps.ts'
 import { defineService, FakeReleases, makeDirectory, openHost } from '../support/release-host.ts'
@@ -23,12 +33,13 @@ const NOTES = {
 const run = (cwd: string, command: string): string =>
   execFileSync('sh', ['-ec', command], { cwd, encoding: 'utf8', ...identity })
 
-async function begin(t: Test) {
+async function begin(t: Test, dataName = 'data') {
   const releases = new FakeReleases(t)
   const [one, two] = [await releases.upload({ code: '1' }), await releases.upload({ code: '2', 'wiki/shipped': 's' })]
   const { runner, dataDir } = openHost(t, releases, { findIdentity: async () => identity })
   const { directories } = runner.host
-  const dataDirectory = makeDirectory(t)
+  const dataDirectory = join(makeDirectory(t), dataName)
+  mkdirSync(dataDirectory)
   if (identity !== null) chownSync(dataDirectory, identity.uid, identity.gid)
   const define = (release: string, keys: object = {}) => {
     const { core, effective, ...rest } = defineService(release)
@@ -103,6 +114,21 @@ t.test('a path through an earlier release leads to the kept files for as long as
     [lstatSync(first, { throwIfNoEntry: false }), readdirSync(join(directories.root, 'current'))],
     [undefined, []],
   )
+})
+
+t.test('no fixed directory begins at a hidden path, but one that is there goes on', async t => {
+  const [hidden, open] = [await begin(t, '.data'), await begin(t)]
+  const first = await hidden.start(hidden.one, FIXED)
+  t.notMatch(run(first, 'pwd -P; printf a >up/db'), '/.')
+  t.equal(await hidden.start(hidden.one, FIXED, { isExclusive: true }), first, 'a task sees the same files')
+  t.equal(run(await hidden.start(hidden.two, FIXED), `cat code up/db ${first}/up/db`), '2aa')
+  t.strictSame(readdirSync(hidden.dataDirectory), ['.kept'])
+
+  run(await open.start(open.one, FIXED), 'printf b >up/db')
+  rmSync(hidden.dataDirectory, { recursive: true })
+  renameSync(open.dataDirectory, hidden.dataDirectory)
+  const fixed = await hidden.start(hidden.two, FIXED)
+  t.strictSame([fixed, run(fixed, 'cat code up/db')], [join(hidden.dataDirectory, 'waiter-app'), '2b'])
 })
 
 t.test('a token starts and rolls back after somebody has removed its release directories', async t => {

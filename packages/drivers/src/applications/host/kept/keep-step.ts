@@ -4,6 +4,7 @@ import { WaiterError } from '@waiter/base'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, nameKept, usesFixedDirectory } from '@waiter/services/data'
+import { hasDot } from '../../../process/dotless/dotless-folder.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import type { Claim } from '../releases/claims.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
@@ -11,7 +12,7 @@ import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { labelFixed } from './fixed-label.ts'
-import { type FixedCode, hasFixedCode, planFixedPaths } from './fixed-state.ts'
+import { type FixedCode, hasFixedCode, planFixedPaths, readFixedCode } from './fixed-state.ts'
 import { hasUnfinishedWork, KeepWork, listUnrescued } from './keep-work.ts'
 import type { Keeping } from './keeping.ts'
 import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
@@ -151,9 +152,13 @@ export class KeepStep implements StartStep {
     for (const name of linked.keys()) if (directories.findMarker(name) === undefined) signposts.put(name)
   }
 
-  /** Returns false for a task that must run in its release directory, because the fixed one keeps other code. */
+  /**
+   * Returns false if the process runs in its release directory. A task does so if the fixed one keeps other code. And no
+   * fixed directory is created where it would put a dot into the path, because only a mount could hide that dot.
+   */
   async #bringCode(keeping: Keeping, release: string, start: PendingStart): Promise<boolean> {
     const { definition, dataDirectory, paths, isAlone } = keeping
+    if (hasDot(dataDirectory) && !hasDot(release) && readFixedCode(dataDirectory) === undefined) return false
     const code: FixedCode = {
       // The marker also tells the files of a release step from the release without them.
       release: this.#host.directories.findMarker(basename(release))?.release ?? definition.effective.release!,
