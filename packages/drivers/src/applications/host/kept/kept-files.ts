@@ -15,6 +15,7 @@ import {
   locateRealKept,
   REPLACED_FOLDER,
 } from './kept-layout.ts'
+import { resolveMovedLinks } from './moved-links.ts'
 import { leadsToHolder, listInnerPaths, listPathsBelow } from './nested-state.ts'
 import {
   copy,
@@ -100,9 +101,11 @@ export function addToKept(from: string, dataDirectory: string, path: string): vo
 
 /** Adds what the application has put in place of a link to the kept files, and makes the link again. */
 export function rescue(release: string, dataDirectory: string, path: string): void {
+  resolveMovedLinks(release, dataDirectory)
   if (!isLinkReplaced(release, path)) return
   const [plain, kept] = [withoutSlash(path), locateRealKept(dataDirectory, path)]
   const [place, original] = [join(release, plain), `${locateNote(release, path)}%%replaced`]
+  if (look(place)?.isSymbolicLink()) return void link(release, dataDirectory, path)
   addToKept(release, dataDirectory, path)
   // All processes that have an SQLite database open must share the file with its locks.
   if (look(place)?.isFile() && look(`${place}-shm`)?.isFile()) {

@@ -112,8 +112,10 @@ export function listReplacedLinks(release: string, sinceMs: number): readonly st
   }
 }
 
-/** Returns true if the application has put a file or directory of its own in place of the link, as a rename does. */
+/** Returns true if the application has replaced the link with a file, a directory or the link of another kept path. */
 export function isLinkReplaced(release: string, path: string): boolean {
   const isOwn = lookBelow(release, withoutSlash(path))?.isSymbolicLink() === false
-  return isOwn && lookBelow(release, locateNote('', path)) !== undefined
+  const link = readLinkBelow(release, withoutSlash(path)) ?? ''
+  const isMoved = link.includes(`/${KEPT_FOLDER}/`) && !link.endsWith(locateKept('/', path))
+  return (isOwn || isMoved) && lookBelow(release, locateNote('', path)) !== undefined
 }
