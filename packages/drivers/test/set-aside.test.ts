@@ -112,6 +112,23 @@ t.test('a HOME loses its caches first, and only its owner is told of its data', 
   t.match(noticeFor('ann'), { message: /dropped for lack of space, such as ~\/notes/ })
 })
 
+t.test("only a token's latest HOME keeps its caches, and no other file goes with them", async t => {
+  const { dataDir, aside, clock, upkeep, check } = createHost(t)
+  const caches = { '.cache/model': 'm', '.npm/_cacache/a': 'a' }
+  const unique = { notes: 'n', 'db/3.log': 'l', 'tmp/report': 'r', 'wiki/.git/HEAD': 'h', '.cache/a.db': DATABASE }
+  const leave = async (files: Record<string, string>, token = 'shop'): Promise<void> => {
+    await clock.advance(1000)
+    await aside.take(write(join(dataDir, 'home'), files), { ...HOME, token })
+    await check()
+  }
+  await leave(caches, 'blog')
+  await leave({ ...caches, ...unique })
+  for (let wake = 0; wake < 4; wake++) await leave(caches)
+  t.strictSame(await check(), [caches, unique, caches])
+  t.match(upkeep.list(), [{ token: 'blog' }, { content: { files: 5 }, isNews: true }, { setAsideAtMs: clock.wallMs() }])
+  t.equal(aside.records.names().length, 3)
+})
+
 t.test('a notice leads to the database, although a stub was set aside later', async t => {
   const { dataDir, aside, clock, state, check, noticeFor } = createHost(t)
   await aside.take(write(join(dataDir, 'first'), { 'shop.db': DATABASE }), HOME)

@@ -1,5 +1,6 @@
 import { computeSpareBytes, type DiskSize, type Millis } from '@waiter/base'
-import type { AsideContent } from '@waiter/services/data'
+import { type AsideContent, judgeByName } from '@waiter/services/data'
+import type { WrittenFile } from './survey.ts'
 
 /** The limits on what one owner has set aside on a host. */
 const OWNER_DISK_SHARE_MAX = 0.2
@@ -15,6 +16,12 @@ export interface HeldFiles extends Pick<AsideContent, 'bytes' | 'scratchBytes' |
 
 /** The files that the host drops from an entry: those that look like caches, or all. */
 export type Loss = 'scratch' | 'all'
+
+/** Returns true for a file that each instance makes again. Logs, temporary files and Git's history may be unique. */
+export function isCache({ path, kind }: WrittenFile): boolean {
+  if (kind !== 'scratch' || /(?:^|\/)\.git\//i.test(path)) return false
+  return judgeByName(path) === 'tool' || /(?:^|\/)\.?caches?\//i.test(path)
+}
 
 /** Chooses what must go, by id. Caches go before any data, and older files before newer ones. */
 export function chooseLosses(

@@ -40,6 +40,8 @@ export interface AsideRecord extends Origin {
   /** True while a notice should name the files. */
   readonly isNews?: boolean
   readonly isDropped?: boolean
+  /** True once the caches have gone, because a later HOME has them too. */
+  readonly isOutdated?: boolean
 }
 
 /** Describes a service as the writer of files. Only a private service knows its token and owner by itself. */

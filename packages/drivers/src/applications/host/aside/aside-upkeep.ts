@@ -8,7 +8,7 @@ import { removeTreeNow, removeUsersDirectory } from '../../../process/remove-tre
 import type { FileNotes } from '../kept/file-notes.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { TaskRecords } from '../tasks/task-records.ts'
-import { chooseLosses, type Loss, OWNER_ENTRIES_MAX } from './aside-limits.ts'
+import { chooseLosses, isCache, type Loss, OWNER_ENTRIES_MAX } from './aside-limits.ts'
 import { AsideNews } from './aside-news.ts'
 import type { AsideRecord } from './aside-records.ts'
 import type { SetAside } from './set-aside.ts'
@@ -47,6 +47,7 @@ export class AsideUpkeep {
   check(): Promise<void> {
     return this.#enqueue(async () => {
       const { aside, clock, measureDisk = statfs } = this.#options
+      for (const record of listEarlierHomes(this.list())) await this.#try(record.id, () => this.#dropCaches(record))
       const held = this.list().flatMap(record =>
         record.isDropped ? [] : { ...record, ...record.content!, owner: ownerOf(record) },
       )
@@ -167,6 +168,18 @@ export class AsideUpkeep {
     this.#save({ ...record, content: describe(left) })
   }
 
+  async #dropCaches(record: AsideRecord): Promise<void> {
+    const path = this.#options.aside.pathOf(record.id)
+    const found = await survey(path, record)
+    const left = { ...found, written: found.written.filter(file => !isCache(file)) }
+    if (isEmpty(left)) return await this.#remove(record.id)
+    await prune(
+      path,
+      found.written.filter(isCache).map(file => file.path),
+    )
+    this.#save({ ...record, content: summarize(left, record), isOutdated: true })
+  }
+
   async #remove(id: string): Promise<void> {
     const { aside } = this.#options
     for (const path of [aside.pathOf(id), `${aside.pathOf(id)}.part`]) if (existsSync(path)) await removeTreeNow(path)
@@ -185,6 +198,13 @@ export class AsideUpkeep {
       this.#options.log.warn({ id, cause: String(error) }, 'cannot look after files that were set aside; retrying'),
     )
   }
+}
+
+/** Each wake leaves a HOME with much the same caches, so only a token's latest one keeps them. */
+function listEarlierHomes(records: readonly AsideRecord[]): readonly AsideRecord[] {
+  const homes = records.filter(one => one.place === 'home' && !one.isDropped && !one.isOutdated)
+  const groups = Map.groupBy(homes, one => `${ownerOf(one)} ${one.token ?? one.service}`)
+  return [...groups.values()].flatMap(own => own.sort((a, b) => a.setAsideAtMs - b.setAsideAtMs).slice(0, -1))
 }
 
 function ownerOf({ owner, user, tenant }: AsideRecord): string {
