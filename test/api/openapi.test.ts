@@ -247,6 +247,7 @@ t.test('data directories', async t => {
   for (const method of ['GET', 'POST']) await check(t, { method, path: '/cluster/disks' })
   await check(t, { path: '/data-directories' })
   await check(t, { method: 'POST', path: '/data-directories?token=kept&node=node-1' })
+  await check(t, { method: 'POST', path: '/data-directories/take-over?token=kept', status: 400 })
   await check(t, { method: 'DELETE', path: '/data-directories?token=kept' })
 })
 

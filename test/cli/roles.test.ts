@@ -200,6 +200,7 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['data recover shop', 'x0000'],
   ['data discard shop --yes', 'xxxx0'],
   ['data assign shop --node node-1', 'xxxx1'],
+  ['data take-over shop', 'xxx11'],
   ['data remove shop', 'xxx11'],
   ['deploy site --name wiki --watch-secs 0', 'xx000', 'update wiki --editor editor'],
   ['token-syncer sync-clusters one two', 'x0000'],

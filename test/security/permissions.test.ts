@@ -94,6 +94,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   // An error repeats the query. The name is encoded, so that this does not count as telling whose the logins are.
   '/registry-logins': 'owner=%61lice&registry=registry.test',
   '/data-directories': 'token=hers',
+  '/data-directories/take-over': 'token=hers',
   '/hidden-files': 'token=hers',
   '/temporary-files': 'token=hers',
   '/releases/{id}': 'token=hers',

@@ -19,7 +19,15 @@ export {
   isAnsweredBy,
   isSurelyMissed,
 } from './data/choose-copy.ts'
-export { decideDataClaim, usesDataOf } from './data/decide-data-claim.ts'
+export { decideDataClaim, noteGrant, usesDataOf } from './data/decide-data-claim.ts'
+export {
+  asFormer,
+  type DataMove,
+  isLeftBehind,
+  planDataRestore,
+  planTakeOver,
+  readFormerName,
+} from './data/former-directories.ts'
 export { findOwnerAt } from './data/owner-at.ts'
 export { type BlockedPath, type FoundPath, type KeepObstacle, planAutoKeep } from './data/plan-auto-keep.ts'
 export {

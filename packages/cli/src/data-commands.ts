@@ -21,6 +21,7 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
     ['data keep shop HOME uploads', 'keep the files that shop writes there'],
     ['data recover shop', 'list the files that earlier instances of shop have left'],
     ['data remove shop', 'delete the data of the deleted token shop'],
+    ['data take-over shop:91f3c04be6d8', 'give shop the data of an earlier shop'],
     ['data assign shop --node b-1', 'use the copy that you have made on the host of b-1'],
   )
   withFormats(
@@ -75,5 +76,11 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
     .option(...OWNER)
     .option('--node <node>', 'a node of the host that has the directory now')
     .option('--run-as-user <user>', 'the user whose services get the directory from now on')
+  add(
+    'take-over <name>',
+    'give a token the directory of an earlier token of its name',
+    async (context, name, options) => (await load()).takeOverData(context, name, options),
+    data,
+  ).option(...OWNER)
   return data.commands
 }

@@ -1,5 +1,6 @@
 // The checks and notices that other endpoints need because of data directories.
 
+import { isLeftBehind } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import {
   describeKeptData,
@@ -11,6 +12,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, mayManage, userOf } from '../api-context.ts'
+import { leaveDataBehind, noticeFormerData } from './former-directories.ts'
 import { listDataRecords, readCreatedData } from './read-data-records.ts'
 
 /** An editor may know of the directory of the token's present owner, but not of those of earlier owners. */
@@ -34,18 +36,43 @@ export async function requireSameDataUser(
 ): Promise<void> {
   if (body['data-directory'] !== true || body['deleted'] === true) return
   const stored = parts.tokens.find(token)?.record
-  const owner = body['owner'] ?? (stored === undefined || stored.deleted === true ? userOf(call) : stored.owner)
+  const owner = body['owner'] ?? (isNew(parts, token) ? userOf(call) : stored?.owner)
   const named = body['run-as-user'] ?? '*'
   const user = named === '*' ? parts.options.services.oneUser : named
   if (typeof owner !== 'string' || typeof user !== 'string' || !maySeeData(call, parts, { token, owner })) return
   const record = await readCreatedData(parts.options.store, { token, owner })
-  const problem = record && findDataProblem(record, { user })
+  const problem = record && !isLeftBehind(record, stored, body) ? findDataProblem(record, { user }) : undefined
   if (problem === undefined) return
   throw new WaiterError(`${problem.message} ${problem.advice}`, {
     code: 'WTR_TOKEN_REFUSED',
     status: 409,
     details: { token },
   })
+}
+
+function isNew({ tokens }: ApiParts, token: string): boolean {
+  const stored = tokens.find(token)?.record
+  return stored === undefined || stored.deleted === true
+}
+
+/**
+ * Lets a new token start without the directory that Waiter chose for an earlier one. Call `prepare` between the decision
+ * on a write and the write, and `notice` afterwards. A write in admin mode copies a token, which keeps its data.
+ */
+export function guardNewToken(call: ApiCall, parts: ApiParts, token: string, body: JsonObject) {
+  const identity = { token, owner: typeof body['owner'] === 'string' ? body['owner'] : userOf(call) }
+  let mayHaveFormer = false
+  return {
+    prepare: async (): Promise<void> => {
+      if (!isNew(parts, token) || call.req.query('update-mode') === 'admin') return
+      // An earlier attempt may have moved the directory, and failed to write the token.
+      mayHaveFormer ||= parts.tokens.find(token) !== undefined
+      if (await leaveDataBehind(parts, identity, body)) mayHaveFormer = true
+    },
+    // The token is written already, so a failed read must not turn the response into an error.
+    notice: async (): Promise<readonly string[]> =>
+      mayHaveFormer ? await noticeFormerData(parts.options.store, identity, userOf(call)).catch(() => []) : [],
+  }
 }
 
 /**

@@ -1,4 +1,4 @@
-import { usesDataOf } from '@waiter/applications'
+import { planTakeOver, readFormerName, usesDataOf } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { MembersView } from '@waiter/protocol'
 import {
@@ -16,6 +16,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
 import { temporaryFilesSchema } from '../schemas/status.ts'
 import { maySeeData } from './data-guards.ts'
+import { moveRecords } from './former-directories.ts'
 import { listDataRecords, type StoredDataRecord } from './read-data-records.ts'
 
 const PATH = '/data-directories'
@@ -50,7 +51,7 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
         'Users see their own directories and those of the tokens that they edit, and administrators see all.',
       tag: 'tokens',
       access: 'user',
-      query: { token: text('Only the directories of this token.') },
+      query: { token: text('Only the directories of this token, and of earlier tokens of its name.') },
       answers: { 200: { description: 'The directories, by token and owner.', json: z.array(directorySchema) } },
     },
     async ({ call, query: { token } }) => {
@@ -122,7 +123,25 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       return call.json({ ...(await lookForFiles(call, parts, token, from?.split(','))), choice })
     },
   )
+  addTakeOverRoute(endpoints, parts)
   addHiddenFilesRoute(endpoints, parts)
+}
+
+function addTakeOverRoute(endpoints: Endpoints, parts: ApiParts): void {
+  const json = directorySchema.extend({ keep: z.array(z.string()), replaced: z.string().optional() })
+  endpoints.add(
+    {
+      method: 'post',
+      path: `${PATH}/take-over`,
+      summary: 'Give a token the data directory of an earlier token of its name',
+      description: 'The instances of the token stop. Its present directory stays, under the name in `replaced`.',
+      tag: 'tokens',
+      access: 'hand-over',
+      query: { ...TARGET, token: text('The name under which the directory is listed, such as `shop:91f3c04be6d8`.') },
+      answers: { 200: { description: 'The directory, with the paths that Waiter has kept in it.', json } },
+    },
+    async ({ call, query }) => call.json(await takeOver(call, parts, query)),
+  )
 }
 
 function addHiddenFilesRoute(endpoints: Endpoints, parts: ApiParts): void {
@@ -204,24 +223,52 @@ async function assign(
   return render(parts, assigned, view)
 }
 
+async function takeOver(call: ApiCall, parts: ApiParts, query: Target) {
+  const { store, log } = parts.options
+  const former = await findOne(call, parts, query)
+  const { owner, automaticPaths: keep = [] } = former.record
+  const token = readFormerName(former.record.token)
+  if (token === undefined)
+    throw badRequest(
+      `This directory belongs to ${former.record.token} already. For earlier ones, see: waiter data list`,
+    )
+  const present = (await listVisible(call, parts, token)).filter(
+    ({ record }) => record.token === token && record.owner === owner,
+  )
+  // The owner now asks for the directory, so later tokens inherit it.
+  const move = planTakeOver({ ...former.record, automaticPaths: undefined }, present[0]?.record)
+  if (move === undefined)
+    throw changed(`A data directory of ${token} is being removed, or is on Kubernetes. See: waiter data list`)
+  await moveRecords(store, move, [former, ...present])
+  const [taken, replaced] = move.stored as [DataRecord, DataRecord?]
+  log.warn({ token, owner, name: taken.name, user: call.env.requester }, 'a user takes over a data directory')
+  return { ...render(parts, taken, await clusterOf(parts).members()), keep, replaced: replaced?.token }
+}
+
+/** Lists the directories of a token, including its former ones. */
 async function listVisible(
   call: ApiCall,
   parts: ApiParts,
   token: string | undefined,
 ): Promise<readonly StoredDataRecord[]> {
   const all = await listDataRecords(parts.options.store)
-  return all.filter(({ record }) => (!token || record.token === token) && maySeeData(call, parts, record))
+  const isMeant = (name: string): boolean => !token || name === token || readFormerName(name) === token
+  return all.filter(({ record }) => isMeant(record.token) && maySeeData(call, parts, record))
 }
 
 async function findOne(call: ApiCall, parts: ApiParts, { token, owner }: Target): Promise<StoredDataRecord> {
   if (!token) throw badRequest('The query parameter token must name a token')
   const found = (await listVisible(call, parts, token)).filter(
-    ({ record }) => (!owner || record.owner === owner) && mayManage(call, parts, record.owner),
+    ({ record }) =>
+      record.token === token && (!owner || record.owner === owner) && mayManage(call, parts, record.owner),
   )
   const [only] = found
   const meant = owner || parts.tokens.find(token)?.record.owner
   if (only === undefined && meant !== undefined && !mayManage(call, parts, meant))
-    throw new WaiterError('Only its owner may remove a data directory', { code: 'WTR_FORBIDDEN', status: 403 })
+    throw new WaiterError('Only its owner may remove or take over a data directory', {
+      code: 'WTR_FORBIDDEN',
+      status: 403,
+    })
   if (only === undefined)
     throw new WaiterError(`${token} has no data directory that you may change. See: waiter data list`, {
       code: 'WTR_NO_SUCH_DATA',

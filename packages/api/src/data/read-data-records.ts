@@ -1,4 +1,4 @@
-import { type DataRecord, dataKeyOf, parseDataRecord, type PrivateIdentity, STORE_PREFIXES } from '@waiter/services'
+import { type DataRecord, dataKeyOf, type PrivateIdentity, parseDataRecord, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version } from '@waiter/store/port'
 
 export interface StoredDataRecord {
@@ -12,6 +12,15 @@ export async function listDataRecords(store: KeyValueStore): Promise<readonly St
   for await (const { value, version } of store.list(STORE_PREFIXES.dataDirectories))
     found.push({ record: parseDataRecord(value), version })
   return found
+}
+
+/** Returns the record in a text, or none if it is damaged. A damaged record must not prevent a restore. */
+export function parseIntact(text: string): readonly DataRecord[] {
+  try {
+    return [parseDataRecord(text)]
+  } catch {
+    return []
+  }
 }
 
 /** Reads the record of a token's directory, if that directory may contain data. */

@@ -1,8 +1,15 @@
 import { hash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { restoreStepRecord } from '@waiter/applications'
+import { planDataRestore, restoreStepRecord } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
-import { findRestoreRule, isProvisional, SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
+import {
+  type DataRecord,
+  dataKeyOf,
+  findRestoreRule,
+  isProvisional,
+  SHARED_PREFIXES,
+  STORE_PREFIXES,
+} from '@waiter/services'
 import {
   bytesOf,
   divideWrites,
@@ -13,6 +20,8 @@ import {
   WRITES_BYTES_MAX,
   type Write,
 } from '@waiter/store/port'
+import { listMoveWrites } from '../data/former-directories.ts'
+import { parseIntact, type StoredDataRecord } from '../data/read-data-records.ts'
 import { rememberUnkeptPaths } from './remember-unkept.ts'
 
 /**
@@ -44,6 +53,8 @@ export interface SnapshotRestorerOptions {
   readonly force: boolean
   /** True if `isKept` covers only a part of the snapshot, which then says nothing about other tokens. */
   readonly isPartial?: boolean
+  /** The snapshot's records of the data directories of the restored tokens. */
+  readonly directories?: readonly DataRecord[]
 }
 
 /** The metadata of an existing store entry. */
@@ -100,7 +111,9 @@ export class SnapshotRestorer {
       await store.recoverShared?.('write-back')
       present = await this.#readPresent()
     }
+    const known = await this.#returnDirectories()
     for await (const { key, value: saved } of entries) {
+      if (known.has(key)) continue
       const there = present.get(key)
       const value = chooseValue(saved, there) ?? saved
       const mayReplace = (force && !isOnlyAdded(key)) || there?.isDerived
@@ -119,6 +132,21 @@ export class SnapshotRestorer {
     // then drop the tokens that exist only in their local copies.
     if (force && !isPartial && shared?.isWritable === true) await store.recoverShared?.('confirm')
     return { written: keys.size, removed, pieces: this.#pieces }
+  }
+
+  /** Gives the restored tokens their directories back. @returns the keys of the saved records that must not be added */
+  async #returnDirectories(): Promise<ReadonlySet<string>> {
+    const { store, directories = [] } = this.#options
+    if (directories.length === 0) return new Set()
+    const present: StoredDataRecord[] = []
+    for await (const { value, version } of store.list(STORE_PREFIXES.dataDirectories))
+      present.push(...parseIntact(value).map(record => ({ record, version })))
+    const plan = planDataRestore(
+      directories,
+      present.map(({ record }) => record),
+    )
+    for (const write of listMoveWrites(plan, present)) await this.#change(write)
+    return new Set(plan.known.map(dataKeyOf))
   }
 
   async #readPresent(): Promise<Map<string, Present>> {

@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
-import { findRestoreRule, STORE_PREFIXES } from '@waiter/services'
+import { type DataRecord, findRestoreRule, STORE_PREFIXES } from '@waiter/services'
 import {
   frameSnapshot,
   type KeyValueStore,
@@ -8,6 +8,7 @@ import {
   type SnapshotEntry,
   SnapshotReader,
 } from '@waiter/store/port'
+import { parseIntact } from '../data/read-data-records.ts'
 import { restoreReleaseRecords } from './snapshot-releases.ts'
 import { type Restored, SnapshotRestorer } from './snapshot-restorer.ts'
 import { SpoolFile } from './spool-file.ts'
@@ -81,21 +82,32 @@ export async function receiveSnapshot(
   try {
     const reader = new SnapshotReader()
     let stranger: string | undefined
+    const directories: DataRecord[] = []
     await send(async piece => {
       const entries = reader.push(Buffer.from(piece.buffer, piece.byteOffset, piece.length))
       stranger ??= entries.find(({ key }) => findRestoreRule(key) === undefined)?.key
+      for (const { key, value } of entries)
+        if (key.startsWith(STORE_PREFIXES.dataDirectories)) directories.push(...parseIntact(value))
       await spool.write(piece)
     })
     reader.finish()
     if (stranger !== undefined) throw foreign(stranger)
     const entries = { [Symbol.asyncIterator]: () => entriesOf(spool, isKept) }
     return {
-      restore: (store, force) => new SnapshotRestorer({ store, isKept, force }).restore(reader.keys, entries),
+      restore: (store, force) =>
+        new SnapshotRestorer({ store, isKept, force, directories }).restore(reader.keys, entries),
       restoreToken: async (store, token) => {
         const keys = listKeysOfToken(token)
         if (!reader.keys.has(keys[0]!)) throw lacksToken(token)
         const isOfToken = (key: string): boolean => keys.includes(key)
-        const restorer = new SnapshotRestorer({ store, isKept: isOfToken, force: true, isPartial: true })
+        const own = directories.filter(record => record.token === token)
+        const restorer = new SnapshotRestorer({
+          store,
+          isKept: isOfToken,
+          force: true,
+          isPartial: true,
+          directories: own,
+        })
         const saved = new Set(keys.filter(key => reader.keys.has(key)))
         return await restorer.restore(saved, { [Symbol.asyncIterator]: () => entriesOf(spool, isOfToken) })
       },

@@ -14,10 +14,9 @@ import {
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
-import { warnOfStaleBuild } from './stale-build.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
-import { noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
+import { guardNewToken, noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
 import { nameDeployment } from '../deployments/queue-routes.ts'
 import { StoredQueue } from '../deployments/stored-queue.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
@@ -27,6 +26,7 @@ import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { warnOfRefusal } from './platform-refusal.ts'
 import { readJsonObject } from './read-json.ts'
+import { warnOfStaleBuild } from './stale-build.ts'
 import { clusterUrlHeader } from './token-url.ts'
 import { listWakeWarnings } from './wake-warnings.ts'
 
@@ -150,11 +150,13 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
         requester: call.env.requester,
         nowMs: Date.now(),
       }
-      const decision = await tokenService.post(input, undefined, deployment)
+      const newToken = guardNewToken(call, parts, token.value, body)
+      const decision = await tokenService.post(input, newToken.prepare, deployment)
+      const former = await newToken.notice()
       const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
       const refusals = await warnOfRefusal(parts, token.value, decision.record)
       const stale = deployment === undefined ? await warnOfStaleBuild(parts, before, decision.record) : []
-      const warnings = [...refusals, ...notices, ...stale, ...listWakeWarnings(parts, token.value)]
+      const warnings = [...refusals, ...former, ...notices, ...stale, ...listWakeWarnings(parts, token.value)]
       return call.json(withWarnings(decision.body, warnings), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,

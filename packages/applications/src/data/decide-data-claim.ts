@@ -5,8 +5,10 @@ import {
   type DataProblem,
   type DataRecord,
   findDataProblem,
+  readVolumePlace,
   type TokenRecord,
 } from '@waiter/services'
+import { hasAskedForData } from './former-directories.ts'
 
 /** Returns true if this version of a token uses the data directory of that owner. */
 export function usesDataOf(token: TokenRecord | undefined, owner: string): boolean {
@@ -49,6 +51,15 @@ export function decideDataClaim(input: DataClaimInput): DataClaimDecision {
     return refused(DATA_PROBLEMS.tooMany(claim))
   const host = input.chooseHost(record?.host)
   return host === record?.host && claim.user === record.user ? { kind: 'granted' } : { kind: 'plan', host }
+}
+
+/** Updates the record of a granted claim. Once the owner has asked for a directory, it never counts as automatic again. */
+export function noteGrant(record: DataRecord, token: TokenRecord | undefined): DataRecord {
+  const mayBeAutomatic =
+    record.state === 'planned' ? readVolumePlace(record.host) === undefined : record.automaticPaths !== undefined
+  const isAutomatic = mayBeAutomatic && !hasAskedForData(token)
+  const automaticPaths = isAutomatic ? (token?.keep ?? record.automaticPaths ?? []) : undefined
+  return { ...record, automaticPaths, isSwapped: undefined }
 }
 
 function refused(problem: DataProblem): DataClaimDecision {

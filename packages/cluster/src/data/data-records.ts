@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { decideDataClaim, type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/applications'
+import { decideDataClaim, noteGrant, type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/applications'
 import { type Logger, recordBusy, type Term, updateRecord } from '@waiter/base'
 import type { VolumeRecords } from '@waiter/schedulers'
 import {
@@ -120,9 +120,10 @@ export class DataRecords {
       const choose = (planned: string | undefined): string => chooseHost(planned ?? hostWithFiles)
       const decision = decideDataClaim({ claim, record, token, countDirectories, chooseHost: choose })
       problem = decision.kind === 'refused' ? decision.problem : undefined
-      if (decision.kind !== 'plan') return record
+      if (decision.kind === 'refused') return record
+      if (decision.kind === 'granted') return record && noteGrant(record, token)
       const name = nameDataDirectory(claim.token, randomBytes(UNIQUE_BYTES).toString('hex'))
-      return { ...claim, state: 'planned', host: decision.host, name, 'created-at': Date.now() }
+      return noteGrant({ ...claim, state: 'planned', host: decision.host, name, 'created-at': Date.now() }, token)
     })
     return problem
   }

@@ -2,9 +2,9 @@ import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
 import {
   DATA_PROBLEMS,
   type DataClaim,
-  dataClaimOf,
   type DataProblem,
   type DataRecord,
+  dataClaimOf,
   type PrivateIdentity,
   type ServiceDefinition,
 } from '@waiter/services'
@@ -61,10 +61,10 @@ export class DataPlacement {
   hostOf(definition: ServiceDefinition): string | null | undefined {
     if (!hasData(definition)) return undefined
     const record = this.#find(definition)
-    return record === undefined || record.state === 'removing' ? null : record.host
+    return record === undefined || record.state === 'removing' || record.isSwapped ? null : record.host
   }
 
-  /** Returns true if a host has a service whose directory is elsewhere, or has been removed. */
+  /** Returns true if a host has a service whose directory is elsewhere, or has been removed or swapped. */
   isMisplaced({ host }: HostFollower, definition: ServiceDefinition): boolean {
     return hasData(definition) && this.hostOf(definition) !== host.hostId
   }
@@ -73,12 +73,12 @@ export class DataPlacement {
   async admit(definition: ServiceDefinition, chooseHost: (planned: string | undefined) => string): Promise<boolean> {
     const claim = dataClaimOf(definition)
     if (claim === undefined || this.#records === undefined) return false
-    const isCreated = this.#find(definition)?.state === 'created'
-    if (isCreated && !this.#isHostReachable(definition)) return false
+    const record = this.#find(definition)
+    if (record?.state === 'created' && !this.#isReachable(record.host)) return false
     const problem = await this.#records.claim(claim, chooseHost)
     if (problem === undefined) {
       this.#refusals.delete(definition.id)
-      return this.#isHostReachable(definition)
+      return this.#isReachable(this.hostOf(definition))
     }
     if (problem.message !== this.#refusals.get(definition.id)?.message)
       this.#log.warn({ serviceId: definition.id, reason: problem.message }, 'a service cannot get its data directory')
@@ -111,8 +111,8 @@ export class DataPlacement {
     return claim && this.#records?.find(claim)
   }
 
-  #isHostReachable(definition: ServiceDefinition): boolean {
-    return this.#followers.get(this.hostOf(definition) ?? '')?.isReachable === true
+  #isReachable(host: string | null | undefined): boolean {
+    return this.#followers.get(host ?? '')?.isReachable === true
   }
 }
 

@@ -6,7 +6,7 @@ import type { HostFollower } from './host-follower.ts'
 
 /** The delay before a misplaced service is deleted again after a failure. */
 const RETRY_MS = 1_000
-const REASON = 'Its data directory was removed, or assigned to another host.'
+const REASON = 'Its data directory was removed, replaced, or assigned to another host.'
 
 /**
  * Deletes a service on a host that does not have its data directory any more. Otherwise a host that returns after an

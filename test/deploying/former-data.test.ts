@@ -1,0 +1,90 @@
+import { existsSync, writeFileSync } from 'node:fs'
+import { eventually } from '@waiter/testkit'
+import t from 'tap'
+import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
+import { describeService, postToken } from '../support/services.ts'
+import { createHosts } from '../support/several-hosts.ts'
+
+/** Adds a byte to a file in its HOME for each request for `/add`, and answers with the size of that file. */
+const COUNTER = `const fs = require('fs'), file = process.env.HOME + '/count'
+require('http').createServer((request, response) => {
+  fs.appendFileSync(file, request.url === '/add' ? 'x' : '')
+  response.end(JSON.stringify({ count: fs.statSync(file).size, path: process.env.WAITER_DATA }))
+}).listen(process.env.PORT)`
+const ASKED = { 'data-directory': true, 'single-instance': true, keep: ['HOME'] }
+const AUTOMATIC = { ...ASKED, 'automatic-keys': ASKED }
+
+const waiter = await createHosts(t).start('a', [], [])
+const cli = createCommandLine(waiter.url)
+t.teardown(() => cli.remove())
+const run = (line: string) => cli.runHere(line.split(' '))
+const snapshot = `${t.testdir()}/snapshot`
+
+async function create(keys: object): Promise<string> {
+  const description = describeService(`exec '${process.execPath}' -e "${COUNTER}"`, { 'permitted-user': '*', ...keys })
+  return (await postToken(waiter, 'preview', description)).text
+}
+
+async function recreate(keys: object): Promise<string> {
+  await run('delete preview --in-use')
+  return await create(keys)
+}
+
+const get = (path = '/') => waiter.request({ path, headers: { host: 'preview' } })
+
+/** Waits until an instance with a suitable directory serves, because the one before may still be stopping. */
+const look = (fits: (path: string) => boolean) =>
+  eventually(async () => {
+    const { status, text } = await get()
+    const seen: { count: number; path: string } | undefined = status === 200 ? JSON.parse(text) : undefined
+    return seen !== undefined && fits(seen.path) ? seen : undefined
+  }, 'the token to serve')
+
+const nameOf = (path: string): string => `preview:${path.slice(-12)}`
+const list = async (): Promise<string[]> =>
+  (await waiter.api('/data-directories?token=preview')).map(
+    (one: Record<string, string>) => `${one.token} ${one.state}`,
+  )
+
+await create(AUTOMATIC)
+const first: string = JSON.parse((await get('/add')).text).path
+writeFileSync(snapshot, (await waiter.request({ path: '/cluster/snapshot' })).text)
+let second = ''
+
+t.test('a new token starts without the directory that Waiter chose for a deleted one', async t => {
+  await run('delete preview --in-use')
+  await t.rejects(create({ ...AUTOMATIC, mem: -1 }))
+  t.strictSame(await list(), ['preview unused'], 'a refused write changes nothing')
+  t.match(await create(AUTOMATIC), `waiter data take-over ${nameOf(first)}`)
+  const seen = await look(path => path !== first)
+  second = seen.path
+  t.equal(seen.count, 0)
+  t.strictSame(await list(), ['preview in-use', `${nameOf(first)} unused`])
+})
+
+t.test('a restored token gets its own directory back', async t => {
+  t.match(await run(`cluster restore --token preview ${snapshot}`), { code: 0 })
+  t.equal((await look(path => path === first)).count, 1)
+  t.strictSame(await list(), ['preview in-use', `${nameOf(second)} unused`])
+  await recreate({})
+  t.equal((await list()).length, 2)
+  t.match(await run(`cluster restore --force ${snapshot}`), { code: 0 })
+  t.equal((await look(path => path === first)).count, 1)
+  t.strictSame(await list(), ['preview in-use', `${nameOf(second)} unused`])
+})
+
+t.test('the printed command takes the directory over, and later tokens inherit it', async t => {
+  await recreate({ version: 'without data' })
+  t.match(await run('data take-over preview'), { code: 1, stderr: /has no data directory/ })
+  t.match(await run(`data take-over ${nameOf(first)}`), { code: 0, stderr: /\+ keep/ })
+  t.equal((await look(path => path === first)).count, 1)
+  t.notMatch(await recreate(AUTOMATIC), /take-over/)
+  t.equal((await look(path => path === first)).count, 1)
+})
+
+t.test('a take-over stops the running instance, and a removal deletes only the former directory', async t => {
+  t.match(await run(`data take-over ${nameOf(second)}`), { code: 0, stdout: `waiter data remove ${nameOf(first)}` })
+  await look(path => path === second)
+  t.match(await run(`data remove ${nameOf(first)}`), { code: 0, stdout: /Successfully removed/ })
+  t.strictSame([existsSync(first), existsSync(second), await list()], [false, true, ['preview in-use']])
+})
