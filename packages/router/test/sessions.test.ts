@@ -232,13 +232,14 @@ t.test('a guessed affinity binds a client only once the application has given it
   t.type(sessionCookieOf(await moved), 'string', 'a client whose instance has gone is bound anew')
 })
 
-t.test('a guessed affinity binds a client that has a cookie of the application already', async t => {
+t.test('a guessed affinity binds a client that has a session id already, but not one with other cookies', async t => {
   const { ask } = await begin(t, 'cookie', GUESS)
   for (const [cookie, isBound] of [
     ['PHPSESSID=1', true],
     ['_ga=1; connect.sid=1', true],
-    ['__Host-id=1', true],
-    ['_ga=1; __cf_bm=1;', false],
+    ['__Host-session=1', true],
+    ['_ga=1;  _hjSession=1; __stripe_sid=1;', false],
+    ['AWSALB=1; sidebar=open; consent=session', false],
     ['x-waiter-session-0123=other; x-waiter-consent=1', false],
     ['', false],
   ] as const) {

@@ -2,7 +2,7 @@ import type { ClientFacts, RequestError } from '@waiter/auth'
 import type { Clock } from '@waiter/base'
 import { type Descriptor, isAffinityGuessed, sessionHeaderOf } from '@waiter/services'
 import type { QueuedRequest, SessionPlace, SessionQuestion } from '@waiter/slots'
-import { hasApplicationCookie } from '../request/application-cookies.ts'
+import { hasSessionId } from '../request/application-cookies.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { ProxiedRequestParts } from '../request/request-environment.ts'
 import type { RequestSession } from '../request/request-session.ts'
@@ -163,5 +163,5 @@ export class SessionRouter implements SessionSteps {
 /** Returns true if Waiter has only guessed the `affinity`, and nothing in the request shows that the client has a session. */
 function lacksEvidence({ descriptor: { effective, discovery }, exchange }: ProxiedRequestParts): boolean {
   const isGuessed = isAffinityGuessed(effective, discovery.metadata['deploy-keys'])
-  return isGuessed && !hasApplicationCookie(exchange.head.get('cookie'))
+  return isGuessed && !hasSessionId(exchange.head.get('cookie'))
 }

@@ -1,15 +1,16 @@
 import { withoutOwnCookies } from '@waiter/auth'
 
 /**
- * Matches a cookie whose name does not begin with `_`, as those of analytics scripts and CDNs do. The prefixes
- * `__Host-` and `__Secure-` only tell a browser how to guard a cookie.
+ * Matches a cookie whose name contains `sess` or ends with `sid`. A name that begins with `_` belongs to an analytics
+ * script, except that the prefixes `__Host-` and `__Secure-` only tell a browser how to guard a cookie.
  */
-const APPLICATION_COOKIE = /(?:^|;)\s*(?:[^\s;_]|__Host-|__Secure-)/i
+const SESSION_ID = /(?:^|;)\s*(?:__Host-|__Secure-|(?![\s_]))[^;=]*(?:sess|sid=)/i
 
 /**
- * Returns true if a `cookie` header has a cookie that the application may have set earlier. Waiting for a `set-cookie`
- * would not do for such a client, because PHP, for example, adopts an unknown session id and does not send it again.
+ * Returns true if a `cookie` header has a session id that the application may have set earlier. Waiting for a
+ * `set-cookie` would not do for such a client, because PHP, for example, adopts an unknown id and does not send it again.
+ * Other cookies prove nothing: most browsers have some from a consent banner, a load balancer or a sibling site.
  */
-export function hasApplicationCookie(cookies: string | undefined): boolean {
-  return cookies !== undefined && APPLICATION_COOKIE.test(withoutOwnCookies(cookies) ?? '')
+export function hasSessionId(cookies: string | undefined): boolean {
+  return cookies !== undefined && SESSION_ID.test(withoutOwnCookies(cookies) ?? '')
 }
