@@ -29,7 +29,13 @@ export {
   readFormerName,
 } from './data/former-directories.ts'
 export { findOwnerAt } from './data/owner-at.ts'
-export { type BlockedPath, type FoundPath, type KeepObstacle, planAutoKeep } from './data/plan-auto-keep.ts'
+export {
+  type BlockedPath,
+  type FoundPath,
+  type KeepObstacle,
+  needsSingleInstance,
+  planAutoKeep,
+} from './data/plan-auto-keep.ts'
 export {
   type AsideNote,
   addPlaces,
@@ -55,6 +61,7 @@ export {
 } from './data/unkept-paths.ts'
 export {
   isGeneratedAsset,
+  judgeFiles,
   listLastingVolumes,
   placeBesideCode,
   placeInImage,

@@ -1,7 +1,8 @@
 import type { AsideRow } from '@waiter/services/data'
 import t from 'tap'
-import { type AutoKeepInput, planAutoKeep } from '../src/data/plan-auto-keep.ts'
-import { placeBesideCode, suggestKeptPaths } from '../src/data/written-files.ts'
+import { type AutoKeepInput, needsSingleInstance, planAutoKeep } from '../src/data/plan-auto-keep.ts'
+import { addPlaces } from '../src/data/temporary-files.ts'
+import { isGeneratedAsset, placeBesideCode, suggestKeptPaths } from '../src/data/written-files.ts'
 
 const at = (path: string, ...files: string[]) => ({ places: [{ path, files: files.length === 0 ? [path] : files }] })
 const copy = (id: string, path: string, more: Partial<AsideRow> = {}) =>
@@ -21,7 +22,14 @@ const twice = (path: string, more: Partial<AsideRow> = {}) => ({
 })
 const seen = (written: string[], uploaded: string[]) => ({ places: placeBesideCode(written, uploaded), uploaded })
 const NOTHING = { places: [], entries: [], keep: [], taken: [], dropped: [], uploaded: [] }
-const SEVERAL = { conflict: 'min-instances: 2' }
+const REFUSED = { conflict: 'data-directory: false' }
+const OLD = { hasOldHost: true }
+const both = (a: string, b: string, host = 'a') => ({
+  entries: [
+    copy('1', 'a.db', { digests: { 'a.db': a, other: '1' } }),
+    copy('2', 'a.db', { host, digests: { 'a.db': b } }),
+  ],
+})
 const FULL = { keep: Array.from({ length: 20 }, (_, index) => `p${index}`) }
 
 const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
@@ -33,12 +41,23 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['a cache', at('http_cache.sqlite'), ''],
   ['data that begins with a cache', at('data', 'data/a-cache.json'), 'data'],
   ['generated assets', at('public', 'public/a.css', 'public/build/a.png'), ''],
-  ['data of a service that asks for instances', { ...at('a.db'), ...SEVERAL }, 'a.db: setting'],
-  ['other files of that service', { ...at('rates.json'), ...SEVERAL }, ''],
-  ['data of a service that has scaled', { ...at('a.db'), busyInstances: 2 }, 'a.db'],
-  ['other files of a service that has scaled', { ...at('rates.json'), busyInstances: 2 }, ''],
+  ['a log', at('log.txt'), ''],
+  ['a log of a day', at('db', 'db/access-log-2027-01-04.txt'), ''],
+  ["a user's log", at('workout-log.csv'), 'workout-log.csv'],
+  ['a compiled translation', at('translations/es', 'translations/es/messages.mo'), ''],
+  ['data of a token that refuses a data directory', { ...at('a.db'), ...REFUSED }, 'a.db: setting'],
+  ['other files of that token', { ...at('rates.json'), ...REFUSED }, ''],
+  ['a shared file', { places: [{ path: 'rates.json', files: ['rates.json'], shared: true }] }, 'rates.json'],
+  ['that file on an old host', { places: [{ path: 'r.json', files: ['r.json'], shared: true }], ...OLD }, ''],
+  ['equal copies', both('x', 'x'), 'a.db 1 2'],
+  ['equal copies on two hosts', both('x', 'x', 'b'), 'a.db 1 2'],
+  ['copies that differ', both('x', 'y'), 'a.db: copies'],
+  ['an upload beside pages', seen(['public/1.jpg'], ['public/index.html', 'public/app.js']), 'public'],
+  ['that upload on an old host', { ...seen(['public/1.jpg'], ['public/app.js']), ...OLD }, 'public/1.jpg'],
+  ['an upload beside PHP', seen(['public/1.jpg'], ['public/index.php']), 'public/1.jpg'],
   ['a file beside new code', { ...at('db', 'db/a.db', 'db/a.db-wal'), uploaded: ['db/a.js'] }, 'db/a.db'],
-  ['many files beside new code', { ...at('db', 'db/a', 'db/b', 'db/c'), uploaded: ['db/a.js'] }, 'db: code'],
+  ['many files beside new code', { ...at('db', 'db/a', 'db/b', 'db/c'), uploaded: ['db/a.js'] }, 'db'],
+  ['those on an old host', { ...at('db', 'db/a', 'db/b', 'db/c'), uploaded: ['db/a.js'], ...OLD }, 'db: old-host'],
   ['two copies of data', twice('a.db'), 'a.db: copies'],
   ['two copies of another file', twice('rates.json'), ''],
   ['a dropped copy', twice('a.db', { state: 'dropped' }), 'a.db 1'],
@@ -46,7 +65,7 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['a copy in the data directory', { entries: [copy('1', 'a.db')], taken: ['a.db'] }, 'a.db: kept-before'],
   ['a path that a restore has dropped', { dropped: ['data'] }, 'data'],
   ['newer files at such a path', { entries: [copy('1', 'a.db')], dropped: ['a.db'] }, 'a.db: kept-before'],
-  ['a path that the owner has dropped in order to scale', { dropped: ['data'], ...SEVERAL }, ''],
+  ['a path that the owner has dropped on purpose', { dropped: ['data'], ...REFUSED }, ''],
   ['a database beside its migrations', seen(['prisma/dev.db'], ['prisma/migrations/1.sql']), 'prisma/dev.db'],
   ['a database beside a program', seen(['out/a.db'], ['out/server']), 'out/a.db'],
   ['uploads below shipped images', seen(['public/up/a.png'], ['public/logo.svg']), 'public/up'],
@@ -68,10 +87,10 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ],
   ["an installer's access rules", seen(['plugins/.htaccess'], ['plugins/a.php']), 'plugins/.htaccess'],
   ['generated files', seen(['dist/db.js', 'public/data.js', 'package-lock.json', 'swagger-output.json'], []), ''],
-  ['a list that may be incomplete', seen([...FULL.keep.slice(1), 'a.db'], []), 'a.db: too-many'],
+  ['a list that may be incomplete', seen([...FULL.keep.slice(1), 'a.db'], []), 'a.db: limits'],
   ['a silent host', { ...at('a.db'), isComplete: false }, 'a.db: silent-host'],
-  ['too many paths', { ...at('a.db'), ...FULL }, 'a.db: too-many'],
-  ['a name that keep refuses', at('a%.db'), 'a%.db: name'],
+  ['too many paths', { ...at('a.db'), ...FULL }, 'a.db: limits'],
+  ['a name that keep refuses', at('a%.db'), 'a%.db: limits'],
 ]
 
 t.test('a deployment keeps what it can keep without harm, and stops only for data', async t => {
@@ -80,10 +99,49 @@ t.test('a deployment keeps what it can keep without harm, and stops only for dat
       ...NOTHING,
       isComplete: true,
       conflict: undefined,
-      busyInstances: 1,
+      hasOldHost: false,
       ...input,
     })
     const kept = added.map(({ path, copies }) => [path, ...copies.map(({ id }) => id)].join(' '))
     t.equal([...kept, ...blocked.map(({ path, obstacle }) => `${path}: ${obstacle}`)].join(', '), expected, name)
   }
+})
+
+t.test('only a database, or a store that one instance has had for itself, needs a single instance', async t => {
+  for (const [file, traits, expected] of [
+    ['shop.db', {}, true],
+    ['shop.db', { shared: true }, true],
+    ['state.bin', { holds: 'database' }, true],
+    ['level/000005.ldb', {}, true],
+    ['todos.json', {}, true],
+    ['todos.json', { shared: true }, false],
+    ['data/pages/start.txt', {}, true],
+    ['uploads/notes.txt', {}, false],
+    ['user-uploads/export.db', {}, false],
+    ['media/list.csv', {}, false],
+    ['public/photo.jpg', {}, false],
+    ['workout-log.csv', {}, false],
+    ['wp-config.php', {}, false],
+  ] as const)
+    t.equal(
+      needsSingleInstance({ path: file, files: [file], ...traits }),
+      expected,
+      `${file} ${JSON.stringify(traits)}`,
+    )
+})
+
+t.test('a record learns at once that a place has a database or is shared, and does not forget it', async t => {
+  const add = (record, traits) => addPlaces(record, [{ path: 'a', files: ['a/b'], ...traits }], { host: 'h', nowMs: 1 })
+  const record = add(add(add({ token: 't', user: 'u' }, {}), { holds: 'database' }), { holds: 'store', shared: true })
+  t.match(record.places, [{ holds: 'database', shared: true }])
+  t.equal(add(record, {}), record)
+})
+
+t.test('output is generated only if it is written before the instance is healthy', async t => {
+  const files = ['out/feed.xml', 'locale/es.mo', 'secret.key']
+  t.strictSame(
+    files.map(file => isGeneratedAsset(file, 1, 2)),
+    [true, true, false],
+  )
+  t.notOk(isGeneratedAsset('out/report.pdf', 3, 2))
 })

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { withChosenPaths, withOwnersKeys } from '../src/deploy/auto-keep/keys.ts'
 import { fitToProduction } from '../src/deploy/production/fit-to-production.ts'
 import { readProject } from '../src/deploy/read-project.ts'
 import { createFolder } from './support/folders.ts'
@@ -14,12 +15,13 @@ const TARGET = {
   user: 'ann',
   stored: {},
   flagKeys: {},
-  members: [{ nodeId: 'a', release: '0.5.0' }],
+  members: [{ nodeId: 'a', release: '0.6.0' }],
   tell: () => undefined,
   fitToCluster: (body: object) => body,
   ...on('process'),
   ...listing([]),
 }
+const OLD = { members: [{ nodeId: 'a', release: '0.5.0' }] }
 
 t.test('a new token on upgraded hosts gets auto-keep, and keeps a database that it will write', async t => {
   for (const [name, files, more, expected] of [
@@ -33,10 +35,18 @@ t.test('a new token on upgraded hosts gets auto-keep, and keeps a database that 
     ],
     ['an own build', { 'waiter-app.yaml': { build: 'make' } }, {}, [true]],
     ['a database server', { 'requirements.txt': 'flask\npsycopg2' }, {}, [true]],
-    ['several instances', { 'waiter-app.yaml': { 'max-instances': 2 } }, {}, [true]],
+    ['several instances', { 'waiter-app.yaml': { 'max-instances': 2 } }, {}, [true, 'shop.db']],
+    ['those beside an old host', { 'waiter-app.yaml': { 'max-instances': 2 } }, OLD, [true]],
     ['files of a deleted token', {}, listing([{ place: 'code', keep: ['shop.db'] }]), [true]],
     ['the key is off', { 'waiter-app.yaml': { 'auto-keep': false } }, {}, []],
-    ['an existing token', {}, { stored: { cmd: 'true' } }, []],
+    ['an existing server', {}, { stored: { cmd: 'true', release: 'a' } }, []],
+    ['a first release', {}, { stored: { cmd: 'true' } }, [true, 'shop.db']],
+    [
+      'a site that becomes a server',
+      {},
+      { stored: { cmd: 'node .waiter/serve.mjs', release: 'a' } },
+      [true, 'shop.db'],
+    ],
     ['a mixed cluster', {}, { members: [...TARGET.members, { nodeId: 'b', release: '0.4.0' }] }, []],
     ['pods', {}, on('kubernetes'), []],
   ] as const) {
@@ -45,4 +55,47 @@ t.test('a new token on upgraded hosts gets auto-keep, and keeps a database that 
     const { defaults } = await fitToProduction({ ...TARGET, plan, project, ...more } as never, false)
     t.strictSame([defaults['auto-keep'] ?? [], defaults['keep'] ?? []].flat(), expected, name)
   }
+})
+
+const chosen = (isSingle: boolean, keep = ['up']) => ({ keep, 'data-directory': true, 'single-instance': isSingle })
+const automatic = (isSingle: boolean, keep?: string[]) => ({
+  ...chosen(isSingle, keep),
+  'automatic-keys': chosen(isSingle, keep),
+})
+
+t.test("chosen paths bring single-instance only if they need it, and change none of the owner's keys", async t => {
+  const own = chosen(true, ['notes'])
+  for (const [name, body, needsSingle, cluster, expected] of [
+    ['uploads', {}, false, {}, automatic(false)],
+    ['a database', {}, true, {}, automatic(true)],
+    ['a database after uploads', automatic(false, ['a']), true, {}, automatic(true, ['a', 'up'])],
+    ['uploads after a database', automatic(true, ['a']), false, {}, automatic(true, ['a', 'up'])],
+    ['several instances', { 'max-instances': 4 }, true, {}, { 'max-instances': 4, ...automatic(false) }],
+    [
+      'a lifted key',
+      { ...automatic(true, []), 'single-instance': false },
+      true,
+      {},
+      { ...automatic(true), 'single-instance': false },
+    ],
+    ["the owner's paths", own, false, {}, { ...own, keep: ['notes', 'up'], 'automatic-keys': { keep: ['up'] } }],
+    ['an old host', {}, false, OLD, chosen(true)],
+  ] as const)
+    t.strictSame(withChosenPaths(body, ['up'], needsSingle, { ...TARGET, ...cluster }), expected, name)
+})
+
+t.test("a key that the folder sets is the owner's from then on", async t => {
+  for (const [name, isSingle, given, expected] of [
+    ['no key', false, {}, automatic(false)],
+    ['the same path', false, { keep: ['up'] }, chosen(true)],
+    ['a data directory', false, { 'data-directory': true }, { ...chosen(true), 'automatic-keys': { keep: ['up'] } }],
+    ['several instances', true, { 'min-instances': 2 }, { ...automatic(false), 'min-instances': 2 }],
+    [
+      'the same value',
+      true,
+      { 'single-instance': true },
+      { ...chosen(true), 'automatic-keys': { keep: ['up'], 'data-directory': true } },
+    ],
+  ] as const)
+    t.strictSame(withOwnersKeys({ ...automatic(isSingle), ...given }, [given]), expected, name)
 })

@@ -29,6 +29,7 @@ const entrySchema = z.strictObject({
   bytes: z.number(),
   examples: z.array(z.string()),
   keep: z.array(z.string()),
+  digests: z.record(z.string(), z.string()).optional(),
 })
 const recoverySchema = z.union([
   z.strictObject({ state: z.literal('waiting') }),

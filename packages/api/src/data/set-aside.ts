@@ -157,14 +157,14 @@ function render(
   taken: readonly TakenCopy[],
 ): Omit<AsideRow, 'keep'> {
   const { id, state, place, version = null, release = null, service = null, setAsideAtMs } = entry
-  const { files, bytes, examples, changedAtMs } = entry.content
+  const { files, bytes, examples, digests, changedAtMs } = entry.content
   const writer = { owner: owner ?? null, version, release, 'service-id': service }
   const times = {
     'written-at': new Date(changedAtMs).toISOString(),
     'expires-at': setAsideAtMs === undefined ? null : new Date(setAsideAtMs + ASIDE_KEPT_MS).toISOString(),
   }
   const superseded = taken.flatMap(({ path, copy }) => (copy === id ? path : []))
-  return { id, state, place, host, node, ...writer, ...times, files, bytes, examples, superseded }
+  return { id, state, place, host, node, ...writer, ...times, files, bytes, examples, digests, superseded }
 }
 
 function refuse(status: number, message: string): WaiterError {

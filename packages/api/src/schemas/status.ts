@@ -57,7 +57,12 @@ const scheduleEntry = () =>
 const temporaryFiles = () =>
   z.strictObject({
     places: z.array(
-      z.strictObject({ path: maybeText().meta({ description: 'The entry for `keep`.' }), files: texts() }),
+      z.strictObject({
+        path: maybeText().meta({ description: 'The entry for `keep`.' }),
+        files: texts(),
+        holds: z.enum(['database', 'store']).optional(),
+        shared: z.literal(true).optional(),
+      }),
     ),
     message: z.string(),
     command: maybeText(),

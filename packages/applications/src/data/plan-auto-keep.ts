@@ -10,11 +10,23 @@ import {
   type WrittenPlace,
   withoutSlash,
 } from '@waiter/services/data'
-import { EXAMPLES_MAX } from './temporary-files.ts'
-import { hasDataName, isCode, mustStayInRelease, placeBesideCode, splitAroundKept } from './written-files.ts'
+import { EXAMPLES_MAX, mergeTraits } from './temporary-files.ts'
+import {
+  hasDataName,
+  isCode,
+  judgeFiles,
+  mustStayInRelease,
+  placeBesideCode,
+  splitAroundKept,
+} from './written-files.ts'
 
 const CACHE = /(?<![a-z])cache[ds]?(?![a-z])|^storage\/framework\//i
-const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webmanifest)$|manifest\.json$/
+const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webmanifest|mo)$|manifest\.json$/
+const LOG =
+  /(?:^|\/)(?:(?:access|app|debug|error|output|request|server)s?[-_.]?)?logs?(?:[-_.]?[\d-]+)?\.(?:txt|out|jsonl|ndjson)$/i
+/** A directory whose scripts and pages are for browsers. */
+const PUBLIC = /^(?:public|static|www|assets)\//
+const FOR_BROWSERS = /\.(?:m?js|css|html?)$/
 /** Tools rewrite these files when a server starts. */
 const TOOL_FILE =
   /(?:^|\/)(?:[\w.]+[-.]lock(?:\.\w+)?|[jt]sconfig\.json|(?:swagger|openapi)[\w-]*\.\w+|schema\.g(?:raph)?ql)$/
@@ -33,19 +45,18 @@ export interface AutoKeepInput {
   readonly dropped: readonly string[]
   /** The files of the new release. */
   readonly uploaded: readonly string[]
-  /** A setting that rules out a single instance with a data directory, such as `min-instances: 2`. */
+  /** A setting that rules out kept paths, such as `data-directory: false`. */
   readonly conflict: string | undefined
-  /** The instances that have requests now. Others may only stay for a session or a rollback. */
-  readonly busyInstances: number
+  /** True if a host runs a release before 0.6.0, which lets kept paths hide the files of later releases. */
+  readonly hasOldHost: boolean
 }
 
-export interface FoundPath {
+export interface FoundPath extends WrittenPlace {
   readonly path: string
-  readonly files: readonly string[]
   readonly copies: readonly AsideRow[]
 }
 
-export type KeepObstacle = 'setting' | 'code' | 'name' | 'too-many' | 'copies' | 'kept-before' | 'silent-host'
+export type KeepObstacle = 'setting' | 'old-host' | 'limits' | 'copies' | 'silent-host' | 'kept-before'
 
 export interface BlockedPath extends FoundPath {
   readonly obstacle: KeepObstacle
@@ -57,15 +68,13 @@ export interface AutoKeepPlan {
   readonly blocked: readonly BlockedPath[]
 }
 
-/** Keeps each path that can be kept without harm. Another path blocks the deployment only if it clearly has data. */
+/** Keeps each path that can be kept. Another path blocks the deployment only if it clearly has data. */
 export function planAutoKeep(input: AutoKeepInput): AutoKeepPlan {
   const all = findPaths(input)
   const clear = all.filter(isClearlyData)
-  const isScaling = input.busyInstances > 1 && clear.length === 0
-  const wanted = isScaling || input.keep.length + all.length > KEPT_PATHS_MAX ? clear : all
   const added: FoundPath[] = []
   const blocked: BlockedPath[] = []
-  for (const found of new Set([...clear, ...wanted])) {
+  for (const found of new Set(input.keep.length + all.length > KEPT_PATHS_MAX ? clear : [...clear, ...all])) {
     const obstacle = findObstacle(found, added, input)
     if (obstacle === undefined) added.push(found)
     else if (isClearlyData(found)) blocked.push({ ...found, obstacle })
@@ -73,37 +82,62 @@ export function planAutoKeep(input: AutoKeepInput): AutoKeepPlan {
   return { added, blocked }
 }
 
-function findObstacle(
-  { path, copies }: FoundPath,
-  added: readonly FoundPath[],
-  { places, conflict, uploaded, keep, taken, dropped, isComplete }: AutoKeepInput,
-): KeepObstacle | undefined {
-  if (conflict !== undefined) return 'setting'
-  if (hasCode(path, uploaded)) return 'code'
-  if (!isKeepable(path)) return 'name'
-  // Hosts report no more places than that, so a full list may be incomplete.
-  if (Math.max(keep.length + added.length, places.length) >= KEPT_PATHS_MAX) return 'too-many'
-  if (copies.length > 0 && [...taken, ...dropped].some(one => liesIn(path, one))) return 'kept-before'
-  // The data directory is on one host, which cannot fetch the copies of another.
-  const hosts = new Set([...copies, ...added.flatMap(one => one.copies)].map(({ host }) => host))
-  if (copies.length > 1 || hosts.size > 1) return 'copies'
-  return copies.length === 0 && !isComplete ? 'silent-host' : undefined
+/** Returns true if two processes could damage a file there. A store has shown otherwise if several have run on it. */
+export function needsSingleInstance(place: WrittenPlace): boolean {
+  const { holds } = mergeTraits([place, { ...place, holds: judgeFiles(place.files) }])
+  return holds === 'database' || (holds === 'store' && place.shared !== true)
 }
 
-function findPaths({ places, entries, keep, dropped, uploaded, conflict }: AutoKeepInput): readonly FoundPath[] {
+function findObstacle(
+  found: FoundPath,
+  added: readonly FoundPath[],
+  { places, conflict, uploaded, keep, taken, dropped, isComplete, hasOldHost }: AutoKeepInput,
+): KeepObstacle | undefined {
+  const { path, copies, shared } = found
+  if (conflict !== undefined) return 'setting'
+  if (hasOldHost && (hasCode(path, uploaded) || (shared && !isClearlyData(found)))) return 'old-host'
+  // Hosts report no more places than that, so a full list may be incomplete.
+  if (!isKeepable(path) || Math.max(keep.length + added.length, places.length) >= KEPT_PATHS_MAX) return 'limits'
+  if (copies.length === 0) return isComplete ? undefined : 'silent-host'
+  if ([...taken, ...dropped].some(one => liesIn(path, one))) return 'kept-before'
+  // The data directory is on one host, which cannot fetch the copies of another.
+  const hosts = [found, ...added].flatMap(one => [...new Set(one.copies.map(({ host }) => host))].sort().join() || [])
+  const contents = copies.map(copy => describeContent(copy, path) || copy.id)
+  return new Set(hosts).size > 1 || new Set(contents).size > 1 ? 'copies' : undefined
+}
+
+/** Returns the same text for equal copies, or an empty one if the content is unknown. */
+function describeContent({ digests = {} }: AsideRow, path: string): string {
+  return Object.entries(digests)
+    .filter(([file]) => isAt(file, path))
+    .sort()
+    .join()
+}
+
+function findPaths({
+  places,
+  entries,
+  keep,
+  dropped,
+  uploaded,
+  conflict,
+  hasOldHost,
+}: AutoKeepInput): readonly FoundPath[] {
   const present = entries.filter(({ place, state }) => place === 'code' && state !== 'dropped')
   // A host that has crashed, or is slow to look, has noticed nothing, but it still lists the directory.
   const listed = present
     .flatMap(entry => entry.keep.map(path => ({ path, files: entry.examples.filter(file => isAt(file, path)) })))
     .map(place => (place.files.length > 0 ? place : describeByName(place.path)))
     .filter(isClearlyData)
-  // An owner who now asks for several instances has dropped the paths on purpose.
+  // An owner whose settings now rule out kept paths has dropped them on purpose.
   const earlier = (conflict === undefined ? dropped : [])
-    .filter(path => !keep.some(one => overlaps(one, path)) && !hasCode(path, uploaded))
-    .map(describeByName)
+    .filter(path => !keep.some(one => overlaps(one, path)) && !hasServerCode(path, uploaded))
+    // No host tells what a kept path holds.
+    .map((path): WrittenPlace => ({ ...describeByName(path), holds: 'database' }))
   const unkept = mergePlaces([...places, ...listed, ...earlier])
-    .flatMap(place => splitAroundKept(place, keep))
     .flatMap(place => narrow(place, uploaded))
+    .map(place => (hasOldHost ? place : widenUpload(place, uploaded)))
+    .flatMap(place => splitAroundKept(place, keep))
   return mergePlaces(unkept)
     .filter(({ path, files }) => !keep.some(one => liesIn(path, one)) && !files.every(isDerived))
     .map(place => ({ ...place, copies: present.filter(entry => hasCopy(entry, place.path)) }))
@@ -116,18 +150,30 @@ function describeByName(path: string): WrittenPlace {
 
 /** Returns the outermost paths beside the code, each once. */
 function mergePlaces(places: readonly WrittenPlace[]): readonly Omit<FoundPath, 'copies'>[] {
-  const beside = places.flatMap(({ path, files }) =>
-    path === null || path === KEPT_HOME || path.startsWith('/') ? [] : { path, files },
+  const beside = places.flatMap(({ path, ...rest }) =>
+    path === null || path === KEPT_HOME || path.startsWith('/') ? [] : { path, ...rest },
   )
   const paths = beside.map(({ path }) => path).sort()
   const groups = Map.groupBy(beside, ({ path }) => paths.find(outer => liesIn(path, outer))!)
-  return Array.from(groups, ([path, some]) => ({ path, files: [...new Set(some.flatMap(({ files }) => files))] }))
+  return Array.from(groups, ([path, some]) => ({
+    path,
+    files: [...new Set(some.flatMap(({ files }) => files))],
+    ...mergeTraits(some),
+  }))
 }
 
 /** Replaces a directory with code by its written files. Hosts name only a few, so a longer list may be incomplete. */
 function narrow(place: WrittenPlace, uploaded: readonly string[]): readonly WrittenPlace[] {
   const isNarrowed = place.path !== null && place.files.length < EXAMPLES_MAX && hasCode(place.path, uploaded)
-  return isNarrowed ? placeBesideCode(place.files, uploaded) : [place]
+  return isNarrowed ? placeBesideCode(place.files, uploaded).map(part => ({ ...place, ...part })) : [place]
+}
+
+/** Replaces an upload beside the pages of a site by its directory, because more will follow. */
+function widenUpload(place: WrittenPlace, uploaded: readonly string[]): WrittenPlace {
+  const { path, files, holds = judgeFiles(files) } = place
+  if (path === null || !files.includes(path) || !PUBLIC.test(path) || holds || isDerived(path)) return place
+  const directory = path.slice(0, path.lastIndexOf('/'))
+  return hasServerCode(directory, uploaded) ? place : { ...place, path: directory }
 }
 
 function hasCopy({ keep, examples, superseded }: AsideRow, path: string): boolean {
@@ -143,18 +189,29 @@ function hasCode(path: string, uploaded: readonly string[]): boolean {
   return uploaded.some(file => liesIn(file, path) && mustStayInRelease(file))
 }
 
-/** Only such files may stop a deployment, or take instances from a service that runs several. */
+function hasServerCode(path: string, uploaded: readonly string[]): boolean {
+  return hasCode(
+    path,
+    uploaded.filter(file => !(PUBLIC.test(file) && FOR_BROWSERS.test(file))),
+  )
+}
+
+/** Only such files may stop a deployment. */
 function isClearlyData({ files }: Pick<WrittenPlace, 'files'>): boolean {
-  return files.some(file => isData(file) && !CACHE.test(file))
+  return files.some(file => isData(file) && !CACHE.test(file) && !LOG.test(file))
 }
 
 function isData(file: string): boolean {
   return hasDataName(file) && !(isCode(file) && BUILD_OUTPUT.test(file))
 }
 
-/** A kept copy of such a file would outlive the release from which it was made. */
+/** Logs and caches must not tie a service to a host, and generated files must not outlive their release. */
 function isDerived(file: string): boolean {
   // A directory of data may begin with a cache, and hosts name only its first files.
   const [outside = ''] = file.split(/(?<=^(?:data|storage)\/)/)
-  return CACHE.test(outside) || (!isData(file) && (isCode(file) || BUILD_OUTPUT.test(file) || TOOL_FILE.test(file)))
+  return (
+    CACHE.test(outside) ||
+    LOG.test(outside) ||
+    (!isData(file) && (isCode(file) || BUILD_OUTPUT.test(file) || TOOL_FILE.test(file)))
+  )
 }

@@ -87,9 +87,14 @@ export function addPlaces(
 ): TemporaryFilesRecord {
   const known = recentPlacesOf(record, nowMs)
   const isSame = (place: NoticedPlace, { path }: WrittenPlace): boolean => place.host === host && place.path === path
-  const news = seen.filter(one => !known.some(place => isSame(place, one) && nowMs - place['seen-at'] < DAY_MS))
+  const news = seen.flatMap(one => {
+    const before = known.find(place => isSame(place, one))
+    const { holds, shared } = mergeTraits(before === undefined ? [one] : [before, one])
+    const isKnown = before !== undefined && before.holds === holds && before.shared === shared
+    return isKnown && nowMs - before['seen-at'] < DAY_MS ? [] : { ...one, holds, shared }
+  })
   if (news.length === 0) return record
-  const added = news.map(({ path, files }) => ({ path, files: pickExamples(files), host, 'seen-at': nowMs }))
+  const added = news.map(place => ({ ...showPlace(place), host, 'seen-at': nowMs }))
   const others = known.filter(place => !news.some(one => isSame(place, one)))
   return { ...record, places: [...others, ...added].slice(0, KEPT_PATHS_MAX) }
 }
@@ -119,7 +124,7 @@ export function describeTemporaryFiles(
       ? 'Keep them in a data directory.'
       : 'Set data-directory: true, and let the application write to $WAITER_DATA.'
   return {
-    places: left.map(({ path, files }) => ({ path, files: pickExamples(files) })),
+    places: left.map(showPlace),
     message: `The application has written files that are lost ${end}, such as ${files.join(', ')}. ${remedy}`,
     command: paths.length === 0 ? null : renderKeepCommand(token, paths),
   }
@@ -171,6 +176,16 @@ export function renderKeepCommand(token: string, paths: readonly string[]): stri
 
 function quoteArgument(word: string): string {
   return quoteWord(word.startsWith('-') ? `./${word}` : word)
+}
+
+/** Returns what holds for several places, or several looks at one place, taken together. */
+export function mergeTraits(places: readonly WrittenPlace[]): Pick<WrittenPlace, 'holds' | 'shared'> {
+  const holds = (['database', 'store'] as const).find(kind => places.some(place => place.holds === kind))
+  return { ...(holds && { holds }), ...(places.some(place => place.shared) && { shared: true }) }
+}
+
+function showPlace(place: WrittenPlace): WrittenPlace {
+  return { path: place.path, files: pickExamples(place.files), ...mergeTraits([place]) }
 }
 
 /** The names come from the application, so they are made safe to print. */

@@ -25,7 +25,15 @@ const DATABASE = /\.(?:db|sqlite3?|duckdb)$/i
 /** The settings that a PHP installer writes. Without them, the next release would offer the installer to any visitor. */
 const INSTALLED_SETTINGS = /(?:(?:^|\/)(?:conf|config|cfg)\/|config|settings)[\w.-]*\.php$/i
 /** What a server bundles, compiles or lists from its code when it starts. */
-const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
+const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest|mo)$|manifest\.json$|^(?:out|_site)\//
+/** The files of LevelDB, RocksDB and PGlite, which have no signature. */
+const DATABASE_PART = /\.(?:ldb|sst|aof)$|(?:^|\/)(?:MANIFEST-\d+|PG_VERSION)$/
+/** A file that an application may read, change and write back as a whole. */
+const STORE =
+  /\.(?:json5?|ya?ml|toml|xml|[ct]sv|txt|ini|dat|pickle|pkl|pstore|nedb)$|(?:^|\/)(?:count(?:er)?|state|store|data|db)$/i
+const UPLOAD = /(?:^|\/)[\w-]*(?:upload(?:s|ed)?|attachments?)\//i
+const MEDIA = /(?:^|\/)(?:media|files|images?|photos?|avatars?)\//i
+const APPENDED = /(?<![a-z])logs?(?![a-z])[^/]*\.(?:txt|[ct]sv)$/i
 
 /**
  * Returns true for a file that each start makes from the code. If it were kept, it could outlive its release. One that is
@@ -33,6 +41,19 @@ const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
  */
 export function isGeneratedAsset(path: string, changedAtMs: Millis, healthyAtMs: Millis): boolean {
   return changedAtMs <= healthyAtMs && ASSET.test(path)
+}
+
+/**
+ * Says whether two processes could damage one of the files.
+ *
+ * @param databases the files that have the content of a database
+ */
+export function judgeFiles(files: readonly string[], databases: readonly string[] = []): WrittenPlace['holds'] {
+  const own = files.filter(file => !UPLOAD.test(file))
+  const isDatabase = (file: string): boolean =>
+    databases.includes(file) || DATABASE.test(withoutJournal(file)) || DATABASE_PART.test(file)
+  if (own.some(isDatabase)) return 'database'
+  return own.some(file => STORE.test(file) && !MEDIA.test(file) && !APPENDED.test(file)) ? 'store' : undefined
 }
 
 export function isCode(file: string): boolean {
@@ -125,7 +146,8 @@ export function splitAroundKept(place: WrittenPlace, keep: readonly string[]): r
   if (place.path === null || !containsKept(place.path)) return [place]
   // An image can keep only directories.
   const alone = (file: string): string | null => (file.startsWith('/') ? null : withoutJournal(file))
-  return group(place.files, file => listParents(file).find(parent => !containsKept(parent)) ?? alone(file))
+  const parts = group(place.files, file => listParents(file).find(parent => !containsKept(parent)) ?? alone(file))
+  return parts.map(part => ({ ...place, ...part }))
 }
 
 /** A path that differs between a container and its image. */

@@ -3,6 +3,7 @@ import { explainMissedChoice, isAnsweredBy, isSurelyMissed } from '@waiter/appli
 import { findMemberLacking, readVolumePlace } from '@waiter/services'
 import { liesIn } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
+import { withOwnersKeys } from '../deploy/auto-keep/keys.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
@@ -56,7 +57,7 @@ export async function addKeptPaths(
   if (added.length > 0) {
     const needed = { 'run-as-user': await api.whoAmI(), 'single-instance': true }
     const keep = await joinPaths(api, token, kept, added)
-    const body = { ...needed, ...before, keep, 'data-directory': true }
+    const body = withOwnersKeys({ ...needed, ...before, keep, 'data-directory': true }, [{ keep: added }])
     etag = (await api.writeToken(token, body, stored.etag)).etag
     tell(`Updated the token in ${api.cluster.name}.`)
     for (const change of computeChanges(before, body)) io.err(`  ${renderChange(change)}`)

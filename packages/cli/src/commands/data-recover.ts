@@ -2,8 +2,10 @@ import { open, rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { NEWEST_COPY } from '@waiter/applications'
 import { countOf, formatBytes, quoteWord } from '@waiter/base'
-import { type AsideRow, liesIn, type RecoveryState } from '@waiter/services/data'
+import { type AsideRow, findWishForInstances, isAutomatic, liesIn, type RecoveryState } from '@waiter/services/data'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import type { JsonObject } from '../documents/json-document.ts'
+import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { CALL_MS_MAX, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { chooseTarget, isInUse } from '../lookup/find.ts'
@@ -144,6 +146,7 @@ async function bringBack(
     await addKeptPaths(context, token, added, { from: [NEWEST_COPY] })
     await ask(api, 'POST /temporary-files', { token, 'end-choice': 'true' })
   }
+  await allowOneInstance(context, wanted)
   const order = { method: 'POST', path: `/set-aside/recovery?${queryOf(wanted)}`, readTimeoutMs: CALL_MS_MAX } as const
   const { recovery } = (await api.call(order)) as { readonly recovery: string }
   tell('Restarting it, because files come back only while no instance runs.')
@@ -172,6 +175,21 @@ async function bringBack(
   throw notYet(token)
 }
 
+/** Files come back only while no instance runs, which needs `single-instance`. The key stays Waiter's choice. */
+async function allowOneInstance({ io }: CommandContext, { api, token }: Wanted): Promise<void> {
+  const tell = progressOf(io, token)
+  const stored = await api.readToken(token)
+  const body = withoutSystemKeys((stored?.body ?? {}) as JsonObject)
+  if (stored === undefined || body['single-instance'] !== false) return
+  const single = { 'single-instance': true }
+  const record = { ...Object(body['automatic-keys']), ...single }
+  const { etag } = await api.writeToken(token, { ...body, ...single, 'automatic-keys': record }, stored.etag)
+  tell(
+    `The token now has a single instance. To allow more afterwards: waiter update ${quoteWord(token)} --single-instance false`,
+  )
+  await waitIfWanted(io, { api, token, etag }, { wait: true, observeMs: 0 })
+}
+
 /** Refuses a token that cannot take the files, before anything has changed. */
 async function findPathsToKeep({ api, token, entry, paths }: Wanted): Promise<readonly string[]> {
   const refuse = (why: string): Error =>
@@ -183,7 +201,8 @@ async function findPathsToKeep({ api, token, entry, paths }: Wanted): Promise<re
   if (body === undefined) throw refuse(`there is no token ${token} any more`)
   if (body['image'] !== undefined) throw refuse(`${token} now runs an image`)
   if (entry.place === 'code' && body['release'] === undefined) throw refuse(`${token} has no release any more`)
-  if (body['single-instance'] === false) throw refuse(`${token} needs single-instance: true`)
+  const mayBeSingle = isAutomatic(body, 'single-instance') && findWishForInstances(body) === undefined
+  if (body['single-instance'] === false && !mayBeSingle) throw refuse(`${token} needs single-instance: true`)
   const kept = Array.isArray(body['keep']) ? body['keep'].map(String) : []
   const named = paths.map(path => entry.keep.find(one => liesIn(path, one)) ?? path)
   const needed = entry.place === 'home' || paths.length === 0 ? entry.keep : [...new Set(named)]

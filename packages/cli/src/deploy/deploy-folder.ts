@@ -103,7 +103,8 @@ export async function deployFolder(
         isImage ? listImageHints(body, symptom) : listHints(project, target.plan, body, symptom),
     }
   }
-  return await serve(target, { description, commit, files: [...project.chosen.files], prepare }, options, report)
+  const code = { files: [...project.chosen.files], databases: target.plan.databases }
+  return await serve(target, { description, commit, ...code, prepare }, options, report)
 }
 
 /** Without this reminder, the next deployment would create a second token with the folder's name. */

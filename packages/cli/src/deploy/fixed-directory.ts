@@ -1,6 +1,8 @@
 import { findMemberLacking } from '@waiter/services'
 import { admitsFixedDirectory } from '@waiter/services/data'
 import { APP_FILE } from '../documents/app-file.ts'
+import type { JsonObject } from '../documents/json-document.ts'
+import { AUTOMATIC } from './auto-keep/keys.ts'
 import type { Target } from './target.ts'
 import type { Compose } from './write-version.ts'
 
@@ -15,9 +17,14 @@ export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | '
   return stored => {
     const body = compose(stored)
     if (body[KEY] !== undefined || !admitsFixedDirectory(body) || findMemberLacking(members, '0.5.0')) return body
-    if (Object.keys(stored).length === 0) return members.length === 0 ? body : { ...body, [KEY]: true }
+    if (Object.keys(stored).length === 0)
+      return members.length === 0 ? body : { ...body, [KEY]: true, ...recordChoice(body) }
     if (!hasTold) tell(OFFER)
     hasTold = true
     return body
   }
+}
+
+function recordChoice({ [AUTOMATIC]: record }: JsonObject): JsonObject {
+  return record === undefined ? {} : { [AUTOMATIC]: { ...Object(record), [KEY]: true } }
 }

@@ -33,6 +33,8 @@ export interface Plan {
   readonly build: string | undefined
   /** The values for keys that neither the folder nor the token sets. */
   readonly defaults: JsonObject
+  /** The paths of the databases that the code names. */
+  readonly databases?: readonly string[]
   /** True if the token's `affinity` is a guess, but the application now needs it from the first page. */
   readonly endsGuess?: boolean
   /** True if the application refuses host names that it does not know, so that health checks must use its own. */

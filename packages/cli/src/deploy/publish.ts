@@ -5,7 +5,7 @@ import type { GitCommit } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { refusal } from '../http/problems.ts'
 import { packArchive, uploadArchive } from './archive.ts'
-import { withStoredPaths } from './auto-keep/keys.ts'
+import { withOwnersKeys, withStoredPaths } from './auto-keep/keys.ts'
 import { runBuild } from './build.ts'
 import type { Plan } from './plan.ts'
 import type { ReadProject } from './read-project.ts'
@@ -92,9 +92,10 @@ export function composeFor(
 ): JsonObject {
   const fileKeys = project.file.keys
   const body = composeBody({ token, plan, fileKeys, flagKeys, stored, port, user, routerUrl: api.cluster.url })
-  return fitToCluster(withStoredPaths(body, stored), {
+  const given = [fileKeys, flagKeys]
+  return fitToCluster(withOwnersKeys(withStoredPaths(body, stored), given), {
     stored,
-    given: [fileKeys, flagKeys],
+    given,
     isStatic: 'static' in plan.start,
   })
 }

@@ -55,6 +55,8 @@ export interface Deployment {
   readonly commit?: GitCommit | undefined
   /** The files of the folder. */
   readonly files?: readonly string[]
+  /** The paths of the databases that the code names. */
+  readonly databases?: readonly string[] | undefined
   /** Uploads and builds the code, or pulls the image. It does not change the token. */
   prepare(): Promise<NewVersion>
 }
@@ -65,7 +67,7 @@ export interface Deployment {
  */
 export async function serve(
   target: Target & { readonly stored: JsonObject },
-  { description, commit, files = [], prepare }: Deployment,
+  { description, commit, files = [], databases = [], prepare }: Deployment,
   options: DeployOptions,
   report: Report,
 ): Promise<number> {
@@ -81,7 +83,7 @@ export async function serve(
     if (notice !== undefined) report['temporary-files'] = notice
     const version = await step(unchanged, prepare)
     await step(unwritten, () => withRetries(target.tell, turn.wait))
-    const keep = () => withRetries(target.tell, () => keepWrittenFiles(target, version.compose, files))
+    const keep = () => withRetries(target.tell, () => keepWrittenFiles(target, version.compose, files, databases))
     const kept = isKeeping ? await step(unwritten, keep) : undefined
     if (kept?.notice !== undefined) report['temporary-files'] = kept.notice
     if (kept?.paths.length) report['kept-paths'] = kept.paths

@@ -105,6 +105,10 @@ export function isNewToken(stored: JsonObject): boolean {
   return (stored['release'] ?? stored['cmd'] ?? stored['image']) === undefined
 }
 
+export function runsSite(stored: JsonObject): boolean {
+  return String(stored['cmd']).includes(STATIC_SERVER)
+}
+
 /** Removes the keys that the folder set at the last deployment. */
 export function withoutFolderKeys(stored: JsonObject): JsonObject {
   return withoutKeys(stored, readRecord(stored))
@@ -171,7 +175,7 @@ function withoutImagePort(kept: JsonObject, stored: JsonObject, hasImage: boolea
 
 /** Lists the keys that still have the default of a site although the folder is now a server, or the other way round. */
 function listStaleDefaults(stored: JsonObject, { record, start }: Plan): readonly string[] {
-  const wasSite = String(stored['cmd']).includes(STATIC_SERVER)
+  const wasSite = runsSite(stored)
   if (record === undefined || stored['release'] === undefined || wasSite === 'static' in start) return []
   const defaults = Object.entries(wasSite ? SITE_DEFAULTS : SERVER_DEFAULTS)
   return defaults.flatMap(([key, values]) => (values.includes(Number(stored[key])) ? key : []))

@@ -6,12 +6,12 @@ import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { isCommitRefused } from '../http/causes.ts'
 import type { StoredToken } from '../http/waiter-api.ts'
 import { chooseTarget } from '../lookup/find.ts'
+import { keepKnownDefaults, readMemberReleases } from '../lookup/known-defaults.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { isPlaceholder } from '../secrets/placeholder.ts'
 import { mayPass } from '../status/status-api.ts'
 import { progressOf } from '../status/wait.ts'
 import { readClusterSettings, withAutoTune, withTunedLevel } from './auto-tune.ts'
-import { keepKnownDefaults, readMemberReleases } from '../lookup/known-defaults.ts'
 import { withRetries } from './retry.ts'
 import type { Target } from './target.ts'
 import type { Turn } from './turn.ts'
@@ -28,7 +28,7 @@ export interface WrittenVersion extends Pick<StoredToken, 'clusterUrl'> {
 const PRECONDITION_FAILED = 412
 const COMMIT = 'deploy-commit'
 /** These keys only change with others, so their changes are not shown. */
-const UNSHOWN: readonly unknown[] = ['release', 'deploy-keys', 'deploy-plan']
+const UNSHOWN: readonly unknown[] = ['release', 'deploy-keys', 'deploy-plan', 'automatic-keys']
 
 /** Chooses the cluster of a token, and reads the token. */
 export async function openTarget(

@@ -12,6 +12,7 @@ import {
   stopsBeforeStart,
   type TokenRecord,
 } from '@waiter/services'
+import { movesFiles } from '@waiter/services/data'
 import type { ManagedService } from '../services/managed-service.ts'
 import { mayRunUnseen } from '../services/may-run-unseen.ts'
 import type { StartWait } from '../services/service-obstacles.ts'
@@ -264,7 +265,11 @@ export class InstanceLocks implements StartGate {
     const mode =
       this.#modes.get(record) ?? (stopsBeforeStart(record, this.#state.options.services) ? 'stop-first' : 'none')
     this.#modes.set(record, mode)
-    return mode
+    if (record['automatic-keys'] === undefined) return mode
+    // A further write may have come before the version that first keeps a path could start.
+    const isInTheWay = (one: ManagedService): boolean =>
+      (this.#admitted.has(one) || hasInstances(one)) && movesFiles(one.definition.core, record)
+    return [...this.#members.of(token)].some(isInTheWay) ? 'stop-first' : mode
   }
 
   /** An old version that another token still uses belongs to that token, so a single instance does not wait for it. */

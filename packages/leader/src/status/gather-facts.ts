@@ -2,6 +2,7 @@ import type { Clocks, Millis } from '@waiter/base'
 import type { LeaderFacts } from '@waiter/protocol'
 import { explainStart, type StartCause } from '@waiter/scaling'
 import { describeObstacle, isAffinityGuessed } from '@waiter/services'
+import { isAutomatic } from '@waiter/services/data'
 import type { Fault, Supply } from '@waiter/status/diagnosis'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded, onLeaderClock, recordOf } from '../services/tracked-instance.ts'
@@ -34,6 +35,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     autoTune: describeAutoTune(service),
     capacity: describeCapacity(service),
     hasAffinity: effective.affinity !== undefined,
+    ...(effective['single-instance'] && isAutomatic(effective, 'single-instance') && { isSingleGuessed: true }),
     ...(effective.affinity === 'cookie' && isAffinityGuessed(effective) && { awaitsCookies: true }),
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),

@@ -2,6 +2,7 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import type { PreviousToken } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
+import { movesFiles } from '../versions/carry-kept-paths.ts'
 import { mergeDefaults } from './effective-description.ts'
 
 /** Returns true if at most one instance of the description's token may exist at any time. */
@@ -10,11 +11,12 @@ export function isSingleInstance(description: ServiceDescription): boolean {
 }
 
 /**
- * Returns true if the token's old version must end before its new version starts. That holds for `single-instance`, and
- * for a token that allows one instance and neither falls back to an old version nor keeps one.
+ * Returns true if the token's old version must end before its new version starts. That holds for `single-instance`, for
+ * a version that moves files into the data directory, and for a token that allows one instance and neither falls back to an old version nor keeps one.
  */
 export function stopsBeforeStart(token: PreviousToken, config: ServicesConfig): boolean {
-  if (isSingleInstance(token)) return true
+  if (isSingleInstance(token) || (token.previous?.release !== undefined && movesFiles(token.previous, token)))
+    return true
   const metadata = computeTokenMetadata(token, config)
   if (metadata['fallback-period-secs'] > 0 || metadata['stale-timeout-mins'] > 0) return false
   const isSplit = (metadata['traffic-split']?.percent ?? 100) < 100

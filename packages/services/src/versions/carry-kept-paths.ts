@@ -1,17 +1,23 @@
 // With `auto-keep`, neither a deployment nor a rollback drops a kept path.
+import { KEEP_SWITCHES, type KeepKeys, listAutomaticPaths, listKeptPaths } from '../keys/checks/automatic-keys.ts'
 import { liesIn } from '../keys/checks/kept-paths.ts'
 import type { PreviousToken } from '../model/token.ts'
 
 type Keys = { readonly [key in 'keep' | 'image']?: unknown }
 
 /** Kept paths depend on these keys, and `single-instance` admits no other numbers of instances. */
-const COMPANIONS = ['data-directory', 'fixed-directory', 'single-instance', 'min-instances', 'max-instances']
+const COMPANIONS = [...KEEP_SWITCHES, 'automatic-keys', 'min-instances', 'max-instances']
 
 /** Lists the paths that one version keeps and the next does not. The paths of a process mean nothing in an image. */
 export function listDroppedPaths(present: Keys, next: Keys): readonly string[] {
   if ((present.image ?? next.image) !== undefined) return []
-  const pathsOf = ({ keep }: Keys): readonly string[] => (Array.isArray(keep) ? keep.map(String) : [])
-  return pathsOf(present).filter(path => !pathsOf(next).some(one => liesIn(path, one)))
+  return listKeptPaths(present).filter(path => !listKeptPaths(next).some(one => liesIn(path, one)))
+}
+
+/** Returns true if Waiter has chosen a path for the later version at which the earlier one writes beside its own code. */
+export function movesFiles(earlier: Keys, later: KeepKeys): boolean {
+  const keep = listAutomaticPaths(later)
+  return keep.length > 0 && listDroppedPaths({ keep }, earlier).length > 0
 }
 
 /** Adds paths to a list, in place of those that lie in them. */

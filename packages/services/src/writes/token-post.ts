@@ -29,6 +29,7 @@ import {
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import { checkHostOwnership } from './host-ownership.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
+import { protectKeptPaths } from './protect-kept-paths.ts'
 import { authorizeTokenPost, refuseStranger } from './token-authorization.ts'
 import { validateTokenBody } from './validate-token-body.ts'
 
@@ -90,7 +91,9 @@ const SPLIT_WITH_SINGLE_INSTANCE =
 
 /** Decides a `POST /token` in this order: mode, writer, keys, validation, authorization, version, no-op. */
 export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision, TokenError> {
-  const input = withObjectOfRetry(given)
+  const live = given.existing?.deleted === true ? undefined : given.existing
+  const { body, warnings } = completeBody(given, live)
+  const input = withObjectOfRetry({ ...given, body })
   const { updateMode, config } = input
   if (updateMode !== undefined && updateMode !== 'admin') {
     return err(tokenError(400, 'Invalid update-mode', { 'update-mode': updateMode.slice(0, 64), supported: ['admin'] }))
@@ -104,7 +107,6 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
   if (!system.ok) return system
   const isDeletion = system.value.deleted === true
   const validated = isDeletion ? ok(withoutInvalid(input.body, config)) : validateTokenBody(input.body, config)
-  const live = input.existing?.deleted === true ? undefined : input.existing
   if (!validated.ok) return err(explainHiddenValues(validated.error, input, live))
   const user = input.entitlements.nameOf(input.requester)
   const owner = chooseOwner(validated.value, live, user)
@@ -132,7 +134,7 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
   const cluster = chooseCluster(input)
   const wakes = judgeWakes(input, live, owner)
   if (wakes !== 'confirmed-now' && !isAdminMode && !input.isRetry && live?.cluster === cluster && isSame(live, edited))
-    return ok(describe('no-op', live, input))
+    return ok(describe('no-op', live, input, warnings))
   const history = chooseHistory(input, system.value.previous)
   const record = {
     ...written,
@@ -148,7 +150,15 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
   const marked = withWakesMark(record, wakes !== 'unconfirmed', input)
-  return ok(describe(live === undefined ? 'created' : 'updated', marked, input, hostWarnings.value))
+  return ok(describe(live === undefined ? 'created' : 'updated', marked, input, [...warnings, ...hostWarnings.value]))
+}
+
+/** An administrator's write and a retry store what they are given. */
+function completeBody(
+  { body, updateMode, isRetry }: TokenPostInput,
+  live: TokenRecord | undefined,
+): ReturnType<typeof protectKeptPaths> {
+  return updateMode !== undefined || isRetry ? { body, warnings: [] } : protectKeptPaths(body, live)
 }
 
 /** A copy confirms nothing. Its own history decides. */
@@ -285,7 +295,7 @@ function describe(
   kind: TokenPostDecision['kind'],
   record: TokenRecord,
   { token, body, config }: TokenPostInput,
-  hostWarnings: readonly string[] = [],
+  earlierWarnings: readonly string[],
 ): TokenPostDecision {
   const { platforms = ['process'] } = config
   const message = kind === 'no-op' ? `No changes detected for ${token}` : `Successfully ${kind} ${token}`
@@ -293,7 +303,7 @@ function describe(
   const warnings = PARAMETERS.filter(({ name, hasNoEffect }) => hasNoEffect && description[name] !== undefined).map(
     ({ name, about }) => `${name} has no effect. ${about.replaceAll('`', '')}`,
   )
-  warnings.push(...hostWarnings, ...findPlatformWarnings(description, config))
+  warnings.push(...earlierWarnings, ...findPlatformWarnings(description, config))
   if (description.scheduler !== undefined && !platforms.includes(description.scheduler))
     warnings.push(`scheduler has no effect. No platform has this name; use one of: ${platforms.join(', ')}.`)
   if (Object.hasOwn(body, 'cluster') && body.cluster !== record.cluster)

@@ -65,6 +65,8 @@ export interface TroubleFacts {
   readonly capacity?: CapacityFinding | undefined
   /** Absent if the service has turned `auto-tune` off, or its policy does not support the key. */
   readonly autoTune?: 'on' | 'possible' | undefined
+  /** True if Waiter, and not the owner, has chosen `single-instance: true`. */
+  readonly isSingleGuessed?: boolean | undefined
   /** True if the service has `affinity`. */
   readonly hasAffinity?: boolean | undefined
   /** True if its `affinity` binds only the clients that the application has given a cookie. */

@@ -146,6 +146,14 @@ function explainLimit(patient: Patient): Finding {
   const isHeld = holdOf(patient) !== undefined
   const patience = isHeld ? WAY_OUT : adviseOnQueue(patient)?.remedy
   const slots = isHeld ? '' : `, and ${describeSlots(patient)}`
+  if (patient.facts.isSingleGuessed) {
+    const remedy = 'If several processes can safely share those files, allow more instances. The files stay kept.'
+    return {
+      cause: 'concurrency-level',
+      reason: `Waiter chose single-instance, because the application keeps a database or a store. That allows only one instance${slots}.`,
+      ...changing(patient, 'single-instance', 'false', remedy),
+    }
+  }
   if (settings['single-instance'] === true)
     return {
       cause: 'concurrency-level',

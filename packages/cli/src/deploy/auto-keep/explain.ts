@@ -9,23 +9,26 @@ import { AUTO_KEEP, UNDO } from './keys.ts'
 
 const SHOWN_MAX = 5
 
+export const SINGLE_CHOSEN = 'The token runs a single instance, because two processes could damage its files.'
+
 export interface Circumstances {
   readonly token: string
   /** The paths that the token keeps already. `keep: []` would drop them, so it is advised only if there are none. */
   readonly keep: readonly string[]
   readonly uploaded: readonly string[]
   readonly conflict: string | undefined
+  readonly hasOldHost: boolean
 }
 
-export function explainAdded(added: readonly FoundPath[], { keep, uploaded }: Circumstances): string {
+export function explainAdded(added: readonly FoundPath[], { keep, uploaded, hasOldHost }: Circumstances): string {
   const paths = added.map(({ path }) => path)
   const hidden = uploaded.filter(
     file => !/(?:^|\/)\.(?!htaccess$)[^/]*$/.test(file) && paths.some(path => liesIn(file, path)),
   )
   return [
     `The application has written files beside its code, such as ${nameSome(added.flatMap(({ files }) => files))}.`,
-    `From this version on, the token keeps ${nameSome(paths)} and runs a single instance.`,
-    ...(hidden.length === 0 ? [] : [`The server's files take the place of your ${nameSome(hidden)}.`]),
+    `From this version on, the token keeps ${nameSome(paths)}.`,
+    ...(hidden.length === 0 || !hasOldHost ? [] : [`The server's files take the place of your ${nameSome(hidden)}.`]),
     keep.length === 0
       ? UNDO
       : `To undo that, write in ${APP_FILE}:\n  ${AUTO_KEEP}: false\n  keep: ${JSON.stringify(keep)}`,
@@ -66,10 +69,9 @@ function explainObstacle({ path, copies, obstacle }: BlockedPath, { token, confl
         `\n  ${command} --from ${quoteWord(copy.id)}  # ${formatBytes(copy.bytes)}, written ${copy['written-at']} on ${copy.node}`,
     )
   const texts: Record<KeepObstacle, string> = {
-    setting: `Kept files need a single instance with a data directory, but the token has ${conflict}. To keep them, remove that setting.`,
-    code: `${path} also has code, which no later release could change if the path were kept. Move the code out of ${path}, or list the files with data under keep in ${APP_FILE}, beside ${AUTO_KEEP}: false.`,
-    name: `The name ${path} is not allowed in keep. Let the application write to another path.`,
-    'too-many': `A token can keep at most ${KEPT_PATHS_MAX} paths. List the directories with data under keep in ${APP_FILE}.`,
+    setting: `Waiter cannot keep them while the token has ${conflict}. Remove that setting.`,
+    'old-host': `${path} also has code, which a host before Waiter 0.6.0 would never update. Upgrade all hosts, or move the code out of ${path}.`,
+    limits: `keep takes at most ${KEPT_PATHS_MAX} paths, with short and plain names, and ${path} does not fit. List the directories with data under keep in ${APP_FILE}.`,
     copies: `The data is in several directories. Choose the copy of ${path} to keep (the newest may be empty):${choices.join('')}`,
     'kept-before': `The data directory has an earlier copy of ${path}. To go on with that copy:\n  ${command}\nTo list the other copies and bring one back:\n  waiter data recover ${quoteWord(token)}`,
     'silent-host': 'A host that may have the files has not answered. Wait until it is back.',

@@ -1,13 +1,19 @@
-import { planAutoKeep } from '@waiter/applications'
-import { overlaps, type TemporaryFilesNotice } from '@waiter/services/data'
+import { needsSingleInstance, planAutoKeep } from '@waiter/applications'
+import {
+  liesIn,
+  listAutomaticPaths,
+  overlaps,
+  type TemporaryFilesNotice,
+  warnOfSharedFiles,
+} from '@waiter/services/data'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { cliError } from '../../errors.ts'
 import { ask } from '../../status/status-api.ts'
 import type { Target } from '../target.ts'
 import { keepOf, warnOfFiles } from '../temporary-files.ts'
 import type { Compose } from '../write-version.ts'
-import { explainAdded, explainBlocked } from './explain.ts'
-import { AUTO_KEEP, findKeepConflict, isOwnProcess, withKeptPaths } from './keys.ts'
+import { explainAdded, explainBlocked, SINGLE_CHOSEN } from './explain.ts'
+import { AUTO_KEEP, findKeepConflict, findWish, hasOldHost, isOwnProcess, withChosenPaths } from './keys.ts'
 
 export interface KeptFiles {
   readonly compose: Compose
@@ -31,24 +37,31 @@ export function keepsWrittenFiles(
  * Adds the paths at which the application has written to the new version. It runs after the build, because the
  * application goes on writing meanwhile.
  *
+ * @param databases the paths of the databases that the new code names
  * @throws WaiterError if the user must decide about some data
  */
 export async function keepWrittenFiles(
   target: Target,
   compose: Compose,
   uploaded: readonly string[],
+  databases: readonly string[],
 ): Promise<KeptFiles> {
-  const { api, token, settings, tell } = target
+  const { api, token, tell } = target
   const look = await ask(api, 'POST /temporary-files', { token })
-  const [read, { entries, problems }, { services }] = await Promise.all([
+  const [read, { entries, problems }] = await Promise.all([
     api.readToken(token),
     // A path that the token has kept before can lie anywhere, also in `node_modules`.
     ask(api, 'GET /set-aside', { token, 'skip-tools': String(look.unkept === undefined) }),
-    ask(api, 'GET /overview', { name: token }),
   ])
   const stored = (read?.body ?? {}) as JsonObject
   const body = compose(stored)
-  const circumstances = { token, uploaded, keep: keepOf(body) ?? [], conflict: findKeepConflict(body, settings) }
+  const circumstances = {
+    token,
+    uploaded,
+    keep: keepOf(body) ?? [],
+    conflict: findKeepConflict(body, target),
+    hasOldHost: hasOldHost(target),
+  }
   const { added, blocked } = planAutoKeep({
     ...circumstances,
     places: look.notice?.places ?? [],
@@ -56,7 +69,6 @@ export async function keepWrittenFiles(
     isComplete: problems.length === 0,
     taken: (look.taken ?? []).map(({ path }) => path),
     dropped: look.unkept ?? [],
-    busyInstances: Math.min(services[0]?.instances ?? 0, services[0]?.['running-requests'] ?? 0),
   })
   // The same release runs in the same directory, so it leaves nothing behind.
   if (blocked.length > 0 && body['release'] !== stored['release'])
@@ -64,16 +76,21 @@ export async function keepWrittenFiles(
   const paths = added.map(({ path }) => path)
   const from = [...new Set(added.flatMap(({ copies }) => copies.map(({ id }) => id)))].join(',')
   if (from !== '') await ask(api, 'POST /temporary-files', { token, from })
-  if (added.length > 0) tell(explainAdded(added, circumstances))
-  return {
-    compose: latest => addPaths(compose(latest), paths),
-    paths,
-    notice: await warnOfFiles({ ...target, stored }, look, keepOf(addPaths(body, paths))),
+  const chosen = [...listAutomaticPaths(body), ...paths]
+  const needsSingle = added.some(needsSingleInstance) || databases.some(one => chosen.some(path => liesIn(one, path)))
+  const addPaths = (latest: JsonObject): JsonObject => {
+    const missing = paths.filter(path => !keepOf(latest)?.some(one => overlaps(one, path)))
+    return missing.length > 0 || needsSingle ? withChosenPaths(latest, missing, needsSingle, target) : latest
   }
-}
-
-function addPaths(body: JsonObject, paths: readonly string[]): JsonObject {
-  const keep = keepOf(body) ?? []
-  const missing = paths.filter(path => !keep.some(one => overlaps(one, path)))
-  return missing.length === 0 ? body : withKeptPaths(body, [...keep, ...missing])
+  const kept = addPaths(body)
+  if (added.length > 0) tell(explainAdded(added, circumstances))
+  if (kept['single-instance'] === true && body['single-instance'] !== true) tell(SINGLE_CHOSEN)
+  const wish = findWish(kept, target)
+  const isNewRisk = (added.length > 0 && needsSingle) || stored['single-instance'] === true
+  if (wish !== undefined && chosen.length > 0 && isNewRisk) tell(warnOfSharedFiles(wish))
+  return {
+    compose: latest => addPaths(compose(latest)),
+    paths,
+    notice: await warnOfFiles({ ...target, stored }, look, keepOf(kept)),
+  }
 }

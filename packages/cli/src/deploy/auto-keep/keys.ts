@@ -1,17 +1,51 @@
-// The keys of a token that decide whether a deployment may keep paths by itself.
-import { joinKeptPaths, listDroppedPaths } from '@waiter/services/data'
+// The keys with which a deployment keeps paths by itself, and the record that tells them from the owner's.
+import { findMemberLacking } from '@waiter/services'
+import {
+  findWishForInstances,
+  fitSingleInstance,
+  isAutomatic,
+  joinKeptPaths,
+  KEEP_SWITCHES,
+  liesIn,
+  listAutomaticPaths,
+  listDroppedPaths,
+} from '@waiter/services/data'
 import { APP_FILE } from '../../documents/app-file.ts'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { type Json, objectOf, textOf } from '../../http/waiter-api.ts'
 import { readPlatforms } from '../../lookup/platforms.ts'
 import { inherit } from '../auto-tune.ts'
+import type { Target } from '../target.ts'
 import { keepOf } from '../temporary-files.ts'
 
 export const AUTO_KEEP = 'auto-keep'
+export const AUTOMATIC = 'automatic-keys'
 export const UNDO = `If nothing needs keeping, write in ${APP_FILE}:\n  keep: []\n  data-directory: false\n  single-instance: false`
+const SINGLE = 'single-instance'
 
-export function withKeptPaths(body: JsonObject, keep: readonly string[]): JsonObject {
-  return { 'data-directory': true, 'single-instance': true, ...body, keep: [...keep] }
+type Cluster = Pick<Target, 'members' | 'settings'>
+
+/** Earlier releases neither share a path that Waiter chose, nor know the record. */
+export function hasOldHost({ members }: Cluster): boolean {
+  return members.length === 0 || findMemberLacking(members, '0.6.0') !== undefined
+}
+
+/** Adds paths that Waiter has chosen, and the keys that they need. The owner's keys stay as they are. */
+export function withChosenPaths(
+  body: JsonObject,
+  paths: readonly string[],
+  needsSingle: boolean,
+  cluster: Cluster,
+): JsonObject {
+  const keep = joinKeptPaths(keepOf(body) ?? [], paths)
+  if (hasOldHost(cluster)) return { 'data-directory': true, [SINGLE]: true, ...body, keep }
+  const isSingle = body[SINGLE] === true || (needsSingle && !findWish(body, cluster))
+  const chosen = {
+    ...(body['data-directory'] === undefined && { 'data-directory': true }),
+    ...((body[SINGLE] === undefined || isAutomatic(body, SINGLE)) && { [SINGLE]: isSingle }),
+  }
+  const record = { ...Object(body[AUTOMATIC]), ...chosen, keep: [...listAutomaticPaths(body), ...paths] }
+  return { ...body, ...chosen, keep, [AUTOMATIC]: record }
 }
 
 /** Adds the paths that the token keeps and the folder does not list. Only `keep: []` drops them. */
@@ -20,7 +54,28 @@ export function withStoredPaths(body: JsonObject, stored: JsonObject): JsonObjec
   // The cluster refuses a value that is no list, and says why.
   if (body[AUTO_KEEP] !== true || (body['keep'] !== undefined && !listed?.length)) return body
   const dropped = listDroppedPaths(stored, body)
-  return dropped.length === 0 ? body : withKeptPaths(body, joinKeptPaths(listed ?? [], dropped))
+  if (dropped.length === 0) return body
+  return { 'data-directory': true, [SINGLE]: true, ...body, keep: joinKeptPaths(listed ?? [], dropped) }
+}
+
+/** Takes out of the record what the owner has set since. @param given the keys of the file and of the flags */
+export function withOwnersKeys({ [AUTOMATIC]: stored, ...rest }: JsonObject, given: readonly JsonObject[]): JsonObject {
+  if (stored === undefined) return rest
+  const body: JsonObject = { ...rest, [AUTOMATIC]: stored }
+  const asked: JsonObject = Object.assign({}, ...given)
+  const listed = keepOf(asked) ?? []
+  // An owner who asks for data gets the keys that have always come with it.
+  const wantsData = listed.length > 0 || asked['data-directory'] === true
+  const isOwners = (key: string): boolean => key in asked || (wantsData && key !== 'fixed-directory')
+  const switches = KEEP_SWITCHES.filter(key => isAutomatic(body, key) && !isOwners(key))
+  const keep = listAutomaticPaths(body).filter(path => !listed.some(one => liesIn(path, one)))
+  const record = { ...Object.fromEntries(switches.map(key => [key, body[key]!])), ...(keep.length > 0 && { keep }) }
+  const isSettled = wantsData && isAutomatic(body, SINGLE) && !(SINGLE in asked)
+  return fitSingleInstance({
+    ...rest,
+    ...(isSettled && { [SINGLE]: findWishForInstances(body) === undefined }),
+    ...(Object.keys(record).length > 0 && { [AUTOMATIC]: record }),
+  })
 }
 
 /** Returns true for a process on Waiter's own hosts. @param settings the cluster's `/settings` */
@@ -33,12 +88,18 @@ export function isOwnProcess(body: JsonObject, settings: Json): boolean {
   return kind === 'process' && wanted['image'] === undefined
 }
 
-/** Names a setting that rules out a single instance with a data directory. */
-export function findKeepConflict(body: JsonObject, settings: Json): string | undefined {
-  const least = Number(body['min-instances'] ?? inherit(body, settings)['min-instances'])
-  if (least > 1 && body['single-instance'] !== true) return `min-instances: ${least}`
-  if (Number(body['max-instances']) > 1) return `max-instances: ${body['max-instances']}`
+/** Names a setting with which the owner, or the owner's profile, asks for several instances. */
+export function findWish(body: JsonObject, { settings }: Cluster): string | undefined {
+  if (body[SINGLE] === true) return undefined
+  const least = body['min-instances'] ?? Number(inherit(body, settings)['min-instances'])
+  const isLifted = body[SINGLE] === false && !isAutomatic(body, SINGLE)
+  return findWishForInstances({ ...body, 'min-instances': least }) ?? (isLifted ? `${SINGLE}: false` : undefined)
+}
+
+/** Names a setting that rules out further kept paths. A traffic split needs the old version, which would have to stop. */
+export function findKeepConflict(body: JsonObject, cluster: Cluster): string | undefined {
   if (body['run-as-user'] === '*') return 'run-as-user: *'
-  const refused = ['single-instance', 'data-directory'].find(key => body[key] === false)
-  return refused ? `${refused}: false` : ['allowed-params', 'traffic-split'].find(key => body[key] !== undefined)
+  if (body['data-directory'] === false) return 'data-directory: false'
+  const key = ['allowed-params', 'traffic-split'].find(one => body[one] !== undefined)
+  return key ?? (hasOldHost(cluster) ? findWish(body, cluster) : undefined)
 }

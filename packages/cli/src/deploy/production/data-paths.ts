@@ -66,6 +66,15 @@ export function listSurePaths(
   return chooseEntries(application, [...sure, ...uploads.filter(isNew)]).slice(0, KEPT_PATHS_MAX)
 }
 
+/** Lists the SQLite databases that the code names. */
+export function listDatabases(
+  application: Application,
+  keys: JsonObject,
+  isSet: (name: string) => boolean,
+): readonly string[] {
+  return keys['auto-keep'] === true ? (findData(application, keys, isSet).databases ?? []) : []
+}
+
 function findData(
   application: Application,
   keys: JsonObject,

@@ -1,4 +1,4 @@
-import { isMap } from '../../documents/json-document.ts'
+import { isMap, type JsonObject, mergeDeep } from '../../documents/json-document.ts'
 import { ask } from '../../status/status-api.ts'
 import { withAutoKeep } from '../auto-keep/new-token.ts'
 import { openSource } from '../detect/open-source.ts'
@@ -7,7 +7,7 @@ import type { Plan } from '../plan.ts'
 import type { FolderTarget } from '../publish.ts'
 import type { ReadProject } from '../read-project.ts'
 import { openApplication } from './application.ts'
-import { adviseKeep, listSurePaths } from './data-paths.ts'
+import { adviseKeep, listDatabases, listSurePaths } from './data-paths.ts'
 import { adviseAhead, type Circumstances, meetNeeds } from './meet-needs.ts'
 
 /** Adds the defaults for production to a plan, and tells the user what no default can mend. */
@@ -29,13 +29,14 @@ export async function fitToProduction(
   }
   const { start, provider } = target.plan
   const code = openCode(project)
-  const keeping = await withAutoKeep(target, keys => {
-    const isSet = (name: string): boolean => secrets.includes(name) || (isMap(keys['env']) && name in keys['env'])
-    return listSurePaths(openApplication(code, 'cmd' in start ? start.cmd : '', provider), keys, isSet)
-  })
+  const application = openApplication(code, 'cmd' in start ? start.cmd : '', provider)
+  const isSetIn = (keys: JsonObject) => (name: string) =>
+    secrets.includes(name) || (isMap(keys['env']) && name in keys['env'])
+  const keeping = await withAutoKeep(target, keys => listSurePaths(application, keys, isSetIn(keys)))
   const { plan, notes } = meetNeeds(code, keeping, circumstances)
   for (const note of notes) tell(note)
-  return plan
+  const keys = [target.stored, project.file.keys, flagKeys].reduce((all, one) => mergeDeep(all, one))
+  return { ...plan, databases: listDatabases(application, keys, isSetIn(keys)) }
 }
 
 /** Returns the advice that a new token would get, without asking a cluster. @param cmd the planned or advised command */

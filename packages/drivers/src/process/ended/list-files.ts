@@ -8,6 +8,8 @@ const ENTRIES_MAX = 20_000
 const DEPTH_MAX = 12
 /** The limit on the further entries in temporary directories, among which only databases count. */
 const SCRATCH_ENTRIES_MAX = 2_000
+/** The limit on the files whose content is read in search of databases. */
+const READS_MAX = 200
 
 export interface ListedFile {
   /** The path below the root. */
@@ -36,6 +38,20 @@ export async function listFilesExcept(root: string, leftOut: readonly string[]):
 export async function mayHaveFile(root: string, isMeant: (file: ListedFile) => boolean): Promise<boolean> {
   const { files, hasGaps } = await list(root, undefined)
   return hasGaps || files.some(isMeant)
+}
+
+/** Returns those of the files that have the content of a database. It reads the ones nearest to the top first. */
+export async function findDatabases(roots: readonly string[], files: readonly string[]): Promise<readonly string[]> {
+  const read = files.toSorted((a, b) => a.split('/').length - b.split('/').length).slice(0, READS_MAX)
+  const found: string[] = []
+  for (const root of read.length === 0 ? [] : roots)
+    await walkTree(root, async ({ names, kind, at }) => {
+      const path = names.join('/')
+      if (kind.isDirectory()) return read.some(file => file.startsWith(`${path}/`)) ? 'enter' : undefined
+      if (read.includes(path) && (await isDatabase(at))) found.push(path)
+      return undefined
+    })
+  return found
 }
 
 /** Returns false for the output of an instance. */

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { constants, type Dirent } from 'node:fs'
 import { type FileHandle, open, opendir } from 'node:fs/promises'
 import { DATABASE_HEAD_BYTES, isDatabaseHead } from '@waiter/services/data'
@@ -40,6 +41,8 @@ export async function walkTree(root: string, visit: Visit, above: readonly strin
   return isComplete
 }
 
+const READ_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+
 /** Refuses a link. */
 export function openDirectory(path: string): Promise<FileHandle> {
   return open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
@@ -52,11 +55,21 @@ export function pathOf({ fd }: FileHandle): string {
 /** Returns true for a database, and for the journals that SQLite has beside one. */
 export async function isDatabase(at: string): Promise<boolean> {
   try {
-    const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
-    await using file = await open(at.replace(/(?<=[^/])-(?:wal|journal)$/, ''), flags)
+    await using file = await open(at.replace(/(?<=[^/])-(?:wal|journal)$/, ''), READ_FLAGS)
     const { buffer, bytesRead } = await file.read(Buffer.alloc(DATABASE_HEAD_BYTES), 0, DATABASE_HEAD_BYTES, 0)
     return isDatabaseHead(buffer.toString('latin1', 0, bytesRead))
   } catch {
     return false
+  }
+}
+
+/** Returns undefined if the file is unreadable, or no longer has this size. */
+export async function hashFile(at: string, bytes: number): Promise<string | undefined> {
+  try {
+    await using file = await open(at, READ_FLAGS)
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(bytes + 1), 0, bytes + 1, 0)
+    return bytesRead === bytes ? hash('sha256', buffer, 'base64url') : undefined
+  } catch {
+    return undefined
   }
 }

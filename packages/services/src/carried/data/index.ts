@@ -1,5 +1,10 @@
 /** The paths that a token keeps, and the files that it would lose. */
-export { hasOnlyAutomaticData, isAutomatic, listAutomaticPaths } from '../../keys/checks/automatic-keys.ts'
+export {
+  hasOnlyAutomaticData,
+  isAutomatic,
+  KEEP_SWITCHES,
+  listAutomaticPaths,
+} from '../../keys/checks/automatic-keys.ts'
 export {
   beginsAsDirectory,
   CONTAINER_DATA_PATH,
@@ -13,7 +18,8 @@ export {
   overlaps,
   withoutSlash,
 } from '../../keys/checks/kept-paths.ts'
-export { joinKeptPaths, listDroppedPaths } from '../../versions/carry-kept-paths.ts'
+export { joinKeptPaths, listDroppedPaths, movesFiles } from '../../versions/carry-kept-paths.ts'
+export { findWishForInstances, fitSingleInstance, warnOfSharedFiles } from '../../writes/protect-kept-paths.ts'
 export {
   DISK_USER_KINDS,
   type DiskReport,

@@ -30,6 +30,8 @@ export interface AsideContent {
   readonly examples: readonly string[]
   /** The entries of `keep` that would keep the data. */
   readonly keep: readonly string[]
+  /** A hash of each file with data, by its path. Absent if there are many or large files. */
+  readonly digests?: Readonly<Record<string, string>> | undefined
 }
 
 export interface AsideEntry extends AsideWriter {
@@ -44,7 +46,7 @@ export interface AsideEntry extends AsideWriter {
 /** An entry as the API shows it. */
 export interface AsideRow
   extends Pick<AsideEntry, 'id' | 'place' | 'state'>,
-    Pick<AsideContent, 'files' | 'bytes' | 'examples' | 'keep'> {
+    Pick<AsideContent, 'files' | 'bytes' | 'examples' | 'keep' | 'digests'> {
   readonly host: string
   readonly node: string
   readonly owner: string | null

@@ -6,6 +6,10 @@ export interface WrittenPlace {
   readonly path: string | null
   /** Some of the files. Those in the home directory begin with `~/`. */
   readonly files: readonly string[]
+  /** Set if two processes could damage one of all its files. Hosts before 0.6.0 do not tell. */
+  readonly holds?: 'database' | 'store' | undefined
+  /** True if several instances have run on the files at once. */
+  readonly shared?: true | undefined
 }
 
 /** What users are told. */

@@ -11,7 +11,7 @@ import {
   KEPT_HOME,
   overlaps,
 } from '@waiter/services/data'
-import { isDatabase, type WalkedEntry, walkTree } from '../../../process/ended/walk-tree.ts'
+import { hashFile, isDatabase, type WalkedEntry, walkTree } from '../../../process/ended/walk-tree.ts'
 import type { Origin } from './aside-records.ts'
 
 /** The limits on one survey. What lies beyond them stays, and counts as data. */
@@ -19,6 +19,7 @@ const ENTRIES_MAX = 500_000
 const DEPTH_MAX = 100
 const EXAMPLES_MAX = 20
 const EXAMPLE_CHARS_MAX = 120
+const HASHED_MAX = { files: 100, bytes: 8_000_000 }
 const BLOCK_BYTES = 512
 /** What was in a release before a link to a kept path took its place. */
 const DISPLACED = /^\.waiter-kept\/([^/]+)%%before(?=(?:\.\d+)?(?:\/|$))/
@@ -29,6 +30,7 @@ export interface WrittenFile {
   readonly bytes: number
   readonly changedAtMs: number
   readonly kind: 'database' | 'data' | 'scratch' | 'link' | 'directory'
+  readonly digest?: string | undefined
 }
 
 export interface Survey {
@@ -49,6 +51,11 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
   const written: WrittenFile[] = []
   const others: string[] = []
   let [left, hasGaps] = [ENTRIES_MAX, false]
+  const unhashed = { ...HASHED_MAX }
+  const hash = async (at: string, bytes: number): Promise<string | undefined> => {
+    unhashed.bytes -= bytes
+    return unhashed.files-- > 0 && unhashed.bytes >= 0 ? await hashFile(at, bytes) : undefined
+  }
   const isReadable = await walkTree(directory, async entry => {
     const { names, kind, at } = entry
     const path = names.join('/')
@@ -66,14 +73,10 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
       return names.length < DEPTH_MAX ? 'enter' : undefined
     }
     const bytes = Math.min(stats.size, Math.max(1, stats.blocks) * BLOCK_BYTES)
-    if (!(await isWritten(entry, stats, origin, scope))) others.push(path)
-    else
-      written.push({
-        path,
-        bytes,
-        changedAtMs: Math.min(stats.mtimeMs, stats.ctimeMs),
-        kind: await judge(entry, stats, origin),
-      })
+    if (!(await isWritten(entry, stats, origin, scope))) return void others.push(path)
+    const changedAtMs = Math.min(stats.mtimeMs, stats.ctimeMs)
+    const file = { path, bytes, changedAtMs, kind: await judge(entry, stats, origin) }
+    written.push({ ...file, digest: origin.place === 'code' && isData(file) ? await hash(at, stats.size) : undefined })
     return undefined
   })
   return { written, others, isComplete: isReadable && !hasGaps && left >= 0 }
@@ -103,7 +106,11 @@ export function summarize({ written, others, isComplete }: Survey, { place, own 
   const [databases, data, scratch] = [pathsOf('database'), pathsOf('data'), pathsOf('scratch')]
   const sum = (files: readonly WrittenFile[]): number => files.reduce((total, { bytes }) => total + bytes, 0)
   const examples = [...databases, ...data, ...scratch].slice(0, EXAMPLES_MAX)
+  const digests = written.filter(isData).map(({ path, digest }) => [knownPathOf(path), digest])
   return {
+    ...(isComplete &&
+      digests.length > 0 &&
+      digests.every(([, one]) => one) && { digests: Object.fromEntries(digests) }),
     files: databases.length + data.length + scratch.length,
     bytes: sum(written),
     scratchBytes: sum(written.filter(({ kind }) => kind === 'scratch')),

@@ -1,8 +1,16 @@
-import { addPlaces, describeTemporaryFiles, isGeneratedAsset, placeBesideCode, type Tenant } from '@waiter/applications'
+import { join } from 'node:path'
+import {
+  addPlaces,
+  describeTemporaryFiles,
+  isGeneratedAsset,
+  judgeFiles,
+  placeBesideCode,
+  type Tenant,
+} from '@waiter/applications'
 import type { InstanceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, usesFixedDirectory, type WrittenPlace } from '@waiter/services/data'
-import { listFiles } from '../../../process/ended/list-files.ts'
+import { findDatabases, listFiles } from '../../../process/ended/list-files.ts'
 import type { InstanceObserver, KnownInstance, ObservedInstance } from '../../../process/instance-observer.ts'
 import { Lanes } from '../../../process/lanes.ts'
 import type { Labeller } from '../aside/labeller.ts'
@@ -10,6 +18,7 @@ import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { listHome } from './find-copies.ts'
+import { FIXED_FOLDER } from './kept-layout.ts'
 import { compareWithCode, listFixed } from './list-fixed.ts'
 
 /** The limit on the instances whose files are listed at once. */
@@ -32,6 +41,8 @@ export interface FileWatchParts {
 export class FileWatch implements InstanceObserver {
   readonly #parts: FileWatchParts
   readonly #running = new Map<InstanceId, ObservedInstance>()
+  /** The instances that have run beside another one of their service. */
+  readonly #sharing = new WeakSet<ObservedInstance['setup']>()
   readonly #lanes = new Lanes(LISTINGS_MAX)
 
   constructor(parts: FileWatchParts) {
@@ -41,6 +52,8 @@ export class FileWatch implements InstanceObserver {
 
   follow(instance: ObservedInstance): void {
     this.#running.set(instance.record.instanceId, instance)
+    const all = [...this.#running.values()].filter(({ record }) => record.serviceId === instance.record.serviceId)
+    if (all.length > 1) for (const { setup } of all) this.#sharing.add(setup)
     this.#parts.labeller.labelInstance(instance.setup.sandbox, instance.setup.definition, instance.record)
   }
 
@@ -148,7 +161,11 @@ export class FileWatch implements InstanceObserver {
       return isGeneratedAsset(path, changedAtMs, record.healthyAtMs ?? 0) ? 'generated' : 'written'
     })
     const pathsOf = (some: typeof files): readonly string[] => some.map(({ path }) => path)
-    return placeBesideCode(pathsOf(written), pathsOf(others))
+    const roots = [directories.pathOf(name), ...(data === undefined ? [] : [join(data, FIXED_FOLDER)])]
+    const databases = await findDatabases(roots, pathsOf(written))
+    const shared = this.#sharing.has(setup) || undefined
+    const places = placeBesideCode(pathsOf(written), pathsOf(others))
+    return places.map(place => ({ ...place, holds: judgeFiles(place.files, databases), shared }))
   }
 
   /** Returns undefined for an instance that has never served, and for a service that no single token names. */

@@ -1,0 +1,63 @@
+// The server applies these rules itself, so that they also hold for earlier commands and for callers of the API.
+import { isAutomatic, listAutomaticPaths, listKeptPaths } from '../keys/checks/automatic-keys.ts'
+import type { PreviousToken } from '../model/token.ts'
+import type { JsonObject } from '../values/json.ts'
+import { joinKeptPaths, listDroppedPaths } from '../versions/carry-kept-paths.ts'
+
+const SINGLE = 'single-instance'
+
+/** Names a key with which the owner asks for several instances. */
+export function findWishForInstances(body: JsonObject): string | undefined {
+  const count = ['min-instances', 'max-instances'].find(key => Number(body[key]) > 1)
+  if (count !== undefined) return `${count}: ${body[count]}`
+  return Number(Object(body['traffic-split']).percent) < 100 ? 'traffic-split' : undefined
+}
+
+/** Lets a `single-instance` that Waiter chose give way to the owner's keys. */
+export function fitSingleInstance<Body extends JsonObject>(body: Body): Body {
+  if (!isAutomatic(body, SINGLE)) return body
+  const isSingle = body['fixed-port'] !== undefined || (body[SINGLE] === true && !findWishForInstances(body))
+  return { ...body, [SINGLE]: isSingle, 'automatic-keys': { ...Object(body['automatic-keys']), [SINGLE]: isSingle } }
+}
+
+export function warnOfSharedFiles(wish: string): string {
+  return `Because of ${wish}, several instances may write to the kept files at once, which can damage a database or a store.`
+}
+
+/** Returns the body to validate and store in place of the given one, and a warning for each change that may surprise. */
+export function protectKeptPaths(
+  given: JsonObject,
+  live: PreviousToken | undefined,
+): { readonly body: JsonObject; readonly warnings: readonly string[] } {
+  const paths = live === undefined ? [] : listProtectedPaths(given, live)
+  const completed =
+    paths.length === 0
+      ? given
+      : {
+          'data-directory': true,
+          [SINGLE]: live?.[SINGLE] === true,
+          ...given,
+          keep: joinKeptPaths(listKeptPaths(given), paths),
+        }
+  const body = fitSingleInstance(completed)
+  const wish = given[SINGLE] === true && body[SINGLE] === false && findWishForInstances(body)
+  const warnings = [
+    paths.length > 0 &&
+      `The token still keeps ${paths.join(', ')}. To keep only the paths that you list, set auto-keep: false.`,
+    wish && warnOfSharedFiles(wish),
+  ]
+  return { body, warnings: warnings.filter(one => typeof one === 'string') }
+}
+
+/** Lists the kept paths that a deployment would drop. Another write may drop them, and `keep: []` always does. */
+function listProtectedPaths(body: JsonObject, live: PreviousToken): readonly string[] {
+  const isKeeping = live['auto-keep'] === true && body['auto-keep'] === true && body['data-directory'] !== false
+  const isListed = body['keep'] === undefined || listKeptPaths(body).length > 0
+  if (!isKeeping || !isListed || body['release'] === undefined || (body['owner'] ?? live.owner) !== live.owner)
+    return []
+  const dropped = listDroppedPaths(live, body)
+  if (body['release'] !== live.release) return dropped
+  // A deployment of the same code shows only in that its list comes from the folder.
+  const isFromFolder = [body['deploy-keys']].flat().includes('keep')
+  return isFromFolder ? dropped.filter(path => listAutomaticPaths(live).includes(path)) : []
+}
