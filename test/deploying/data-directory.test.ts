@@ -207,14 +207,17 @@ t.test('a new token keeps what it has written through deployments and a rollback
     return run(`deploy ${folder} --name diary --watch-secs 0`)
   }
   const add = async () => JSON.parse((await get('diary', '/add')).text).beside
-  await deploy('1', { 'max-instances': 3 })
+  await deploy('1', { 'data-directory': false })
   await add()
   await get('diary', '/other')
-  t.match(await deploy('2', { 'max-instances': 3 }), {
+  t.match(await deploy('2', { 'data-directory': false }), {
     code: 1,
-    stderr: /late\.db.*max-instances: 3.*\n +keep: \[\]\n.*has not written diary/s,
+    stderr: /late\.db.*data-directory: false.*\n +keep: \[\]\n.*has not written diary/s,
   })
-  t.match(await deploy('2'), { code: 0, stderr: /the token keeps late\.db, var and.*data keep diary HOME/s })
+  t.match(await deploy('2'), {
+    code: 0,
+    stderr: /the token keeps late\.db, var\..*single instance.*data keep diary HOME/s,
+  })
   t.equal(await add(), 'xx')
   t.equal((await run('rollback diary --wait')).code, 0)
   t.equal(await add(), 'xxx')

@@ -43,7 +43,7 @@ export interface AutoKeepInput {
   readonly taken: readonly string[]
   /** The paths that the token has stopped keeping lately, as by a restore. A restore may also have emptied `taken`. */
   readonly dropped: readonly string[]
-  /** The files of the new release. */
+  /** The files of the new release. Empty if they are unknown. */
   readonly uploaded: readonly string[]
   /** A setting that rules out kept paths, such as `data-directory: false`. */
   readonly conflict: string | undefined
@@ -136,7 +136,7 @@ function findPaths({
     .map((path): WrittenPlace => ({ ...describeByName(path), holds: 'database' }))
   const unkept = mergePlaces([...places, ...listed, ...earlier])
     .flatMap(place => narrow(place, uploaded))
-    .map(place => (hasOldHost ? place : widenUpload(place, uploaded)))
+    .map(place => (hasOldHost || uploaded.length === 0 ? place : widenUpload(place, uploaded)))
     .flatMap(place => splitAroundKept(place, keep))
   return mergePlaces(unkept)
     .filter(({ path, files }) => !keep.some(one => liesIn(path, one)) && !files.every(isDerived))

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { checkTokenName, createServicesConfig, findTokenKeyProblems, localAddress, tokenUrls } from '@waiter/services'
+import { isAutomatic, usesFixedDirectory } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
 import { withOwnAffinity, withoutGuess } from '../documents/guessed-affinity.ts'
@@ -60,11 +61,15 @@ export async function writeToken(
   const kept = withoutVariables(withoutKeys(own, unset), options.removeEnv ?? [])
   // When updating, a top-level key in the file replaces the stored value entirely. A flag such as `--env.COLOUR`
   // changes only one entry of the stored map.
-  const body =
+  const merged =
     kind === 'create' || stored === undefined
       ? mergeDeep(wanted.file, wanted.flags)
       : mergeDeep({ ...kept, ...wanted.file }, wanted.flags)
-  if (options.output !== undefined) return await writeOutput(context, options.output, name, body)
+  if (options.output !== undefined) return await writeOutput(context, options.output, name, merged)
+  const hasChosenSingle = kind === 'update' && usesFixedDirectory(before) && isAutomatic(before, 'single-instance')
+  const body = hasChosenSingle
+    ? await (await import('../deploy/auto-keep/lift-single.ts')).keepFixedFiles(context, name, merged)
+    : merged
   const mode = options.admin === true ? 'admin' : undefined
   const { result, warnings, etag, clusterUrl } = await api
     .writeToken(name, body, stored?.etag ?? '', mode)

@@ -1,0 +1,85 @@
+// Tokens as `waiter deploy` writes them, whose files Waiter keeps by itself, on three routers.
+import { eventually, startWaiter } from '@waiter/testkit'
+import t from 'tap'
+import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
+import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+
+/** `/save/PATH` writes a file, `/list/DIRECTORY` lists one, and `/hold` answers once the file `pics/go` exists. */
+const SERVER = `const fs = require('fs'), { dirname } = require('path')
+require('http').createServer(async ({ url }, response) => {
+  const [, verb, path] = /^.(\\w*).?(.*)/.exec(url)
+  if (verb === 'save') fs.mkdirSync(dirname(path), { recursive: true }), fs.writeFileSync(path, 'x')
+  while (verb === 'hold' && !fs.existsSync('pics/go')) await new Promise(resolve => setTimeout(resolve, 20))
+  response.end(verb === 'list' ? fs.readdirSync(path).join() : 'ok')
+}).listen(process.env.PORT)`
+
+const waiter = await startWaiter({ args: ['--nodes', '3'] })
+t.teardown(() => waiter.stop())
+const cli = createCommandLine(waiter.url)
+t.teardown(() => cli.remove())
+const run = (line: string) => cli.runHere(line.split(' '))
+const root = t.testdir()
+const read = (token: string) => waiter.api(`/token?token=${token}`)
+
+function deploy(token: string, code: string, keys: object = {}) {
+  const settings = { cmd: 'exec $WAITER_NODE server.js', mem: 128, cpus: 0.1, 'concurrency-level': 1, ...keys }
+  writeFiles(`${root}/${token}`, { 'waiter-app.yaml': settings, 'server.js': `${SERVER}\n${code}` })
+  return run(`deploy ${root}/${token} --name ${token} --watch-secs 0`)
+}
+
+async function get(token: string, path: string, router = 0): Promise<string> {
+  const response = await fetch(waiter.routers[router] + path, { headers: { 'x-waiter-token': token } })
+  return `${response.status} ${await response.text()}`
+}
+
+let uploads = 0
+
+/** Uploads through every router until a command has ended. Returns its exit code, the refusals and the lost files. */
+async function uploadDuring(token: string, command: ReturnType<typeof run>) {
+  const [saved, failures]: string[][] = [[], []]
+  let isDone = false
+  const clients = waiter.routers.map(async (_, router) => {
+    for (let index = 0; !isDone && index < 3_000; index++) {
+      const name = `${uploads++}.jpg`
+      const answer = await get(token, `/save/pics/${name}`, router)
+      if (answer === '200 ok') saved.push(name)
+      else failures.push(answer)
+    }
+  })
+  const { code } = await command.finally(() => (isDone = true))
+  await Promise.all(clients)
+  const present = new Set((await get(token, '/list/pics')).slice('200 '.length).split(','))
+  return { code, failures, lost: saved.filter(name => !present.has(name)) }
+}
+
+t.test('uploads move into the data directory under load, and the service still scales', async t => {
+  await deploy('album', '// 1')
+  await get('album', '/save/pics/first.jpg')
+  await get('album', '/save/log.txt')
+  for (const [name, command] of [
+    ['the first move', () => deploy('album', '// 2', { 'release-cmd': 'test -f pics/first.jpg' })],
+    ['a later deployment', () => deploy('album', '// 3')],
+    ['a rollback', () => run('rollback album --wait')],
+  ] as const)
+    t.strictSame(await uploadDuring('album', command()), { code: 0, failures: [], lost: [] }, name)
+  t.has(await read('album'), { keep: ['pics'], 'single-instance': false })
+})
+
+t.test('a database brings single-instance, and the command of the status lifts it and loses no file', async t => {
+  await deploy('shop', `new (require('node:sqlite').DatabaseSync)('shop.db').exec('create table if not exists a (b)')`)
+  t.has(await read('shop'), { keep: ['shop.db'], 'single-instance': true, 'fixed-directory': true })
+  await get('shop', '/save/pics/first.jpg')
+  const held = [0, 1].map(router => get('shop', '/hold', router))
+  const [, command] = await eventually(
+    async () =>
+      /Waiter chose single-instance.*waiter (update [^\n]*)/s.exec((await run('status shop')).stdout) ?? undefined,
+    'the status to explain the queue',
+  )
+  t.match(await run('run shop --beside -- touch pics/go'), { code: 0 })
+  t.strictSame(await Promise.all(held), ['200 ok', '200 ok'])
+  t.match(await run(`${command} --wait`), { code: 0, stderr: /several instances may write/ })
+  t.has(await read('shop'), { keep: ['shop.db', 'pics'], 'single-instance': false })
+  t.match(await get('shop', '/list/pics'), 'first.jpg')
+  t.match(await deploy('shop', '// 2'), { code: 0 })
+  t.has(await read('shop'), { 'single-instance': false }, 'a deployment leaves the choice to the owner')
+})
