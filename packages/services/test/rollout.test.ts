@@ -4,17 +4,20 @@ import {
   isRolledBack,
   type JsonObject,
   mayGoBack,
+  maySessionsReach,
   mayStandIn,
+  mergeDefaults,
   nextRollout,
   OVERTIME_MS,
-  planRollback,
   PROBATION_MS,
+  planRollback,
   projectWithdrawals,
   type RolloutObservation,
   type RolloutRecord,
+  type ServiceDescription,
   type ServicesConfig,
-  tokenEtag,
   type TokenRecord,
+  tokenEtag,
   type Withdrawal,
 } from '@waiter/services'
 import fc from 'fast-check'
@@ -391,6 +394,39 @@ t.test('RB3 a version that still gets requests does not count as rolled back', a
   t.ok(isRolledBack(left, () => story.record))
   story.fails()
   t.notOk(isRolledBack(left, () => story.record))
+})
+
+const STICKY = { affinity: 'cookie' }
+
+/** Returns whether a session can reach version 1 after it has served and `later` has happened. */
+function reachesFirst(later: (story: Story) => Story): boolean {
+  const story = new Story(1).write('1', STICKY).serves()
+  const etag = tokenEtag(story.token!)
+  const { config, token, record } = later(story)
+  const core = { ...BASE, ...STICKY, version: '1' } as ServiceDescription
+  return maySessionsReach({ core, effective: mergeDefaults(core, config), etag, latest: token!, record, config })
+}
+
+t.test('RB4 sessions reach a version in the history or the fallback, if it has the affinity that serves', async t => {
+  const rows: readonly (readonly [string, (story: Story) => Story, boolean])[] = [
+    ['in the history', one => one.write('2', STICKY).serves(), true],
+    ['beyond it', one => one.write('2', STICKY).serves().write('3', STICKY).serves(), false],
+    ['the fallback', one => one.write('2', STICKY).write('3', STICKY), true],
+    [
+      'a write of the same parameters',
+      one =>
+        one
+          .write('1', { ...STICKY, ...MAINTENANCE })
+          .write('2', STICKY)
+          .serves(),
+      true,
+    ],
+    ['another affinity serves', one => one.write('2', { affinity: 'header:room' }).serves(), false],
+    ['none serves', one => one.write('2').serves(), false],
+    ['none will serve', one => one.write('2'), true],
+    ['none serves a share', one => one.write('2', split(10)).serves(), true],
+  ]
+  for (const [name, later, expected] of rows) t.equal(reachesFirst(later), expected, name)
 })
 
 t.test('RO20 a version that has served is not marked when it fails to start with other secrets', async t => {
