@@ -28,8 +28,8 @@ function deploy(token: string, code: string, keys: object = {}) {
 }
 
 async function get(token: string, path: string, router = 0): Promise<string> {
-  const response = await fetch(waiter.routers[router] + path, { headers: { 'x-waiter-token': token } })
-  return `${response.status} ${await response.text()}`
+  const { status, text } = await waiter.request({ port: waiter.ports[router], path, headers: { host: token } })
+  return `${status} ${text}`
 }
 
 let uploads = 0
@@ -38,7 +38,7 @@ let uploads = 0
 async function uploadDuring(token: string, command: ReturnType<typeof run>) {
   const [saved, failures]: string[][] = [[], []]
   let isDone = false
-  const clients = waiter.routers.map(async (_, router) => {
+  const clients = waiter.ports.map(async (_, router) => {
     for (let index = 0; !isDone && index < 3_000; index++) {
       const name = `${uploads++}.jpg`
       const answer = await get(token, `/save/pics/${name}`, router)
