@@ -452,6 +452,7 @@ export {
 export {
   descriptionKey,
   type FindRollout,
+  isLatestWithdrawn,
   isPresumedSettled,
   mayStandIn,
   OVERTIME_MS,

@@ -53,6 +53,10 @@ export interface TemporaryFilesRecord extends Tenant {
   /** The copies that the user has chosen for the next first copy. */
   readonly chosen?: readonly string[] | undefined
   readonly taken?: readonly TakenCopy[]
+  /** The files in automatically kept paths that both the latest release and the application have changed. */
+  readonly conflicts?: readonly string[] | undefined
+  /** The paths in which the next start gives the release's files precedence over the application's. */
+  readonly take?: readonly string[] | undefined
 }
 
 /** The copy with which a kept path has begun. */

@@ -7,11 +7,13 @@ import type { Test } from 'tap'
 const CHANGES = [
   'chmodSync',
   'copyFileSync',
+  'linkSync',
   'mkdirSync',
   'renameSync',
   'rmdirSync',
   'rmSync',
   'symlinkSync',
+  'unlinkSync',
   'utimesSync',
   'writeFileSync',
 ] as const

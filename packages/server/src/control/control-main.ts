@@ -16,7 +16,7 @@ import {
 } from '@waiter/cluster'
 import { DataRecords, HostData, TemporaryFileRecords } from '@waiter/cluster/data'
 import type { Releases } from '@waiter/cluster/releases'
-import { DotlessStep, FileWatch, KeepStep, Labeller, RecoveryStep } from '@waiter/drivers/host-applications'
+import { DotlessStep, RecoveryStep } from '@waiter/drivers/host-applications'
 import { DotlessFolder, readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import { LEADER_APPLICATIONS } from '@waiter/leader/applications'
@@ -70,13 +70,14 @@ import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import type { AcmeSession } from './open-acme.ts'
 import { openHistory } from './open-history.ts'
 import { openHostDisk } from './open-host-disk.ts'
+import { openHostFiles } from './open-host-files.ts'
 import { openHostReleases } from './open-host-releases.ts'
 import { openHostRunner, readStepFiles } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { openHostTasks } from './open-host-tasks.ts'
-import { createCommitStep, peekCommitVariables } from './release-commit.ts'
 import { checkLeaderScheduler, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
+import { createCommitStep, peekCommitVariables } from './release-commit.ts'
 import { keepLoginsRenewed } from './renew-logins.ts'
 import { SecretsReader } from './secrets-reader.ts'
 
@@ -155,7 +156,12 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
           { ...engineSettings, socket: engineSettings.socket },
           { ...imageParts, notes: fileRecords },
         )
-  const keepStep = new KeepStep(runner.host, message.schedulerDirectory, fileRecords)
+  const { keepStep, labeller, releaseFiles, observer } = openHostFiles(
+    runner,
+    message.schedulerDirectory,
+    fileRecords,
+    hostData,
+  )
   const keepSteps = containers === undefined ? [keepStep] : [keepStep, containers.keepStep]
   const diskParts = { store: member.store, peek, releases, runner, dataRecords, notes: fileRecords, containers, log }
   const disk = openHostDisk(message, diskParts)
@@ -166,16 +172,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     new RecoveryStep(runner.host),
     new DotlessStep(runner.host, dotless),
   ]
-  const labeller = new Labeller(runner.host, fileRecords)
-  const releaseSteps = [runner.startStep, createCommitStep({ store: member.store, peek })]
-  const startSteps = [...(containers?.startSteps ?? []), ...releaseSteps, labeller, ...dataSteps, secrets.startStep]
-  const observer = new FileWatch({
-    host: runner.host,
-    notes: fileRecords,
-    labeller,
-    rescue: definition => keepStep.rescue(definition, hostData.find(definition)),
-    findDataDirectory: definition => hostData.find(definition),
-  })
+  const releaseSteps = [runner.startStep, createCommitStep({ store: member.store, peek }), labeller]
+  const startSteps = [...(containers?.startSteps ?? []), ...releaseSteps, ...dataSteps, secrets.startStep, releaseFiles]
   const ownTasks = openHostTasks(message, runner.host, { startSteps, containers }, labeller)
   const instanceSteps = [ownTasks.instanceStep, ...startSteps]
   const hostParts: HostParts = { forwarder, startSteps: instanceSteps, observer, containers, disk }

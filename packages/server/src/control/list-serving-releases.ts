@@ -1,5 +1,6 @@
+import { findUnfinishedRun } from '@waiter/applications'
 import type { ReleaseId } from '@waiter/releases'
-import { nextRollout, type ServicesConfig, STORE_PREFIXES } from '@waiter/services'
+import { isLatestWithdrawn, nextRollout, type ServicesConfig, STORE_PREFIXES } from '@waiter/services'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'
 
 /**
@@ -18,4 +19,27 @@ export async function listServingReleases(
   if (token === undefined || reads.some(({ isConfirmed }) => !isConfirmed)) return undefined
   const { record } = nextRollout({ record: stored, token, withdrawals, config, nowMs })
   return [record?.latest, record?.fallback].flatMap(version => version?.token.release ?? [])
+}
+
+/** See `ReleaseHost.readPreference`. Without a leader, the copy answers in any case. */
+export async function readPreference(
+  records: StoreWithCopy,
+  name: string,
+  confirms: boolean,
+  config: ServicesConfig,
+  nowMs: number,
+): Promise<{ readonly releases: readonly ReleaseId[]; readonly isStepRunning: boolean }> {
+  const { tokens, rollouts, withdrawals: withdrawn, releaseSteps } = STORE_PREFIXES
+  const read = async (prefix: string) => {
+    const text = confirms ? (await readConfirmed(records, prefix + name)).text : records.peek(prefix + name)
+    return text === undefined ? undefined : JSON.parse(text)
+  }
+  const [token, stored, withdrawals, steps] = await Promise.all([tokens, rollouts, withdrawn, releaseSteps].map(read))
+  const { record } = nextRollout({ record: stored, token, withdrawals, config, nowMs })
+  const versions =
+    record === undefined || isLatestWithdrawn(record) ? [record?.fallback] : [record.latest, record.fallback]
+  return {
+    releases: versions.flatMap(version => version?.token.release ?? []),
+    isStepRunning: findUnfinishedRun(steps) !== undefined,
+  }
 }

@@ -13,7 +13,7 @@ import {
 import { toServicesConfig } from '../config/services-config.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { openSecretSealer } from '../secret-sealer.ts'
-import { listServingReleases } from './list-serving-releases.ts'
+import { listServingReleases, readPreference } from './list-serving-releases.ts'
 import { createFindIdentity } from './open-host-scheduler.ts'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'
 
@@ -38,6 +38,7 @@ export function openHostRunner(
     findStepFiles: definition => readStepFiles(records, definition, message.host.hostId),
     isStepRunning: async definition => findUnfinishedRun((await readSteps(records, definition))?.record) !== undefined,
     listServing: token => listServingReleases(records, token, config, Date.now()),
+    readPreference: (token, confirms) => readPreference(records, token, confirms, config, Date.now()),
     hasEarlierHosts: () => findMemberLacking(listMembers(), '0.5.0') !== undefined,
     secretSealer: openSecretSealer(message),
     findIdentity: createFindIdentity(message),

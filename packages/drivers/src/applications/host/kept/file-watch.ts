@@ -32,6 +32,8 @@ export interface FileWatchParts {
   readonly host: ReleaseHost
   readonly notes: FileNotes
   readonly labeller: Labeller
+  /** Must know which versions run. */
+  readonly releaseFiles?: Pick<InstanceObserver, 'follow' | 'forget'>
   /** Saves the files that a stopped process has put in place of the links to its kept paths. */
   rescue(definition: ServiceDefinition): Promise<void>
   findDataDirectory(definition: ServiceDefinition): string | undefined
@@ -52,6 +54,7 @@ export class FileWatch implements InstanceObserver {
 
   follow(instance: ObservedInstance): void {
     this.#running.set(instance.record.instanceId, instance)
+    this.#parts.releaseFiles?.follow(instance)
     const all = [...this.#running.values()].filter(({ record }) => record.serviceId === instance.record.serviceId)
     if (all.length > 1) for (const { setup } of all) this.#sharing.add(setup)
     this.#parts.labeller.labelInstance(instance.setup.sandbox, instance.setup.definition, instance.record)
@@ -73,8 +76,9 @@ export class FileWatch implements InstanceObserver {
     await host.directories.aside.take(sandbox, instance && labeller.describeHome(instance.definition, instance.record))
   }
 
-  forget({ record }: ObservedInstance): void {
-    this.#running.delete(record.instanceId)
+  forget(instance: ObservedInstance): void {
+    this.#running.delete(instance.record.instanceId)
+    this.#parts.releaseFiles?.forget(instance)
   }
 
   async finish(instance: ObservedInstance): Promise<string | undefined> {

@@ -90,14 +90,26 @@ function isRunning({ pid, startTicks, bootId }: StoredInstance): boolean {
   return pid !== null && startTicks !== null && bootId === readBootId() && isAlive(pid, startTicks)
 }
 
+/** Lists the running processes of a tenant's releases. It reads only the state of that tenant's services. */
+export async function listRunning(
+  dataDir: string,
+  directories: ReleaseDirectories,
+  tenant: Tenant,
+): Promise<readonly StoredInstance[]> {
+  const names = directories.listOf(nameTenant(tenant.token, tenant.user))
+  const services = names.flatMap(name => directories.findMarker(name)?.services ?? [])
+  return (await readInstances({ dataDir, tokenOf: () => tenant.token }, tenant, services)).filter(isRunning)
+}
+
 /** Reads the state files of a tenant's instances. The scheduler may belong to another control process. */
 export async function readInstances(
   { dataDir, tokenOf }: Omit<CopySources, 'directories'>,
   tenant: Tenant,
+  services?: readonly string[],
 ): Promise<readonly StoredInstance[]> {
   const found: StoredInstance[] = []
   const folder = join(dataDir, 'instances')
-  for (const service of await unlessGone(readdir(folder), []))
+  for (const service of services ?? (await unlessGone(readdir(folder), [])))
     for (const name of await unlessGone(readdir(join(folder, service)), [])) {
       if (!name.endsWith('.json') || name === 'service.json') continue
       const text = await unlessGone(readFile(join(folder, service, name), 'utf8'), '')

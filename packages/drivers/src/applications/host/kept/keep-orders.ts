@@ -1,5 +1,5 @@
 // The orders of the worker that runs as the service's user.
-import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { hasWritten, readCodeFiles } from './code-files.ts'
@@ -9,11 +9,27 @@ import { addToKept, fill, link, rescue } from './kept-files.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
 import { LINKED_FILE, type LinkedReleases } from './linked-releases.ts'
 import { regroup } from './nested-files.ts'
-import { endingsOf, flush, remove } from './trees.ts'
+import { bringShipment, type Origin } from './shipped-files.ts'
+import type { Shipment } from './shipped-state.ts'
+import { endingsOf, isDiskFull, remove, saveJson } from './trees.ts'
+
+/** The limit on the conflicts that are reported. */
+const CONFLICTS_MAX = 100
 
 export type KeepOrder =
   | { readonly kind: 'survey' | 'regroup'; readonly paths: readonly string[] }
-  | { readonly kind: 'fill'; readonly path: string; readonly from: string | undefined }
+  | {
+      readonly kind: 'fill'
+      readonly path: string
+      readonly from: string | undefined
+      readonly origin?: Origin | undefined
+    }
+  | {
+      readonly kind: 'ship'
+      readonly paths: readonly string[]
+      readonly shipment: Shipment
+      readonly taken: readonly string[]
+    }
   | { readonly kind: 'link' | 'rescue'; readonly path: string; readonly release: string; readonly isOptional?: boolean }
   | { readonly kind: 'add'; readonly path: string; readonly from: string }
   | { readonly kind: 'note'; readonly releases: LinkedReleases }
@@ -29,9 +45,16 @@ export interface Survey {
   readonly written: readonly string[]
 }
 
-export function carryOut(dataDirectory: string, order: KeepOrder): Survey | undefined {
+/** A survey has an answer, and a shipment has its conflicts. */
+export type Answer = Survey | readonly string[] | undefined
+
+export function carryOut(dataDirectory: string, order: KeepOrder): Answer {
+  if (order.kind === 'ship')
+    return order.paths
+      .flatMap(path => bringShipment(dataDirectory, path, order.shipment, order.taken))
+      .slice(0, CONFLICTS_MAX)
   if (order.kind === 'survey') return survey(dataDirectory, order.paths)
-  if (order.kind === 'fill') fill(dataDirectory, order.path, order.from)
+  if (order.kind === 'fill') fill(dataDirectory, order.path, order.from, order.origin)
   else if (order.kind === 'regroup') regroup(dataDirectory, order.paths)
   else if (order.kind === 'link') link(order.release, dataDirectory, order.path, order.isOptional)
   else if (order.kind === 'rescue') rescue(order.release, dataDirectory, order.path)
@@ -56,13 +79,10 @@ function survey(dataDirectory: string, paths: readonly string[]): Survey {
 
 /** A full disk must not prevent a start for this. The next start writes the list again. */
 function note(dataDirectory: string, releases: LinkedReleases): void {
-  const file = join(dataDirectory, LINKED_FILE)
   try {
     mkdirSync(join(dataDirectory, KEPT_FOLDER), { recursive: true, mode: 0o700 })
-    writeFileSync(`${file}.new`, JSON.stringify([...releases]), { flush: true })
-    renameSync(`${file}.new`, file)
-    flush(join(dataDirectory, KEPT_FOLDER))
+    saveJson(join(dataDirectory, LINKED_FILE), releases)
   } catch (error) {
-    if (!['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    if (!isDiskFull(error)) throw error
   }
 }

@@ -2,19 +2,21 @@ import { basename, join } from 'node:path'
 import { noteTaken } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { dataUnavailable } from '@waiter/schedulers'
-import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
-import { KEPT_HOME, nameKept, usesFixedDirectory } from '@waiter/services/data'
+import { DATA_PROBLEMS, type ServiceDefinition } from '@waiter/services'
+import { KEPT_HOME, listAutomaticPaths, nameKept, usesFixedDirectory } from '@waiter/services/data'
 import { hasDot } from '../../../process/dotless/dotless-folder.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
+import type { StoredInstance } from '../../../process/state-files.ts'
 import type { Claim } from '../releases/claims.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
-import { nameTenant } from '../releases/release-place.ts'
+import { nameTenant, tenantOf } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
+import { listRunning } from './find-copies.ts'
 import { labelFixed } from './fixed-label.ts'
 import { type FixedCode, hasFixedCode, planFixedPaths, readFixedCode } from './fixed-state.ts'
 import { hasUnfinishedWork, KeepWork, listUnrescued } from './keep-work.ts'
-import type { Keeping } from './keeping.ts'
+import { describeKeeping, type Keeping } from './keeping.ts'
 import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
 import { findNestedMove } from './nested-state.ts'
 import { planFills } from './plan-fills.ts'
@@ -51,8 +53,11 @@ export class KeepStep implements StartStep {
   async prepare(start: PendingStart): Promise<StartAdditions> {
     const { definition, identity, earlier, isInstance, isReleaseStep, isExclusive } = start
     const { dataDirectory = '', workingDirectory: release } = earlier ?? {}
-    const isAlone = Boolean(definition.effective['single-instance'] && (isInstance || isReleaseStep || isExclusive))
-    const keeping = { ...describe(definition), identity, dataDirectory, release, isAlone }
+    const running = await this.#listRunning(definition)
+    const isOnlyOne = definition.effective['single-instance'] === true || running?.length === 0
+    const isAlone = Boolean(isOnlyOne && (isInstance || isReleaseStep || isExclusive))
+    const shared = isInstance ? this.#findShared(definition, running) : undefined
+    const keeping = { ...describeKeeping(definition), identity, dataDirectory, release, isAlone, shared }
     const beside = keeping.paths.find(path => path !== KEPT_HOME)
     if (beside !== undefined && release === undefined)
       throw dataUnavailable(DATA_PROBLEMS.noRelease(keeping.tenant.token, beside))
@@ -71,14 +76,14 @@ export class KeepStep implements StartStep {
   }
 
   afterTask(definition: ServiceDefinition, { dataDirectory }: StartAdditions): Promise<void> {
-    return this.rescue(definition, dataDirectory)
+    return this.rescue(definition, dataDirectory, true)
   }
 
   /** Saves the files that an ended process has put in place of links, so that a backup of the data directory has them. */
-  async rescue(definition: ServiceDefinition, dataDirectory: string | undefined): Promise<void> {
+  async rescue(definition: ServiceDefinition, dataDirectory: string | undefined, isTask = false): Promise<void> {
     if (dataDirectory === undefined || !this.appliesTo(definition)) return
     const identity = await this.#host.findIdentity(definition.effective['run-as-user'])
-    const described = describe(definition)
+    const described = describeKeeping(definition)
     const paths = described.paths.filter(path => isFilled(dataDirectory, path))
     await this.#settle({
       ...described,
@@ -87,13 +92,27 @@ export class KeepStep implements StartStep {
       dataDirectory,
       release: undefined,
       isAlone: false,
+      shared: isTask ? undefined : this.#findShared(definition, await this.#listRunning(definition)),
       hasEnded: true,
     })
   }
 
+  /** Paths that Waiter chose bring no `single-instance`, so for them the host looks whether other instances run. */
+  async #listRunning(definition: ServiceDefinition): Promise<readonly StoredInstance[] | undefined> {
+    if (definition.effective['single-instance'] || listAutomaticPaths(definition.effective).length === 0)
+      return undefined
+    return await listRunning(this.#dataDir, this.#host.directories, describeKeeping(definition).tenant)
+  }
+
+  #findShared(definition: ServiceDefinition, running: readonly StoredInstance[] = []): string | undefined {
+    if (!running.some(one => one.definition.id === definition.id)) return undefined
+    const name = this.#host.directories.findUsedBy(tenantOf(definition), definition.id)
+    return name && this.#host.directories.pathOf(name)
+  }
+
   async #settle(keeping: Keeping): Promise<void> {
     const { tenant, paths, dataDirectory } = keeping
-    const { directories, hostId, log } = this.#host
+    const { directories, log } = this.#host
     const unfilled = paths.filter(path => !isFilled(dataDirectory, path))
     const writes = await findUnlinkedWrites(directories, keeping)
     const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [], writes)]
@@ -101,19 +120,18 @@ export class KeepStep implements StartStep {
     const needsMove = findNestedMove(dataDirectory, listRegrouped(keeping)) !== undefined
     if (due.length === 0 && !isInterrupted && !needsMove) return
     await this.#hold(keeping, KEEP_FILES, async (work, claim) => {
-      const sources = { dataDir: this.#dataDir, directories, hostId, notes: this.#notes, tokenOf: this.#notes.tokenOf }
-      const look = async () =>
-        unfilled.length === 0 ? undefined : await work.run([{ kind: 'survey', paths: unfilled }])
-      let survey = await look()
+      const [host, notes] = [this.#host, this.#notes]
+      const sources = { dataDir: this.#dataDir, directories, host, notes, tokenOf: notes.tokenOf }
+      let survey = await work.survey(unfilled)
       const missing = unfilled.filter(path => !survey?.names.includes(nameKept(path)))
       // Each one sets aside what it replaces before the next can replace the same file.
       for (const order of planRescues(directories, keeping, missing)) await work.run([order])
-      if (await work.regroup()) survey = await look()
+      if (await work.regroup()) survey = await work.survey(unfilled)
       const fills = survey === undefined ? [] : await planFills(sources, keeping, survey, claim)
       if (fills.some(({ path }) => path !== KEPT_HOME)) await this.#recallReleases(keeping)
       await work.run(planLinks(directories, keeping, fills, writes))
       if (fills.length === 0) return
-      const copies = fills.map(order => ({ ...order, dataDirectory }))
+      const copies = fills.map(({ origin: _origin, ...order }) => ({ ...order, dataDirectory }))
       log.info({ token: tenant.token, copies }, 'began to keep paths in a data directory')
       const taken = fills.map(fill => fill.taken)
       await this.#notes.update(tenant, record => noteTaken(record, taken))
@@ -188,18 +206,11 @@ export class KeepStep implements StartStep {
   }
 
   #hold(keeping: Keeping, action: string, use: (work: KeepWork, claim: Claim) => Promise<void>): Promise<void> {
-    const { directories } = this.#host
     const { definition, tenant } = keeping
     const attempts = keeping.hasEnded ? this.#rescues : this.#attempts
     // A user who has chosen a copy must not wait for the pause after the attempt that asked for the choice.
     const key = [definition.id, ...(this.#notes.find(tenant)?.chosen ?? [])].join(' ')
-    return attempts.run(key, action, signal =>
-      directories.claims.hold(`kept-${nameTenant(tenant.token, tenant.user)}`, signal, async claim => {
-        const work = new KeepWork(this.#host, keeping, claim, signal)
-        await work.finishEarlier()
-        await use(work, claim)
-      }),
-    )
+    return attempts.run(key, action, signal => KeepWork.hold(this.#host, keeping, signal, use))
   }
 }
 
@@ -207,10 +218,4 @@ export class KeepStep implements StartStep {
 function mayStartDespite(error: unknown, { dataDirectory }: Keeping, start: PendingStart): boolean {
   const isFull = error instanceof WaiterError && error.code === 'WTR_NO_SPACE'
   return isFull && !start.isInstance && !start.isReleaseStep && !hasUnfinishedWork(dataDirectory)
-}
-
-function describe(definition: ServiceDefinition): Pick<Keeping, 'definition' | 'tenant' | 'paths'> {
-  const { core, effective } = definition
-  const token = privateIdentityOf(core)?.token ?? ''
-  return { definition, tenant: { token, user: effective['run-as-user'] }, paths: effective.keep ?? [] }
 }

@@ -8,10 +8,11 @@ import type { SetAside } from '../aside/set-aside.ts'
 import { copyFiles } from '../aside/tar.ts'
 import type { Claim } from '../releases/claims.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
+import { nameTenant } from '../releases/release-place.ts'
 import { findFixedId } from './fixed-label.ts'
 import { type FixedCode, hasFixedCode, needsRepair, planFixedPaths, readFixedCode } from './fixed-state.ts'
 import { flushTree } from './flush-tree.ts'
-import type { KeepOrder, Survey } from './keep-orders.ts'
+import type { Answer, KeepOrder, Survey } from './keep-orders.ts'
 import { runKeepWorker } from './keep-worker.ts'
 import type { Keeping } from './keeping.ts'
 import { DRAFT, FIXED_FOLDER, isFilled, LEFT_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
@@ -19,6 +20,7 @@ import { findLeftCopy, isWrittenBy } from './left-copies.ts'
 import { lookBelow } from './look-below.ts'
 import { findNestedMove, hasUnfinishedMove } from './nested-state.ts'
 import { listRegrouped } from './plan-links.ts'
+import type { Shipment } from './shipped-state.ts'
 
 export function hasUnfinishedWork(dataDirectory: string): boolean {
   return needsRepair(dataDirectory) || hasUnfinishedMove(dataDirectory) || listDisplaced(dataDirectory).length > 0
@@ -47,8 +49,22 @@ export class KeepWork {
     this.#signal = signal
   }
 
-  /** Finishes what a crash has interrupted. */
-  async finishEarlier(): Promise<void> {
+  /** Waits for the claim, and first finishes what a crash has interrupted. */
+  static hold<T>(
+    host: ReleaseHost,
+    keeping: Keeping,
+    signal: AbortSignal,
+    use: (work: KeepWork, claim: Claim) => Promise<T>,
+  ): Promise<T> {
+    const { token, user } = keeping.tenant
+    return host.directories.claims.hold(`kept-${nameTenant(token, user)}`, signal, async claim => {
+      const work = new KeepWork(host, keeping, claim, signal)
+      await work.#finishEarlier()
+      return await use(work, claim)
+    })
+  }
+
+  async #finishEarlier(): Promise<void> {
     await this.#setAside([REPLACED_FOLDER])
     await this.run(needsRepair(this.#keeping.dataDirectory) ? [{ kind: 'repair' }] : [])
     if (hasUnfinishedMove(this.#keeping.dataDirectory)) await this.run([{ kind: 'regroup', paths: [] }])
@@ -78,10 +94,20 @@ export class KeepWork {
     await flushTree(dataDirectory)
   }
 
-  async run(orders: readonly KeepOrder[]): Promise<Survey | undefined> {
+  async run(orders: readonly KeepOrder[]): Promise<Answer> {
     const answer = await this.#order(orders)
     await this.#setAside([REPLACED_FOLDER, LEFT_FOLDER])
     return answer
+  }
+
+  async survey(paths: readonly string[]): Promise<Survey | undefined> {
+    return paths.length === 0 ? undefined : ((await this.run([{ kind: 'survey', paths }])) as Survey)
+  }
+
+  /** Returns the conflicts. The claim on the release keeps a sweep from removing its files meanwhile. */
+  bringShipment(paths: readonly string[], shipment: Shipment, taken: readonly string[]): Promise<readonly string[]> {
+    const run = async () => (await this.run([{ kind: 'ship', paths, shipment, taken }])) as readonly string[]
+    return this.#host.directories.claims.hold(basename(shipment.directory), this.#signal, run)
   }
 
   /** Gives each kept path the files that earlier versions have kept under a wider or a narrower one. Returns true if any moved. */
@@ -142,7 +168,7 @@ export class KeepWork {
     }
   }
 
-  #order(orders: readonly KeepOrder[], signal: AbortSignal = this.#signal): Promise<Survey | undefined> {
+  #order(orders: readonly KeepOrder[], signal: AbortSignal = this.#signal): Promise<Answer> {
     const { identity, dataDirectory } = this.#keeping
     return runKeepWorker({ identity, dataDirectory, orders }, this.#claim, signal)
   }

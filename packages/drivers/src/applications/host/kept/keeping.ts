@@ -1,5 +1,5 @@
 import type { Tenant } from '@waiter/applications'
-import type { ServiceDefinition } from '@waiter/services'
+import { CONFIG_TOKEN_VARIABLE, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
 import type { UserIdentity } from '../../../process/accounts.ts'
 
 /** A start or a stop of a process with `keep`. */
@@ -13,5 +13,13 @@ export interface Keeping {
   readonly release: string | undefined
   /** True if no other version of the token has an instance. */
   readonly isAlone: boolean
+  /** The release directory in which other instances of this version go on running. */
+  readonly shared?: string | undefined
   readonly hasEnded?: boolean
+}
+
+export function describeKeeping(definition: ServiceDefinition): Pick<Keeping, 'definition' | 'tenant' | 'paths'> {
+  const { core, effective } = definition
+  const token = privateIdentityOf(core)?.token ?? core.env?.[CONFIG_TOKEN_VARIABLE] ?? ''
+  return { definition, tenant: { token, user: effective['run-as-user'] }, paths: effective.keep ?? [] }
 }

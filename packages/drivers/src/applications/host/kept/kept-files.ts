@@ -17,6 +17,7 @@ import {
 } from './kept-layout.ts'
 import { resolveMovedLinks } from './moved-links.ts'
 import { leadsToHolder, listInnerPaths, listPathsBelow } from './nested-state.ts'
+import { noteOrigin, type Origin } from './shipped-files.ts'
 import {
   copy,
   endingsOf,
@@ -32,7 +33,7 @@ import {
 } from './trees.ts'
 
 /** Makes the first copy, unless there is one. @param from an instance's home directory, or a release */
-export function fill(dataDirectory: string, path: string, from: string | undefined): void {
+export function fill(dataDirectory: string, path: string, from: string | undefined, origin?: Origin): void {
   if (look(locateHolder(dataDirectory, path)) !== undefined) return
   const draft = makeEmpty(join(dataDirectory, DRAFT))
   if (path !== KEPT_HOME) copyFromRelease(from, path, draft, listInnerPaths(dataDirectory, path))
@@ -41,6 +42,7 @@ export function fill(dataDirectory: string, path: string, from: string | undefin
       if (!OUTPUT_NAMES.some(output => name === output || name.startsWith(`${output}.`)))
         copy(join(from, name), join(draft, name))
   flush(draft)
+  if (origin !== undefined) noteOrigin(dataDirectory, withoutSlash(path), join(draft, basename(path)), origin)
   renameSync(draft, locateHolder(dataDirectory, path))
   for (const directory of [dirname(draft), dataDirectory]) flush(directory)
 }
@@ -106,6 +108,7 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
   const [plain, kept] = [withoutSlash(path), locateRealKept(dataDirectory, path)]
   const [place, original] = [join(release, plain), `${locateNote(release, path)}%%replaced`]
   if (look(place)?.isSymbolicLink()) return void link(release, dataDirectory, path)
+  const rescued = look(place)?.ino
   addToKept(release, dataDirectory, path)
   // All processes that have an SQLite database open must share the file with its locks.
   if (look(place)?.isFile() && look(`${place}-shm`)?.isFile()) {
@@ -119,7 +122,14 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
     remove(original + end)
     move(place + end, original + end)
   }
-  link(release, dataDirectory, path)
-  // An instance may have added files meanwhile.
+  try {
+    symlinkSync(locateKept(dataDirectory, path), place)
+  } catch (error) {
+    // An instance has saved the file again, which the next rescue takes.
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+  }
+  // An instance may have replaced the file, or added others, meanwhile.
+  if (look(original)?.isFile() && look(original)?.ino !== rescued)
+    moveAside(kept, join(dataDirectory, REPLACED_FOLDER, plain))
   share(original, kept)
 }

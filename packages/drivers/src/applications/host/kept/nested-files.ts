@@ -2,14 +2,14 @@
  * Moves files between kept paths of which one lies in the other. It runs as the service's user, while no instance runs.
  * Each move is written down first, so that whichever version starts after a crash finishes it.
  */
-import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { beginsAsDirectory, KEPT_FOLDER, overlaps } from '@waiter/services/data'
 import { changeCode, draftPaths } from './fixed-files.ts'
 import { CODE_FILE, readFixedCode } from './fixed-state.ts'
 import { DRAFT, isForwarded, locateKept, REPLACED_FOLDER } from './kept-layout.ts'
 import { findNestedMove, hasUnfinishedMove, leadsToHolder, MOVE_FILE, type NestedMove } from './nested-state.ts'
-import { flush, hasPlainParents, look, makeWritable, merge } from './trees.ts'
+import { flush, hasPlainParents, look, makeWritable, merge, saveJson } from './trees.ts'
 
 const MOVES_MAX = 1_000
 const REFUSALS: readonly unknown[] = ['EACCES', 'EPERM', 'EXDEV', 'EBUSY']
@@ -32,14 +32,7 @@ function beginMove(dataDirectory: string, move: NestedMove): void {
   const isOwnersLink = look(join(dataDirectory, place))?.isSymbolicLink() && !leadsToHolder(dataDirectory, place, inner)
   if (isOwnersLink || !hasPlainParents(dataDirectory, place))
     throw new Error(`${inner} lies behind a file or a symbolic link in ${outer}. Write the earlier path in keep again`)
-  noteMove(dataDirectory, move)
-}
-
-function noteMove(dataDirectory: string, move: NestedMove): void {
-  const file = join(dataDirectory, MOVE_FILE)
-  writeFileSync(`${file}.new`, JSON.stringify(move), { flush: true })
-  renameSync(`${file}.new`, file)
-  flush(dirname(file))
+  saveJson(join(dataDirectory, MOVE_FILE), move)
 }
 
 /** Takes the files back to `.kept`. The same start then brings the paths that it keeps into the fixed directory. */
@@ -60,7 +53,7 @@ function finishMove(dataDirectory: string): void {
   } catch (error) {
     if (!REFUSALS.includes((error as NodeJS.ErrnoException).code)) throw error
     const back: NestedMove = { ...move, direction: move.direction === 'in' ? 'out' : 'in' }
-    noteMove(dataDirectory, back)
+    saveJson(join(dataDirectory, MOVE_FILE), back)
     moveFiles(dataDirectory, back)
     throw error
   }

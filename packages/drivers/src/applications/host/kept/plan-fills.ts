@@ -1,16 +1,24 @@
+import { createReadStream } from 'node:fs'
 import { basename, join } from 'node:path'
 import { chooseCopy, type TakenCopy } from '@waiter/applications'
+import { hashFiles, UPLOAD_LIMITS } from '@waiter/releases'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS } from '@waiter/services'
-import { KEPT_FOLDER, KEPT_HOME, liesIn, nameKept, overlaps } from '@waiter/services/data'
+import { KEPT_FOLDER, KEPT_HOME, liesIn, listAutomaticPaths, nameKept, overlaps } from '@waiter/services/data'
 import type { Claim } from '../releases/claims.ts'
+import type { ReleaseHost } from '../releases/release-host.ts'
+import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
-import { type CopySources, findCopies } from './find-copies.ts'
+import { type CopySources, type FoundCopy, findCopies } from './find-copies.ts'
 import { describeFixedCopy } from './fixed-label.ts'
+import { readFixedCode } from './fixed-state.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
+import { FIXED_FOLDER } from './kept-layout.ts'
 import { fetchLeftCopy, findLeftCopies } from './left-copies.ts'
 import { isElsewhere, listInnerPaths } from './nested-state.ts'
+import type { Origin } from './shipped-files.ts'
+import { locateShipment } from './shipped-state.ts'
 
 export type Fill = Extract<KeepOrder, { kind: 'fill' }> & {
   readonly taken: TakenCopy
@@ -20,7 +28,7 @@ export type Fill = Extract<KeepOrder, { kind: 'fill' }> & {
 
 /** Chooses the first copy of each path that has none. @throws WaiterError if the user must act first */
 export async function planFills(
-  sources: CopySources & { readonly hostId: string; readonly notes: FileNotes },
+  sources: CopySources & { readonly host: ReleaseHost; readonly notes: FileNotes },
   keeping: Keeping,
   { names, written }: Survey,
   claim: Claim,
@@ -40,7 +48,7 @@ export async function planFills(
     // Old copies of what is already kept must not force a choice.
     const counts = (file: string): boolean => !inner.some(one => liesIn(file.replace(/-(?:wal|shm|journal)$/, ''), one))
     const elsewhere = places.filter(
-      one => one.host !== sources.hostId && one.path !== null && liesIn(one.path, path) && counts(one.path),
+      one => one.host !== sources.host.hostId && one.path !== null && liesIn(one.path, path) && counts(one.path),
     )
     const otherHosts = [...new Set(elsewhere.map(({ host }) => host))]
     const inFixed =
@@ -62,9 +70,35 @@ export async function planFills(
         })
       : (copy?.directory ?? (isRefused ? undefined : release))
     const writtenIn = [from && basename(from), ...left.map(({ name }) => name)].filter(name => name !== undefined)
-    orders.push({ kind: 'fill', path, from, writtenIn, taken: decision.taken })
+    const follows = path !== KEPT_HOME && listAutomaticPaths(keeping.definition.effective).includes(path)
+    const origin = follows ? await findOrigin(sources.host, keeping, path, leftCopy ? undefined : copy) : undefined
+    orders.push({ kind: 'fill', path, from, origin, writtenIn, taken: decision.taken })
   }
   return orders
+}
+
+/** @param copy a copy that is still in its place. Any other gets the release's files from the release that starts. */
+async function findOrigin(
+  host: ReleaseHost,
+  { tenant, dataDirectory, release }: Keeping,
+  path: string,
+  copy: FoundCopy | undefined,
+): Promise<Origin> {
+  const { directories, findRecord, releases, log } = host
+  const isFixed = copy?.directory === join(dataDirectory, FIXED_FOLDER)
+  const written = basename(copy?.directory ?? release ?? '')
+  const id = isFixed ? readFixedCode(dataDirectory)?.release : directories.findMarker(written)?.release
+  const name = id && (isFixed ? directories.find(nameTenant(tenant.token, tenant.user), id) : written)
+  const shipment = name ? locateShipment(directories, name) : undefined
+  if (copy === undefined || id === undefined) return { shipment, uploaded: {} }
+  try {
+    const upload = await releases.get((await findRecord(id))?.build?.source ?? id, host.signal)
+    const { files } = await hashFiles(createReadStream(upload.path), UPLOAD_LIMITS, file => liesIn(file, path))
+    return { shipment, uploaded: files }
+  } catch (err) {
+    log.warn({ err, token: tenant.token, path }, 'cannot tell which files of a release the application has deleted')
+    return { shipment, uploaded: {} }
+  }
 }
 
 /**

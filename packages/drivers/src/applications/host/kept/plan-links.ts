@@ -24,7 +24,10 @@ export function listRegrouped({ dataDirectory, paths, isAlone, hasEnded }: Keepi
   return hasEnded ? [] : listBesideCode(paths).filter(path => isAlone || !isForwarded(dataDirectory, path))
 }
 
-/** Lists the replaced links, the oldest first, so that the latest write wins. */
+/**
+ * Lists the replaced links, the oldest first, so that the latest write wins. The instances of one version see the same
+ * files with or without the link, so their directory is left alone until the last one ends.
+ */
 export function planRescues(
   directories: ReleaseDirectories,
   keeping: Keeping,
@@ -39,6 +42,7 @@ export function planRescues(
       : paths.some(one => overlaps(one, path)) && isFilled(dataDirectory, path)
   const found = directories.listOf(nameTenant(tenant.token, tenant.user)).flatMap(name => {
     const release = directories.pathOf(name)
+    if (release === keeping.shared) return []
     return (
       listNoted(release)
         .filter(path => isKept(path) && isLinkReplaced(release, path))
@@ -106,10 +110,17 @@ export function planLinks(
     [path, ...(!isAlone && isForwarded(dataDirectory, path) ? listParents(path) : [])].some(one =>
       isLinked(release, dataDirectory, one),
     )
+  // A running instance may replace a link at any time. A new link would hide that write from its rescue.
+  const awaitsRescue = (release: string, path: string): boolean =>
+    !isAlone &&
+    isFilled(dataDirectory, path) &&
+    isLinkReplaced(release, path) &&
+    (lookBelow(release, path)?.ctimeMs ?? 0) > (directories.findCompletionMs(basename(release)) ?? 0)
   const link = (release: string, wanted: readonly string[]): readonly KeepOrder[] =>
-    paths.flatMap(path =>
-      wanted.some(one => liesIn(path, one)) && !leadsToKept(release, path) ? { kind: 'link', path, release } : [],
-    )
+    paths
+      .filter(path => wanted.some(one => liesIn(path, one)))
+      .filter(path => !leadsToKept(release, path) && !awaitsRescue(release, path))
+      .map(path => ({ kind: 'link', path, release }))
   const others = isAlone ? directories.listOf(tenant).filter(name => name !== basename(own)) : []
   const pathsOf = new Map(releases)
   return [

@@ -39,6 +39,10 @@ export class Signposts {
     return existsSync(this.#pointerOf(tenant))
   }
 
+  findDataDirectory(tenant: string): string | undefined {
+    return readLinkBelow(this.#root, join(CURRENT, `${tenant}.data`))
+  }
+
   /** Makes all signposts of a tenant lead to a release directory. */
   point(tenant: string, release: string, dataDirectory: string): void {
     for (const [name, target] of Object.entries({ [`${tenant}.data`]: dataDirectory, [tenant]: release })) {

@@ -17,6 +17,7 @@ import {
   type Stats,
   symlinkSync,
   utimesSync,
+  writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 
@@ -135,6 +136,17 @@ export function makeEmpty(directory: string): string {
 export function hasPlainParents(root: string, path: string): boolean {
   const parent = dirname(path)
   return parent === '.' || (hasPlainParents(root, parent) && look(join(root, parent))?.isDirectory() !== false)
+}
+
+/** Replaces a file durably, and in one step. */
+export function saveJson(file: string, value: unknown): void {
+  writeFileSync(`${file}.new`, JSON.stringify(value), { flush: true })
+  renameSync(`${file}.new`, file)
+  flush(dirname(file))
+}
+
+export function isDiskFull(error: unknown): boolean {
+  return ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')
 }
 
 export function flush(path: string): void {

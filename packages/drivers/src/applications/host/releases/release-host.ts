@@ -6,6 +6,13 @@ import { DiskShortage } from '../../../process/disk-guard.ts'
 import type { FindIdentity } from '../../../process/run-as-user.ts'
 import type { ReleaseDirectories } from './release-directories.ts'
 
+/** Says which of a token's versions decides about what they share. */
+export interface Preference {
+  /** The releases of the latest version, unless it is withdrawn, and then of its fallback. */
+  readonly releases: readonly ReleaseId[]
+  readonly isStepRunning: boolean
+}
+
 /** The parts of a host that its starts and builds share. */
 export interface ReleaseHost {
   readonly hostId: string
@@ -19,6 +26,8 @@ export interface ReleaseHost {
   isStepRunning?(definition: ServiceDefinition): Promise<boolean>
   /** Lists the releases that may get a token's requests. Returns undefined if that is unknown. */
   listServing?(token: string): Promise<readonly ReleaseId[] | undefined>
+  /** @param confirms asks the leader. Otherwise this node's copy of the store answers. */
+  readPreference?(token: string, confirms: boolean): Promise<Preference>
   /** Decrypts the secrets of builds. */
   readonly secretSealer?: SecretSealer
   readonly directories: ReleaseDirectories
