@@ -15,6 +15,8 @@ export interface Copy {
   readonly bytes: number
   /** The time of the latest change, in the form of ISO 8601. */
   readonly changedAt: string
+  /** The same text for copies in which the application has written the same files. Undefined if that is unknown. */
+  readonly content?: string
   /** True while an instance that can write to the files may run. */
   readonly isInUse: boolean
 }
@@ -33,7 +35,7 @@ export type CopyDecision<One extends Copy> =
   | { readonly kind: 'start'; readonly copy: One | undefined; readonly taken: TakenCopy }
   | { readonly kind: 'wait'; readonly problem: DataProblem }
 
-/** Decides with which files a kept path begins. Waiter never guesses among several copies. */
+/** Decides with which files a kept path begins. Waiter never guesses among copies that differ. */
 export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecision<One> {
   const { token, path, otherHosts, chosen } = input
   const copies = input.copies.toSorted((a, b) => b.changedAt.localeCompare(a.changedAt))
@@ -44,10 +46,12 @@ export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecisi
   })
   const named = copies.find(({ id }) => chosen.includes(id))
   if (named === undefined && chosen.includes(NO_COPY)) return startWith(undefined)
-  const isClear = otherHosts.length === 0 && copies.length <= 1
+  const isClear = otherHosts.length === 0 && new Set(copies.map(one => one.content ?? one)).size <= 1
   const copy = named ?? (isClear || chosen.includes(NEWEST_COPY) ? copies[0] : undefined)
   if (copy === undefined && !isClear) return { kind: 'wait', problem: askForChoice({ ...input, copies }) }
-  if (copy?.isInUse !== true) return startWith(copy)
+  // An equal copy may yet change.
+  const rivals = named === undefined && isClear ? copies : [copy]
+  if (!rivals.some(one => one?.isInUse)) return startWith(copy)
   const message = `Waiter copies ${path} of ${token} to the data directory only after the instance that writes there has stopped.`
   const advice = `Let the old version stop first: waiter update ${quoteWord(token)} --single-instance true`
   return { kind: 'wait', problem: { code: 'data-unavailable', message, advice } }

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import type { TemporaryFilesRecord } from '@waiter/applications'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { Labeller } from '../../src/applications/host/aside/labeller.ts'
 import { KeepStep } from '../../src/applications/host/kept/keep-step.ts'
 import { ReleaseFilesStep } from '../../src/applications/host/kept/release-files-step.ts'
 import { readBootId, readStat } from '../../src/process/process-table.ts'
@@ -33,12 +34,14 @@ async function begin(t: Test) {
   const store = { record: { token: 'shop', user: 'ann' } as TemporaryFilesRecord }
   const notes = {
     tokenOf: () => 'shop',
+    peekOwner: () => 'ann',
     find: () => store.record,
     read: async () => store.record,
     update: async (_: unknown, change: (record: TemporaryFilesRecord) => TemporaryFilesRecord) => {
       store.record = change(store.record)
     },
   }
+  const labeller = new Labeller(runner.host, notes as never)
   const keepStep = new KeepStep(runner.host, dataDir, notes as never)
   const step = new ReleaseFilesStep(runner.host, dataDir, notes as never)
   let count = 0
@@ -51,7 +54,7 @@ async function begin(t: Test) {
     const data = { appliesTo: () => own.keep !== undefined, prepare: async () => ({ dataDirectory }) }
     const folder = join(dataDir, 'instances', id)
     mkdirSync(folder, { recursive: true })
-    const steps = [runner.startStep, data, keepStep, step].filter(one => one.appliesTo(definition))
+    const steps = [runner.startStep, labeller, data, keepStep, step].filter(one => one.appliesTo(definition))
     const cwd = (await runStartSteps(steps, { definition, identity, ...kind })).workingDirectory!
     const instance = { record: { instanceId: `${id}.${++count}` }, setup: { definition } }
     const file = join(folder, `${count}.json`)
@@ -154,4 +157,14 @@ t.test('instances of one version share a replaced link until the last one ends',
   t.equal(run(second.cwd, 'test ! -L a.txt; cat a.txt'), 'saved')
   await second.stop()
   t.equal(run(dataDirectory, 'cat .kept/a.txt/a.txt'), 'saved')
+})
+
+t.test('copies with equal files of the application need no choice, whatever their releases have', async t => {
+  const { one, two, visit } = await begin(t)
+  const [first, second] = [await visit(one, UNKEPT), await visit(two, UNKEPT)]
+  run(first, 'echo a >public/rates')
+  run(second, 'echo b >public/rates')
+  await t.rejects(visit(one, { version: 'early' }), /until you choose/)
+  run(second, 'echo a >public/rates')
+  t.equal(show(await visit(one)), 'logo:1 old:1 rates:a setup:1')
 })

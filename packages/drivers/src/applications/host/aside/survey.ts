@@ -40,7 +40,7 @@ export interface Survey {
   readonly isComplete: boolean
 }
 
-interface Scope extends AsideScope {
+export interface Scope extends AsideScope {
   /** Only these paths and the directories above them are looked at. */
   readonly within?: readonly string[] | undefined
   /** Recognises the release's own files where their times do not tell. */

@@ -1,11 +1,11 @@
 // Makes the unkept files of a fixed directory an entry of `waiter data recover`, whichever version runs later.
 import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { type AsideScope, KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
+import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { listFiles } from '../../../process/ended/list-files.ts'
 import { type Label, writerOf } from '../aside/aside-records.ts'
 import { createId, type SetAside } from '../aside/set-aside.ts'
-import { type Survey, survey } from '../aside/survey.ts'
+import { type Scope, type Survey, survey } from '../aside/survey.ts'
 import { locateCodeFiles, stampOf } from './code-files.ts'
 import { type FoundCopy, measureCopy } from './find-copies.ts'
 import { listKeptInFixed, readFixedCode } from './fixed-state.ts'
@@ -37,8 +37,14 @@ export function labelFixed(aside: SetAside, { definition, dataDirectory }: Keepi
   aside.labels.write(name, label)
 }
 
+export function findLabelInPlace(aside: SetAside, directory: string): Label | undefined {
+  return basename(directory) === FIXED_FOLDER
+    ? aside.labels.read(nameLabel(dirname(directory)))
+    : aside.findLabel(directory)
+}
+
 /** Surveys a directory that is still in its place. A fixed one also has code and kept files, which do not count. */
-export function surveyInPlace(label: Label, scope: AsideScope = {}): Promise<Survey> {
+export function surveyInPlace(label: Label, scope: Scope = {}): Promise<Survey> {
   if (label.name !== FIXED_FOLDER) return survey(label.directory, label, scope)
   const dataDirectory = dirname(label.directory)
   const stamps = Object(readJsonBelow(dataDirectory, locateCodeFiles(KEPT_FOLDER), LIST_BYTES_MAX))

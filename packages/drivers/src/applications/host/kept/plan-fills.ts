@@ -4,18 +4,27 @@ import { chooseCopy, type TakenCopy } from '@waiter/applications'
 import { hashFiles, UPLOAD_LIMITS } from '@waiter/releases'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS } from '@waiter/services'
-import { KEPT_FOLDER, KEPT_HOME, liesIn, listAutomaticPaths, nameKept, overlaps } from '@waiter/services/data'
+import {
+  KEPT_FOLDER,
+  KEPT_HOME,
+  liesIn,
+  listAutomaticPaths,
+  nameKept,
+  overlaps,
+  withoutSlash,
+} from '@waiter/services/data'
+import type { SetAside } from '../aside/set-aside.ts'
 import type { Claim } from '../releases/claims.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { type CopySources, type FoundCopy, findCopies } from './find-copies.ts'
-import { describeFixedCopy } from './fixed-label.ts'
+import { describeFixedCopy, findLabelInPlace, surveyInPlace } from './fixed-label.ts'
 import { readFixedCode } from './fixed-state.ts'
 import type { KeepOrder, Survey } from './keep-orders.ts'
 import type { Keeping } from './keeping.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
-import { fetchLeftCopy, findLeftCopies } from './left-copies.ts'
+import { fetchLeftCopy, findLeftCopies, type LeftCopy } from './left-copies.ts'
 import { isElsewhere, listInnerPaths } from './nested-state.ts'
 import type { Origin } from './shipped-files.ts'
 import { locateShipment } from './shipped-state.ts'
@@ -57,11 +66,12 @@ export async function planFills(
     // This comes second, so that a directory which moves meanwhile is not missed.
     const left = await findLeftCopies(directories.aside, keeping, path, counts)
     const copies = [...inPlace.filter(({ id }) => !left.some(one => one.id === id)), ...left]
-    const decision = chooseCopy({ token: tenant.token, path, copies, otherHosts, chosen })
+    const compared = await addContents(directories.aside, copies, path)
+    const decision = chooseCopy({ token: tenant.token, path, copies: compared, otherHosts, chosen })
     if (decision.kind === 'wait') throw dataUnavailable(decision.problem)
     const isRefused = path === KEPT_HOME || copies.some(({ directory }) => directory === release)
     const { copy } = decision
-    const leftCopy = left.find(one => one === copy)
+    const leftCopy = left.find(({ id }) => id === copy?.id)
     const from = leftCopy
       ? await fetchLeftCopy(directories, leftCopy, {
           path,
@@ -75,6 +85,35 @@ export async function planFills(
     orders.push({ kind: 'fill', path, from, origin, writtenIn, taken: decision.taken })
   }
   return orders
+}
+
+/** Describes what the application has written in each copy, unless that is too much to compare. */
+async function addContents(
+  aside: SetAside,
+  copies: readonly (FoundCopy | LeftCopy)[],
+  path: string,
+): Promise<readonly FoundCopy[]> {
+  if (copies.length <= 1 || path === KEPT_HOME) return copies
+  const within = ['', '-wal', '-journal'].map(end => withoutSlash(path) + end)
+  const described: FoundCopy[] = []
+  for (const copy of copies) {
+    const label = findLabelInPlace(aside, copy.directory)
+    const found = 'found' in copy ? copy.found : label && (await surveyInPlace(label, { within }))
+    const files = found?.written.filter(({ kind }) => kind !== 'directory') ?? []
+    const isKnown = found?.isComplete && files.length > 0 && files.every(({ digest }) => digest !== undefined)
+    described.push(
+      isKnown
+        ? {
+            ...copy,
+            content: files
+              .map(file => `${file.path} ${file.digest}`)
+              .sort()
+              .join('\n'),
+          }
+        : copy,
+    )
+  }
+  return described
 }
 
 /** @param copy a copy that is still in its place. Any other gets the release's files from the release that starts. */
