@@ -4,13 +4,13 @@ import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 
-/** `/save/PATH` writes a file, `/list/DIRECTORY` lists one, and `/hold` answers once the file `pics/go` exists. */
+/** `/save/PATH` writes a file, `/read/PATH` reads one, `/list/DIRECTORY` lists some, and `/hold` answers once the file `pics/go` exists. */
 const SERVER = `const fs = require('fs'), { dirname } = require('path')
 require('http').createServer(async ({ url }, response) => {
   const [, verb, path] = /^.(\\w*).?(.*)/.exec(url)
   if (verb === 'save') fs.mkdirSync(dirname(path), { recursive: true }), fs.writeFileSync(path, 'x')
   while (verb === 'hold' && !fs.existsSync('pics/go')) await new Promise(resolve => setTimeout(resolve, 20))
-  response.end(verb === 'list' ? fs.readdirSync(path).join() : 'ok')
+  response.end(verb === 'list' ? fs.readdirSync(path).join() : verb === 'read' ? fs.readFileSync(path) : 'ok')
 }).listen(process.env.PORT)`
 
 const waiter = await startWaiter({ args: ['--nodes', '3'] })
@@ -82,4 +82,26 @@ t.test('a database brings single-instance, and the command of the status lifts i
   t.match(await get('shop', '/list/pics'), 'first.jpg')
   t.match(await deploy('shop', '// 2'), { code: 0 })
   t.has(await read('shop'), { 'single-instance': false }, 'a deployment leaves the choice to the owner')
+})
+
+t.test("the release's files follow deployments, failures and rollbacks, and a command settles a conflict", async t => {
+  const ship = (text: string, code = '', keys = {}) => {
+    writeFiles(`${root}/site`, { 'pics/logo': text, 'pics/theme': text })
+    return deploy('site', code, { 'withdraw-bad-versions': true, ...keys })
+  }
+  const show = async () => `${await get('site', '/read/pics/logo')}, ${await get('site', '/read/pics/theme')}`
+  await ship('1')
+  await get('site', '/save/pics/theme')
+  await get('site', '/save/pics/first.jpg')
+  t.match(await ship('2'), { code: 0, stderr: /deleted pics\/theme, so.*data keep site pics\/theme --from release/s })
+  t.equal(await show(), '200 2, 200 x')
+  t.match(await run('data keep site pics/theme --from release'), { code: 0 })
+  t.equal(await show(), '200 2, 200 2')
+  const { code, stderr } = await ship('3')
+  t.strictSame([code, /will not see|do not apply/.test(stderr), await show()], [0, false, '200 3, 200 3'])
+  t.strictSame([(await run('rollback site --wait')).code, await show()], [0, '200 2, 200 2'])
+  const step = { 'release-cmd': 'grep 4 pics/logo && exit 3' }
+  t.match([await ship('4', '', step), await show()], [{ code: 1, stderr: /code 3/ }, '200 2, 200 2'])
+  t.equal((await ship('5', 'process.exit(1)')).code, 1)
+  t.ok(await eventually(async () => (await show()) === '200 2, 200 2' || undefined, 'the files of version 2'))
 })

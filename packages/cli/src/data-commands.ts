@@ -38,7 +38,11 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
     async (context, token, paths, options) =>
       (await import('./commands/data-keep.ts')).keepPaths(context, token, paths, options),
     data,
-  ).option('--from <copy>', 'which of several copies to keep: its name, newest or none; may be repeated', collect)
+  ).option(
+    '--from <copy>',
+    'which of several copies to keep: its name, newest, none or release; may be repeated',
+    collect,
+  )
   withFormats(
     add(
       'recover <token> [id]',

@@ -21,6 +21,7 @@ import { listDataRecords, type StoredDataRecord } from './read-data-records.ts'
 
 const PATH = '/data-directories'
 const COPIES = /^\w{1,16}(?:,\w{1,16}){0,19}$/
+const TAKE_CHARS_MAX = 4_000
 const TARGET = {
   token: text('The token, which may be deleted.'),
   owner: text('The owner of the directory. It is needed if several owners have had this token name.'),
@@ -111,16 +112,21 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
         from: text(
           'Chooses the copies with which new paths in `keep` begin: their names, `newest` or `none`, separated by commas.',
         ),
+        take: text(
+          "Paths, one in each line, in which the next start replaces the application's files with the release's.",
+        ),
         'end-choice': flag('Forgets the last `from`, and says in `choice` which copies were taken.'),
       },
       answers: { 200: { description: 'The notice is null if there are no such files.', json: temporaryFilesSchema } },
     },
-    async ({ call, query: { token, from, 'end-choice': endsChoice } }) => {
+    async ({ call, query: { token, from, take, 'end-choice': endsChoice } }) => {
       if (!token) throw badRequest('The query parameter token must name a token')
       if (from !== undefined && !COPIES.test(from)) throw badRequest('from must name copies, or be newest or none.')
+      if ((take?.length ?? 0) > TAKE_CHARS_MAX)
+        throw badRequest('take is too long. Name a directory instead of its files.')
       const { endChoice, lookForFiles } = await import('./temporary-files.ts')
       const choice = endsChoice ? await endChoice(call, parts, token) : undefined
-      return call.json({ ...(await lookForFiles(call, parts, token, from?.split(','))), choice })
+      return call.json({ ...(await lookForFiles(call, parts, token, from?.split(','), take?.split('\n'))), choice })
     },
   )
   addTakeOverRoute(endpoints, parts)

@@ -77,17 +77,20 @@ export async function readNotices(
  * `taken` has the paths that the token has kept so far, and `unkept` those that it has stopped keeping lately.
  *
  * @param chosen the copies to keep
+ * @param take the paths in which the release's files are to replace the application's
  */
 export async function lookForFiles(
   call: ApiCall,
   parts: ApiParts,
   token: string,
   chosen: readonly string[] | undefined,
+  take?: readonly string[],
 ): Promise<{
   readonly notice: TemporaryFilesNotice | null
   readonly unchecked: number
   readonly taken?: TemporaryFilesRecord['taken']
   readonly unkept?: readonly string[]
+  readonly conflicts?: readonly string[] | undefined
 }> {
   const record = await readOwnToken(call, parts, token)
   const tenant = findTenant(call, parts, token, record)
@@ -96,6 +99,7 @@ export async function lookForFiles(
   await rememberUnkeptPaths(parts.options.store, token, record)
   const unkept = await readUnkeptPaths(parts.options.store, token, record)
   if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen }))
+  if (take !== undefined) await update(parts, tenant, stored => ({ ...stored, take }))
   const instances = await countInstancesToAsk(parts, token)
   const id = randomUUID()
   if (instances > 0) await update(parts, tenant, stored => ({ ...stored, look: { id, instances: {} } }))
@@ -112,6 +116,7 @@ export async function lookForFiles(
         notice: describeTemporaryFiles(token, places, record.keep) ?? null,
         unchecked,
         taken: stored.taken,
+        conflicts: stored.conflicts,
         ...(unkept.length > 0 && { unkept }),
       }
     await pause(LOOK.everyMs)

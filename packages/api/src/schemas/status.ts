@@ -76,6 +76,7 @@ export const temporaryFilesSchema: z.ZodType = z.lazy(() =>
     unchecked: z.int().meta({ description: 'The number of instances whose hosts have not answered in time.' }),
     taken: takenCopies().optional().describe('The paths that the token has kept so far, each with its first copy.'),
     unkept: z.array(z.string()).optional().describe('The paths that the token has stopped keeping in the last week.'),
+    conflicts: texts().optional().describe('The files that both the release and the application have changed.'),
     choice: z
       .strictObject({
         used: z.boolean().describe('False if no first copy was made since the choice.'),

@@ -14,6 +14,7 @@ import { computeChanges, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { ask } from '../status/status-api.ts'
 import { progressOf, startVersion, waitIfWanted } from '../status/wait.ts'
+import { takeReleaseFiles } from './take-release-files.ts'
 
 const RECHECK = { everyMs: 200, timesMax: 100, whileCopyingMax: 4_500 }
 
@@ -28,6 +29,12 @@ export async function keepPaths(
   given: readonly string[],
   options: KeepOptions,
 ): Promise<number> {
+  if (options.from?.join() === 'release')
+    return await takeReleaseFiles(
+      context,
+      token,
+      given.map(path => path.replace(/^\.\//, '')),
+    )
   const { api, paths, code } = await addKeptPaths(context, token, given, options)
   if (options.from !== undefined && code === EXIT.ok)
     await requireTaken(api, token, paths, options.from, progressOf(context.io, token))

@@ -13,6 +13,7 @@ import { awaitCertificates } from './await-certificates.ts'
 import { FIXED_PORT, PortFinder } from './fixed-port.ts'
 import type { KeyFlags } from './flag-keys.ts'
 import { HealthPathFinder } from './health-path.ts'
+import { nameConflicts } from './hidden-files.ts'
 import { describePrivacy } from './privacy.ts'
 import { withRetries } from './retry.ts'
 import { type Rollout, rollOut } from './roll-out.ts'
@@ -122,6 +123,8 @@ async function follow(
   if (port !== undefined) report['port'] = port
   await turn.end()
   report['deployment'] = outcome
+  const conflicts = written.isFirst ? [] : await nameConflicts(target, body)
+  if (conflicts.length > 0) report['hidden-files'] = [report['hidden-files'] ?? [], conflicts].flat()
   if (outcome.state !== 'serving') {
     for (const hint of version.listHints(body, symptomOf(outcome))) io.err(hint)
     return EXIT.failed

@@ -103,6 +103,7 @@ interface Answers {
     readonly unchecked: number
     readonly taken?: ChoiceOutcome['taken']
     readonly unkept?: readonly string[]
+    readonly conflicts?: readonly string[]
     readonly choice?: ChoiceOutcome
   }
   'GET /hidden-files': { readonly files: Readonly<Record<string, string>>; readonly complete: boolean }

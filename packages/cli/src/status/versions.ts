@@ -3,12 +3,14 @@ import { countOf } from '@waiter/base'
 import { findMemberLacking, type GitCommit, shortCommitId } from '@waiter/services'
 import type { HistoryEntry } from '@waiter/status'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
-import { readMemberReleases } from '../lookup/known-defaults.ts'
+import { nameConflicts } from '../deploy/hidden-files.ts'
+import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { type Copy, findToken } from '../lookup/find.ts'
+import { readMemberReleases } from '../lookup/known-defaults.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
@@ -88,10 +90,11 @@ export async function rollback(
     if (changes === undefined) io.err(`waiter: cannot list the keys that have changed. See: waiter history ${token}`)
   }
   if (warning !== undefined) io.err(printable(`waiter: warning: ${warning}`))
-  if (format === 'text') return await waitIfWanted(io, { api, token, etag }, options)
-  const outcomes = await followAll({ ...io, out: io.err }, [{ api, token, etag }], options)
+  const outcomes = await followAll(format === 'text' ? io : { ...io, out: io.err }, [{ api, token, etag }], options)
+  if (wantsWait(options))
+    await nameConflicts({ api, token, tell: progressOf(io, token) }, before.stored.body as JsonObject)
   const result = { token, cluster: api.cluster.name, etag, version, changes: changes?.map(hideValues) ?? null }
-  await print(io, { ...result, deployment: outcomes.get(token) }, format)
+  if (format !== 'text') await print(io, { ...result, deployment: outcomes.get(token) }, format)
   return areServing(outcomes) ? EXIT.ok : EXIT.failed
 }
 

@@ -20,6 +20,7 @@ import type { FileNotes } from './file-notes.ts'
 import { listHome } from './find-copies.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
 import { compareWithCode, listFixed } from './list-fixed.ts'
+import type { ReleaseFilesStep } from './release-files-step.ts'
 
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2
@@ -33,7 +34,7 @@ export interface FileWatchParts {
   readonly notes: FileNotes
   readonly labeller: Labeller
   /** Must know which versions run. */
-  readonly releaseFiles?: Pick<InstanceObserver, 'follow' | 'forget'>
+  readonly releaseFiles?: Pick<ReleaseFilesStep, 'follow' | 'forget' | 'catchUp'>
   /** Saves the files that a stopped process has put in place of the links to its kept paths. */
   rescue(definition: ServiceDefinition): Promise<void>
   findDataDirectory(definition: ServiceDefinition): string | undefined
@@ -119,6 +120,7 @@ export class FileWatch implements InstanceObserver {
       return other?.token === tenant.token
     })
     if (own.length === 0) return
+    await this.#parts.releaseFiles?.catchUp(tenant).catch(error => this.#warn(error, tenant))
     const places: WrittenPlace[] = []
     for (const [oldest] of Map.groupBy(own, ({ record }) => record.serviceId).values())
       places.push(...(await this.#list(oldest!, tenant, true)))

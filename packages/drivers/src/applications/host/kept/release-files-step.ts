@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { Tenant } from '@waiter/applications'
 import type { Millis } from '@waiter/base'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
@@ -7,7 +8,7 @@ import type { ObservedInstance } from '../../../process/instance-observer.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
 import type { Preference, ReleaseHost } from '../releases/release-host.ts'
-import { tenantOf } from '../releases/release-place.ts'
+import { nameTenant, tenantOf } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { listRunning } from './find-copies.ts'
 import { KeepWork } from './keep-work.ts'
@@ -33,9 +34,10 @@ interface Version {
   readonly paths: readonly string[]
 }
 
-interface Start {
+/** Somebody waits for the decision, so it must not rest on an old copy of the store. */
+interface Demand {
   /** The paths for which the owner has asked for the release's copy. */
-  readonly taken: readonly string[] | undefined
+  readonly taken?: readonly string[] | undefined
 }
 
 interface Site {
@@ -107,6 +109,12 @@ export class ReleaseFilesStep implements StartStep {
     this.#remove(record.instanceId, setup.definition)
   }
 
+  /** Decides now, for a command that has changed the token and must not end before the files are right. */
+  async catchUp({ token, user }: Tenant): Promise<void> {
+    const site = this.#sites.get(nameTenant(token, user))
+    if (site !== undefined) await this.#review(nameTenant(token, user), site, {})
+  }
+
   /** A version from before a path was kept reaches that path too, if its release directory has got the link. */
   #describe(definition: ServiceDefinition, ownDirectory?: string): Version | undefined {
     const { directories } = this.#host
@@ -149,13 +157,13 @@ export class ReleaseFilesStep implements StartStep {
     })
   }
 
-  #review(tenant: string, site: Site, start?: Start): Promise<void> {
+  #review(tenant: string, site: Site, demand?: Demand): Promise<void> {
     const { clock } = this.#host
     const decide = async (): Promise<void> => {
       for (const [key, { untilMs }] of site.versions) if (untilMs < clock.nowMs()) site.versions.delete(key)
       let delayMs = REVIEW_MS.otherwise
       try {
-        if (await this.#settle([...site.versions.values()], start)) delayMs = REVIEW_MS.overlap
+        if (await this.#settle([...site.versions.values()], demand)) delayMs = REVIEW_MS.overlap
       } finally {
         if (site.versions.size > 0) this.#reviewAfter(delayMs, tenant, site)
         else if (this.#sites.get(tenant) === site) this.#sites.delete(tenant)
@@ -167,16 +175,16 @@ export class ReleaseFilesStep implements StartStep {
   }
 
   /** Returns true if the decision may soon be another one. */
-  async #settle(all: readonly Version[], start: Start | undefined): Promise<boolean> {
+  async #settle(all: readonly Version[], demand: Demand | undefined): Promise<boolean> {
     const versions = [...new Map(all.map(one => [one.definition.id, one])).values()]
-    if (start?.taken === undefined && !versions.some(isDue)) return false
+    if (versions.length === 0 || (demand?.taken === undefined && !versions.some(isDue))) return false
     const { token } = describeKeeping(versions[0]!.definition).tenant
     const choose = async (confirms: boolean) =>
       chooseVersion(versions, await this.#host.readPreference?.(token, confirms))
     // This node's copy of the store may lag, so it only says when to ask the leader.
-    const guess = start === undefined ? await choose(false) : undefined
-    const chosen = start !== undefined || (guess !== undefined && isDue(guess)) ? await choose(true) : guess
-    if (chosen !== undefined) await this.#bring(chosen, start?.taken)
+    const guess = demand === undefined ? await choose(false) : undefined
+    const chosen = demand !== undefined || (guess !== undefined && isDue(guess)) ? await choose(true) : guess
+    if (chosen !== undefined) await this.#bring(chosen, demand?.taken)
     return chosen === undefined || versions.length > 1
   }
 

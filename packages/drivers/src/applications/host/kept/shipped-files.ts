@@ -156,23 +156,20 @@ class KeptTree {
 
   read(name: string): string | undefined {
     const place = this.#locate(name)
-    try {
+    return unlessRefused(() => {
       if (!this.#isReachable(place)) return FOREIGN
       const stats = look(place)
       if (stats === undefined) return undefined
       // A database may have all its changes in its journal.
       const isOpen = stats.isFile() && JOURNALS.some(end => look(place + end)?.isFile())
       return isOpen || stats.isDirectory() !== name.endsWith('/') ? FOREIGN : readContent(place, stats)
-    } catch (error) {
-      if (!REFUSALS.includes((error as NodeJS.ErrnoException).code)) throw error
-      return FOREIGN
-    }
+    }, FOREIGN)
   }
 
   /** Puts a draft, or nothing, in the place of an entry. Returns false unless the entry still has the expected content. */
   replace(name: string, expected: string | undefined, draft?: string): boolean {
     const place = this.#locate(name)
-    try {
+    return unlessRefused(() => {
       const seen = look(place)
       // An instance may write while a large file is read.
       if (!isSame(this.read(name), expected) || look(place)?.ctimeMs !== seen?.ctimeMs) return false
@@ -183,20 +180,21 @@ class KeptTree {
         // Unlike a rename, this overwrites nothing.
         if (!name.endsWith('/')) linkSync(draft, place)
       }
-    } catch (error) {
-      if (!REFUSALS.includes((error as NodeJS.ErrnoException).code)) throw error
-      return false
-    }
-    this.#changed.add(dirname(place))
-    return true
+      this.#changed.add(dirname(place))
+      return true
+    }, false)
   }
 
   setAside(name: string): void {
     const place = this.#locate(name)
     // A directory may have files that no release knows.
-    if (!this.#isReachable(place) || (name.endsWith('/') && look(place)?.isDirectory())) return
+    if (this.read(name) === DIRECTORY) return
     const aside = join(this.dataDirectory, REPLACED_FOLDER, name.replace(/\/$/, ''))
-    for (const end of [...JOURNALS.filter(one => look(place + one)?.isFile()), '']) moveAside(place + end, aside + end)
+    unlessRefused(() => {
+      if (!this.#isReachable(place)) return
+      for (const end of [...JOURNALS.filter(one => look(place + one)?.isFile()), ''])
+        moveAside(place + end, aside + end)
+    }, undefined)
   }
 
   flush(): void {
@@ -235,6 +233,15 @@ function listOwn(shipment: Shipment, path: string): ReadonlyMap<string, OwnFile>
   if (look(locateNote(directory, path)) === undefined && hasPlainParents(directory, path))
     visit(join(directory, path), path)
   return files
+}
+
+function unlessRefused<T>(work: () => T, otherwise: T): T {
+  try {
+    return work()
+  } catch (error) {
+    if (!REFUSALS.includes((error as NodeJS.ErrnoException).code)) throw error
+    return otherwise
+  }
 }
 
 function isRestored({ directory, completedAtMs }: Shipment): boolean {
