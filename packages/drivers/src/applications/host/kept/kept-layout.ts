@@ -6,6 +6,7 @@
  * DATA/.kept/%%draft/          an incomplete copy
  * DATA/.kept/%%releases        the release directories through which the application may have stored a path
  * DATA/.kept/%%code, %%files   which code the fixed directory has, and the files of that code
+ * DATA/.kept/%%shipped[.files] whose files the automatically kept paths have, and the contents of those files
  * DATA/.kept/%%next/           a change of that code which has begun
  * DATA/.kept/%%move            a move between a wider and a narrower path which has begun
  * DATA/.kept.replaced/         kept files that were overwritten, until the host has set them aside
