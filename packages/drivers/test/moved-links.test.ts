@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { fill, link, rescue } from '../src/applications/host/kept/kept-files.ts'
@@ -41,6 +42,34 @@ t.test('kept backups that were made by renaming stay the same, also after a cras
     t.strictSame([app.read(...paths), app.areLinked()], [['four', 'three', 'two'], true])
     return hasCrashed
   })
+})
+
+t.test('a file that is saved by renaming is never missing during its rescue', async t => {
+  forEachCrash(t, (root, count) => {
+    const app = begin(root, { 'a.json': 'one', new: 'two' }, ['a.json'])
+    app.rename('new', 'a.json')
+    const hasCrashed = crashAt(count, app.restart)
+    t.strictSame(app.read('a.json'), ['two'])
+    return hasCrashed
+  })
+})
+
+t.test('a save during the rescue waits for the next one', async t => {
+  const root = t.testdir()
+  const app = begin(root, { 'a.json': 'one', second: 'two', third: 'three' }, ['a.json'])
+  app.rename('second', 'a.json')
+  const { symlinkSync } = fs
+  fs.symlinkSync = (...args) => {
+    fs.symlinkSync = symlinkSync
+    syncBuiltinESMExports()
+    app.rename('third', 'a.json')
+    symlinkSync(...args)
+  }
+  syncBuiltinESMExports()
+  rescue(join(root, 'release'), join(root, 'data'), 'a.json')
+  t.strictSame(app.read('a.json'), ['three'])
+  app.restart()
+  t.strictSame([app.read('a.json'), app.areLinked()], [['three'], true])
 })
 
 for (const backup of ['var/a.json~', 'backups/monday'])

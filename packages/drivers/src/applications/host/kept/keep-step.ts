@@ -56,8 +56,7 @@ export class KeepStep implements StartStep {
     const running = await this.#listRunning(definition)
     const isOnlyOne = definition.effective['single-instance'] === true || running?.length === 0
     const isAlone = Boolean(isOnlyOne && (isInstance || isReleaseStep || isExclusive))
-    const shared = isInstance ? this.#findShared(definition, running) : undefined
-    const keeping = { ...describeKeeping(definition), identity, dataDirectory, release, isAlone, shared }
+    const keeping = { ...describeKeeping(definition), identity, dataDirectory, release, isAlone }
     const beside = keeping.paths.find(path => path !== KEPT_HOME)
     if (beside !== undefined && release === undefined)
       throw dataUnavailable(DATA_PROBLEMS.noRelease(keeping.tenant.token, beside))
@@ -76,11 +75,11 @@ export class KeepStep implements StartStep {
   }
 
   afterTask(definition: ServiceDefinition, { dataDirectory }: StartAdditions): Promise<void> {
-    return this.rescue(definition, dataDirectory, true)
+    return this.rescue(definition, dataDirectory)
   }
 
   /** Saves the files that an ended process has put in place of links, so that a backup of the data directory has them. */
-  async rescue(definition: ServiceDefinition, dataDirectory: string | undefined, isTask = false): Promise<void> {
+  async rescue(definition: ServiceDefinition, dataDirectory: string | undefined): Promise<void> {
     if (dataDirectory === undefined || !this.appliesTo(definition)) return
     const identity = await this.#host.findIdentity(definition.effective['run-as-user'])
     const described = describeKeeping(definition)
@@ -92,7 +91,6 @@ export class KeepStep implements StartStep {
       dataDirectory,
       release: undefined,
       isAlone: false,
-      shared: isTask ? undefined : this.#findShared(definition, await this.#listRunning(definition)),
       hasEnded: true,
     })
   }
@@ -104,13 +102,17 @@ export class KeepStep implements StartStep {
     return await listRunning(this.#dataDir, this.#host.directories, describeKeeping(definition).tenant)
   }
 
-  #findShared(definition: ServiceDefinition, running: readonly StoredInstance[] = []): string | undefined {
+  async #findShared(keeping: Keeping): Promise<string | undefined> {
+    const [{ directories }, { definition, tenant, isAlone }] = [this.#host, keeping]
+    if (isAlone || planRescues(directories, keeping).length === 0) return undefined
+    const running = await listRunning(this.#dataDir, directories, tenant)
     if (!running.some(one => one.definition.id === definition.id)) return undefined
-    const name = this.#host.directories.findUsedBy(tenantOf(definition), definition.id)
-    return name && this.#host.directories.pathOf(name)
+    const name = directories.findUsedBy(tenantOf(definition), definition.id)
+    return name && directories.pathOf(name)
   }
 
-  async #settle(keeping: Keeping): Promise<void> {
+  async #settle(given: Keeping): Promise<void> {
+    const keeping = { ...given, shared: await this.#findShared(given) }
     const { tenant, paths, dataDirectory } = keeping
     const { directories, log } = this.#host
     const unfilled = paths.filter(path => !isFilled(dataDirectory, path))

@@ -13,7 +13,7 @@ export interface Keeping {
   readonly release: string | undefined
   /** True if no other version of the token has an instance. */
   readonly isAlone: boolean
-  /** The release directory in which other instances of this version go on running. */
+  /** The release directory in which instances of this version go on running. */
   readonly shared?: string | undefined
   readonly hasEnded?: boolean
 }

@@ -108,7 +108,7 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
   const [plain, kept] = [withoutSlash(path), locateRealKept(dataDirectory, path)]
   const [place, original] = [join(release, plain), `${locateNote(release, path)}%%replaced`]
   if (look(place)?.isSymbolicLink()) return void link(release, dataDirectory, path)
-  const rescued = look(place)?.ino
+  const rescued = look(place)
   addToKept(release, dataDirectory, path)
   // All processes that have an SQLite database open must share the file with its locks.
   if (look(place)?.isFile() && look(`${place}-shm`)?.isFile()) {
@@ -117,6 +117,14 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
     rmSync(`${place}-shm`)
   }
   flush(dirname(kept))
+  // An instance may be reading the file, so the link takes its place in one step. A later save waits for the next rescue.
+  if (rescued?.isFile() && endingsOf(place).length === 1) {
+    remove(original)
+    symlinkSync(locateKept(dataDirectory, path), original)
+    const present = look(place)
+    if (present?.ino === rescued.ino && present.mtimeMs === rescued.mtimeMs) renameSync(original, place)
+    return
+  }
   // The original stays until the next time, because a process may still write to it.
   for (const end of endingsOf(place).toReversed()) {
     remove(original + end)
@@ -125,11 +133,9 @@ export function rescue(release: string, dataDirectory: string, path: string): vo
   try {
     symlinkSync(locateKept(dataDirectory, path), place)
   } catch (error) {
-    // An instance has saved the file again, which the next rescue takes.
+    // An instance has made the directory again, which the next rescue takes.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
   }
-  // An instance may have replaced the file, or added others, meanwhile.
-  if (look(original)?.isFile() && look(original)?.ino !== rescued)
-    moveAside(kept, join(dataDirectory, REPLACED_FOLDER, plain))
+  // An instance may have added files meanwhile.
   share(original, kept)
 }

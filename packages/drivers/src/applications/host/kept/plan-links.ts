@@ -25,8 +25,8 @@ export function listRegrouped({ dataDirectory, paths, isAlone, hasEnded }: Keepi
 }
 
 /**
- * Lists the replaced links, the oldest first, so that the latest write wins. The instances of one version see the same
- * files with or without the link, so their directory is left alone until the last one ends.
+ * Lists the replaced links, the oldest first, so that the latest write wins. The processes of one version see the same
+ * file with or without the link, so it is left alone until the last instance ends. A directory hides kept files meanwhile.
  */
 export function planRescues(
   directories: ReleaseDirectories,
@@ -42,10 +42,10 @@ export function planRescues(
       : paths.some(one => overlaps(one, path)) && isFilled(dataDirectory, path)
   const found = directories.listOf(nameTenant(tenant.token, tenant.user)).flatMap(name => {
     const release = directories.pathOf(name)
-    if (release === keeping.shared) return []
     return (
       listNoted(release)
         .filter(path => isKept(path) && isLinkReplaced(release, path))
+        .filter(path => release !== keeping.shared || lookBelow(release, path)?.isDirectory())
         .map(path => ({ release, path, atMs: lookBelow(release, path)?.ctimeMs ?? 0 }))
         // The stored files of a release step may have a replaced link, which was rescued when the step had run.
         .filter(({ atMs }) => atMs > (directories.findCompletionMs(name) ?? 0))
