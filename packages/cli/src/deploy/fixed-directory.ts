@@ -8,8 +8,8 @@ import type { Compose } from './write-version.ts'
 
 const KEY = 'fixed-directory'
 const OFFER =
-  "Its kept paths are symbolic links, which tar and rsync do not follow. To make them real on Waiter's own hosts, " +
-  `and to run every release at one path, write in ${APP_FILE}: ${KEY}: true (false ends this hint)`
+  "Its kept paths are symbolic links, which tar and rsync do not follow. To make them real on Waiter's own hosts " +
+  `(not below .waiter), and to run every release at one path, write in ${APP_FILE}: ${KEY}: true (false ends this hint)`
 
 /** Gives a new token with kept paths a fixed directory, and offers it for another token. */
 export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | 'tell'>, compose: Compose): Compose {
