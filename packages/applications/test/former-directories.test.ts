@@ -6,8 +6,9 @@ const chosen = { 'data-directory': true, keep: ['shop.db'] }
 const system = { owner: 'alice', cluster: 'a', root: 'a', 'last-update-time': 0, 'last-update-user': 'alice' }
 const automatic: TokenRecord = { ...system, ...chosen, 'automatic-keys': chosen }
 const asking: TokenRecord = { ...automatic, keep: ['shop.db', 'notes'] }
+const use = { keep: ['shop.db'], isSingle: false }
 const place = { token: 'my-shop', owner: 'alice', user: 'alice', host: 'a', 'created-at': 0 }
-const first: DataRecord = { ...place, state: 'created', name: 'my-shop-1a', automaticPaths: ['shop.db'] }
+const first: DataRecord = { ...place, state: 'created', name: 'my-shop-1a', automatic: use }
 const second: DataRecord = { ...first, name: 'my-shop-2b' }
 const names = (records: readonly DataRecord[] = []) => records.map(({ token, name }) => `${token}=${name}`)
 
@@ -21,11 +22,11 @@ t.test('a directory is automatic until the owner asks for it or for a path in it
     ['a path of the owner', first, asking, false],
     ['a path of the owner in an earlier version', first, { ...automatic, previous: asking }, false],
     ['a token of 0.5.0', planned, { ...system, ...chosen }, false],
-    ['a directory that was asked for once', { ...first, automaticPaths: undefined }, automatic, false],
+    ['a directory that was asked for once', { ...first, automatic: undefined }, automatic, false],
     ['a claim on Kubernetes', { ...planned, host: 'kubernetes/default' }, automatic, false],
   ]
   for (const [title, record, token, isAutomatic] of cases)
-    t.strictSame(noteGrant(record, token).automaticPaths, isAutomatic ? ['shop.db'] : undefined, title)
+    t.strictSame(noteGrant(record, token).automatic, isAutomatic ? use : undefined, title)
 })
 
 t.test('only an automatic directory is left behind, and only by a new token that asks for none', async t => {
@@ -35,7 +36,7 @@ t.test('only an automatic directory is left behind, and only by a new token that
   t.notOk(isLeftBehind(first, automatic, automatic), 'the token is not new')
   t.notOk(isLeftBehind(first, deleted, { 'data-directory': true }), 'the new token asks')
   t.notOk(isLeftBehind(first, { ...asking, deleted: true }, automatic), 'the owner asked after the last start')
-  t.notOk(isLeftBehind({ ...first, automaticPaths: undefined }, deleted, automatic))
+  t.notOk(isLeftBehind({ ...first, automatic: undefined }, deleted, automatic))
   t.notOk(isLeftBehind({ ...first, state: 'removing' }, deleted, automatic))
 })
 

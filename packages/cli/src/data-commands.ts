@@ -83,7 +83,8 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
   add(
     'take-over <name>',
     'give a token the directory of an earlier token of its name',
-    async (context, name, options) => (await load()).takeOverData(context, name, options),
+    async (context, name, options) =>
+      (await import('./commands/data-take-over.ts')).takeOverData(context, name, options),
     data,
   ).option(...OWNER)
   return data.commands

@@ -134,7 +134,11 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
 }
 
 function addTakeOverRoute(endpoints: Endpoints, parts: ApiParts): void {
-  const json = directorySchema.extend({ keep: z.array(z.string()), replaced: z.string().optional() })
+  const json = directorySchema.extend({
+    keep: z.array(z.string()),
+    'single-instance': z.boolean(),
+    replaced: z.string().optional(),
+  })
   endpoints.add(
     {
       method: 'post',
@@ -144,7 +148,7 @@ function addTakeOverRoute(endpoints: Endpoints, parts: ApiParts): void {
       tag: 'tokens',
       access: 'hand-over',
       query: { ...TARGET, token: text('The name under which the directory is listed, such as `shop:91f3c04be6d8`.') },
-      answers: { 200: { description: 'The directory, with the paths that Waiter has kept in it.', json } },
+      answers: { 200: { description: 'The directory, with the keys that Waiter had chosen for it.', json } },
     },
     async ({ call, query }) => call.json(await takeOver(call, parts, query)),
   )
@@ -232,7 +236,7 @@ async function assign(
 async function takeOver(call: ApiCall, parts: ApiParts, query: Target) {
   const { store, log } = parts.options
   const former = await findOne(call, parts, query)
-  const { owner, automaticPaths: keep = [] } = former.record
+  const { owner, automatic } = former.record
   const token = readFormerName(former.record.token)
   if (token === undefined)
     throw badRequest(
@@ -242,13 +246,14 @@ async function takeOver(call: ApiCall, parts: ApiParts, query: Target) {
     ({ record }) => record.token === token && record.owner === owner,
   )
   // The owner now asks for the directory, so later tokens inherit it.
-  const move = planTakeOver({ ...former.record, automaticPaths: undefined }, present[0]?.record)
+  const move = planTakeOver({ ...former.record, automatic: undefined }, present[0]?.record)
   if (move === undefined)
     throw changed(`A data directory of ${token} is being removed, or is on Kubernetes. See: waiter data list`)
   await moveRecords(store, move, [former, ...present])
   const [taken, replaced] = move.stored as [DataRecord, DataRecord?]
   log.warn({ token, owner, name: taken.name, user: call.env.requester }, 'a user takes over a data directory')
-  return { ...render(parts, taken, await clusterOf(parts).members()), keep, replaced: replaced?.token }
+  const use = { keep: automatic?.keep ?? [], 'single-instance': automatic?.isSingle ?? false }
+  return { ...render(parts, taken, await clusterOf(parts).members()), ...use, replaced: replaced?.token }
 }
 
 /** Lists the directories of a token, including its former ones. */

@@ -56,10 +56,12 @@ export function decideDataClaim(input: DataClaimInput): DataClaimDecision {
 /** Updates the record of a granted claim. Once the owner has asked for a directory, it never counts as automatic again. */
 export function noteGrant(record: DataRecord, token: TokenRecord | undefined): DataRecord {
   const mayBeAutomatic =
-    record.state === 'planned' ? readVolumePlace(record.host) === undefined : record.automaticPaths !== undefined
+    record.state === 'planned' ? readVolumePlace(record.host) === undefined : record.automatic !== undefined
   const isAutomatic = mayBeAutomatic && !hasAskedForData(token)
-  const automaticPaths = isAutomatic ? (token?.keep ?? record.automaticPaths ?? []) : undefined
-  return { ...record, automaticPaths, isSwapped: undefined }
+  // An old version may still use the directory of a token that keeps nothing now.
+  const use = token?.keep?.length ? { keep: token.keep, isSingle: token['single-instance'] === true } : record.automatic
+  const automatic = isAutomatic ? (use ?? { keep: [], isSingle: false }) : undefined
+  return { ...record, automatic, isSwapped: undefined }
 }
 
 function refused(problem: DataProblem): DataClaimDecision {

@@ -24,7 +24,7 @@ export function hasAskedForData(token: PreviousToken | undefined): boolean {
 export function isLeftBehind(record: DataRecord, earlier: PreviousToken | undefined, newToken: KeepKeys): boolean {
   if (earlier !== undefined && earlier.deleted !== true) return false
   const wasAskedFor = hasAskedForData(earlier && { ...earlier, deleted: false })
-  return record.state === 'created' && record.automaticPaths !== undefined && !wasAskedFor && !asksForData(newToken)
+  return record.state === 'created' && record.automatic !== undefined && !wasAskedFor && !asksForData(newToken)
 }
 
 /** Returns the record that a token's directory has once the token no longer gets it. */

@@ -1,5 +1,4 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { quoteWord } from '@waiter/base'
 import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -130,31 +129,6 @@ export async function assignData(context: CommandContext, token: string, options
   const place = `${directory.path} on ${describeHost(directory)}`
   context.io.out(printable(`${token} uses ${place}, as ${directory['run-as-user']}. No file was copied or changed.`))
   return EXIT.ok
-}
-
-/** `waiter data take-over NAME`: gives a token a former directory, and lets it keep the paths that are in there. */
-export async function takeOverData(
-  context: CommandContext,
-  name: string,
-  { owner }: { readonly owner?: string },
-): Promise<number> {
-  const { io } = context
-  const api = onlyCluster(context)
-  const { token, path, keep, replaced } = await ask(api, 'POST /data-directories/take-over', { token: name, owner })
-  io.out(printable(`The data directory of ${token} is now ${path}.`))
-  if (replaced !== undefined)
-    io.out(
-      printable(`The directory that it had until now stays. To delete it: waiter data remove ${quoteWord(replaced)}`),
-    )
-  if (keep.length === 0) return EXIT.ok
-  const { addKeptPaths } = await import('./data-keep.ts')
-  const kept = await addKeptPaths(context, token, keep, {}).catch(error => {
-    io.err(
-      printable(`To use the files in it, run: ${['waiter data keep', ...[token, ...keep].map(quoteWord)].join(' ')}`),
-    )
-    throw error
-  })
-  return kept.code
 }
 
 /** Names a host by its first node, and says if it is unavailable. */

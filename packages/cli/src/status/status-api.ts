@@ -96,7 +96,11 @@ interface Answers {
   'DELETE /temporary-files': { readonly instances: number; readonly problems: readonly HostProblem[] }
   'GET /data-directories': readonly DataDirectory[]
   'POST /data-directories': DataDirectory
-  'POST /data-directories/take-over': DataDirectory & { readonly keep: readonly string[]; readonly replaced?: string }
+  'POST /data-directories/take-over': DataDirectory & {
+    readonly keep: readonly string[]
+    readonly 'single-instance': boolean
+    readonly replaced?: string
+  }
   'DELETE /data-directories': DataDirectory
   'POST /temporary-files': {
     readonly notice: TemporaryFilesNotice | null

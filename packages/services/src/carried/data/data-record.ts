@@ -36,8 +36,8 @@ export interface DataRecord extends PrivateIdentity {
   readonly refusal?: { readonly message: string; readonly isForgettable: boolean } | undefined
   /** True if the leader has derived the record from a claim that it found. See `isProvisional`. */
   readonly isAdopted?: true | undefined
-  /** The kept paths, as long as Waiter alone has chosen the directory. A new token does not inherit such a directory. */
-  readonly automaticPaths?: readonly string[] | undefined
+  /** How the token uses the directory, as long as Waiter alone has chosen it. A new token does not inherit such a directory. */
+  readonly automatic?: { readonly keep: readonly string[]; readonly isSingle: boolean } | undefined
   /** True from a take-over until the next start. The instances that run meanwhile have another directory, and must stop. */
   readonly isSwapped?: true | undefined
   readonly 'created-at': Millis
