@@ -52,7 +52,7 @@ async function uploadDuring(token: string, command: ReturnType<typeof run>) {
   return { code, failures, lost: saved.filter(name => !present.has(name)) }
 }
 
-t.test('uploads move into the data directory under load, and the service still scales', async t => {
+t.test('uploads move into the data directory under load, and bring no single-instance', async t => {
   await deploy('album', '// 1')
   await get('album', '/save/pics/first.jpg')
   await get('album', '/save/log.txt')
@@ -63,6 +63,8 @@ t.test('uploads move into the data directory under load, and the service still s
   ] as const)
     t.strictSame(await uploadDuring('album', command()), { code: 0, failures: [], lost: [] }, name)
   t.has(await read('album'), { keep: ['pics'], 'single-instance': false })
+  await get('album', '/save/pics/index.sqlite')
+  t.match(await deploy('album', '// 4'), { code: 0, stderr: /runs a single instance/ }, 'until a database appears')
 })
 
 t.test('a database brings single-instance, and the command of the status lifts it and loses no file', async t => {

@@ -32,6 +32,7 @@ export { findOwnerAt } from './data/owner-at.ts'
 export {
   type BlockedPath,
   type FoundPath,
+  hasNewStore,
   type KeepObstacle,
   needsSingleInstance,
   planAutoKeep,
@@ -41,6 +42,7 @@ export {
   addPlaces,
   describeFilesOf,
   describeTemporaryFiles,
+  listKeptStores,
   NEWEST_COPY,
   NO_COPY,
   noteTaken,

@@ -1,6 +1,6 @@
 import type { AsideRow } from '@waiter/services/data'
 import t from 'tap'
-import { type AutoKeepInput, needsSingleInstance, planAutoKeep } from '../src/data/plan-auto-keep.ts'
+import { type AutoKeepInput, hasNewStore, needsSingleInstance, planAutoKeep } from '../src/data/plan-auto-keep.ts'
 import { addPlaces } from '../src/data/temporary-files.ts'
 import { isGeneratedAsset, placeBesideCode, suggestKeptPaths } from '../src/data/written-files.ts'
 
@@ -144,4 +144,9 @@ t.test('output is generated only if it is written before the instance is healthy
     [true, true, false],
   )
   t.notOk(isGeneratedAsset('out/report.pdf', 3, 2))
+})
+
+t.test("a store in a kept path counts unless it is the release's own", async t => {
+  const kept = [{ path: 'public', files: ['public/list.json'], holds: 'store' as const }]
+  t.strictSame([hasNewStore(kept, []), hasNewStore(kept, ['public/list.json'])], [true, false])
 })

@@ -7,6 +7,7 @@ import {
   type DirectoryWithPast,
   describeFilesOf,
   describeTemporaryFiles,
+  listKeptStores,
   recentPlacesOf,
   type TemporaryFilesRecord,
   type Tenant,
@@ -23,7 +24,7 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import type { TemporaryFilesNotice } from '@waiter/services/data'
+import { listAutomaticPaths, type TemporaryFilesNotice, type WrittenPlace } from '@waiter/services/data'
 import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, mayLookInside, userOf } from '../api-context.ts'
 import { readUnkeptPaths, rememberUnkeptPaths } from '../operations/remember-unkept.ts'
@@ -90,6 +91,7 @@ export async function lookForFiles(
   readonly unchecked: number
   readonly taken?: TemporaryFilesRecord['taken']
   readonly unkept?: readonly string[]
+  readonly stores?: readonly WrittenPlace[]
   readonly conflicts?: readonly string[] | undefined
 }> {
   const record = await readOwnToken(call, parts, token)
@@ -118,6 +120,7 @@ export async function lookForFiles(
         taken: stored.taken,
         conflicts: stored.conflicts,
         ...(unkept.length > 0 && { unkept }),
+        ...(record['automatic-keys'] && { stores: listKeptStores(places, listAutomaticPaths(record)) }),
       }
     await pause(LOOK.everyMs)
   }

@@ -76,6 +76,9 @@ export const temporaryFilesSchema: z.ZodType = z.lazy(() =>
     unchecked: z.int().meta({ description: 'The number of instances whose hosts have not answered in time.' }),
     taken: takenCopies().optional().describe('The paths that the token has kept so far, each with its first copy.'),
     unkept: z.array(z.string()).optional().describe('The paths that the token has stopped keeping in the last week.'),
+    stores: temporaryFiles()
+      .shape.places.optional()
+      .describe('The databases and stores in paths that Waiter chose to keep.'),
     conflicts: texts().optional().describe('The files that both the release and the application have changed.'),
     choice: z
       .strictObject({

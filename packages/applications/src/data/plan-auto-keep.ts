@@ -88,6 +88,13 @@ export function needsSingleInstance(place: WrittenPlace): boolean {
   return holds === 'database' || (holds === 'store' && place.shared !== true)
 }
 
+/** Returns true if an application has begun to write such a file in a kept path. The release's own files do not count. */
+export function hasNewStore(kept: readonly WrittenPlace[], uploaded: readonly string[]): boolean {
+  return kept.some(
+    place => needsSingleInstance(place) && place.files.some(file => !uploaded.includes(file) && !isDerived(file)),
+  )
+}
+
 function findObstacle(
   found: FoundPath,
   added: readonly FoundPath[],

@@ -134,6 +134,11 @@ export function describeTemporaryFiles(
   }
 }
 
+/** Lists the places in these paths at which hosts have noticed a database or a store. */
+export function listKeptStores(places: readonly WrittenPlace[], keep: readonly string[]): readonly WrittenPlace[] {
+  return places.filter(({ path, holds }) => holds && keep.some(one => liesIn(path ?? '', one))).map(showPlace)
+}
+
 export function replaceAsideNotes(
   record: TemporaryFilesRecord,
   host: string,

@@ -107,6 +107,7 @@ interface Answers {
     readonly unchecked: number
     readonly taken?: ChoiceOutcome['taken']
     readonly unkept?: readonly string[]
+    readonly stores?: TemporaryFilesNotice['places']
     readonly conflicts?: readonly string[]
     readonly choice?: ChoiceOutcome
   }

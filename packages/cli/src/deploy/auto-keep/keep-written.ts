@@ -1,4 +1,4 @@
-import { needsSingleInstance, planAutoKeep } from '@waiter/applications'
+import { hasNewStore, needsSingleInstance, planAutoKeep } from '@waiter/applications'
 import {
   liesIn,
   listAutomaticPaths,
@@ -77,7 +77,10 @@ export async function keepWrittenFiles(
   const from = [...new Set(added.flatMap(({ copies }) => copies.map(({ id }) => id)))].join(',')
   if (from !== '') await ask(api, 'POST /temporary-files', { token, from })
   const chosen = [...listAutomaticPaths(body), ...paths]
-  const needsSingle = added.some(needsSingleInstance) || databases.some(one => chosen.some(path => liesIn(one, path)))
+  const needsSingle =
+    added.some(needsSingleInstance) ||
+    hasNewStore(look.stores ?? [], uploaded) ||
+    databases.some(one => chosen.some(path => liesIn(one, path)))
   const addPaths = (latest: JsonObject): JsonObject => {
     const missing = paths.filter(path => !keepOf(latest)?.some(one => overlaps(one, path)))
     return missing.length > 0 || needsSingle ? withChosenPaths(latest, missing, needsSingle, target) : latest

@@ -101,5 +101,6 @@ export function findKeepConflict(body: JsonObject, cluster: Cluster): string | u
   if (body['run-as-user'] === '*') return 'run-as-user: *'
   if (body['data-directory'] === false) return 'data-directory: false'
   const key = ['allowed-params', 'traffic-split'].find(one => body[one] !== undefined)
-  return key ?? (hasOldHost(cluster) ? findWish(body, cluster) : undefined)
+  if (key !== undefined || !hasOldHost(cluster)) return key
+  return body[SINGLE] === false ? `${SINGLE}: false` : findWish(body, cluster)
 }

@@ -9,7 +9,7 @@ import {
 } from '@waiter/applications'
 import type { InstanceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
-import { KEPT_HOME, usesFixedDirectory, type WrittenPlace } from '@waiter/services/data'
+import { KEPT_HOME, listAutomaticPaths, usesFixedDirectory, type WrittenPlace } from '@waiter/services/data'
 import { findDatabases, listFiles } from '../../../process/ended/list-files.ts'
 import type { InstanceObserver, KnownInstance, ObservedInstance } from '../../../process/instance-observer.ts'
 import { Lanes } from '../../../process/lanes.ts'
@@ -21,6 +21,7 @@ import { listHome } from './find-copies.ts'
 import { FIXED_FOLDER } from './kept-layout.ts'
 import { compareWithCode, listFixed } from './list-fixed.ts'
 import type { ReleaseFilesStep } from './release-files-step.ts'
+import { findStores } from './shared-stores.ts'
 
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2
@@ -145,8 +146,17 @@ export class FileWatch implements InstanceObserver {
     return this.#lanes.run(tenant.user, this.#parts.host.signal, async () => {
       if (workload.listWritten !== undefined) return await workload.listWritten()
       const home = await listHomePlaces(setup.sandbox)
-      return withRelease ? [...home, ...(await this.#listBesideCode(instance, tenant))] : home
+      if (!withRelease) return home
+      const beside = [...(await this.#listBesideCode(instance, tenant)), ...(await this.#listStores(instance))]
+      return [...home, ...beside.map(place => ({ ...place, shared: this.#sharing.has(setup) || undefined }))]
     })
+  }
+
+  async #listStores({ setup: { definition }, record }: ObservedInstance): Promise<readonly WrittenPlace[]> {
+    const paths = definition.effective['single-instance'] ? [] : listAutomaticPaths(definition.effective)
+    const data = paths.length === 0 ? undefined : this.#parts.findDataDirectory(definition)
+    if (data === undefined) return []
+    return (await Promise.all(paths.map(path => findStores(data, path, record.startedAtMs)))).flat()
   }
 
   /** The files of tasks and of earlier instances count too, but not those of a build or a release step. */
@@ -169,9 +179,8 @@ export class FileWatch implements InstanceObserver {
     const pathsOf = (some: typeof files): readonly string[] => some.map(({ path }) => path)
     const roots = [directories.pathOf(name), ...(data === undefined ? [] : [join(data, FIXED_FOLDER)])]
     const databases = await findDatabases(roots, pathsOf(written))
-    const shared = this.#sharing.has(setup) || undefined
     const places = placeBesideCode(pathsOf(written), pathsOf(others))
-    return places.map(place => ({ ...place, holds: judgeFiles(place.files, databases), shared }))
+    return places.map(place => ({ ...place, holds: judgeFiles(place.files, databases) }))
   }
 
   /** Returns undefined for an instance that has never served, and for a service that no single token names. */
