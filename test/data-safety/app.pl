@@ -25,9 +25,9 @@ sub locate {
 sub save {
   my ($file, $text) = @_;
   mkdir $` while $file =~ m{(?<=.)/}g;
-  my $out;
-  return 1 if open($out, ">", "$file.new") && print($out $text) && close($out) && rename("$file.new", $file);
-  unlink "$file.new";
+  my ($out, $new) = (undef, "$file.$$.new");
+  return 1 if open($out, ">", $new) && print($out $text) && close($out) && rename($new, $file);
+  unlink $new;
   return 0;
 }
 
@@ -45,8 +45,8 @@ sub describe {
 
 exit !write_file(@ARGV[1, 2]) if $ARGV[0] eq "write";
 
-# In this test, exactly the versions with a data directory have `single-instance`.
-be_alone("data") if $ENV{WAITER_DATA};
+# With $SINGLE, all versions that have a data directory have `single-instance`.
+be_alone("data") if $ENV{WAITER_DATA} && $ENV{SINGLE} eq "yes";
 
 if ($ARGV[0] eq "migrate") {
   be_alone("step");
@@ -57,6 +57,7 @@ if ($ARGV[0] eq "migrate") {
   exit;
 }
 
+exit 1 if slurp("$ENV{WITNESS}/broken") eq $code;
 note("serve", $code);
 $SIG{PIPE} = "IGNORE";
 # The numbers are those of Linux: AF_INET, SOCK_STREAM, TCP; SOL_SOCKET, SO_REUSEADDR.
@@ -67,6 +68,7 @@ listen $listener, 128;
 while (accept my $peer, $listener) {
   my ($action, $query) = do { local $/ = "\r\n\r\n"; <$peer> } =~ m{^\w+ /(\w*)\??(\S*)};
   my @words = split /,/, $query;
-  my $body = $action eq "write" ? (write_file(@words) ? "written" : "refused") : describe(@words);
+  my $body = $action eq "write" ? (write_file(@words) ? "written" : "refused")
+    : $action eq "delete" ? unlink(@words) : describe(@words);
   syswrite $peer, "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: " . length($body) . "\r\n\r\n$body";
 }

@@ -1,6 +1,12 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { listAutomaticPaths } from '@waiter/services/data'
 import { findJournalFaults } from './journal.ts'
 import { listOffers } from './recovery.ts'
+import { listEverShipped, listShipped, PUBLIC, SETUP, THEME } from './release-files.ts'
 import type { Site } from './site.ts'
+
+/** A host whose disk was full tries again only after 5 s. */
+const SETTLING = { everyMs: 200, tries: 100 }
 
 export interface Write {
   readonly place: string
@@ -21,6 +27,8 @@ export interface Settings {
   readonly 'auto-keep'?: boolean
   readonly 'data-directory'?: boolean
   readonly 'fixed-directory'?: boolean
+  readonly 'single-instance'?: boolean
+  readonly 'automatic-keys'?: unknown
 }
 
 /** Remembers the acknowledged writes of one token, and checks the invariants of README.md. */
@@ -28,6 +36,9 @@ export class Oracle {
   /** The token and the served code at the last check. */
   settings: Settings = {}
   code = ''
+  workingDirectory = ''
+  /** The number of releases so far. */
+  codes = 0
   hasDiskBeenFull = false
   readonly #site: Site
   readonly #writes = new Set<Write>()
@@ -35,6 +46,11 @@ export class Oracle {
   /** The writes that have reached a kept path. It is not enough to set those aside. */
   #kept = new Set<Write>()
   #fixedPath: string | undefined
+  /** The files of the release that the application has tried to change or delete. */
+  readonly #touched = new Set<string>()
+  #isSetupDeleted = false
+  /** Once the owner has kept a part of `public`, later releases need not show there. */
+  #hasOwnerKeptPublic = false
 
   constructor(site: Site) {
     this.#site = site
@@ -48,10 +64,23 @@ export class Oracle {
     return this.#writes.difference(this.#readable)
   }
 
-  /** A new token with kept paths must get an ordinary directory, whichever keys it has. */
+  /** A new token with kept paths must get an ordinary directory, whichever keys it has, unless that would be hidden. */
   get isOrdinary(): boolean {
-    const { isNew, keep } = this.#site.plan
-    return this.settings['fixed-directory'] === true || (isNew && keep.length > 0)
+    const { isNew, keep, hasDefaultDirectory } = this.#site.plan
+    const isAsked = this.settings['fixed-directory'] === true && this.settings['single-instance'] === true
+    return !hasDefaultDirectory && (isAsked || (isNew && keep.length > 0))
+  }
+
+  get followsPublic(): boolean {
+    return listAutomaticPaths(this.settings).includes(PUBLIC)
+  }
+
+  touch(path: string): void {
+    this.#touched.add(path)
+  }
+
+  acknowledgeDeletion(): void {
+    this.#isSetupDeleted ||= this.keeps(PUBLIC)
   }
 
   keeps(place: string): boolean {
@@ -83,9 +112,12 @@ export class Oracle {
   async check(): Promise<void> {
     const site = this.#site
     this.settings = await site.callApi('GET', '/token')
-    const { status, text } = await site.callApplication('read', [...new Set([...this.#writes].map(({ path }) => path))])
-    if (status !== 200) throw new Error(`The application does not answer (${status}): ${text}`)
-    const view: View = JSON.parse(text)
+    const automatic = listAutomaticPaths(this.settings)
+    this.#hasOwnerKeptPublic ||= (this.settings.keep ?? []).some(
+      path => path.startsWith(PUBLIC) && !automatic.includes(path),
+    )
+    const view = await this.checkRelease()
+    this.workingDirectory = view.paths[0]
     this.code = view.code
     this.#readable = new Set([...this.#writes].filter(({ path, text }) => view.files[path] === text))
     site.note(
@@ -98,6 +130,33 @@ export class Oracle {
     this.#checkPaths(view)
     this.#checkKept()
     await this.#checkNamed()
+  }
+
+  /** Waits until the version that answers has its own files. After a rollback, the host needs a moment for that. */
+  async checkRelease(): Promise<View> {
+    const paths = [...new Set([...Array.from(this.#writes, ({ path }) => path), ...listEverShipped(this.codes)])]
+    for (let tries = 1; ; tries++) {
+      const { status, text } = await this.#site.callApplication('read', paths)
+      if (status !== 200) throw new Error(`The application does not answer (${status}): ${text}`)
+      const view: View = JSON.parse(text)
+      const wrong = this.#listWrongFiles(view)
+      if (wrong.length === 0) this.#site.count(this.followsPublic ? "checks of a release's kept files" : 'other checks')
+      else if (tries === 1) this.#site.count("waits for a release's files")
+      else if (tries === SETTLING.tries) this.#site.fault(`Code ${view.code} lacks its own files: ${wrong.join(' ')}`)
+      if (wrong.length === 0 || tries === SETTLING.tries) return view
+      await delay(SETTLING.everyMs)
+    }
+  }
+
+  #listWrongFiles({ code, files }: View): readonly string[] {
+    if (this.#hasOwnerKeptPublic) return []
+    const own = listShipped(code)
+    const isRight = (path: string): boolean => {
+      if (path === SETUP && this.#isSetupDeleted && this.keeps(PUBLIC)) return files[path] === ''
+      // The checks of writes cover a changed file.
+      return files[path] === (own[path] ?? '') || (this.#touched.has(path) && (path === THEME || files[path] === ''))
+    }
+    return listEverShipped(this.codes).flatMap(path => (isRight(path) ? [] : `${path}=${files[path]}`))
   }
 
   #checkPaths({ paths }: View): void {

@@ -1,12 +1,14 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { DeploymentReport, HistoryEntry } from '@waiter/status'
 import { eventually } from '@waiter/testkit'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
-import { describe, Oracle, type Write } from './oracle.ts'
+import { describe, Oracle, type Settings, type Write } from './oracle.ts'
 import { type Action, type HostEvent, SETTINGS, type Step } from './plan.ts'
 import { listOffers, listRemedies } from './recovery.ts'
+import { holdUpdate, listShipped, PUBLIC, SETUP, THEME } from './release-files.ts'
 import type { Site } from './site.ts'
 
 const APP = readFileSync(join(import.meta.dirname, 'app.pl'), 'utf8')
@@ -14,6 +16,7 @@ const MIGRATE = 'perl app.pl migrate'
 /** With `auto-keep`, no deployment may leave the files in these places behind. */
 const CLEAR_DATA = ['uploads', 'data', 'var/db']
 const CHOICES_MAX = 5
+const LOAD = { clients: 2, writesMax: 8, everyMs: 250 }
 
 /** Does to one token what its plan says, and lets the oracle check each step. */
 export class Owner {
@@ -23,10 +26,10 @@ export class Owner {
   readonly #snapshot: string
   /** A migration does not end while this file exists. */
   readonly #hold: string
-  #codes = 0
   #writes = 0
   #lastDeployment = ''
   #interrupted: Promise<unknown> | undefined
+  #endHold: (() => void) | undefined
   #isDiskFull = false
   #wantsFixedDirectory = false
 
@@ -36,6 +39,9 @@ export class Owner {
     'tar in': step => this.#unpack(step),
     'tar out': step => this.#pack(step),
     deploy: () => this.#deployAndCheck(),
+    'change a file of the release': step => this.#changeShipped(step),
+    'deploy under load': () => this.#deployUnderLoad(),
+    'failing deploy': () => this.#deployBroken(),
     rollback: step => this.#rollBack(step),
     keep: ({ place }) => this.site.waiter(['data', 'keep', this.#token, place]),
     kill: () => this.#expect(['kill', this.#token, '--force']),
@@ -55,13 +61,16 @@ export class Owner {
   }
 
   async install(): Promise<void> {
-    const { isNew, keep, migration, hasDefaultDirectory } = this.site.plan
+    const { isNew, isShared, keep, keepsPublicEarly, migration, hasDefaultDirectory } = this.site.plan
     this.site.begin('install')
-    this.site.note(JSON.stringify({ isNew, keep, migration, hasDefaultDirectory }))
-    if (!isNew) await this.site.callApi('POST', '/token', '{"cmd": "true"}')
+    this.site.note(JSON.stringify({ isNew, isShared, keep, migration, hasDefaultDirectory }))
+    if (!isNew) await this.site.callApi('POST', '/token', '{"cmd": "true", "auto-keep": false}')
     this.#oracle.settings = { keep }
     await this.#deployAndCheck()
     await this.#takeSnapshot()
+    if (!keepsPublicEarly) return
+    await this.take({ action: 'write', place: PUBLIC, coin: true })
+    await this.take({ action: 'deploy', place: PUBLIC, coin: true })
   }
 
   async take(step: Step): Promise<void> {
@@ -75,6 +84,7 @@ export class Owner {
     this.site.begin(event)
     if (event === this.site.plan.interruption && event !== 'new host' && event !== 'full disk')
       await this.#beginMigration()
+    if (this.#interrupted === undefined && this.site.plan.updateInterruptions.includes(event)) await this.#beginUpdate()
   }
 
   async actOnFullDisk(): Promise<void> {
@@ -88,6 +98,7 @@ export class Owner {
   async resumeAfter(event: HostEvent): Promise<void> {
     const changesVersion = this.#interrupted !== undefined || event === 'new host' || event === 'full disk'
     const besideCode = changesVersion ? [] : this.#oracle.readable.filter(({ place }) => place !== 'HOME')
+    this.#endHold?.()
     await this.#endMigration()
     if (event === 'new host') {
       this.#oracle.expectNewHost()
@@ -123,8 +134,13 @@ export class Owner {
     return { place, path: place === SETTINGS ? place : `${place}/${text}`, text }
   }
 
-  async #write({ place }: Step): Promise<void> {
-    const write = this.#makeWrite(place)
+  async #changeShipped(step: Step): Promise<void> {
+    this.#oracle.touch(step.coin ? THEME : SETUP)
+    if (step.coin) return await this.#write(step, { ...this.#makeWrite(PUBLIC), path: THEME })
+    if ((await this.site.callApplication('delete', [SETUP])).text === '1') this.#oracle.acknowledgeDeletion()
+  }
+
+  async #write({ place }: Pick<Step, 'place'>, write = this.#makeWrite(place)): Promise<void> {
     const { text } = await this.site.callApplication('write', [write.path, write.text])
     this.site.note(`${describe([write])}: ${text}`)
     if (text === 'written') this.#oracle.acknowledge(write)
@@ -160,15 +176,18 @@ export class Owner {
   #prepareDeployment(): readonly string[] {
     const { directory, plan } = this.site
     const { keep = [] } = plan.isNew ? plan : this.#oracle.settings
+    const code = String(++this.#oracle.codes)
+    rmSync(join(directory, 'app', PUBLIC), { recursive: true, force: true })
     writeFiles(join(directory, 'app'), {
       'app.pl': APP,
-      code: String(++this.#codes),
+      code,
+      ...listShipped(code),
       Procfile: `web: exec perl app.pl serve\n${plan.migration === 'line' ? `release: ${MIGRATE}\n` : ''}`,
       'waiter-app.yaml': {
-        env: { WITNESS: directory },
+        env: { WITNESS: directory, SINGLE: plan.isNew && keep.length === 0 ? 'no' : 'yes' },
         'withdraw-bad-versions': plan.withdraws,
-        'min-instances': 1,
-        'max-instances': 1,
+        'min-instances': plan.isShared ? 2 : 1,
+        'max-instances': plan.isShared ? 3 : 1,
         ...(plan.migration === 'key' && { 'release-cmd': MIGRATE }),
         ...(keep.length > 0 && { keep, 'single-instance': true }),
         ...(keep.length > 0 && this.#wantsFixedDirectory && { 'fixed-directory': true }),
@@ -186,9 +205,51 @@ export class Owner {
     this.#lastDeployment = text
     if (code !== 0 || this.#isDiskFull) return
     await this.#check()
-    if (this.#oracle.code !== String(this.#codes))
-      this.site.fault(`Code ${this.#codes} is deployed, but does not serve.`)
+    if (this.#oracle.code !== String(this.#oracle.codes))
+      this.site.fault(`Code ${this.#oracle.codes} is deployed, but does not serve.`)
     this.#requireCarried(before)
+  }
+
+  /** Clients write to the kept paths while the versions change. */
+  async #deployUnderLoad(): Promise<void> {
+    const places = [PUBLIC, 'uploads', 'var/db'].filter(place => this.#oracle.keeps(place))
+    let isDone = places.length === 0
+    const writeOften = async (client: number): Promise<void> => {
+      for (let count = 0; count < LOAD.writesMax && !isDone; count++) {
+        await this.#write({ place: places[(client + count) % places.length]! })
+        await delay(LOAD.everyMs)
+      }
+    }
+    const deployed = this.#deploy().finally(() => (isDone = true))
+    const [{ code, text }] = await Promise.all([
+      deployed,
+      ...Array.from({ length: LOAD.clients }, (_, at) => writeOften(at)),
+    ])
+    if (code !== 0) this.site.fault(`waiter deploy failed: ${text.trim()}`)
+  }
+
+  /** The earlier version must go on with its own files. Then the cause goes away, and the new one serves. */
+  async #deployBroken(): Promise<void> {
+    const { directory, plan } = this.site
+    if (!plan.withdraws && !plan.isShared) return await this.#deployAndCheck()
+    const keep = JSON.stringify(this.#oracle.settings.keep)
+    writeFileSync(join(directory, 'broken'), String(this.#oracle.codes + 1))
+    if ((await this.#deploy()).code === 0) this.site.fault('A version that cannot start was deployed.')
+    // A version that first keeps a path has stopped the earlier one, and only a withdrawal starts that again.
+    if (plan.withdraws || keep === JSON.stringify((await this.site.callApi<Settings>('GET', '/token')).keep)) {
+      await this.#oracle.checkRelease()
+      this.site.count('failed versions')
+    }
+    rmSync(join(directory, 'broken'))
+  }
+
+  async #beginUpdate(): Promise<void> {
+    if (!this.#oracle.followsPublic) return
+    const { isHeld, end } = await holdUpdate(this.#oracle.workingDirectory)
+    this.#endHold = end
+    this.#interrupted = this.#deploy().catch(error => this.site.fault(error.message))
+    if (await Promise.race([isHeld.then(() => true), this.#interrupted.then(() => false)]))
+      this.site.count('interrupted updates of files')
   }
 
   /** Deploys the next code. If `auto-keep` stops the deployment for a choice, the owner takes the first one. */
@@ -230,8 +291,11 @@ export class Owner {
     if (this.site.plan.migration === 'none') return
     writeFileSync(this.#hold, '')
     this.#interrupted = this.#deploy().catch(error => this.site.fault(error.message))
-    const line = `begin ${this.#codes}`
-    await eventually(() => this.site.readJournal().includes(line) || undefined, `the migration of code ${this.#codes}`)
+    const line = `begin ${this.#oracle.codes}`
+    await eventually(
+      () => this.site.readJournal().includes(line) || undefined,
+      `the migration of code ${this.#oracle.codes}`,
+    )
     this.site.count('interrupted migrations')
   }
 
@@ -239,7 +303,7 @@ export class Owner {
   async #endMigration(): Promise<void> {
     if (this.#interrupted === undefined) return
     await this.site.waiter(['ping', this.#token, '--timeout', '2'])
-    rmSync(this.#hold)
+    rmSync(this.#hold, { force: true })
     await this.#interrupted
     this.#interrupted = undefined
   }

@@ -1,5 +1,6 @@
 // Turns a seed into what happens. Nothing here depends on which other seeds run.
 import { createPrng, type Prng } from '@waiter/base'
+import { PUBLIC } from './release-files.ts'
 
 /** So many consecutive seeds have the same host, and can share one Waiter. */
 const SEEDS_PER_HOST = 20
@@ -12,14 +13,17 @@ export const SETTINGS = 'settings.json'
 const KEEPABLE = ['uploads', 'data', 'HOME', 'var/db', '.tmp', SETTINGS]
 /** `var` contains another kept path, to which a rollback returns. */
 const KEPT_LATER = [...KEEPABLE, 'var', 'var']
-const PLACES = [...KEEPABLE, 'uploads', 'data', 'tmp', 'var/up', 'WAITER_DATA']
+const PLACES = [...KEEPABLE, 'uploads', 'data', 'tmp', 'var/up', 'WAITER_DATA', PUBLIC, PUBLIC]
 
 const WEIGHTS = {
   write: 4,
   'task write': 2,
   'tar in': 2,
   'tar out': 1,
-  deploy: 4,
+  'change a file of the release': 2,
+  deploy: 3,
+  'deploy under load': 2,
+  'failing deploy': 1,
   rollback: 2,
   keep: 1,
   kill: 1,
@@ -32,6 +36,8 @@ const WEIGHTS = {
 export type Action = keyof typeof WEIGHTS
 const ACTIONS = Object.entries(WEIGHTS).flatMap(([action, weight]) => Array<Action>(weight).fill(action as Action))
 const ON_FULL_DISK: readonly Action[] = ['write', 'task write', 'tar in', 'deploy', 'rollback', 'keep', 'kill']
+/** `waiter data keep` needs a single instance, and so does a HOME that is not kept. */
+const WHEN_SHARED: Readonly<Record<string, string>> = { keep: 'deploy under load', HOME: 'uploads' }
 
 export interface Step {
   readonly action: Action
@@ -49,6 +55,10 @@ export interface SeedPlan extends HostPlan {
   readonly seed: number
   /** Whether `waiter deploy` creates the token. It then writes `auto-keep`, and with kept paths `fixed-directory`. */
   readonly isNew: boolean
+  /** Whether the token has several instances, and only paths that Waiter chose. Its versions then overlap. */
+  readonly isShared: boolean
+  /** Whether the installation includes an upload in `public` and the deployment that keeps it. */
+  readonly keepsPublicEarly: boolean
   /** Whether Waiter withdraws bad versions. Commands then watch each new one for some seconds. */
   readonly withdraws: boolean
   readonly keep: readonly string[]
@@ -59,6 +69,8 @@ export interface SeedPlan extends HostPlan {
   readonly onFullDisk: Step
   /** The event that strikes while a migration runs. */
   readonly interruption: HostEvent
+  /** The events that strike while the host changes the release's files in a kept path. */
+  readonly updateInterruptions: readonly HostEvent[]
 }
 
 export const hostOf = (seed: number): number => Math.floor(seed / SEEDS_PER_HOST)
@@ -75,10 +87,13 @@ export function planHost(host: number): HostPlan {
 export function planSeed(seed: number): SeedPlan {
   const random = createPrng(seed)
   const isNew = seed % 2 === 0
-  const keep = random.below(4) === 0 ? [] : KEEPABLE.filter(path => path === 'uploads' || random.below(2) === 0)
+  const isShared = seed % 4 === 2
+  const fit = <Word extends string>(word: Word): Word => ((isShared && WHEN_SHARED[word]) || word) as Word
+  const keep =
+    isShared || random.below(4) === 0 ? [] : KEEPABLE.filter(path => path === 'uploads' || random.below(2) === 0)
   const drawStep = (actions: readonly Action[]): Step => {
-    const action = pick(random, actions)
-    return { action, place: pick(random, action === 'keep' ? KEPT_LATER : PLACES), coin: random.below(2) === 0 }
+    const action = fit(pick(random, actions))
+    return { action, place: fit(pick(random, action === 'keep' ? KEPT_LATER : PLACES)), coin: random.below(2) === 0 }
   }
   const drawRound = (first: Action) => [[first], ACTIONS, ACTIONS].map(drawStep)
   const host = planHost(hostOf(seed))
@@ -86,6 +101,7 @@ export function planSeed(seed: number): SeedPlan {
     ...host,
     seed,
     isNew,
+    isShared,
     withdraws: seed % 3 === 1,
     keep,
     migration: pick(random, isNew ? ['key', 'key', 'none'] : ['key', 'line', 'none']),
@@ -93,6 +109,11 @@ export function planSeed(seed: number): SeedPlan {
     rounds: [drawRound('write'), ...host.events.map(event => drawRound(event === 'new host' ? 'follow' : 'write'))],
     onFullDisk: drawStep(ON_FULL_DISK),
     interruption: pick(random, EVENTS),
+    updateInterruptions: [
+      pick(random, ['crash', 'power loss']),
+      pick(random, ['crash', 'power loss', 'restart', 'reboot']),
+    ],
+    keepsPublicEarly: isNew && random.below(4) > 0,
   }
 }
 

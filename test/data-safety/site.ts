@@ -71,7 +71,7 @@ export class Site {
     return JSON.parse(text)
   }
 
-  callApplication(action: 'read' | 'write', words: readonly string[]): Promise<TestResponse> {
+  callApplication(action: 'read' | 'write' | 'delete', words: readonly string[]): Promise<TestResponse> {
     const signal = AbortSignal.timeout(REQUEST_MS_MAX)
     return request({
       port: PORT,
