@@ -1,6 +1,5 @@
 import t from 'tap'
-import { checkAutomaticKeys } from '../src/keys/checks/automatic-keys.ts'
-import { movesFiles } from '../src/versions/carry-kept-paths.ts'
+import { checkAutomaticKeys, movesFiles } from '../src/keys/checks/automatic-keys.ts'
 import { protectKeptPaths } from '../src/writes/protect-kept-paths.ts'
 
 const CHOSEN = { keep: ['up'], 'data-directory': true, 'single-instance': true }

@@ -12,8 +12,8 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, mayManage, userOf } from '../api-context.ts'
+import { listDataRecords, readCreatedData } from '../operations/data-records.ts'
 import { leaveDataBehind, noticeFormerData } from './former-directories.ts'
-import { listDataRecords, readCreatedData } from './read-data-records.ts'
 
 /** An editor may know of the directory of the token's present owner, but not of those of earlier owners. */
 export function maySeeData(call: ApiCall, parts: ApiParts, { token, owner }: PrivateIdentity): boolean {

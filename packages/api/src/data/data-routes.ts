@@ -14,10 +14,10 @@ import { z } from 'zod'
 import { type ApiCall, type ApiParts, clusterOf, mayManage, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
+import { listDataRecords, type StoredDataRecord } from '../operations/data-records.ts'
 import { temporaryFilesSchema } from '../schemas/status.ts'
 import { maySeeData } from './data-guards.ts'
 import { moveRecords } from './former-directories.ts'
-import { listDataRecords, type StoredDataRecord } from './read-data-records.ts'
 
 const PATH = '/data-directories'
 const COPIES = /^\w{1,16}(?:,\w{1,16}){0,19}$/

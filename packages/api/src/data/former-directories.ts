@@ -2,19 +2,9 @@
 import { asFormer, type DataMove, isLeftBehind, readFormerName } from '@waiter/applications'
 import { quoteWord, WaiterError } from '@waiter/base'
 import { dataKeyOf, type JsonObject, type PrivateIdentity, parseDataRecord } from '@waiter/services'
-import type { KeyValueStore, Write } from '@waiter/store/port'
+import type { KeyValueStore } from '@waiter/store/port'
 import type { ApiParts } from '../api-context.ts'
-import { listDataRecords, type StoredDataRecord } from './read-data-records.ts'
-
-/** @param read the records from which the move was planned */
-export function listMoveWrites({ removed, stored }: DataMove, read: readonly StoredDataRecord[]): readonly Write[] {
-  const versions = new Map(read.map(({ record, version }) => [dataKeyOf(record), version]))
-  const changes = [
-    ...stored.map(record => ({ key: dataKeyOf(record), value: JSON.stringify(record) })),
-    ...removed.map(record => ({ key: dataKeyOf(record), value: undefined })),
-  ]
-  return changes.map(change => ({ ...change, expected: versions.get(change.key) ?? 0 }))
-}
+import { listDataRecords, listMoveWrites, type StoredDataRecord } from '../operations/data-records.ts'
 
 /** @throws WaiterError WTR_CONTENDED (409) if one of the records has changed since it was read */
 export async function moveRecords(

@@ -19,8 +19,8 @@ import {
 } from '@waiter/services/data'
 import { type ApiCall, type ApiParts, takenOver, userOf } from '../api-context.ts'
 import { type Hosts, openHosts } from '../ask-hosts.ts'
+import { readCreatedData } from '../operations/data-records.ts'
 import { sendPieces } from '../send-pieces.ts'
-import { readCreatedData } from './read-data-records.ts'
 import { readOwnToken } from './temporary-files.ts'
 
 const HEADERS = { 'content-type': 'application/x-tar', 'cache-control': 'no-store' }

@@ -20,8 +20,7 @@ import {
   WRITES_BYTES_MAX,
   type Write,
 } from '@waiter/store/port'
-import { listMoveWrites } from '../data/former-directories.ts'
-import { parseIntact, type StoredDataRecord } from '../data/read-data-records.ts'
+import { listMoveWrites, parseIntact, type StoredDataRecord } from './data-records.ts'
 import { rememberUnkeptPaths } from './remember-unkept.ts'
 
 /**

@@ -8,7 +8,7 @@ import {
   type SnapshotEntry,
   SnapshotReader,
 } from '@waiter/store/port'
-import { parseIntact } from '../data/read-data-records.ts'
+import { parseIntact } from './data-records.ts'
 import { restoreReleaseRecords } from './snapshot-releases.ts'
 import { type Restored, SnapshotRestorer } from './snapshot-restorer.ts'
 import { SpoolFile } from './spool-file.ts'

@@ -2,11 +2,10 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { lstat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { renderKeepCommand } from '@waiter/applications'
 import { quoteWord, WaiterError } from '@waiter/base'
 import { KEPT_HOME, liesIn, listAutomaticPaths } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
-import { printableLine } from '../output/printable.ts'
+import { nameSome } from '../output/printable.ts'
 import { ask, isUnknownCall } from '../status/status-api.ts'
 import type { FolderTarget } from './publish.ts'
 import { keepOf } from './temporary-files.ts'
@@ -45,38 +44,10 @@ export async function nameHiddenFiles(
   }
   if (changed.length === 0) return []
   tell(
-    `The application will not see your changes to ${nameSome(changed)}, because a kept path shows the server's files.`,
+    `The application will not see your changes to ${nameSome(changed, SHOWN_MAX)}, because a kept path shows the server's files.`,
   )
   tell(`To change the server's files, use release-cmd or: waiter run ${quoteWord(token)} -- COMMAND`)
   return changed
-}
-
-/**
- * Names the files in automatically kept paths that both the release and the application have changed. The host answers
- * only when those paths have the files of the serving version, so this also ends a rollback or a failed deployment.
- */
-export async function nameConflicts(
-  { api, token, tell }: Pick<FolderTarget, 'api' | 'token' | 'tell'>,
-  body: JsonObject,
-): Promise<readonly string[]> {
-  if (listAutomaticPaths(body).length === 0) return []
-  const answer = await ask(api, 'POST /temporary-files', { token }).catch(error => {
-    if (!(error instanceof WaiterError)) throw error
-    tell(`Waiter could not check whether the application has changed files of the release: ${error.message}`)
-  })
-  const conflicts = answer?.conflicts ?? []
-  if (conflicts.length === 0) return []
-  tell(
-    `The application has written, changed or deleted ${nameSome(conflicts)}, so the release's changes there do not apply.`,
-  )
-  const command = printableLine(renderKeepCommand(token, conflicts.slice(0, SHOWN_MAX)))
-  tell(`To take the release's copy, and set the application's aside: ${command} --from release`)
-  return conflicts
-}
-
-function nameSome(files: readonly string[]): string {
-  const more = files.length > SHOWN_MAX ? ` and ${files.length - SHOWN_MAX} more` : ''
-  return printableLine(files.slice(0, SHOWN_MAX).join(', ')) + more
 }
 
 /** Returns undefined for a link. */

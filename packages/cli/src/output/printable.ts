@@ -13,3 +13,9 @@ export function printable(text: string): string {
 export function printableLine(text: string): string {
   return printable(text).replaceAll('\n', '\\n').replaceAll('\t', '\\t')
 }
+
+/** Lists the first names on one line, and counts the others. */
+export function nameSome(names: readonly string[], shownMax = 5): string {
+  const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : ''
+  return printableLine(names.slice(0, shownMax).join(', ')) + more
+}

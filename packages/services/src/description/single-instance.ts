@@ -1,8 +1,8 @@
 import type { ServicesConfig } from '../config.ts'
+import { movesFiles } from '../keys/checks/automatic-keys.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import type { PreviousToken } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
-import { movesFiles } from '../versions/carry-kept-paths.ts'
 import { mergeDefaults } from './effective-description.ts'
 
 /** Returns true if at most one instance of the description's token may exist at any time. */

@@ -1,5 +1,5 @@
 // With `auto-keep`, neither a deployment nor a rollback drops a kept path.
-import { KEEP_SWITCHES, type KeepKeys, listAutomaticPaths, listKeptPaths } from '../keys/checks/automatic-keys.ts'
+import { KEEP_SWITCHES, listKeptPaths } from '../keys/checks/automatic-keys.ts'
 import { liesIn } from '../keys/checks/kept-paths.ts'
 import type { PreviousToken } from '../model/token.ts'
 
@@ -12,12 +12,6 @@ const COMPANIONS = [...KEEP_SWITCHES, 'automatic-keys', 'min-instances', 'max-in
 export function listDroppedPaths(present: Keys, next: Keys): readonly string[] {
   if ((present.image ?? next.image) !== undefined) return []
   return listKeptPaths(present).filter(path => !listKeptPaths(next).some(one => liesIn(path, one)))
-}
-
-/** Returns true if Waiter has chosen a path for the later version at which the earlier one writes beside its own code. */
-export function movesFiles(earlier: Keys, later: KeepKeys): boolean {
-  const keep = listAutomaticPaths(later)
-  return keep.length > 0 && listDroppedPaths({ keep }, earlier).length > 0
 }
 
 /** Adds paths to a list, in place of those that lie in them. */

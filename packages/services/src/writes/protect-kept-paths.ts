@@ -1,28 +1,16 @@
 // The server applies these rules itself, so that they also hold for earlier commands and for callers of the API.
-import { isAutomatic, listAutomaticPaths, listKeptPaths } from '../keys/checks/automatic-keys.ts'
+import {
+  findWishForInstances,
+  fitSingleInstance,
+  listAutomaticPaths,
+  listKeptPaths,
+  warnOfSharedFiles,
+} from '../keys/checks/automatic-keys.ts'
 import type { PreviousToken } from '../model/token.ts'
 import type { JsonObject } from '../values/json.ts'
 import { joinKeptPaths, listDroppedPaths } from '../versions/carry-kept-paths.ts'
 
 const SINGLE = 'single-instance'
-
-/** Names a key with which the owner asks for several instances. */
-export function findWishForInstances(body: JsonObject): string | undefined {
-  const count = ['min-instances', 'max-instances'].find(key => Number(body[key]) > 1)
-  if (count !== undefined) return `${count}: ${body[count]}`
-  return Number(Object(body['traffic-split']).percent) < 100 ? 'traffic-split' : undefined
-}
-
-/** Lets a `single-instance` that Waiter chose give way to the owner's keys. */
-export function fitSingleInstance<Body extends JsonObject>(body: Body): Body {
-  if (!isAutomatic(body, SINGLE)) return body
-  const isSingle = body['fixed-port'] !== undefined || (body[SINGLE] === true && !findWishForInstances(body))
-  return { ...body, [SINGLE]: isSingle, 'automatic-keys': { ...Object(body['automatic-keys']), [SINGLE]: isSingle } }
-}
-
-export function warnOfSharedFiles(wish: string): string {
-  return `Because of ${wish}, several instances may write to the kept files at once, which can damage a database or a store.`
-}
 
 /** Returns the body to validate and store in place of the given one, and a warning for each change that may surprise. */
 export function protectKeptPaths(

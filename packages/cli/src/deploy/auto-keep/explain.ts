@@ -3,7 +3,7 @@ import { formatBytes, quoteWord } from '@waiter/base'
 import { KEPT_PATHS_MAX, liesIn, listDroppedPaths } from '@waiter/services/data'
 import { APP_FILE } from '../../documents/app-file.ts'
 import type { JsonObject } from '../../documents/json-document.ts'
-import { printable, printableLine } from '../../output/printable.ts'
+import { nameSome, printable } from '../../output/printable.ts'
 import { readRecord } from '../deploy-keys.ts'
 import { AUTO_KEEP, UNDO } from './keys.ts'
 
@@ -77,9 +77,4 @@ function explainObstacle({ path, copies, obstacle }: BlockedPath, { token, confl
     'silent-host': 'A host that may have the files has not answered. Wait until it is back.',
   }
   return texts[obstacle]
-}
-
-function nameSome(names: readonly string[]): string {
-  const more = names.length > SHOWN_MAX ? ` and ${names.length - SHOWN_MAX} more` : ''
-  return printableLine(names.slice(0, SHOWN_MAX).join(', ')) + more
 }

@@ -1,9 +1,13 @@
 /** The paths that a token keeps, and the files that it would lose. */
 export {
+  findWishForInstances,
+  fitSingleInstance,
   hasOnlyAutomaticData,
   isAutomatic,
   KEEP_SWITCHES,
   listAutomaticPaths,
+  movesFiles,
+  warnOfSharedFiles,
 } from '../../keys/checks/automatic-keys.ts'
 export {
   beginsAsDirectory,
@@ -18,8 +22,7 @@ export {
   overlaps,
   withoutSlash,
 } from '../../keys/checks/kept-paths.ts'
-export { joinKeptPaths, listDroppedPaths, movesFiles } from '../../versions/carry-kept-paths.ts'
-export { findWishForInstances, fitSingleInstance, warnOfSharedFiles } from '../../writes/protect-kept-paths.ts'
+export { joinKeptPaths, listDroppedPaths } from '../../versions/carry-kept-paths.ts'
 export {
   DISK_USER_KINDS,
   type DiskReport,

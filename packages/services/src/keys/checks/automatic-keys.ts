@@ -1,7 +1,7 @@
 // The key `automatic-keys` records the values that Waiter has chosen for a token's files. Any other value is the owner's.
-import { isJsonObject } from '../../values/json.ts'
+import { isJsonObject, type JsonObject } from '../../values/json.ts'
 import { TEXT_LIST_SCHEMA, type ValueSchema, withSchema } from '../../values/value-checks.ts'
-import { checkKeep } from './kept-paths.ts'
+import { checkKeep, liesIn } from './kept-paths.ts'
 
 /** The keys that come with kept paths. */
 export const KEEP_SWITCHES = ['data-directory', 'fixed-directory', 'single-instance'] as const
@@ -11,6 +11,8 @@ export type AutomaticKeys = { readonly keep?: readonly string[] } & { readonly [
 
 /** The keys of a token that concern kept paths. They need not have been validated. */
 export type KeepKeys = { readonly [key in KeepSwitch | 'keep' | 'automatic-keys']?: unknown }
+
+const SINGLE = 'single-instance'
 
 const SCHEMA: ValueSchema = {
   type: 'object',
@@ -43,4 +45,28 @@ export function listAutomaticPaths(keys: KeepKeys): readonly string[] {
 /** Returns true if the owner has asked neither for the data directory nor for any path in it. */
 export function hasOnlyAutomaticData(keys: KeepKeys): boolean {
   return isAutomatic(keys, 'data-directory') && listAutomaticPaths(keys).length === listKeptPaths(keys).length
+}
+
+/** Returns true if Waiter has chosen a path for the later version at which the earlier one writes beside its own code. */
+export function movesFiles(earlier: KeepKeys & { readonly image?: unknown }, later: KeepKeys): boolean {
+  const isKept = (path: string): boolean => listKeptPaths(earlier).some(one => liesIn(path, one))
+  return earlier.image === undefined && !listAutomaticPaths(later).every(isKept)
+}
+
+/** Names a key with which the owner asks for several instances. */
+export function findWishForInstances(body: JsonObject): string | undefined {
+  const count = ['min-instances', 'max-instances'].find(key => Number(body[key]) > 1)
+  if (count !== undefined) return `${count}: ${body[count]}`
+  return Number(Object(body['traffic-split']).percent) < 100 ? 'traffic-split' : undefined
+}
+
+/** Lets a `single-instance` that Waiter chose give way to the owner's keys. */
+export function fitSingleInstance<Body extends JsonObject>(body: Body): Body {
+  if (!isAutomatic(body, SINGLE)) return body
+  const isSingle = body['fixed-port'] !== undefined || (body[SINGLE] === true && !findWishForInstances(body))
+  return { ...body, [SINGLE]: isSingle, 'automatic-keys': { ...Object(body['automatic-keys']), [SINGLE]: isSingle } }
+}
+
+export function warnOfSharedFiles(wish: string): string {
+  return `Because of ${wish}, several instances may write to the kept files at once, which can damage a database or a store.`
 }

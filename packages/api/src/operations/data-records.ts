@@ -1,5 +1,6 @@
+import type { DataMove } from '@waiter/applications'
 import { type DataRecord, dataKeyOf, type PrivateIdentity, parseDataRecord, STORE_PREFIXES } from '@waiter/services'
-import type { KeyValueStore, Version } from '@waiter/store/port'
+import type { KeyValueStore, Version, Write } from '@waiter/store/port'
 
 export interface StoredDataRecord {
   readonly record: DataRecord
@@ -31,4 +32,14 @@ export async function readCreatedData(
   const entry = await store.get(dataKeyOf(identity))
   const record = entry && parseDataRecord(entry.value)
   return record?.state === 'created' ? record : undefined
+}
+
+/** @param read the records from which the move was planned */
+export function listMoveWrites({ removed, stored }: DataMove, read: readonly StoredDataRecord[]): readonly Write[] {
+  const versions = new Map(read.map(({ record, version }) => [dataKeyOf(record), version]))
+  const changes = [
+    ...stored.map(record => ({ key: dataKeyOf(record), value: JSON.stringify(record) })),
+    ...removed.map(record => ({ key: dataKeyOf(record), value: undefined })),
+  ]
+  return changes.map(change => ({ ...change, expected: versions.get(change.key) ?? 0 }))
 }

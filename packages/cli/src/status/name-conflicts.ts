@@ -1,0 +1,32 @@
+import { renderKeepCommand } from '@waiter/applications'
+import { WaiterError } from '@waiter/base'
+import { listAutomaticPaths } from '@waiter/services/data'
+import type { JsonObject } from '../documents/json-document.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
+import { nameSome, printableLine } from '../output/printable.ts'
+import { ask } from './status-api.ts'
+
+const SHOWN_MAX = 10
+
+/**
+ * Names the files in automatically kept paths that both the release and the application have changed. The host answers
+ * only when those paths have the files of the serving version, so this also ends a rollback or a failed deployment.
+ */
+export async function nameConflicts(
+  { api, token, tell }: { readonly api: WaiterApi; readonly token: string; tell(text: string): void },
+  body: JsonObject,
+): Promise<readonly string[]> {
+  if (listAutomaticPaths(body).length === 0) return []
+  const answer = await ask(api, 'POST /temporary-files', { token }).catch(error => {
+    if (!(error instanceof WaiterError)) throw error
+    tell(`Waiter could not check whether the application has changed files of the release: ${error.message}`)
+  })
+  const conflicts = answer?.conflicts ?? []
+  if (conflicts.length === 0) return []
+  tell(
+    `The application has written, changed or deleted ${nameSome(conflicts, SHOWN_MAX)}, so the release's changes there do not apply.`,
+  )
+  const command = printableLine(renderKeepCommand(token, conflicts.slice(0, SHOWN_MAX)))
+  tell(`To take the release's copy, and set the application's aside: ${command} --from release`)
+  return conflicts
+}
