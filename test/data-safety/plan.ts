@@ -36,8 +36,6 @@ const WEIGHTS = {
 export type Action = keyof typeof WEIGHTS
 const ACTIONS = Object.entries(WEIGHTS).flatMap(([action, weight]) => Array<Action>(weight).fill(action as Action))
 const ON_FULL_DISK: readonly Action[] = ['write', 'task write', 'tar in', 'deploy', 'rollback', 'keep', 'kill']
-/** `waiter data keep` needs a single instance, and so does a HOME that is not kept. */
-const WHEN_SHARED: Readonly<Record<string, string>> = { keep: 'deploy under load', HOME: 'uploads' }
 
 export interface Step {
   readonly action: Action
@@ -88,12 +86,13 @@ export function planSeed(seed: number): SeedPlan {
   const random = createPrng(seed)
   const isNew = seed % 2 === 0
   const isShared = seed % 4 === 2
-  const fit = <Word extends string>(word: Word): Word => ((isShared && WHEN_SHARED[word]) || word) as Word
   const keep =
     isShared || random.below(4) === 0 ? [] : KEEPABLE.filter(path => path === 'uploads' || random.below(2) === 0)
   const drawStep = (actions: readonly Action[]): Step => {
-    const action = fit(pick(random, actions))
-    return { action, place: fit(pick(random, action === 'keep' ? KEPT_LATER : PLACES)), coin: random.below(2) === 0 }
+    const action = pick(random, actions)
+    const place = pick(random, action === 'keep' ? KEPT_LATER : PLACES)
+    // Each of several instances has a HOME of its own.
+    return { action, place: isShared && place === 'HOME' ? 'uploads' : place, coin: random.below(2) === 0 }
   }
   const drawRound = (first: Action) => [[first], ACTIONS, ACTIONS].map(drawStep)
   const host = planHost(hostOf(seed))

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { explainMissedChoice, isAnsweredBy, isSurelyMissed } from '@waiter/applications'
 import { findMemberLacking, readVolumePlace } from '@waiter/services'
-import { liesIn } from '@waiter/services/data'
+import { findWishForInstances, liesIn, listAutomaticPaths, warnOfSharedFiles } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
-import { withOwnersKeys } from '../deploy/auto-keep/keys.ts'
+import { AUTO_KEEP, AUTOMATIC, withOwnersKeys } from '../deploy/auto-keep/keys.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
@@ -64,10 +64,19 @@ export async function addKeptPaths(
   if (added.length > 0) {
     const needed = { 'run-as-user': await api.whoAmI(), 'single-instance': true }
     const keep = await joinPaths(api, token, kept, added)
-    const body = withOwnersKeys({ ...needed, ...before, keep, 'data-directory': true }, [{ keep: added }])
+    const wanted = { ...needed, ...before, keep, 'data-directory': true }
+    // Only a path that counts as Waiter's choice moves without `single-instance`.
+    const wish = before[AUTO_KEEP] === true ? findWishForInstances(before) : undefined
+    const chosen = keep.filter(path => [...listAutomaticPaths(before), ...added].includes(path))
+    const record = { ...Object(before[AUTOMATIC]), 'single-instance': false, keep: chosen }
+    const body =
+      wish === undefined
+        ? withOwnersKeys(wanted, [{ keep: added }])
+        : { ...wanted, 'single-instance': false, [AUTOMATIC]: record }
     etag = (await api.writeToken(token, body, stored.etag)).etag
     tell(`Updated the token in ${api.cluster.name}.`)
     for (const change of computeChanges(before, body)) io.err(`  ${renderChange(change)}`)
+    if (wish !== undefined) tell(warnOfSharedFiles(wish))
     tell('The data directory is on one host and is not replicated. Back it up yourself.')
     if ([before['deploy-keys']].flat().includes('keep') && (before['auto-keep'] !== true || kept.length === 0))
       tell('Add the paths to keep in waiter-app.yaml too, or the next deployment removes them.')

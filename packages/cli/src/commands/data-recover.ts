@@ -208,6 +208,7 @@ async function findPathsToKeep({ api, token, entry, paths }: Wanted): Promise<re
   const needed = entry.place === 'home' || paths.length === 0 ? entry.keep : [...new Set(named)]
   // No kept path may contain another.
   const added = needed.filter(path => !kept.some(one => liesIn(path, one) || liesIn(one, path)))
+  if (added.length > 0 && findWishForInstances(body) !== undefined) throw refuse(`${token} needs single-instance: true`)
   if (kept.length + added.length === 0) throw refuse('Waiter cannot tell which paths to keep. Name them with --path')
   return added
 }
