@@ -23,3 +23,11 @@ t.test('a new token gets a fixed directory, and another one gets an offer until 
       t.strictSame(deploy(stored, given), [undefined, 0])
   }
 })
+
+t.test("the key is recorded as Waiter's choice where all hosts know the record", async t => {
+  const recordOn = (release: string) =>
+    withFixedDirectory({ members: [{ nodeId: 'a', release }], tell: () => undefined }, () => KEEPING)({})[
+      'automatic-keys'
+    ]
+  t.strictSame([recordOn('0.5.0'), recordOn('0.6.0')], [undefined, { 'fixed-directory': true }])
+})

@@ -8,8 +8,8 @@ import type { Compose } from './write-version.ts'
 
 const KEY = 'fixed-directory'
 const OFFER =
-  "Its kept paths are symbolic links, which tar and rsync do not follow. To make them real on Waiter's own hosts " +
-  `(not below .waiter), and to run every release at one path, write in ${APP_FILE}: ${KEY}: true (false ends this hint)`
+  "Its kept paths are symbolic links, which tar and rsync do not follow. To make them real on Waiter's own hosts, " +
+  `and to run every release at one path, write in ${APP_FILE}: ${KEY}: true (false ends this hint)`
 
 /** Gives a new token with kept paths a fixed directory, and offers it for another token. */
 export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | 'tell'>, compose: Compose): Compose {
@@ -18,7 +18,9 @@ export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | '
     const body = compose(stored)
     if (body[KEY] !== undefined || !admitsFixedDirectory(body) || findMemberLacking(members, '0.5.0')) return body
     if (Object.keys(stored).length === 0)
-      return members.length === 0 ? body : { ...body, [KEY]: true, ...recordChoice(body) }
+      return members.length === 0
+        ? body
+        : { ...body, [KEY]: true, ...(!findMemberLacking(members, '0.6.0') && recordChoice(body)) }
     if (!hasTold) tell(OFFER)
     hasTold = true
     return body
@@ -26,5 +28,5 @@ export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | '
 }
 
 function recordChoice({ [AUTOMATIC]: record }: JsonObject): JsonObject {
-  return record === undefined ? {} : { [AUTOMATIC]: { ...Object(record), [KEY]: true } }
+  return { [AUTOMATIC]: { ...Object(record), [KEY]: true } }
 }

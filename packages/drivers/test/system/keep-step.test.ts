@@ -51,7 +51,7 @@ async function begin(t: Test, dataName = 'data') {
     await runner.close()
     await new KeepStep(runner.host, dataDir, NOTES as never).rescue(define(release), dataDirectory)
   }
-  const start = async (
+  const prepare = async (
     release: string,
     keys: object = {},
     kind: Partial<PendingStart> = { isInstance: true },
@@ -60,13 +60,12 @@ async function begin(t: Test, dataName = 'data') {
     const definition = define(release, keys)
     const data = { appliesTo: () => true, prepare: async () => ({ dataDirectory }) }
     const steps = [runner.startStep, data, step]
-    return (
-      await runStartSteps(
-        steps.filter(step => step.appliesTo(definition)),
-        { definition, identity, ...kind },
-      )
-    ).workingDirectory!
+    return await runStartSteps(
+      steps.filter(step => step.appliesTo(definition)),
+      { definition, identity, ...kind },
+    )
   }
+  const start = async (...args: Parameters<typeof prepare>) => (await prepare(...args)).workingDirectory!
   const removeReleases = async (): Promise<void> => {
     while (directories.listByUse().length > 0) await new DirectoryUpkeep(runner.host, async () => true).sweep()
   }
@@ -83,6 +82,7 @@ async function begin(t: Test, dataName = 'data') {
     one,
     two,
     list,
+    prepare,
     start,
     shutDown,
     removeReleases,
@@ -116,18 +116,24 @@ t.test('a path through an earlier release leads to the kept files for as long as
   )
 })
 
-t.test('no fixed directory begins at a hidden path, but one that is there goes on', async t => {
+t.test('only an owner begins a fixed directory at a hidden path, but one that is there goes on', async t => {
+  const CHOSEN = { ...FIXED, 'automatic-keys': FIXED }
+  const asked = await begin(t, '.data')
+  t.equal(await asked.start(asked.one, FIXED), join(asked.dataDirectory, 'waiter-app'))
   const [hidden, open] = [await begin(t, '.data'), await begin(t)]
-  const first = await hidden.start(hidden.one, FIXED)
+  const first = await hidden.start(hidden.one, CHOSEN)
   t.notMatch(run(first, 'pwd -P; printf a >up/db'), '/.')
-  t.equal(await hidden.start(hidden.one, FIXED, { isExclusive: true }), first, 'a task sees the same files')
-  t.equal(run(await hidden.start(hidden.two, FIXED), `cat code up/db ${first}/up/db`), '2aa')
+  t.equal(await hidden.start(hidden.one, CHOSEN, { isExclusive: true }), first, 'a task sees the same files')
+  t.equal(run(await hidden.start(hidden.two, CHOSEN), `cat code up/db ${first}/up/db`), '2aa')
   t.strictSame(readdirSync(hidden.dataDirectory), ['.kept'])
+  const task = await hidden.prepare(hidden.two, CHOSEN, { isExclusive: true })
+  const packing = `TAR_OPTIONS='${task.environment?.['TAR_OPTIONS']}' tar cf - up | tar xOf - up/db`
+  t.equal(run(task.workingDirectory!, packing), 'a', 'a backup has the files, and not the link')
 
   run(await open.start(open.one, FIXED), 'printf b >up/db')
   rmSync(hidden.dataDirectory, { recursive: true })
   renameSync(open.dataDirectory, hidden.dataDirectory)
-  const fixed = await hidden.start(hidden.two, FIXED)
+  const fixed = await hidden.start(hidden.two, CHOSEN)
   t.strictSame([fixed, run(fixed, 'cat code up/db')], [join(hidden.dataDirectory, 'waiter-app'), '2b'])
 })
 

@@ -3,7 +3,7 @@ import { noteTaken } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, type ServiceDefinition } from '@waiter/services'
-import { KEPT_HOME, listAutomaticPaths, nameKept, usesFixedDirectory } from '@waiter/services/data'
+import { isAutomatic, KEPT_HOME, listAutomaticPaths, nameKept, usesFixedDirectory } from '@waiter/services/data'
 import { hasDot } from '../../../process/dotless/dotless-folder.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import type { StoredInstance } from '../../../process/state-files.ts'
@@ -71,6 +71,8 @@ export class KeepStep implements StartStep {
       usesFixedDirectory(definition.effective) && !isReleaseStep && (await this.#bringCode(keeping, release, start))
     if (isAlone && !isFixed) await this.#bringPaths(keeping, start)
     this.#labelFixed(keeping)
+    const isLinkedTask = usesFixedDirectory(definition.effective) && !isFixed && !isInstance && !isReleaseStep
+    if (isLinkedTask) return { environment: { ...environment, ...followLinks(definition) }, workingDirectory: release }
     return { environment, workingDirectory: isFixed ? join(dataDirectory, FIXED_FOLDER) : release }
   }
 
@@ -173,12 +175,13 @@ export class KeepStep implements StartStep {
   }
 
   /**
-   * Returns false if the process runs in its release directory. A task does so if the fixed one keeps other code. And no
-   * fixed directory is created where it would put a dot into the path, because only a mount could hide that dot.
+   * Returns false if the process runs in its release directory. A task does so if the fixed one keeps other code. And
+   * unless the owner has asked for one, no fixed directory is created at a path with a dot, which only a mount could hide.
    */
   async #bringCode(keeping: Keeping, release: string, start: PendingStart): Promise<boolean> {
     const { definition, dataDirectory, paths, isAlone } = keeping
-    if (hasDot(dataDirectory) && !hasDot(release) && readFixedCode(dataDirectory) === undefined) return false
+    const addsDot = hasDot(dataDirectory) && !hasDot(release) && readFixedCode(dataDirectory) === undefined
+    if (addsDot && isAutomatic(definition.effective, 'fixed-directory')) return false
     const code: FixedCode = {
       // The marker also tells the files of a release step from the release without them.
       release: this.#host.directories.findMarker(basename(release))?.release ?? definition.effective.release!,
@@ -214,6 +217,11 @@ export class KeepStep implements StartStep {
     const key = [definition.id, ...(this.#notes.find(tenant)?.chosen ?? [])].join(' ')
     return attempts.run(key, action, signal => KeepWork.hold(this.#host, keeping, signal, use))
   }
+}
+
+/** A backup with `waiter run -- tar` expects the real files of a fixed directory, and would silently pack only links. */
+function followLinks({ effective }: ServiceDefinition): Record<string, string> {
+  return { TAR_OPTIONS: effective.env?.['TAR_OPTIONS'] ?? '--dereference --keep-directory-symlink' }
 }
 
 /** On a full disk, the owner needs a task to make room. */

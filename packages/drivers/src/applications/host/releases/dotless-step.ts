@@ -13,7 +13,7 @@ const TRIAL_MS_MAX = 30_000
 /**
  * Shows code that runs inside its data directory at a path without dots, and warns about code that keeps a dot. It
  * follows the steps that choose the working directory. `sudo` fails in a user namespace, and no file can be renamed
- * across a mount. So `KeepStep` puts code there only if it has run there before, or if its release has a dot too.
+ * across a mount. So `KeepStep` puts code there by itself only if its release has a dot too.
  */
 export class DotlessStep implements StartStep {
   readonly #host: Pick<ReleaseHost, 'shell' | 'log'>
