@@ -56,14 +56,15 @@ t.test('uploads move into the data directory under load, and bring no single-ins
   await deploy('album', '// 1')
   await get('album', '/save/pics/first.jpg')
   await get('album', '/save/log.txt')
+  await get('album', '/save/var/cover.jpg')
   for (const [name, command] of [
     ['the first move', () => deploy('album', '// 2', { 'release-cmd': 'test -f pics/first.jpg' })],
     ['a later deployment', () => deploy('album', '// 3')],
     ['a rollback', () => run('rollback album --wait')],
   ] as const)
     t.strictSame(await uploadDuring('album', command()), { code: 0, failures: [], lost: [] }, name)
-  t.has(await read('album'), { keep: ['pics'], 'single-instance': false })
-  await get('album', '/save/pics/index.sqlite')
+  t.has(await read('album'), { keep: ['pics', 'var'], 'single-instance': false })
+  await get('album', '/save/var/index.sqlite')
   t.match(await deploy('album', '// 4'), { code: 0, stderr: /runs a single instance/ }, 'until a database appears')
 })
 

@@ -3,6 +3,7 @@ import {
   type AsideRow,
   beginsAsDirectory,
   isKeepable,
+  isLog,
   KEPT_HOME,
   KEPT_PATHS_MAX,
   liesIn,
@@ -22,8 +23,6 @@ import {
 
 const CACHE = /(?<![a-z])cache[ds]?(?![a-z])|^storage\/framework\//i
 const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webmanifest|mo)$|manifest\.json$/
-const LOG =
-  /(?:^|\/)(?:(?:access|app|debug|error|output|request|server)s?[-_.]?)?logs?(?:[-_.]?[\d-]+)?\.(?:txt|out|jsonl|ndjson)$/i
 /** A directory whose scripts and pages are for browsers. */
 const PUBLIC = /^(?:public|static|www|assets)\//
 const FOR_BROWSERS = /\.(?:m?js|css|html?)$/
@@ -205,7 +204,7 @@ function hasServerCode(path: string, uploaded: readonly string[]): boolean {
 
 /** Only such files may stop a deployment. */
 function isClearlyData({ files }: Pick<WrittenPlace, 'files'>): boolean {
-  return files.some(file => isData(file) && !CACHE.test(file) && !LOG.test(file))
+  return files.some(file => isData(file) && !CACHE.test(file) && !isLog(file))
 }
 
 function isData(file: string): boolean {
@@ -218,7 +217,7 @@ function isDerived(file: string): boolean {
   const [outside = ''] = file.split(/(?<=^(?:data|storage)\/)/)
   return (
     CACHE.test(outside) ||
-    LOG.test(outside) ||
+    isLog(outside) ||
     (!isData(file) && (isCode(file) || BUILD_OUTPUT.test(file) || TOOL_FILE.test(file)))
   )
 }

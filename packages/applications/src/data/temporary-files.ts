@@ -122,7 +122,7 @@ export function describeTemporaryFiles(
   const all = [...new Set(left.flatMap(place => pickExamples(place.files)))]
   const files = all.slice(0, FILES_SHOWN_MAX)
   const endsWithInstance = left.some(({ path, files }) => path === KEPT_HOME || files[0]?.startsWith('/'))
-  const end = endsWithInstance ? 'when the instance stops' : 'with the next release, or when the host restarts'
+  const end = endsWithInstance ? 'when the instance stops' : 'with the next release'
   const remedy =
     paths.length > 0
       ? 'Keep them in a data directory.'

@@ -30,10 +30,6 @@ export async function listFiles(root: string, only?: string): Promise<readonly L
   return (await list(root, only)).files
 }
 
-export async function listFirstFiles(root: string, entriesMax: number): Promise<readonly ListedFile[]> {
-  return (await list(root, undefined, [], entriesMax)).files
-}
-
 export async function listFilesExcept(root: string, leftOut: readonly string[]): Promise<readonly ListedFile[]> {
   return (await list(root, undefined, leftOut)).files
 }
@@ -67,10 +63,9 @@ async function list(
   root: string,
   only: string | undefined,
   leftOut: readonly string[] = [],
-  entriesMax = ENTRIES_MAX,
 ): Promise<{ files: ListedFile[]; hasGaps: boolean }> {
   const files: ListedFile[] = []
-  const left = { data: entriesMax, scratch: Math.min(entriesMax, SCRATCH_ENTRIES_MAX) }
+  const left = { data: ENTRIES_MAX, scratch: SCRATCH_ENTRIES_MAX }
   let isTooDeep = false
   const isReadable = await walkTree(root, async ({ names, kind, at }) => {
     const path = names.join('/')

@@ -33,7 +33,7 @@ export {
   sumDiskUsers,
 } from './disks.ts'
 export { admitsFixedDirectory, usesFixedDirectory } from './fixed-directory.ts'
-export { DATABASE_HEAD_BYTES, isDatabaseHead, isWaiterFile, judgeByName } from './scratch-files.ts'
+export { DATABASE_HEAD_BYTES, isDatabaseHead, isLog, isWaiterFile, judgeByName } from './scratch-files.ts'
 export {
   ASIDE_KEPT_MS,
   type AsideContent,

@@ -11,6 +11,8 @@ const TOOLS: ReadonlySet<string> = new Set([
 ])
 const SCRATCH_FILE =
   /\.(?:log(?:\.\d+)?|pid|lock|sock|tmp|pyc|tsbuildinfo)$|-(?:shm|journal)$|^(?:core|nohup\.out|\.\w+_history)$/
+const LOG =
+  /(?:^|\/)(?:(?:access|app|debug|error|output|request|server)s?[-_.]?)?logs?(?:[-_.]?[\d-]+)?\.(?:txt|out|jsonl|ndjson)$/i
 const WAITER_FILE = /^(?:\.waiter|\.release-(?:done|lock)(?:\/|$))/
 /** The signatures of SQLite, Redis, H2, DuckDB, bbolt and LMDB. */
 const DATABASE_HEAD = /^(?:SQLite format 3|REDIS\d{4}|H:2,|.{8}DUCK|.{16}(?:\xed\xda\f\xed|\xde\xc0\xef\xbe))/s
@@ -26,10 +28,17 @@ export function isWaiterFile(path: string): boolean {
   return WAITER_FILE.test(path)
 }
 
+/** Returns true for a name such as `log.txt`, but not for `workout-log.txt`, which may be a user's. */
+export function isLog(path: string): boolean {
+  return LOG.test(path)
+}
+
 /** Guesses what a file is. A `scratch` file is data if it has the content of a database. End a directory with `/`. */
 export function judgeByName(path: string): 'data' | 'scratch' | 'tool' {
   const names = path.split('/')
   const parents = names.slice(0, -1).map(name => name.toLowerCase())
   if (names.some(isWaiterFile) || parents.some(name => TOOLS.has(name))) return 'tool'
-  return parents.some(name => TEMPORARY.has(name)) || SCRATCH_FILE.test(names.at(-1) ?? '') ? 'scratch' : 'data'
+  return parents.some(name => TEMPORARY.has(name)) || isLog(path) || SCRATCH_FILE.test(names.at(-1) ?? '')
+    ? 'scratch'
+    : 'data'
 }
