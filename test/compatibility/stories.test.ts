@@ -34,6 +34,11 @@ const END = ['load', 'use', 'roll back', 'use', 'reboot', 'use', 'delete', 'depl
 
 const PLOTS: Readonly<Record<string, Plot>> = {
   whole: { steps: [...BEGINNING, ...END], columns: ['0.4.0', '0.5.0', 'main'], kinds: ALL_KINDS },
+  'second-token': {
+    steps: [...BEGINNING, 'delete', ...BEGINNING, 'reboot', 'take over'],
+    columns: ['0.4.0', '0.5.0', 'main'],
+    kinds: ['sqlite-shop', 'public-uploads', 'json-store'],
+  },
   upgrade: {
     steps: [...BEGINNING, 'upgrade', 'use', 'deploy', ...END],
     columns: ['0.5.0', 'upgraded'],
@@ -57,8 +62,9 @@ const isRight = ({ content, version }: Scene): boolean => content === (version ?
 function compare(kind: Kind, ours: readonly Scene[], theirs: readonly Scene[], isUpgraded: boolean): string[] {
   return ours.flatMap((scene, at) => {
     const other = theirs[at]!
-    // A new token starts empty by design. Its data counts after the next step.
-    const lost = isNewToken(ours, at) ? [] : other.items.filter(item => !scene.items.includes(item))
+    // A new token starts without the items of a deleted one by design, unless 0.5.0 has created their directory.
+    const wanted = other.items.filter(item => isUpgraded || scene.saved.includes(item))
+    const lost = wanted.filter(item => !scene.items.includes(item))
     const mustScale = isUpgraded || kind.scales
     return [
       other.exit === 0 && (scene.exit ?? 0) !== 0 && `exits with ${scene.exit}`,
@@ -72,18 +78,16 @@ function compare(kind: Kind, ours: readonly Scene[], theirs: readonly Scene[], i
 /** Lists where a column falls short of what the present release promises. A token of 0.5.0 keeps its restrictions. */
 function check(kind: Kind, scenes: readonly Scene[], isUpgraded: boolean): string[] {
   return scenes.flatMap((scene, at) => {
-    const isFresh = isNewToken(scenes, at) && !kind.isAskedFor
-    const wanted = scene.version === undefined || isFresh ? [] : scene.saved
+    const isDeleted = scenes.slice(0, at + 1).some(({ step }) => step === 'delete')
+    const wanted = scene.version === undefined ? [] : scene.saved
     return [
       (scene.exit ?? 0) !== 0 && `exits with ${scene.exit}: ${scene.output}`,
       !isUpgraded && !isRight(scene) && `serves ${scene.content}`,
-      !(isUpgraded && isFresh) && String(scene.items) !== String(wanted) && `has [${scene.items}], not [${wanted}]`,
+      !(isUpgraded && isDeleted) && String(scene.items) !== String(wanted) && `has [${scene.items}], not [${wanted}]`,
       !isUpgraded && scene.step === 'load' && scene.scales !== kind.scales && `scales: ${scene.scales}`,
     ].flatMap(problem => (problem ? `step ${at + 1}, ${scene.step}: ${problem}` : []))
   })
 }
-
-const isNewToken = (scenes: readonly Scene[], at: number): boolean => scenes[at - 1]?.step === 'delete'
 
 function describeScene({ exit, content, items, scales }: Scene): string {
   const scaling = scales === undefined ? '' : scales ? 'scales' : 'one instance'

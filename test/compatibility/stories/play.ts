@@ -19,7 +19,7 @@ export interface Scene {
   readonly version: string | undefined
   /** The versions of the served code and of a served file, such as `v2/v1`, or the status of a failed request. */
   readonly content: string
-  /** The items that the application has acknowledged, and those that it lists. */
+  /** The acknowledged items that the present release must still have, and those that the application lists. */
   readonly saved: readonly string[]
   readonly items: readonly string[]
   /** Whether a second instance has answered under load. */
@@ -36,6 +36,8 @@ interface Play {
   /** The versions of the token, of which the last serves. */
   versions: string[]
   saved: string[]
+  /** What a deleted token has saved, if a new one must start without it. */
+  left: string[]
   backup?: { readonly directory: string; readonly saved: readonly string[] }
 }
 
@@ -76,11 +78,13 @@ const STEPS = {
   },
   delete: async (play: Play): Promise<Outcome> => {
     play.versions = []
+    if (!play.kind.isAskedFor) play.left = play.saved.splice(0)
     return await command(play, ['delete', TOKEN, '--force'])
   },
-  /** Runs the command that the last deployment has printed for the data of the deleted token, if it has printed one. */
+  /** Runs the command that a deployment has printed for the data of the deleted token, if there is one. */
   'take over': async (play: Play): Promise<Outcome> => {
-    const words = /waiter (data take-over .*)/.exec(play.scenes.at(-1)?.output ?? '')?.[1]
+    const words = /waiter (data take-over .*)/.exec(play.scenes.map(({ output }) => output).join('\n'))?.[1]
+    if (!play.kind.isAskedFor) play.saved = play.left
     return words === undefined ? {} : await command(play, words.split(' '))
   },
   // These two steps follow "Back it up" in docs/guides/data.md of 0.5.0.
@@ -105,7 +109,7 @@ export async function playStory(
   setting: Pick<Play, 'stage' | 'kind' | 'upgradesTo'>,
   steps: readonly StepName[],
 ): Promise<readonly Scene[]> {
-  const play: Play = { ...setting, scenes: [], versions: [], saved: [] }
+  const play: Play = { ...setting, scenes: [], versions: [], saved: [], left: [] }
   await play.stage.start()
   for (const step of steps) {
     const outcome = await STEPS[step](play)
