@@ -39,6 +39,11 @@ const PLOTS: Readonly<Record<string, Plot>> = {
     columns: ['0.4.0', '0.5.0', 'main'],
     kinds: ['sqlite-shop', 'public-uploads', 'json-store'],
   },
+  'same-code': {
+    steps: [...BEGINNING, 'delete', 'deploy same', 'use', 'deploy', 'use', 'take over'],
+    columns: ['0.4.0', '0.5.0', 'main'],
+    kinds: ['sqlite-shop', 'json-store'],
+  },
   upgrade: {
     steps: [...BEGINNING, 'upgrade', 'use', 'deploy', ...END],
     columns: ['0.5.0', 'upgraded'],

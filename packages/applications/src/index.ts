@@ -23,10 +23,13 @@ export { decideDataClaim, noteGrant, usesDataOf } from './data/decide-data-claim
 export {
   asFormer,
   type DataMove,
+  forgetEarlierFiles,
   isLeftBehind,
+  isOfEarlierToken,
   planDataRestore,
   planTakeOver,
   readFormerName,
+  startsAfresh,
 } from './data/former-directories.ts'
 export { findOwnerAt } from './data/owner-at.ts'
 export {

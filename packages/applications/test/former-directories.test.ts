@@ -1,4 +1,14 @@
-import { asFormer, isLeftBehind, noteGrant, planDataRestore, planTakeOver, readFormerName } from '@waiter/applications'
+import {
+  asFormer,
+  forgetEarlierFiles,
+  isLeftBehind,
+  isOfEarlierToken,
+  noteGrant,
+  planDataRestore,
+  planTakeOver,
+  readFormerName,
+  startsAfresh,
+} from '@waiter/applications'
 import type { DataRecord, TokenRecord } from '@waiter/services'
 import t from 'tap'
 
@@ -38,6 +48,24 @@ t.test('only an automatic directory is left behind, and only by a new token that
   t.notOk(isLeftBehind(first, { ...asking, deleted: true }, automatic), 'the owner asked after the last start')
   t.notOk(isLeftBehind({ ...first, automatic: undefined }, deleted, automatic))
   t.notOk(isLeftBehind({ ...first, state: 'removing' }, deleted, automatic))
+})
+
+t.test('the files that a deleted token has left beside its code do not count for a new one', async t => {
+  const deleted = { ...system, 'auto-keep': true, deleted: true }
+  t.ok(startsAfresh(undefined, deleted, automatic))
+  t.notOk(startsAfresh(undefined, deleted, asking), 'the owner asks for them')
+  t.notOk(startsAfresh(first, deleted, automatic), 'the directory is inherited')
+  t.notOk(startsAfresh(undefined, { ...deleted, 'auto-keep': false }, automatic))
+  const tenant = { token: 'my-shop', user: 'alice' }
+  const earlier = { ...tenant, taken: [{ path: 'uploads', copy: 'a', newest: true }], chosen: ['a'] }
+  const notes = forgetEarlierFiles(earlier, {}, 10)
+  t.strictSame(JSON.parse(JSON.stringify(notes)), { ...tenant, since: 10 })
+  t.strictSame(forgetEarlierFiles(earlier, automatic, 10).chosen, ['none'], 'a path that is kept from the start')
+  const token = { ...system, release: 'new', previous: { ...deleted, release: 'old' } } as TokenRecord
+  t.ok(isOfEarlierToken({ changedAtMs: 9, release: 'old' }, notes, token))
+  t.notOk(isOfEarlierToken({ changedAtMs: 11, release: 'old' }, notes, token))
+  t.notOk(isOfEarlierToken({ changedAtMs: 9, release: 'new' }, notes, token), 'the new token runs in that directory')
+  t.notOk(isOfEarlierToken({ changedAtMs: 9, release: 'old' }, tenant, token))
 })
 
 t.test('a former directory has a name that no token can have, and that outlasts the sealing for an image', async t => {

@@ -107,7 +107,7 @@ export const KINDS = {
     scales: false,
     hosts: 2,
   },
-  // The first use writes settings with the absolute path of the folder for pages.
+  // The first use writes settings with the absolute path of the folder for pages. The pages look like a store.
   'installed-wiki': {
     files: server({
       add: `if (!fs.existsSync('conf/local.php')) save('conf/local.php', path.resolve('data/pages'))
@@ -116,7 +116,7 @@ export const KINDS = {
       source: 'conf/defaults.php',
     }),
     saves: true,
-    scales: true,
+    scales: false,
   },
   'owner-keeps': {
     files: server({

@@ -50,13 +50,8 @@ const LOAD_REQUESTS_MAX = 60
 const SETTLE_MS_MAX = 30_000
 
 const STEPS = {
-  deploy: async (play: Play): Promise<Outcome> => {
-    const version = `v${count(play, 'deploy') + 1}`
-    writeFiles(join(play.stage.folder, TOKEN), play.kind.files(version))
-    const outcome = await command(play, ['deploy', TOKEN, '--watch-secs', '0'])
-    if (outcome.exit === 0) play.versions.push(version)
-    return outcome
-  },
+  deploy: (play: Play): Promise<Outcome> => deploy(play, `v${count(play, 'deploy') + 1}`),
+  'deploy same': (play: Play): Promise<Outcome> => deploy(play, `v${count(play, 'deploy')}`),
   use: async (play: Play): Promise<Outcome> => {
     const item = String.fromCharCode('a'.charCodeAt(0) + count(play, 'use'))
     if ((await visit(play, `/add/${item}`)).status === 200 && play.kind.saves) play.saved.push(item)
@@ -125,6 +120,13 @@ const count = ({ scenes }: { readonly scenes: readonly { readonly step: string }
 async function command({ stage }: Play, args: readonly string[]): Promise<Outcome> {
   const { code, stdout, stderr }: Run = await stage.run(args)
   return { exit: code, output: stderr + stdout }
+}
+
+async function deploy(play: Play, version: string): Promise<Outcome> {
+  writeFiles(join(play.stage.folder, TOKEN), play.kind.files(version))
+  const outcome = await command(play, ['deploy', TOKEN, '--watch-secs', '0'])
+  if (outcome.exit === 0) play.versions.push(version)
+  return outcome
 }
 
 async function inMaintenance(play: Play, work: (archive: string) => unknown): Promise<Outcome> {

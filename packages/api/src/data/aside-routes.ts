@@ -25,6 +25,7 @@ const entrySchema = z.strictObject({
   'written-at': z.string(),
   'expires-at': z.string().nullable(),
   superseded: z.array(z.string()),
+  'of-earlier-token': z.literal(true).optional(),
   files: z.int(),
   bytes: z.number(),
   examples: z.array(z.string()),

@@ -61,13 +61,15 @@ function isNew({ tokens }: ApiParts, token: string): boolean {
  */
 export function guardNewToken(call: ApiCall, parts: ApiParts, token: string, body: JsonObject) {
   const identity = { token, owner: typeof body['owner'] === 'string' ? body['owner'] : userOf(call) }
+  const named = body['run-as-user'] ?? '*'
+  const user = named === '*' ? (parts.options.services.oneUser ?? userOf(call)) : String(named)
   let mayHaveFormer = false
   return {
     prepare: async (): Promise<void> => {
       if (!isNew(parts, token) || call.req.query('update-mode') === 'admin') return
       // An earlier attempt may have moved the directory, and failed to write the token.
       mayHaveFormer ||= parts.tokens.find(token) !== undefined
-      if (await leaveDataBehind(parts, identity, body)) mayHaveFormer = true
+      if (await leaveDataBehind(parts, { ...identity, user }, body)) mayHaveFormer = true
     },
     // The token is written already, so a failed read must not turn the response into an error.
     notice: async (): Promise<readonly string[]> =>

@@ -1,7 +1,15 @@
 // Moves the records of data directories between a token and its former directories. The rules are in `@waiter/applications`.
-import { asFormer, type DataMove, isLeftBehind, readFormerName } from '@waiter/applications'
-import { quoteWord, WaiterError } from '@waiter/base'
-import { dataKeyOf, type JsonObject, type PrivateIdentity, parseDataRecord } from '@waiter/services'
+import {
+  asFormer,
+  type DataMove,
+  forgetEarlierFiles,
+  isLeftBehind,
+  readFormerName,
+  startsAfresh,
+  temporaryFilesKeyOf,
+} from '@waiter/applications'
+import { quoteWord, updateRecord, WaiterError } from '@waiter/base'
+import { type DataClaim, dataKeyOf, type JsonObject, type PrivateIdentity, parseDataRecord } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store/port'
 import type { ApiParts } from '../api-context.ts'
 import { listDataRecords, listMoveWrites, type StoredDataRecord } from '../operations/data-records.ts'
@@ -22,16 +30,31 @@ export async function moveRecords(
  * Makes way for a new token. Call it before the token is written, so that no instance can start with the old data.
  * The token is read after the record. So if another writer creates the token meanwhile, its directory is not moved.
  *
+ * @param user the user as whom the new token runs
  * @returns true if the directory of an earlier token has become a former one
  */
-export async function leaveDataBehind(parts: ApiParts, identity: PrivateIdentity, body: JsonObject): Promise<boolean> {
+export async function leaveDataBehind(
+  parts: ApiParts,
+  { user, ...identity }: DataClaim,
+  body: JsonObject,
+): Promise<boolean> {
   const { store, log } = parts.options
   const entry = await store.get(dataKeyOf(identity))
-  if (entry === undefined || store.compareAndSetAll === undefined) return false
-  const record = parseDataRecord(entry.value)
-  if (!isLeftBehind(record, (await parts.tokenService.read(identity.token)).record, body)) return false
-  await moveRecords(store, { removed: [record], stored: [asFormer(record)] }, [{ record, version: entry.version }])
-  log.info({ ...identity, name: record.name }, 'a new token does not inherit an automatic data directory')
+  const stored = entry && { record: parseDataRecord(entry.value), version: entry.version }
+  const earlier = stored
+    ? (await parts.tokenService.read(identity.token)).record
+    : parts.tokens.find(identity.token)?.record
+  const isLeft = stored !== undefined && isLeftBehind(stored.record, earlier, body)
+  // The notes go first, because after a crash only the directory would show that they are outdated.
+  if (isLeft || startsAfresh(stored?.record, earlier, body)) {
+    const tenant = { token: identity.token, user }
+    const update = (text: string | undefined): string =>
+      JSON.stringify(forgetEarlierFiles(text === undefined ? tenant : JSON.parse(text), body, Date.now()))
+    await updateRecord({ store, key: temporaryFilesKeyOf(tenant), update, busy: 'give-up' })
+  }
+  if (!isLeft) return false
+  await moveRecords(store, { removed: [stored.record], stored: [asFormer(stored.record)] }, [stored])
+  log.info({ ...identity, name: stored.record.name }, 'a new token does not inherit an automatic data directory')
   return true
 }
 

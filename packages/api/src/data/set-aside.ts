@@ -1,6 +1,7 @@
 // Decides who gets the files that hosts have set aside, and carries them to the client or to another host.
 import {
   findOwnerAt,
+  isOfEarlierToken,
   recentPlacesOf,
   type TakenCopy,
   type TemporaryFilesRecord,
@@ -48,10 +49,13 @@ export async function listEntries(
       content.examples,
     )
   }
+  const isEarlier = ({ user = '', release, content }: AsideEntry): boolean =>
+    isOfEarlierToken({ changedAtMs: content.changedAtMs, release }, notes.get(user), record)
   const lists = await hosts.askAll(async (disk, _, host) =>
     (await disk.listAside(token, [...users], scope)).map(entry => ({
       ...render(entry, host, findOwner(entry, record), taken),
       keep: suggestKeep(entry),
+      ...(isEarlier(entry) && { 'of-earlier-token': true as const }),
     })),
   )
   const entries = lists.flat().filter(({ owner }) => {

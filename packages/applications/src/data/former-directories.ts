@@ -1,7 +1,9 @@
 // A new token does not inherit a data directory that Waiter alone chose. The record of that directory moves to a name
 // that no token can have, such as `shop:91f3c04be6d8`. It then is listed, counted and removed like that of any deleted token.
+import type { Millis } from '@waiter/base'
 import { type DataRecord, type PreviousToken, readVolumePlace, writesOf } from '@waiter/services'
 import { hasOnlyAutomaticData } from '@waiter/services/data'
+import { NO_COPY, type TemporaryFilesRecord } from './temporary-files.ts'
 
 /** Moves the records of one token. All changes must be stored in one step, so that each directory always has one record. */
 export interface DataMove {
@@ -25,6 +27,35 @@ export function isLeftBehind(record: DataRecord, earlier: PreviousToken | undefi
   if (earlier !== undefined && earlier.deleted !== true) return false
   const wasAskedFor = hasAskedForData(earlier && { ...earlier, deleted: false })
   return record.state === 'created' && record.automatic !== undefined && !wasAskedFor && !asksForData(newToken)
+}
+
+/** Returns true if a deleted token with `auto-keep` has no directory, and the new one asks for none of its files. */
+export function startsAfresh(
+  record: DataRecord | undefined,
+  earlier: PreviousToken | undefined,
+  newToken: KeepKeys,
+): boolean {
+  return (
+    earlier?.deleted === true && earlier['auto-keep'] === true && record?.state !== 'created' && !asksForData(newToken)
+  )
+}
+
+/** Forgets what hosts have noticed of a deleted token, so that no kept path of the new one begins with its files. */
+export function forgetEarlierFiles(
+  { token, user, aside }: TemporaryFilesRecord,
+  newToken: KeepKeys,
+  nowMs: Millis,
+): TemporaryFilesRecord {
+  return { token, user, aside, since: nowMs, chosen: newToken['data-directory'] === true ? [NO_COPY] : undefined }
+}
+
+/** A token that runs the same release as a deleted one runs in the same directory, so the files there are its own too. */
+export function isOfEarlierToken(
+  files: { readonly changedAtMs: Millis; readonly release: string | undefined },
+  notes: TemporaryFilesRecord | undefined,
+  token: PreviousToken | undefined,
+): boolean {
+  return files.changedAtMs < (notes?.since ?? 0) && !writesOf(token).some(({ release }) => release === files.release)
 }
 
 /** Returns the record that a token's directory has once the token no longer gets it. */

@@ -57,6 +57,8 @@ export interface TemporaryFilesRecord extends Tenant {
   readonly conflicts?: readonly string[] | undefined
   /** The paths in which the next start gives the release's files precedence over the application's. */
   readonly take?: readonly string[] | undefined
+  /** When a new token has replaced a deleted one whose files it does not get. */
+  readonly since?: Millis
 }
 
 /** The copy with which a kept path has begun. */

@@ -65,7 +65,7 @@ export async function keepWrittenFiles(
   const { added, blocked } = planAutoKeep({
     ...circumstances,
     places: look.notice?.places ?? [],
-    entries: entries.filter(({ owner }) => owner === stored['owner']),
+    entries: entries.filter(entry => entry.owner === stored['owner'] && !entry['of-earlier-token']),
     isComplete: problems.length === 0,
     taken: (look.taken ?? []).map(({ path }) => path),
     dropped: look.unkept ?? [],

@@ -57,6 +57,8 @@ export interface AsideRow
   readonly 'expires-at': string | null
   /** The kept paths that have begun with a copy of this entry. Later writes went to the data directory. */
   readonly superseded: readonly string[]
+  /** Set if a deleted token of the same name has written the files. No deployment keeps them. */
+  readonly 'of-earlier-token'?: true
 }
 
 /** Asks a host to put the files that it has received in their places, before the token's next instance starts. */
