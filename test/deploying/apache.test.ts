@@ -1,11 +1,11 @@
 /** The detected plan for PHP, with the real Apache. The test plays the router. */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync, symlinkSync } from 'node:fs'
+import { readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePort, request, waitForLine } from '@waiter/testkit'
 import t from 'tap'
-import { createFolder } from '../../packages/cli/test/support/folders.ts'
+import { createFolder, writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { planFiles } from '../../packages/cli/test/support/plans.ts'
 import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { missing } from '../support/programs.ts'
@@ -21,6 +21,7 @@ RewriteRule ^pages/ - [F]
 RewriteCond %{REQUEST_FILENAME} !-f
 RewriteCond %{REQUEST_FILENAME} !-d
 RewriteRule ^ index.php [L]`,
+  'read.php': "<?php readfile('uploads/a.txt');",
   'inner/.htaccess': 'Deny from all',
 }
 
@@ -55,6 +56,13 @@ t.test(
     t.match(await get('/uploads'), { status: 301, headers: { location: 'https://shop.test/uploads/' } })
     for (const path of [...PRIVATE, '%2eenv', 'a.sqlite/x', '.waiter/apache.sh', 'uploads/a.db', 'uploads/'])
       t.equal((await get(`/${path}`)).status, 403, path)
+
+    const read = async () =>
+      new Set(await Promise.all(Array.from({ length: 8 }, async () => (await get('/read.php')).text)))
+    t.strictSame(await read(), new Set(['kept']))
+    rmSync(join(cwd, 'uploads'))
+    writeFiles(cwd, { 'uploads/a.txt': 'saved' })
+    t.strictSame(await read(), new Set(['saved']), 'no worker remembers the target of a replaced link')
   },
 )
 

@@ -126,12 +126,14 @@ php_value session.save_path "@{APACHE_SESSIONS}"
 php_value session.gc_probability 1
 `
 
-/** Apache's configuration cannot set these two variables, from which applications build their links. */
+/** This runs before each request. Apache's configuration cannot set the two variables, from which applications build their links. */
 const HTTPS = `<?php
 if (isset($_SERVER['HTTPS'])) {
     $_SERVER['REQUEST_SCHEME'] = 'https';
     if ($_SERVER['SERVER_PORT'] === '80') $_SERVER['SERVER_PORT'] = '443';
 }
+// A kept file is a link, which a save by rename replaces. Other workers would go on reading its old target.
+if (getenv('WAITER_DATA')) clearstatcache(true);
 `
 
 /** A raw template cannot contain a dollar sign before a brace, so the texts have `@` there. */
