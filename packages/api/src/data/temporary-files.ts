@@ -66,7 +66,8 @@ export async function readNotices(
     visible.flatMap(({ name, record, keys }) => {
       const directory = JSON.parse(directories.get(keys.dataDirectories) ?? '{}') as DirectoryWithPast
       const stored = JSON.parse(texts.get(keys.temporaryFiles) ?? '{}') as TemporaryFilesRecord
-      const written = describeFilesOf({ name, owner: record.owner, keep: record.keep }, stored, Date.now())
+      const { owner, keep, 'auto-keep': isAutoKept } = record
+      const written = describeFilesOf({ name, owner, keep, isAutoKept }, stored, Date.now())
       const notice = addUnkeptPaths(written, { name, record, directory }, Date.now())
       return notice === undefined ? [] : [[name, notice] as const]
     }),

@@ -113,6 +113,7 @@ export function describeTemporaryFiles(
   token: string,
   places: readonly WrittenPlace[],
   keep: readonly string[] | undefined,
+  isAutoKept = false,
 ): TemporaryFilesNotice | undefined {
   const isKept = ({ path }: WrittenPlace): boolean => path !== null && (keep ?? []).some(kept => liesIn(path, kept))
   const split = places.flatMap(place => splitAroundKept(place, keep ?? []))
@@ -129,9 +130,13 @@ export function describeTemporaryFiles(
     paths.length > 0
       ? 'Keep them in a data directory.'
       : 'Set data-directory: true, and let the application write to $WAITER_DATA.'
+  const message =
+    isAutoKept && !endsWithInstance && paths.length > 0
+      ? `The application has written files beside its code, such as ${files.join(', ')}. The next deployment keeps those with data, but a rollback before it leaves them behind. You can keep them now.`
+      : `The application has written files that are lost ${end}, such as ${files.join(', ')}. ${remedy}`
   return {
     places: left.map(showPlace),
-    message: `The application has written files that are lost ${end}, such as ${files.join(', ')}. ${remedy}`,
+    message,
     command: paths.length === 0 ? null : renderKeepCommand(token, paths),
   }
 }
@@ -157,11 +162,17 @@ export function describeFilesOf(
     name,
     owner,
     keep,
-  }: { readonly name: string; readonly owner: string | undefined; readonly keep: readonly string[] | undefined },
+    isAutoKept,
+  }: {
+    readonly isAutoKept?: boolean | undefined
+    readonly name: string
+    readonly owner: string | undefined
+    readonly keep: readonly string[] | undefined
+  },
   record: TemporaryFilesRecord,
   nowMs: Millis,
 ): TemporaryFilesNotice | undefined {
-  const notice = describeTemporaryFiles(name, recentPlacesOf(record, nowMs), keep)
+  const notice = describeTemporaryFiles(name, recentPlacesOf(record, nowMs), keep, isAutoKept)
   const notes = record.aside?.filter(note => note.owner === owner && note.until > nowMs) ?? []
   if (notes.length === 0 || keep?.length === 0) return notice
   const sentences = Array.from(

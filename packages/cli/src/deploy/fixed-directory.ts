@@ -1,5 +1,5 @@
 import { findMemberLacking } from '@waiter/services'
-import { admitsFixedDirectory } from '@waiter/services/data'
+import { admitsFixedDirectory, hasOnlyAutomaticData } from '@waiter/services/data'
 import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { AUTOMATIC } from './auto-keep/keys.ts'
@@ -21,7 +21,8 @@ export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | '
       return members.length === 0
         ? body
         : { ...body, [KEY]: true, ...(!findMemberLacking(members, '0.6.0') && recordChoice(body)) }
-    if (!hasTold) tell(OFFER)
+    // In a path that Waiter chose, the owner need not know of links.
+    if (!hasTold && !hasOnlyAutomaticData(body)) tell(OFFER)
     hasTold = true
     return body
   }
