@@ -115,18 +115,20 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
         take: text(
           "Paths, one in each line, in which the next start replaces the application's files with the release's.",
         ),
+        'skip-look': flag('Answers at once, with what the hosts have noticed before.'),
         'end-choice': flag('Forgets the last `from`, and says in `choice` which copies were taken.'),
       },
       answers: { 200: { description: 'The notice is null if there are no such files.', json: temporaryFilesSchema } },
     },
-    async ({ call, query: { token, from, take, 'end-choice': endsChoice } }) => {
+    async ({ call, query: { token, from, take, 'skip-look': skipsLook, 'end-choice': endsChoice } }) => {
       if (!token) throw badRequest('The query parameter token must name a token')
       if (from !== undefined && !COPIES.test(from)) throw badRequest('from must name copies, or be newest or none.')
       if ((take?.length ?? 0) > TAKE_CHARS_MAX)
         throw badRequest('take is too long. Name a directory instead of its files.')
       const { endChoice, lookForFiles } = await import('./temporary-files.ts')
       const choice = endsChoice ? await endChoice(call, parts, token) : undefined
-      return call.json({ ...(await lookForFiles(call, parts, token, from?.split(','), take?.split('\n'))), choice })
+      const more = { take: take?.split('\n'), skipsLook }
+      return call.json({ ...(await lookForFiles(call, parts, token, from?.split(','), more)), choice })
     },
   )
   addTakeOverRoute(endpoints, parts)

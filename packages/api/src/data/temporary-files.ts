@@ -79,14 +79,14 @@ export async function readNotices(
  * `taken` has the paths that the token has kept so far, and `unkept` those that it has stopped keeping lately.
  *
  * @param chosen the copies to keep
- * @param take the paths in which the release's files are to replace the application's
+ * @param more `take` has the paths in which the release's files are to replace the application's
  */
 export async function lookForFiles(
   call: ApiCall,
   parts: ApiParts,
   token: string,
   chosen: readonly string[] | undefined,
-  take?: readonly string[],
+  { take, skipsLook }: { readonly take?: readonly string[] | undefined; readonly skipsLook?: boolean } = {},
 ): Promise<{
   readonly notice: TemporaryFilesNotice | null
   readonly unchecked: number
@@ -103,7 +103,7 @@ export async function lookForFiles(
   const unkept = await readUnkeptPaths(parts.options.store, token, record)
   if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen }))
   if (take !== undefined) await update(parts, tenant, stored => ({ ...stored, take }))
-  const instances = await countInstancesToAsk(parts, token)
+  const instances = skipsLook ? 0 : await countInstancesToAsk(parts, token)
   const id = randomUUID()
   if (instances > 0) await update(parts, tenant, stored => ({ ...stored, look: { id, instances: {} } }))
   for (let times = 1; ; times++) {

@@ -123,7 +123,8 @@ async function follow(
   if (port !== undefined) report['port'] = port
   await turn.end()
   report['deployment'] = outcome
-  const conflicts = written.isFirst ? [] : await nameConflicts(target, body)
+  const hasStarted = outcome.state === 'serving' && report['uploaded'] === true
+  const conflicts = written.isFirst ? [] : await nameConflicts(target, body, hasStarted)
   if (conflicts.length > 0) report['hidden-files'] = [report['hidden-files'] ?? [], conflicts].flat()
   if (outcome.state !== 'serving') {
     for (const hint of version.listHints(body, symptomOf(outcome))) io.err(hint)
