@@ -2,6 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
+import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { describeService, postToken } from '../support/services.ts'
 import { createHosts } from '../support/several-hosts.ts'
 
@@ -87,4 +88,24 @@ t.test('a take-over stops the running instance, and a removal deletes only the f
   await look(path => path === second)
   t.match(await run(`data remove ${nameOf(first)}`), { code: 0, stdout: /Successfully removed/ })
   t.strictSame([existsSync(first), existsSync(second), await list()], [false, true, ['preview in-use']])
+})
+
+t.test('a new token with the code of a deleted one keeps its own files, and sees none of the old ones', async t => {
+  const folder = t.testdir()
+  const deploy = async (version: number): Promise<void> => {
+    const server = `${COUNTER.replace("process.env.HOME + '/count'", "'todos.json'")} // ${version}`
+    writeFiles(folder, { 'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128 }, 'server.js': server })
+    t.match(await run(`deploy ${folder} --name todos --watch-secs 0`), { code: 0 })
+  }
+  const add = async (): Promise<number> =>
+    JSON.parse((await waiter.request({ path: '/add', headers: { host: 'todos' } })).text).count
+  await deploy(1)
+  await add()
+  await deploy(2)
+  t.equal(await add(), 2)
+  await run('delete todos --in-use')
+  await deploy(2)
+  t.equal(await add(), 1)
+  await deploy(3)
+  t.equal(await add(), 2)
 })

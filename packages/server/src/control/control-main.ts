@@ -136,7 +136,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     message,
     releases.store,
     { store: member.store, peek },
-    () => member.listReleases(),
+    { listMembers: () => member.listReleases(), listData: () => dataRecords.all() },
     log,
   )
   const secrets = new SecretsReader({

@@ -1,10 +1,18 @@
-import { findStepFiles, findStepSuccess, findUnfinishedRun, releaseStepOf, type StepRecord } from '@waiter/applications'
+import {
+  findStepFiles,
+  findStepSuccess,
+  findUnfinishedRun,
+  readFormerName,
+  releaseStepOf,
+  type StepRecord,
+} from '@waiter/applications'
 import type { Logger } from '@waiter/base'
 import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/host-applications'
 import type { HostReleases, ReleaseRecord } from '@waiter/releases'
 import { schedulerError } from '@waiter/schedulers'
 import {
   CONFIG_TOKEN_VARIABLE,
+  type DataRecord,
   findMemberLacking,
   type MemberRelease,
   type ServiceDefinition,
@@ -22,7 +30,7 @@ export function openHostRunner(
   message: ControlStart,
   releases: HostReleases,
   records: StoreWithCopy,
-  listMembers: () => readonly MemberRelease[],
+  { listMembers, listData }: { listMembers(): readonly MemberRelease[]; listData(): readonly DataRecord[] },
   log: Logger,
 ): ReleaseRunner {
   const settings = message.settings['scheduler-config'].process
@@ -39,6 +47,7 @@ export function openHostRunner(
     isStepRunning: async definition => findUnfinishedRun((await readSteps(records, definition))?.record) !== undefined,
     listServing: token => listServingReleases(records, token, config, Date.now()),
     readPreference: (token, confirms) => readPreference(records, token, confirms, config, Date.now()),
+    listFormerData: () => listData().flatMap(({ token, name }) => (readFormerName(token) === undefined ? [] : name)),
     hasEarlierHosts: () => findMemberLacking(listMembers(), '0.5.0') !== undefined,
     secretSealer: openSecretSealer(message),
     findIdentity: createFindIdentity(message),

@@ -28,6 +28,8 @@ export interface ReleaseHost {
   listServing?(token: string): Promise<readonly ReleaseId[] | undefined>
   /** @param confirms asks the leader. Otherwise this node's copy of the store answers. */
   readPreference?(token: string, confirms: boolean): Promise<Preference>
+  /** Lists the names of the data directories that new tokens have not inherited. */
+  listFormerData?(): readonly string[]
   /** Decrypts the secrets of builds. */
   readonly secretSealer?: SecretSealer
   readonly directories: ReleaseDirectories

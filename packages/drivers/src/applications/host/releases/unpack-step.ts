@@ -5,7 +5,10 @@ import { type ServiceId, WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import { BUILT_IMAGE, RELEASE_LINE_FILES, type ServiceDefinition } from '@waiter/services'
+import { overlaps } from '@waiter/services/data'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
+import { listNoted } from '../kept/kept-layout.ts'
+import { readLinkBelow } from '../kept/look-below.ts'
 import { findTruncatedFile, isChangedSince } from './directory-changes.ts'
 import { FetchAttempts } from './fetch-attempts.ts'
 import type { HeldDirectory } from './release-directories.ts'
@@ -67,7 +70,7 @@ export class UnpackStep implements StartStep {
     await directories.claims.hold(name, signal, async claim => {
       const held = { name, identity, claim }
       const marker =
-        isReleaseStep && this.#hasOnlyInterruptedStep(name)
+        (isReleaseStep && this.#hasOnlyInterruptedStep(name)) || this.#leadsToFormerData(name, definition)
           ? undefined
           : await this.#findFitting(held, id, files && definition.id)
       const wasTrusted = marker !== undefined && directories.markers.isTrusted(name)
@@ -115,6 +118,15 @@ export class UnpackStep implements StartStep {
     const { directories } = this.#host
     const label = directories.aside.findLabel(directories.pathOf(name))
     return !directories.markers.isOfThisBoot(name) && label?.token !== undefined && label.startedAtMs === undefined
+  }
+
+  /** A deleted token may have run the same release. Its links would lead the new token's writes into the old data. */
+  #leadsToFormerData(name: string, { effective: { keep = [] } }: ServiceDefinition): boolean {
+    if (this.#host.directories.findMarker(name) === undefined) return false
+    const release = this.#host.directories.pathOf(name)
+    const unkept = listNoted(release).filter(path => !keep.some(one => overlaps(one, path)))
+    const names = new Set(unkept.flatMap(path => readLinkBelow(release, path)?.split('/') ?? []))
+    return names.size > 0 && (this.#host.listFormerData?.() ?? []).some(former => names.has(former))
   }
 
   /** A directory that was not flushed before a reboot stays if its application has changed it, and its code is whole. */
