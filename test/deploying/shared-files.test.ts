@@ -85,6 +85,17 @@ t.test('a database brings single-instance, and the command of the status lifts i
   t.match(await get('shop', '/list/pics'), 'first.jpg')
   t.match(await deploy('shop', '// 2'), { code: 0 })
   t.has(await read('shop'), { 'single-instance': false }, 'a deployment leaves the choice to the owner')
+  await get('shop', '/save/notes/a.md')
+  t.match([await run('data keep shop notes'), await get('shop', '/list/notes')], [{ code: 0 }, '200 a.md'])
+})
+
+t.test('a restart does not show that instances can share a store', async t => {
+  await deploy('list', '// 1')
+  await get('list', '/save/todos.json')
+  t.match(await run('restart list'), { code: 0 })
+  await get('list', '/save/todos.json')
+  await deploy('list', '// 2')
+  t.has(await read('list'), { keep: ['todos.json'], 'single-instance': true })
 })
 
 t.test("the release's files follow deployments, failures and rollbacks, and a command settles a conflict", async t => {

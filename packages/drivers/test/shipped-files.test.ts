@@ -79,6 +79,13 @@ t.test('an upload stays although one release has had an equal file', async t => 
   t.strictSame([bring(1), bring(0), readAll(kept)], [[], [], { photo: 'p' }])
 })
 
+t.test("a changed file stays although a later release has had the application's content", async t => {
+  const { kept, bring } = begin(t.testdir(), { list: 'seed' }, { list: 'rows' }, {})
+  write(kept, { list: 'rows' })
+  for (const index of [1, 0, 1, 2]) bring(index)
+  t.strictSame(readAll(kept), { list: 'rows' })
+})
+
 t.test('a file follows after a change of its rights or its time, as in a restored backup', async t => {
   const root = t.testdir()
   const { run, bring } = begin(root, { a: '1', b: '1' }, { a: '2', b: '1' })

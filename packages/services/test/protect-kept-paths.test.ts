@@ -1,5 +1,7 @@
 import t from 'tap'
+import { createServicesConfig } from '../src/config.ts'
 import { checkAutomaticKeys, movesFiles } from '../src/keys/checks/automatic-keys.ts'
+import { allowsWithdrawal } from '../src/rollout/going-back.ts'
 import { protectKeptPaths } from '../src/writes/protect-kept-paths.ts'
 
 const CHOSEN = { keep: ['up'], 'data-directory': true, 'single-instance': true }
@@ -44,11 +46,20 @@ t.test("a single-instance that Waiter chose gives way to the owner's keys", asyn
   }
 })
 
-t.test('only a path that Waiter chose, and that the earlier version lacks, moves files', async t => {
+t.test('a path that the earlier version lacks moves files, if Waiter has chosen keys', async t => {
   t.strictSame(
-    [[], ['notes'], ['up']].map(keep => movesFiles({ keep }, LIVE)),
+    [['notes'], ['up'], ['notes', 'up']].map(keep => movesFiles({ keep }, LIVE)),
     [true, true, false],
   )
+})
+
+t.test('a version that moves files can be withdrawn without a fallback period', async t => {
+  const write = { ...LIVE, 'single-instance': false, 'withdraw-bad-versions': true, 'fallback-period-secs': 0 }
+  t.strictSame(
+    [write, { ...write, 'automatic-keys': undefined }].map(one => allowsWithdrawal(one, createServicesConfig())),
+    [true, false],
+  )
+  t.notOk(movesFiles({}, { keep: ['up'] }), "a token with only the owner's keys is as before")
 })
 
 t.test('the record has only the keys that come with kept paths', async t => {

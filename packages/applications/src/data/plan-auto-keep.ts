@@ -90,7 +90,9 @@ export function needsSingleInstance(place: WrittenPlace): boolean {
 /** Returns true if an application has begun to write such a file in a kept path. The release's own files do not count. */
 export function hasNewStore(kept: readonly WrittenPlace[], uploaded: readonly string[]): boolean {
   return kept.some(
-    place => needsSingleInstance(place) && place.files.some(file => !uploaded.includes(file) && !isDerived(file)),
+    place =>
+      needsSingleInstance(place) &&
+      place.files.some(file => (place.holds === 'database' || !uploaded.includes(file)) && !isDerived(file)),
   )
 }
 
@@ -138,8 +140,8 @@ function findPaths({
   // An owner whose settings now rule out kept paths has dropped them on purpose.
   const earlier = (conflict === undefined ? dropped : [])
     .filter(path => !keep.some(one => overlaps(one, path)) && !hasServerCode(path, uploaded))
-    // No host tells what a kept path holds.
-    .map((path): WrittenPlace => ({ ...describeByName(path), holds: 'database' }))
+    // No host tells what a kept path holds, so any but a directory of uploads may have a database.
+    .map((path): WrittenPlace => ({ ...describeByName(path), holds: judgeFiles([`${path}/any.db`]) }))
   const unkept = mergePlaces([...places, ...listed, ...earlier])
     .flatMap(place => narrow(place, uploaded))
     .map(place => (hasOldHost || uploaded.length === 0 ? place : widenUpload(place, uploaded)))

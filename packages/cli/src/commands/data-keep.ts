@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { explainMissedChoice, isAnsweredBy, isSurelyMissed } from '@waiter/applications'
 import { findMemberLacking, readVolumePlace } from '@waiter/services'
-import { findWishForInstances, liesIn, listAutomaticPaths, warnOfSharedFiles } from '@waiter/services/data'
+import { findWishForInstances, liesIn, warnOfSharedFiles } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import { AUTO_KEEP, AUTOMATIC, withOwnersKeys } from '../deploy/auto-keep/keys.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -65,14 +65,9 @@ export async function addKeptPaths(
     const needed = { 'run-as-user': await api.whoAmI(), 'single-instance': true }
     const keep = await joinPaths(api, token, kept, added)
     const wanted = { ...needed, ...before, keep, 'data-directory': true }
-    // Only a path that counts as Waiter's choice moves without `single-instance`.
     const wish = before[AUTO_KEEP] === true ? findWishForInstances(before) : undefined
-    const chosen = keep.filter(path => [...listAutomaticPaths(before), ...added].includes(path))
-    const record = { ...Object(before[AUTOMATIC]), 'single-instance': false, keep: chosen }
-    const body =
-      wish === undefined
-        ? withOwnersKeys(wanted, [{ keep: added }])
-        : { ...wanted, 'single-instance': false, [AUTOMATIC]: record }
+    const shared = { 'single-instance': false, [AUTOMATIC]: { ...Object(before[AUTOMATIC]), 'single-instance': false } }
+    const body = withOwnersKeys({ ...wanted, ...(wish !== undefined && shared) }, [{ keep: added }])
     etag = (await api.writeToken(token, body, stored.etag)).etag
     tell(`Updated the token in ${api.cluster.name}.`)
     for (const change of computeChanges(before, body)) io.err(`  ${renderChange(change)}`)

@@ -18,7 +18,9 @@ export function mayGoBack(record: RolloutRecord, config: ServicesConfig, nowMs: 
 export function allowsWithdrawal(write: PreviousToken, config: ServicesConfig): boolean {
   const metadata = computeTokenMetadata(write, config)
   if (!metadata['withdraw-bad-versions']) return false
-  return metadata['fallback-period-secs'] > 0 || splitsTraffic(write) || isSingleInstance(write)
+  // These versions may have had to stop the earlier one, so they need no fallback period.
+  const stopsEarlier = isSingleInstance(write) || write['automatic-keys'] !== undefined
+  return metadata['fallback-period-secs'] > 0 || splitsTraffic(write) || stopsEarlier
 }
 
 /** Returns true if going back would admit somebody whom the later write excludes, or publish an internal version. */

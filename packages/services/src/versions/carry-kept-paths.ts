@@ -1,5 +1,5 @@
 // With `auto-keep`, neither a deployment nor a rollback drops a kept path.
-import { KEEP_SWITCHES, listKeptPaths } from '../keys/checks/automatic-keys.ts'
+import { findWishForInstances, isAutomatic, KEEP_SWITCHES, listKeptPaths } from '../keys/checks/automatic-keys.ts'
 import { liesIn } from '../keys/checks/kept-paths.ts'
 import type { PreviousToken } from '../model/token.ts'
 
@@ -22,7 +22,12 @@ export function joinKeptPaths(keep: readonly string[], added: readonly string[])
 /** Returns an earlier version as a rollback from the latest one restores it. */
 export function carryKeptPaths(earlier: PreviousToken, latest: PreviousToken): PreviousToken {
   if (latest['auto-keep'] !== true || earlier.release === undefined) return earlier
-  if (listDroppedPaths(latest, earlier).length === 0) return earlier
+  // A database that has appeared in a kept path is still there after the rollback.
+  const [wasSingle, isSingle] = [earlier, latest].map(one =>
+    isAutomatic(one, 'single-instance') ? one['single-instance'] : undefined,
+  )
+  const losesSingle = wasSingle === false && isSingle === true && findWishForInstances({ ...earlier }) === undefined
+  if (listDroppedPaths(latest, earlier).length === 0 && !losesSingle) return earlier
   return {
     ...Object.fromEntries([
       ...Object.entries(earlier).filter(([key]) => !COMPANIONS.includes(key)),

@@ -10,6 +10,7 @@ import { AUTO_KEEP, UNDO } from './keys.ts'
 const SHOWN_MAX = 5
 
 export const SINGLE_CHOSEN = 'The token runs a single instance, because two processes could damage its files.'
+export const STORE_SHARED = `Several instances have already run on these files, so they go on sharing them. If that can damage a file, write in ${APP_FILE}: single-instance: true`
 
 export interface Circumstances {
   readonly token: string

@@ -12,7 +12,7 @@ import { ask } from '../../status/status-api.ts'
 import type { Target } from '../target.ts'
 import { keepOf, warnOfFiles } from '../temporary-files.ts'
 import type { Compose } from '../write-version.ts'
-import { explainAdded, explainBlocked, SINGLE_CHOSEN } from './explain.ts'
+import { explainAdded, explainBlocked, SINGLE_CHOSEN, STORE_SHARED } from './explain.ts'
 import { AUTO_KEEP, findKeepConflict, findWish, hasOldHost, isOwnProcess, withChosenPaths } from './keys.ts'
 
 export interface KeptFiles {
@@ -88,8 +88,10 @@ export async function keepWrittenFiles(
   const kept = addPaths(body)
   if (added.length > 0) tell(explainAdded(added, circumstances))
   if (kept['single-instance'] === true && body['single-instance'] !== true) tell(SINGLE_CHOSEN)
+  const hasSharedStore = kept['single-instance'] === false && added.some(({ holds, shared }) => holds && shared)
   const wish = findWish(kept, target)
-  const isNewRisk = (added.length > 0 && needsSingle) || stored['single-instance'] === true
+  if (hasSharedStore && wish === undefined) tell(STORE_SHARED)
+  const isNewRisk = (added.length > 0 && needsSingle) || hasSharedStore || stored['single-instance'] === true
   if (wish !== undefined && chosen.length > 0 && isNewRisk) tell(warnOfSharedFiles(wish))
   return {
     compose: latest => addPaths(compose(latest)),

@@ -66,14 +66,15 @@ export function withOwnersKeys({ [AUTOMATIC]: stored, ...rest }: JsonObject, giv
   const listed = keepOf(asked) ?? []
   // An owner who asks for data gets the keys that have always come with it.
   const wantsData = listed.length > 0 || asked['data-directory'] === true
-  const isOwners = (key: string): boolean => key in asked || (wantsData && key !== 'fixed-directory')
+  const isSettled = wantsData && isAutomatic(body, SINGLE) && !(SINGLE in asked) && !findWishForInstances(body)
+  const isOwners = (key: string): boolean =>
+    key in asked || (key === SINGLE ? isSettled : key === 'data-directory' && wantsData)
   const switches = KEEP_SWITCHES.filter(key => isAutomatic(body, key) && !isOwners(key))
   const keep = listAutomaticPaths(body).filter(path => !listed.some(one => liesIn(path, one)))
   const record = { ...Object.fromEntries(switches.map(key => [key, body[key]!])), ...(keep.length > 0 && { keep }) }
-  const isSettled = wantsData && isAutomatic(body, SINGLE) && !(SINGLE in asked)
   return fitSingleInstance({
     ...rest,
-    ...(isSettled && { [SINGLE]: findWishForInstances(body) === undefined }),
+    ...(isSettled && { [SINGLE]: true }),
     ...(Object.keys(record).length > 0 && { [AUTOMATIC]: record }),
   })
 }
@@ -100,7 +101,8 @@ export function findWish(body: JsonObject, { settings }: Cluster): string | unde
 export function findKeepConflict(body: JsonObject, cluster: Cluster): string | undefined {
   if (body['run-as-user'] === '*') return 'run-as-user: *'
   if (body['data-directory'] === false) return 'data-directory: false'
-  const key = ['allowed-params', 'traffic-split'].find(one => body[one] !== undefined)
-  if (key !== undefined || !hasOldHost(cluster)) return key
+  if (body['allowed-params'] !== undefined) return 'allowed-params'
+  if (Number(Object(body['traffic-split']).percent) < 100) return 'traffic-split'
+  if (!hasOldHost(cluster)) return undefined
   return body[SINGLE] === false ? `${SINGLE}: false` : findWish(body, cluster)
 }

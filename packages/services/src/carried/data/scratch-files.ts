@@ -12,7 +12,7 @@ const TOOLS: ReadonlySet<string> = new Set([
 const SCRATCH_FILE =
   /\.(?:log(?:\.\d+)?|pid|lock|sock|tmp|pyc|tsbuildinfo)$|-(?:shm|journal)$|^(?:core|nohup\.out|\.\w+_history)$/
 const LOG =
-  /(?:^|\/)(?:(?:access|app|debug|error|output|request|server)s?[-_.]?)?logs?(?:[-_.]?[\d-]+)?\.(?:txt|out|jsonl|ndjson)$/i
+  /^(?:(?:access|app|debug|error|output|request|server)s?[-_.]?)?logs?(?:[-_.]?[\d-]+)?\.(?:txt|out|jsonl|ndjson)$/i
 const WAITER_FILE = /^(?:\.waiter|\.release-(?:done|lock)(?:\/|$))/
 /** The signatures of SQLite, Redis, H2, DuckDB, bbolt and LMDB. */
 const DATABASE_HEAD = /^(?:SQLite format 3|REDIS\d{4}|H:2,|.{8}DUCK|.{16}(?:\xed\xda\f\xed|\xde\xc0\xef\xbe))/s
@@ -28,7 +28,7 @@ export function isWaiterFile(path: string): boolean {
   return WAITER_FILE.test(path)
 }
 
-/** Returns true for a name such as `log.txt`, but not for `workout-log.txt`, which may be a user's. */
+/** Returns true for a name such as `log.txt`, but not for `workout-log.txt` or `data/log.jsonl`, which may be data. */
 export function isLog(path: string): boolean {
   return LOG.test(path)
 }

@@ -47,10 +47,13 @@ export function hasOnlyAutomaticData(keys: KeepKeys): boolean {
   return isAutomatic(keys, 'data-directory') && listAutomaticPaths(keys).length === listKeptPaths(keys).length
 }
 
-/** Returns true if Waiter has chosen a path for the later version at which the earlier one writes beside its own code. */
+/**
+ * Returns true if the later version keeps a path at which the earlier one writes to a place of its own. That counts only
+ * if Waiter has chosen keys for it, because an owner who chooses all of them gets the order from `single-instance`.
+ */
 export function movesFiles(earlier: KeepKeys & { readonly image?: unknown }, later: KeepKeys): boolean {
   const isKept = (path: string): boolean => listKeptPaths(earlier).some(one => liesIn(path, one))
-  return earlier.image === undefined && !listAutomaticPaths(later).every(isKept)
+  return later['automatic-keys'] !== undefined && earlier.image === undefined && !listKeptPaths(later).every(isKept)
 }
 
 /** Names a key with which the owner asks for several instances. */

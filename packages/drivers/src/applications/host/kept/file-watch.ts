@@ -25,6 +25,8 @@ import { findStores } from './shared-stores.ts'
 
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2
+/** An instance and its replacement overlap for a moment, which does not show that they can share a store. */
+const SHARING_MS_MIN = 3_000
 
 type Writer = Pick<ObservedInstance, 'record'> & {
   readonly setup: Pick<ObservedInstance['setup'], 'definition' | 'sandbox'>
@@ -57,8 +59,6 @@ export class FileWatch implements InstanceObserver {
   follow(instance: ObservedInstance): void {
     this.#running.set(instance.record.instanceId, instance)
     this.#parts.releaseFiles?.follow(instance)
-    const all = [...this.#running.values()].filter(({ record }) => record.serviceId === instance.record.serviceId)
-    if (all.length > 1) for (const { setup } of all) this.#sharing.add(setup)
     this.#parts.labeller.labelInstance(instance.setup.sandbox, instance.setup.definition, instance.record)
   }
 
@@ -86,6 +86,7 @@ export class FileWatch implements InstanceObserver {
   async finish(instance: ObservedInstance): Promise<string | undefined> {
     const { notes, rescue } = this.#parts
     const { definition } = instance.setup
+    this.#noteSharing(instance, (definition.effective['termination-grace-period-secs'] ?? 0) * 1_000)
     this.forget(instance)
     const tenant = this.#tenantOf(instance)
     if (tenant === undefined) return undefined
@@ -121,6 +122,7 @@ export class FileWatch implements InstanceObserver {
       return other?.token === tenant.token
     })
     if (own.length === 0) return
+    for (const instance of own) if (instance.record.state === 'healthy') this.#noteSharing(instance, 0)
     await this.#parts.releaseFiles?.catchUp(tenant).catch(error => this.#warn(error, tenant))
     const places: WrittenPlace[] = []
     for (const [oldest] of Map.groupBy(own, ({ record }) => record.serviceId).values())
@@ -131,6 +133,17 @@ export class FileWatch implements InstanceObserver {
         look: { id, instances: { ...record.look.instances, [host.hostId]: own.length } },
       }),
     }))
+  }
+
+  /** @param stoppingMs for how long the instance may have been stopping */
+  #noteSharing(instance: ObservedInstance, stoppingMs: number): void {
+    const sinceMs = this.#parts.host.clock.wallMs() - stoppingMs - SHARING_MS_MIN
+    const wasHealthy = ({ record }: ObservedInstance): boolean =>
+      (record.healthyAtMs ?? Number.POSITIVE_INFINITY) <= sinceMs
+    if (this.#sharing.has(instance.setup) || !wasHealthy(instance)) return
+    const all = [...this.#running.values()].filter(({ record }) => record.serviceId === instance.record.serviceId)
+    if (!all.some(other => other !== instance && other.record.state === 'healthy' && wasHealthy(other))) return
+    for (const { setup } of all) this.#sharing.add(setup)
   }
 
   async #store(tenant: Tenant, places: readonly WrittenPlace[]): Promise<void> {

@@ -3,7 +3,7 @@ import { noteTaken } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, type ServiceDefinition } from '@waiter/services'
-import { isAutomatic, KEPT_HOME, listAutomaticPaths, nameKept, usesFixedDirectory } from '@waiter/services/data'
+import { isAutomatic, KEPT_HOME, nameKept, usesFixedDirectory } from '@waiter/services/data'
 import { hasDot } from '../../../process/dotless/dotless-folder.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import type { StoredInstance } from '../../../process/state-files.ts'
@@ -99,7 +99,7 @@ export class KeepStep implements StartStep {
 
   /** Paths that Waiter chose bring no `single-instance`, so for them the host looks whether other instances run. */
   async #listRunning(definition: ServiceDefinition): Promise<readonly StoredInstance[] | undefined> {
-    if (definition.effective['single-instance'] || listAutomaticPaths(definition.effective).length === 0)
+    if (definition.effective['single-instance'] || definition.effective['automatic-keys'] === undefined)
       return undefined
     return await listRunning(this.#dataDir, this.#host.directories, describeKeeping(definition).tenant)
   }

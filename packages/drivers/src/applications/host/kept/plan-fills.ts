@@ -29,6 +29,9 @@ import { isElsewhere, listInnerPaths } from './nested-state.ts'
 import type { Origin } from './shipped-files.ts'
 import { locateShipment } from './shipped-state.ts'
 
+/** A directory gets its release when it is complete. The result of a release step arrives later than this. */
+const UNPACKED_MS_MAX = 10
+
 export type Fill = Extract<KeepOrder, { kind: 'fill' }> & {
   readonly taken: TakenCopy
   /** The names of the directories through which the first copy, or one that is set aside, may have stored paths. */
@@ -131,9 +134,13 @@ async function findOrigin(
   const shipment = name ? locateShipment(directories, name) : undefined
   if (copy === undefined || id === undefined) return { shipment, uploaded: {} }
   try {
-    const upload = await releases.get((await findRecord(id))?.build?.source ?? id, host.signal)
+    const { build } = (await findRecord(id)) ?? {}
+    const upload = await releases.get(build?.source ?? id, host.signal)
     const { files } = await hashFiles(createReadStream(upload.path), UPLOAD_LIMITS, file => liesIn(file, path))
-    return { shipment, uploaded: files }
+    // In a directory that was unpacked with the files of a release step, those look like the release's own.
+    const { arrivedAtMs = 0, completedAtMs = 0 } = (name && directories.findMarker(name)) || {}
+    const hasStepFiles = build?.directoryName?.endsWith('-step') && arrivedAtMs - completedAtMs < UNPACKED_MS_MAX
+    return { shipment: hasStepFiles ? undefined : shipment, uploaded: files }
   } catch (err) {
     log.warn({ err, token: tenant.token, path }, 'cannot tell which files of a release the application has deleted')
     return { shipment, uploaded: {} }

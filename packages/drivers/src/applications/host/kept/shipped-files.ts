@@ -99,10 +99,9 @@ export function bringShipment(
   const differing = names.filter(name => list.get(name) !== wanted(name))
   const changes = differing.flatMap((name): Change[] => {
     const [before, present, next] = [list.get(name), kept.read(name), wanted(name)]
-    // A file that Waiter has never put there stays the application's, even if a release has an equal one.
+    // A file that the application has written stays the application's, even if a release has an equal one.
     if (isSame(present, before) || (before === undefined && present === FOREIGN))
       return [next === undefined ? [name] : [name, next]]
-    if (before !== undefined && next !== undefined && isSame(present, next)) list.set(name, next)
     return []
   })
   if (changes.length > 0) change(kept, list, changes, own)
