@@ -1,6 +1,6 @@
 import { createServicesConfig, nextRollout, STORE_PREFIXES } from '@waiter/services'
 import t from 'tap'
-import { listServingReleases } from '../src/control/list-serving-releases.ts'
+import { listServingReleases, readPreference } from '../src/control/list-serving-releases.ts'
 
 const config = createServicesConfig({ waiterHostnames: ['localhost'] })
 const NOW_MS = 1e9
@@ -34,3 +34,19 @@ for (const [title, token, rollout, hasLeader, expected] of [
     const get = async (key: string) => (hasLeader ? { value: peek(key) } : Promise.reject(new Error('no leader')))
     t.strictSame(await listServingReleases({ store: { get }, peek }, 'shop', config, NOW_MS), expected)
   })
+
+t.test('a token prefers its latest version until that is withdrawn, even without a leader', async t => {
+  const token = write('b', first)
+  const input = { token, withdrawals: undefined, config, nowMs: NOW_MS }
+  const record = nextRollout({ ...input, record: afterFirst }).record!
+  const read = (rollout: object, steps?: object) => {
+    const { tokens, rollouts, releaseSteps } = STORE_PREFIXES
+    const stored = { [`${tokens}shop`]: token, [`${rollouts}shop`]: rollout, [`${releaseSteps}shop`]: steps }
+    const peek = (key: string) => stored[key] && JSON.stringify(stored[key])
+    const get = () => Promise.reject(new Error('no leader'))
+    return readPreference({ store: { get }, peek }, 'shop', true, config, NOW_MS)
+  }
+  t.strictSame(await read(record, { runs: [{ state: 'running' }] }), { releases: ['b', 'a'], isStepRunning: true })
+  const withdrawn = [{ key: record.latest.key }]
+  t.strictSame(await read({ ...record, withdrawn }), { releases: ['a'], isStepRunning: false })
+})
