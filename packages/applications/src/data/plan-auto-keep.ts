@@ -21,14 +21,9 @@ import {
   splitAroundKept,
 } from './written-files.ts'
 
-const CACHE = /(?<![a-z])cache[ds]?(?![a-z])|^storage\/framework\//i
-const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webmanifest|mo)$|manifest\.json$/
 /** A directory whose scripts and pages are for browsers. */
 const PUBLIC = /^(?:public|static|www|assets)\//
 const FOR_BROWSERS = /\.(?:m?js|css|html?)$/
-/** Tools rewrite these files when a server starts. */
-const TOOL_FILE =
-  /(?:^|\/)(?:[\w.]+[-.]lock(?:\.\w+)?|[jt]sconfig\.json|(?:swagger|openapi)[\w-]*\.\w+|schema\.g(?:raph)?ql)$/
 
 export interface AutoKeepInput {
   /** The places at which hosts have noticed files. */
@@ -201,25 +196,5 @@ function hasServerCode(path: string, uploaded: readonly string[]): boolean {
   return hasCode(
     path,
     uploaded.filter(file => !(PUBLIC.test(file) && FOR_BROWSERS.test(file))),
-  )
-}
-
-/** Only such files may stop a deployment. */
-function isClearlyData({ files }: Pick<WrittenPlace, 'files'>): boolean {
-  return files.some(file => isData(file) && !CACHE.test(file) && !isLog(file))
-}
-
-function isData(file: string): boolean {
-  return hasDataName(file) && !(isCode(file) && BUILD_OUTPUT.test(file))
-}
-
-/** Logs and caches must not tie a service to a host, and generated files must not outlive their release. */
-function isDerived(file: string): boolean {
-  // A directory of data may begin with a cache, and hosts name only its first files.
-  const [outside = ''] = file.split(/(?<=^(?:data|storage)\/)/)
-  return (
-    CACHE.test(outside) ||
-    isLog(outside) ||
-    (!isData(file) && (isCode(file) || BUILD_OUTPUT.test(file) || TOOL_FILE.test(file)))
   )
 }
