@@ -41,6 +41,15 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['a cache', at('http_cache.sqlite'), ''],
   ['data that begins with a cache', at('data', 'data/a-cache.json'), 'data'],
   ['generated assets', at('public', 'public/a.css', 'public/build/a.png'), ''],
+  [
+    'notes behind many caches',
+    addPlaces(
+      { token: 't', user: 'u' },
+      placeBesideCode(['n/.a.cache/1', 'n/.a.cache/2', 'n/.a.cache/3', 'n/1.md'], []),
+      { host: 'a', nowMs: 1 },
+    ),
+    'n',
+  ],
   ['a log', at('log.txt'), ''],
   ['a log of a day', at('access-log-2027-01-04.txt'), ''],
   ['a log among data', at('data', 'data/log.jsonl'), 'data'],

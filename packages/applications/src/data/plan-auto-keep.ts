@@ -3,7 +3,6 @@ import {
   type AsideRow,
   beginsAsDirectory,
   isKeepable,
-  isLog,
   KEPT_HOME,
   KEPT_PATHS_MAX,
   liesIn,
@@ -11,15 +10,9 @@ import {
   type WrittenPlace,
   withoutSlash,
 } from '@waiter/services/data'
+import { isClearlyData, isDerived } from './file-worth.ts'
 import { EXAMPLES_MAX, mergeTraits } from './temporary-files.ts'
-import {
-  hasDataName,
-  isCode,
-  judgeFiles,
-  mustStayInRelease,
-  placeBesideCode,
-  splitAroundKept,
-} from './written-files.ts'
+import { judgeFiles, mustStayInRelease, placeBesideCode, splitAroundKept } from './written-files.ts'
 
 /** A directory whose scripts and pages are for browsers. */
 const PUBLIC = /^(?:public|static|www|assets)\//

@@ -10,6 +10,7 @@ import {
   type TemporaryFilesNotice,
   type WrittenPlace,
 } from '@waiter/services/data'
+import { isDerived } from './file-worth.ts'
 import { splitAroundKept } from './written-files.ts'
 
 const DAY_MS = 86_400_000
@@ -207,7 +208,9 @@ export function mergeTraits(places: readonly WrittenPlace[]): Pick<WrittenPlace,
 }
 
 function showPlace(place: WrittenPlace): WrittenPlace {
-  return { path: place.path, files: pickExamples(place.files), ...mergeTraits([place]) }
+  // A deployment judges a place by these few files, so caches must not take their room.
+  const { data = [], derived = [] } = Object.groupBy(place.files, file => (isDerived(file) ? 'derived' : 'data'))
+  return { path: place.path, files: pickExamples([...data, ...derived]), ...mergeTraits([place]) }
 }
 
 /** The names come from the application, so they are made safe to print. */
