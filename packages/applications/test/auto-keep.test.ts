@@ -145,6 +145,8 @@ t.test('a record learns at once that a place has a database or is shared, and do
   const record = add(add(add({ token: 't', user: 'u' }, {}), { holds: 'database' }), { holds: 'store', shared: true })
   t.match(record.places, [{ holds: 'database', shared: true }])
   t.equal(add(record, {}), record)
+  const cached = add({ token: 't', user: 'u' }, { files: ['a/x.cache'] })
+  t.match(add(cached, { files: ['a/x.cache', 'a/y.md'] }).places, [{ files: ['a/y.md', 'a/x.cache'] }], 'or data')
 })
 
 t.test('output is generated only if it is written before the instance is healthy', async t => {

@@ -98,7 +98,8 @@ export function addPlaces(
     const before = known.find(place => isSame(place, one))
     const { holds, shared } = mergeTraits(before === undefined ? [one] : [before, one])
     const isKnown = before !== undefined && before.holds === holds && before.shared === shared
-    return isKnown && nowMs - before['seen-at'] < DAY_MS ? [] : { ...one, holds, shared }
+    const isAsGood = isKnown && countData(before) >= countData(showPlace(one))
+    return isAsGood && nowMs - before['seen-at'] < DAY_MS ? [] : { ...one, holds, shared }
   })
   if (news.length === 0) return record
   const added = news.map(place => ({ ...showPlace(place), host, 'seen-at': nowMs }))
@@ -205,6 +206,10 @@ function quoteArgument(word: string): string {
 export function mergeTraits(places: readonly WrittenPlace[]): Pick<WrittenPlace, 'holds' | 'shared'> {
   const holds = (['database', 'store'] as const).find(kind => places.some(place => place.holds === kind))
   return { ...(holds && { holds }), ...(places.some(place => place.shared) && { shared: true }) }
+}
+
+function countData({ files }: WrittenPlace): number {
+  return files.filter(file => !isDerived(file)).length
 }
 
 function showPlace(place: WrittenPlace): WrittenPlace {
