@@ -12,6 +12,12 @@ require('http').createServer((request, response) => {
   fs.appendFileSync(file, request.url === '/add' ? 'x' : '')
   response.end(JSON.stringify({ count: fs.statSync(file).size, path: process.env.WAITER_DATA }))
 }).listen(process.env.PORT)`
+/** The same with a file beside the code, which is saved by renaming. */
+const STORE = `const fs = require('fs'), read = () => (fs.existsSync('todos.json') ? fs.readFileSync('todos.json', 'utf8') : '')
+require('http').createServer((request, response) => {
+  if (request.url === '/add') fs.writeFileSync('todos.tmp', read() + 'x'), fs.renameSync('todos.tmp', 'todos.json')
+  response.end(JSON.stringify({ count: read().length, path: process.env.WAITER_DATA }))
+}).listen(process.env.PORT)`
 const ASKED = { 'data-directory': true, 'single-instance': true, keep: ['HOME'] }
 const AUTOMATIC = { ...ASKED, 'automatic-keys': ASKED }
 
@@ -93,7 +99,7 @@ t.test('a take-over stops the running instance, and a removal deletes only the f
 t.test('a new token with the code of a deleted one keeps its own files, and sees none of the old ones', async t => {
   const folder = t.testdir()
   const deploy = async (version: number): Promise<void> => {
-    const server = `${COUNTER.replace("process.env.HOME + '/count'", "'todos.json'")} // ${version}`
+    const server = `${STORE} // ${version}`
     writeFiles(folder, { 'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128 }, 'server.js': server })
     t.match(await run(`deploy ${folder} --name todos --watch-secs 0`), { code: 0 })
   }
@@ -107,5 +113,15 @@ t.test('a new token with the code of a deleted one keeps its own files, and sees
   await deploy(2)
   t.equal(await add(), 1)
   await deploy(3)
-  t.equal(await add(), 2)
+  t.strictSame([await add(), await add(), await add()], [2, 3, 4])
+  const takeOverFormer = async (): Promise<void> => {
+    const [, former] = await waiter.api('/data-directories?token=todos')
+    await waiter.request({ method: 'POST', path: `/data-directories/take-over?token=${former.token}` })
+    const read = async () => (await waiter.request({ headers: { host: 'todos' } })).text
+    await eventually(async () => (await read()).includes(former.path) || undefined, 'the other directory')
+  }
+  await takeOverFormer()
+  t.equal(await add(), 3)
+  await takeOverFormer()
+  t.equal(await add(), 5, 'each directory has got the last save of its own instance')
 })

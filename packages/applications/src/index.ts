@@ -26,6 +26,7 @@ export {
   forgetEarlierFiles,
   isLeftBehind,
   isOfEarlierToken,
+  nameFormer,
   planDataRestore,
   planTakeOver,
   readFormerName,

@@ -60,8 +60,12 @@ export function isOfEarlierToken(
 
 /** Returns the record that a token's directory has once the token no longer gets it. */
 export function asFormer({ isSwapped: _, ...record }: DataRecord): DataRecord {
-  const unique = record.name.slice(record.name.lastIndexOf('-') + 1).replace(/\..*/, '')
-  return { ...record, token: `${record.token}:${unique}` }
+  return { ...record, token: nameFormer(record.token, record.name) }
+}
+
+/** Joins a token's name and the random part of its directory's name. */
+export function nameFormer(token: string, directory: string): string {
+  return `${token}:${directory.slice(directory.lastIndexOf('-') + 1).replace(/\..*/, '')}`
 }
 
 /** Returns the name of the token that has had a former directory, and undefined for any other name. */

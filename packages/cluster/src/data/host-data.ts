@@ -1,4 +1,5 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
+import { nameFormer } from '@waiter/applications'
 import { type CancelTimer, type Clock, type Logger, WaiterError } from '@waiter/base'
 import { dataUnavailable, schedulerError } from '@waiter/schedulers'
 import {
@@ -134,11 +135,19 @@ export class HostData {
     return { dataDirectory: await provideOpenDirectory(path), keptFolder, isOpenToImageUser: true }
   }
 
-  /** Returns the path of a service's directory, if the cached record says that this host has it. */
-  find(definition: ServiceDefinition): string | undefined {
+  /**
+   * Returns the path of a service's directory, if the cached record says that this host has it.
+   *
+   * @param used the directory that its instance has had, which may have become a former one since
+   */
+  find(definition: ServiceDefinition, used?: string): string | undefined {
     const { records, hostId, folder } = this.#options
     const claim = dataClaimOf(definition)
-    const record = claim && records.find(claim)
+    const former =
+      claim && used !== undefined
+        ? records.find({ ...claim, token: nameFormer(claim.token, basename(used)) })
+        : undefined
+    const record = former ?? (claim && records.find(claim))
     if (record?.state !== 'created' || record.host !== hostId) return undefined
     const path = join(folder, record.name)
     return record.name.endsWith(SEALED_SUFFIX) ? locateFormer(path) : path

@@ -172,7 +172,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     new RecoveryStep(runner.host),
     new DotlessStep(runner.host, dotless),
   ]
-  const releaseSteps = [runner.startStep, createCommitStep({ store: member.store, peek }), labeller]
+  const commitStep = createCommitStep({ store: member.store, peek })
+  const releaseSteps = [keepStep.formerStep, runner.startStep, commitStep, labeller]
   const startSteps = [...(containers?.startSteps ?? []), ...releaseSteps, ...dataSteps, secrets.startStep, releaseFiles]
   const ownTasks = openHostTasks(message, runner.host, { startSteps, containers }, labeller)
   const instanceSteps = [ownTasks.instanceStep, ...startSteps]

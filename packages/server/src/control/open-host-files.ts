@@ -25,7 +25,7 @@ export function openHostFiles({ host }: ReleaseRunner, dataDir: string, notes: F
     notes,
     labeller,
     releaseFiles,
-    rescue: definition => keepStep.rescue(definition, data.find(definition)),
+    rescue: definition => keepStep.rescue(definition, data.find(definition, keepStep.findLastDirectory(definition))),
     findDataDirectory: definition => data.find(definition),
   })
   return { keepStep, labeller, releaseFiles, observer }

@@ -17,7 +17,7 @@ import { labelFixed } from './fixed-label.ts'
 import { type FixedCode, hasFixedCode, planFixedPaths, readFixedCode } from './fixed-state.ts'
 import { hasUnfinishedWork, KeepWork, listUnrescued } from './keep-work.ts'
 import { describeKeeping, type Keeping } from './keeping.ts'
-import { FIXED_FOLDER, isFilled, locateKept } from './kept-layout.ts'
+import { FIXED_FOLDER, isFilled, listNoted, locateKept } from './kept-layout.ts'
 import { findNestedMove } from './nested-state.ts'
 import { planFills } from './plan-fills.ts'
 import { findUnlinkedWrites, listBesideCode, listLinked, listRegrouped, planLinks, planRescues } from './plan-links.ts'
@@ -78,6 +78,23 @@ export class KeepStep implements StartStep {
 
   afterTask(definition: ServiceDefinition, { dataDirectory }: StartAdditions): Promise<void> {
     return this.rescue(definition, dataDirectory)
+  }
+
+  /** Returns the data directory of the latest instance. Its writes belong there, even if the token has another one now. */
+  findLastDirectory(definition: ServiceDefinition): string | undefined {
+    return this.#host.directories.signposts.findDataDirectory(tenantOf(definition))
+  }
+
+  /** Gives a former directory the last saves of its instances. This step comes before the one that unpacks a release. */
+  readonly formerStep: StartStep = {
+    appliesTo: ({ effective }) => effective.image === undefined && effective.release !== undefined,
+    prepare: async ({ definition }) => {
+      const [{ directories }, last] = [this.#host, this.findLastDirectory(definition)]
+      if (last === undefined || !this.#host.listFormerData?.().includes(basename(last))) return {}
+      const keep = directories.listOf(tenantOf(definition)).flatMap(name => listNoted(directories.pathOf(name)))
+      await this.rescue({ ...definition, effective: { ...definition.effective, keep: [...new Set(keep)] } }, last)
+      return {}
+    },
   }
 
   /** Saves the files that an ended process has put in place of links, so that a backup of the data directory has them. */
