@@ -4,8 +4,8 @@ import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { findJournalFaults } from './journal.ts'
 import { runSeeds } from './run-seeds.ts'
 
-/** They share one host, which has the default data directory. */
-const SEEDS = [0, 3, 6]
+/** They share one host. The first has a fixed directory, the second has links, and the third has several instances. */
+const SEEDS = [20, 21, 22]
 
 t.setTimeout(TEST_MS_MAX)
 
