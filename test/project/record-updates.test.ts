@@ -15,6 +15,7 @@ const DIRECT_CALLS = {
   'server control-main.ts': 1,
   'server open-host-images.ts': 1,
   // These change several records together.
+  'api former-directories.ts': 1,
   'api snapshot-restorer.ts': 2,
   'api token-secrets.ts': 1,
   'api token-service.ts': 4,
