@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createProcessScheduler } from '@waiter/drivers/process'
 import { FleetScheduler } from '@waiter/schedulers'
-import { fastKitchenCommand } from '@waiter/testkit'
+import { claimPorts, fastKitchenCommand } from '@waiter/testkit'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { SKIPS_LONG_TESTS } from '../../../../test/support/long-tests.ts'
@@ -24,6 +24,9 @@ const COMMANDS: Readonly<Record<Behaviour, string>> = {
   pageless: answer('404'),
 }
 
+/** The hosts share one machine. With one range, two of them could give their instances the same port. */
+const PORTS = [await claimPorts(), await claimPorts(), await claimPorts()]
+
 /** As the suite leads. */
 const TERM = 5
 
@@ -33,7 +36,7 @@ async function openFleet(directories: readonly string[]) {
     directories.map(async (dataDir, index) => {
       const hostId = `host-${index}`
       const [scheduler, idle, keeper] = [
-        await createProcessScheduler({ dataDir }),
+        await createProcessScheduler({ dataDir, portRange: PORTS[index]! }),
         await openControl(hostId),
         await openControl(hostId),
       ]
