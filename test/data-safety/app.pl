@@ -51,7 +51,7 @@ be_alone("data") if $ENV{WAITER_DATA} && $ENV{SINGLE} eq "yes";
 if ($ARGV[0] eq "migrate") {
   be_alone("step");
   note("begin", $code);
-  select undef, undef, undef, 0.05 while -e "$ENV{WITNESS}/hold";
+  select undef, undef, undef, 0.05 while slurp("$ENV{WITNESS}/hold") eq $code;
   save("built.css", $code) or note("fail", $code), exit 1;
   note("end", $code);
   exit;

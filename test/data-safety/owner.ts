@@ -289,7 +289,8 @@ export class Owner {
 
   async #beginMigration(): Promise<void> {
     if (this.site.plan.migration === 'none') return
-    writeFileSync(this.#hold, '')
+    // The file names the code, or it would also hold an earlier migration that has not seen it go.
+    writeFileSync(this.#hold, String(this.#oracle.codes + 1))
     this.#interrupted = this.#deploy().catch(error => this.site.fault(error.message))
     const line = `begin ${this.#oracle.codes}`
     await eventually(
