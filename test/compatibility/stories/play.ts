@@ -10,7 +10,7 @@ import type { Programs, Stage } from './stage.ts'
 
 export type StepName = keyof typeof STEPS
 
-/** What was seen after a step. */
+/** The observations after one step of a story. */
 export interface Scene {
   readonly step: StepName
   /** The exit code of the step's command. */
@@ -24,7 +24,7 @@ export interface Scene {
   readonly items: readonly string[]
   /** Whether a second instance has answered under load. */
   readonly scales?: boolean
-  /** What the step's command has printed. */
+  /** The output of the step's command. */
   readonly output?: string
 }
 
@@ -36,7 +36,7 @@ interface Play {
   /** The versions of the token, of which the last serves. */
   versions: string[]
   saved: string[]
-  /** What a deleted token has saved, if a new one must start without it. */
+  /** The items that a deleted token has saved, if a new token must start without them. */
   left: string[]
   backup?: { readonly directory: string; readonly saved: readonly string[] }
 }

@@ -58,7 +58,7 @@ export function isOfEarlierToken(
   return files.changedAtMs < (notes?.since ?? 0) && !writesOf(token).some(({ release }) => release === files.release)
 }
 
-/** Returns the record that a token's directory has once the token no longer gets it. */
+/** Turns the record of a token's directory into that of a former directory, which no token uses. */
 export function asFormer({ isSwapped: _, ...record }: DataRecord): DataRecord {
   return { ...record, token: nameFormer(record.token, record.name) }
 }

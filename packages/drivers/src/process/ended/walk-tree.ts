@@ -63,7 +63,7 @@ export async function isDatabase(at: string): Promise<boolean> {
   }
 }
 
-/** Returns undefined if the file is unreadable, or no longer has this size. */
+/** Returns undefined if the file is unreadable, or if its size differs from `bytes`. */
 export async function hashFile(at: string, bytes: number): Promise<string | undefined> {
   try {
     await using file = await open(at, READ_FLAGS)

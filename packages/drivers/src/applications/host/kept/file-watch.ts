@@ -47,7 +47,7 @@ export interface FileWatchParts {
 export class FileWatch implements InstanceObserver {
   readonly #parts: FileWatchParts
   readonly #running = new Map<InstanceId, ObservedInstance>()
-  /** The instances that have run beside another one of their service. */
+  /** The instances that have served beside another one of their service for `SHARING_MS_MIN`. */
   readonly #sharing = new WeakSet<ObservedInstance['setup']>()
   readonly #lanes = new Lanes(LISTINGS_MAX)
 

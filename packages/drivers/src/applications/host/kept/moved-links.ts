@@ -1,4 +1,5 @@
-// It runs as the service's user, and can be repeated after a crash at any line.
+// Finds the links to kept files that an application has renamed. The code runs as the service's user, and can be
+// repeated after a crash at any line.
 import { readdirSync, readlinkSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isLinkReplaced, listNoted, locateKept, locateRealKept } from './kept-layout.ts'

@@ -277,7 +277,7 @@ function readList(dataDirectory: string): Contents {
     const tree = trees.find(({ path }) => liesIn(name, path))
     if (tree === undefined) continue
     const present = tree.read(name)
-    // What has taken the place of a removed entry may be of another kind.
+    // A directory may have replaced a removed file, or a file a removed directory.
     if (content === undefined && (present === undefined || present === FOREIGN)) list.delete(name)
     else if (content !== undefined && isSame(present, content)) list.set(name, content)
   }
