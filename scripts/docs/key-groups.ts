@@ -12,6 +12,7 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
       'health-check-max-consecutive-failures',
       'health-check-host',
       'health-check-proto',
+      'health-check-grpc',
       'health-check-port-index',
       'health-check-authentication',
       'restart-backoff-factor',

@@ -172,6 +172,9 @@ spec:
                   enum:
                     - disabled
                     - standard
+                health-check-grpc:
+                  description: "false: checks over HTTP/2 do not ask the health service of gRPC."
+                  type: boolean
                 health-check-host:
                   description: The Host of health checks. Without it they ask for localhost with the port.
                   type: string

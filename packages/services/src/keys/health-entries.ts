@@ -1,4 +1,4 @@
-import { integerBetween, oneOf } from '../values/value-checks.ts'
+import { booleanValue, integerBetween, oneOf } from '../values/value-checks.ts'
 import { checkHost, checkPortIndex, checkProtoOrNull, checkUrlPath } from './checks/parameter-checks.ts'
 import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, TEXT } from './key-entry.ts'
 
@@ -49,6 +49,12 @@ export const HEALTH_CHECK_ENTRIES = {
     ...TEXT,
     check: checkHost,
     about: 'The `Host` of health checks. Without it they ask for `localhost` with the port.',
+  },
+  'health-check-grpc': {
+    since: '0.6.0',
+    ...OVERRIDABLE,
+    check: booleanValue,
+    about: '`false`: checks over HTTP/2 do not ask the health service of gRPC.',
   },
 } satisfies Record<string, ParameterEntry>
 
