@@ -40,6 +40,7 @@ import { addStatusRoutes } from './monitoring/status-routes.ts'
 import { InstanceWatch } from './operations/instance-watch.ts'
 import { addReleaseRoutes } from './releases/release-routes.ts'
 import { addSecretRoutes } from './secrets/secret-routes.ts'
+import { addTagRoutes } from './tags/tag-routes.ts'
 import { addTaskRoutes } from './tasks/task-routes.ts'
 import { addTokenDemandRoute } from './tokens/token-demand.ts'
 import { addTokenListRoutes } from './tokens/token-lists.ts'
@@ -156,6 +157,7 @@ function addEndpoints(
   addTokenRoutes(endpoints, parts)
   addTokenLockRoutes(endpoints, parts)
   addQueueRoutes(endpoints, parts)
+  addTagRoutes(endpoints, parts)
   addSecretRoutes(endpoints, parts)
   addRegistryRoutes(endpoints, parts)
   addDataRoutes(endpoints, parts)

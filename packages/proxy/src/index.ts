@@ -20,6 +20,7 @@ export type {
   ForwardTarget,
   HeaderGetter,
   OwnResponse,
+  RenamedHost,
   RequestHead,
   StreamWriter,
 } from './contract/exchange.ts'

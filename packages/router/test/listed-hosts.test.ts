@@ -1,6 +1,6 @@
 import { silentLogger } from '@waiter/base'
 import type { Exchange, RequestHead } from '@waiter/proxy'
-import { createServicesConfig, createSimpleEntitlements, STORE_PREFIXES } from '@waiter/services'
+import { createServicesConfig, createSimpleEntitlements, STORE_PREFIXES, setTag } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import t from 'tap'
 import { TokenService } from '../../api/src/writers/token-service.ts'
@@ -49,6 +49,14 @@ function createRouter(store: KeyValueStore) {
         requester,
         nowMs: 1,
         body: { cmd: 'serve', version: '1', cpus: 1, mem: 1, hosts, ...more },
+      }),
+    tag: (token: string, name: string) =>
+      service.changeTags(token, record => {
+        const findHostHolder = (host: string) => replica.listHolders(host)[0]
+        const input = { token, record, rollout: undefined, config, user: record.owner, nowMs: 1, findHostHolder }
+        const tagged = setTag({ name }, input)
+        if (!tagged.ok) throw new Error(tagged.error.message)
+        return tagged.value
       }),
     erase: (token: string, isHardDelete = false) =>
       service.delete({ token, requester: 'root', nowMs: 2, isHardDelete }),
@@ -163,4 +171,40 @@ t.test('a page on a listed host is a page of its token', async t => {
   t.match(pages.refuseTicket(page, 'other'), { status: 403 })
   for (const token of ['site', 'api']) await erase(token)
   t.ok(pages.isPageOfToken(page), 'also after a deletion')
+})
+
+t.test('the address of a version leads to the token of its base, unless that is a registered domain', async t => {
+  const { cache, write } = createRouter(createMemoryStore())
+  await write('root', 'site', ['a.com', 'www.a.com', '*.p.com'])
+  await write('root', 'api', ['www.a.com/api', 'api.p.com'])
+  for (const [address, expected] of [
+    ['www.a.com', 'site undefined'],
+    ['www---v1.a.com', 'site v1'],
+    ['www---v2.a.com', 'site v2'],
+    ['www---v1.a.com/api', 'api v1'],
+    ['api---v1.p.com', 'api v1'],
+    ['other---v1.p.com', 'site undefined'],
+    ['a---v1.com.localhost', 'site v1'],
+    ['a---v1.com', 'undefined undefined'],
+  ] as const) {
+    const selection = cache.select(headOf(address), undefined)
+    selection.resolveFor({ principal: 'root' })
+    const selector = selection.discovery.ok ? selection.discovery.value.version?.selector : 'refused'
+    t.equal(`${tokenOf(selection)} ${selector}`, expected, address)
+  }
+})
+
+t.test('a tag and a token do not both get a name, even through routers that know nothing of each other', async t => {
+  const store = createMemoryStore()
+  await createRouter(store).write('alice', 'shop')
+  await createRouter(store).tag('shop', 'v1')
+  await t.rejects(createRouter(store).write('bob', 'shop---v1'), /address of a version of shop/)
+  await createRouter(store).write('bob', 'shop---v2')
+  await t.rejects(createRouter(store).tag('shop', 'v2'), /belongs to the token shop---v2/)
+
+  const [lagging, exchange] = [createRouter(store), exchangeOf('shop')]
+  await lagging.finder.select(exchange, undefined)
+  await createRouter(store).tag('shop', 'v3')
+  const { discovery } = await lagging.finder.select(exchange, new Map([['version', 'v3']]))
+  t.ok(discovery.ok && discovery.value.version?.found, 'a router finds a tag that another one has just set')
 })

@@ -2,9 +2,11 @@ import { changeSecrets } from '@waiter/applications'
 import {
   computeServiceId,
   createServicesConfig,
+  resolvePinned,
   resolveVersion,
   type ServiceDefinition,
   type TokenRecord,
+  versionIdOf,
 } from '@waiter/services'
 import t from 'tap'
 import { SecretsReader, type SecretsReaderOptions } from '../src/control/secrets-reader.ts'
@@ -51,6 +53,18 @@ t.test('pods get secrets only if their definition is a version of the token', as
   const definition = definitionOf(token)
   t.strictSame(await open().readForPods(definition), { revision: 7, values: { KEY: 'value' } })
   const core = { ...definition.core, namespace: 'another-team' }
+  const edited = { ...definition, core, id: computeServiceId(core, config.servicePrefix) }
+  await t.rejects(open().readForPods(edited), { message: /not a version of shop/ })
+})
+
+t.test('the pods of a pinned version get the present secrets, unless their definition was edited', async t => {
+  const earlier = { ...token, version: '0', 'secrets-id': undefined }
+  const record = { ...token, previous: earlier } as TokenRecord
+  stored.set('tokens/shop', JSON.stringify(record))
+  const pinned = resolvePinned(record, versionIdOf(earlier), { token: 'shop', requester: undefined, config })
+  const { definition } = (pinned as { value: { definition: ServiceDefinition } }).value
+  t.strictSame(await open().readForPods(definition), { revision: 7, values: { KEY: 'value' } })
+  const core = { ...definition.core, cmd: 'env' }
   const edited = { ...definition, core, id: computeServiceId(core, config.servicePrefix) }
   await t.rejects(open().readForPods(edited), { message: /not a version of shop/ })
 })

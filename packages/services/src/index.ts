@@ -164,6 +164,7 @@ export {
   RELEASE_LINE_FILES,
   type ServiceOverrides,
 } from './description/effective-description.ts'
+export { GUESSED_AFFINITY, isAffinityGuessed } from './description/guessed-affinity.ts'
 export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './description/health-check-target.ts'
 export {
   computeInstanceEnvironment,
@@ -171,6 +172,7 @@ export {
 } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export { describeOversize, findOversize } from './description/oversize.ts'
+export { digestKeyOf, type PinnedVersion, pinnedVersionOf } from './description/pinned-version.ts'
 export { inspectPodParameters } from './description/pod-parameters.ts'
 export {
   CONFIG_TOKEN_VARIABLE,
@@ -203,7 +205,6 @@ export {
   type StatusPageInput,
   type StatusPageRecord,
 } from './description/status-page.ts'
-export { GUESSED_AFFINITY, isAffinityGuessed } from './description/guessed-affinity.ts'
 export { type BusyCheck, busyCheckOf, sessionIdleSecsOf } from './description/stay-parameters.ts'
 export type { SuspensionRecord } from './description/suspension.ts'
 export {
@@ -217,6 +218,7 @@ export { type HostClaim, HostClaims } from './hosts/host-claims.ts'
 export { type HostRoute, matchRoute } from './hosts/host-routes.ts'
 export type { OwnedName } from './hosts/name-conflict.ts'
 export { tokenUrls } from './hosts/token-urls.ts'
+export { hasVersionHosts, versionUrls } from './hosts/version-urls.ts'
 export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './keys/checks/affinity.ts'
 export { COMMIT_ID, SUBJECT_CHARS_MAX } from './keys/checks/deploy-commit.ts'
 export {
@@ -289,13 +291,16 @@ export {
 } from './model/parameters.ts'
 export { PLATFORM_KINDS, type PlatformKind } from './model/platform-kinds.ts'
 export {
+  keptWritesOf,
   type PreviousToken,
   previousOf,
   type ServiceMapping,
   type SourceToken,
+  type Tag,
   type TokenError,
   type TokenRecord,
   type TokenUserMetadata,
+  tagsOf,
   writesOf,
 } from './model/token.ts'
 export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
@@ -367,10 +372,20 @@ export { mayGoBack } from './rollout/going-back.ts'
 export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
 export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
 export { isRolledBack } from './rollout/rolled-back.ts'
-export { maySessionsReach } from './rollout/session-reach.ts'
 export { RolloutReader } from './rollout/rollout-reader.ts'
+export { maySessionsReach } from './rollout/session-reach.ts'
 export { findHeldTokens, type HeldTokens } from './rollout/wakes.ts'
 export { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES, STORED_KINDS, type StoredKind } from './store-keys.ts'
+export {
+  type AddressedVersion,
+  findVersion,
+  isOpenVersion,
+  isSelectorInUse,
+  type KnownVersion,
+  listKnownVersions,
+  listOwnWrites,
+  versionIdOf,
+} from './tokens/addressed-version.ts'
 export type { DiscoveredToken, Discovery, Maintenance } from './tokens/discovery.ts'
 export { findHostToken, hostToken, isOwnHostName, localAddress } from './tokens/host-token.ts'
 export { type LockRecord, releaseLock } from './tokens/lock-record.ts'
@@ -403,6 +418,7 @@ export {
 } from './tokens/token-name.ts'
 export { truncateHistory } from './tokens/token-record.ts'
 export { mayHaveDomain, readTokenSummary, summarizeToken, type TokenSummary } from './tokens/token-summary.ts'
+export { joinVersionName, splitVersionName, type VersionName } from './tokens/version-names.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
 export { foldHost, hostKey, hostReadings, withoutPort } from './values/host-names.ts'
 export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
@@ -450,6 +466,14 @@ export {
   type StalenessInput,
 } from './versions/references.ts'
 export {
+  explainUnpinned,
+  type PresentToken,
+  refuseAddress,
+  refuseVersion,
+  warnOfMigration,
+  warnOfTags,
+} from './versions/refuse-version.ts'
+export {
   descriptionKey,
   type FindRollout,
   isLatestWithdrawn,
@@ -464,7 +488,9 @@ export {
   changesOf,
   editableOf,
   listVersions,
+  planPromotion,
   planRollback,
+  resolvePinned,
   resolveVersion,
   type TokenVersion,
   type VersionContext,
@@ -474,6 +500,7 @@ export { findWithdrawal, type WithdrawalRecord } from './versions/withdrawal.ts'
 export type { Withdrawal, WithdrawalCode } from './versions/withdrawal-record.ts'
 export { findStatedWorkers, type StatedWorkers } from './workers/find-stated-workers.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './writes/preconditions.ts'
+export { endTag, setTag, TAG_EXPIRY_HOURS_MAX, TAGS_PER_TOKEN_MAX, type TagWish } from './writes/tag-write.ts'
 export { authorizeTokenPost } from './writes/token-authorization.ts'
 export { ADMIN_TOKEN_BODY_LIMITS, invalidJson, parseTokenBody, TOKEN_BODY_LIMITS } from './writes/token-body.ts'
 export { decideTokenDelete, type TokenDeleteDecision, type TokenDeleteInput } from './writes/token-delete.ts'

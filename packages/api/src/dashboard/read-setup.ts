@@ -2,7 +2,7 @@ import { describeHosts, describeReleases, describeSettings, describeSize, type S
 import { descriptionKey, listVersions, resolveVersion } from '@waiter/services'
 import type { StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
-import { urlsOfToken } from '../tokens/token-url.ts'
+import { urlsOfToken } from '../token-url.ts'
 
 /** Describes a token's latest version, or a service without a token, for a viewer who reaches the API at `baseUrl`. */
 export async function readSetup(parts: ApiParts, { name, kind }: StatusRow, baseUrl: string): Promise<Setup> {

@@ -8,6 +8,7 @@ import {
   type JsonObject,
   mayInspect,
   mayOperate,
+  type PreviousToken,
   planRollback,
   refuseOtherWriter,
   resolveVersion,
@@ -55,15 +56,20 @@ export class Deployments {
     this.#call = call
   }
 
-  async history(): Promise<readonly HistoryEntry[]> {
+  /** @param openAddresses returns a function that finds the address of each write */
+  async history(
+    openAddresses: (record: TokenRecord) => Promise<(write: PreviousToken) => HistoryEntry['address']>,
+  ): Promise<readonly HistoryEntry[]> {
     const record = await this.#read()
+    const addressOf = await openAddresses(record)
     const { standing } = await this.#inspector.inspect(this.#call.token, record, record.owner)
     const releases = standing.versions.map(version => version.record.release)
     const gone = await findGoneReleases(
       this.#parts,
       releases.filter(release => release !== undefined),
     )
-    return historyOf(standing).map((entry, index) => {
+    return historyOf(standing).map((found, index) => {
+      const entry = { ...found, address: addressOf(standing.versions[index]!.record) }
       const isGone = gone.has(releases[index] ?? '')
       return isGone ? { ...entry, reason: `${RELEASE_GONE} ${entry.reason ?? ''}`.trim() } : entry
     })

@@ -16,7 +16,7 @@ import {
 import { warnOfDisks } from '../status/disk-warnings.ts'
 import { noLeaderError } from '../status/no-leader.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
-import { urlOfToken } from '../tokens/token-url.ts'
+import { urlOfToken } from '../token-url.ts'
 import { addWakesToRows } from '../tokens/wake-warnings.ts'
 import { ROWS_PER_SLICE, sendOverview } from './send-overview.ts'
 
@@ -121,7 +121,13 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       access: 'user',
       answers: { 200: { description: 'Newest first.', json: historySchema } },
     },
-    async ({ call, query }) => call.json(await (await open(call, query.token)).history()),
+    async ({ call, query }) => {
+      const [deployments, { openAddresses }] = await Promise.all([
+        open(call, query.token),
+        import('../tags/addresses.ts'),
+      ])
+      return call.json(await deployments.history(record => openAddresses(call, parts, query.token!, record)))
+    },
   )
   endpoints.add(
     {

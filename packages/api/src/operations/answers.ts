@@ -77,6 +77,7 @@ export function createAnswers({
     references: async ({ serviceId }) => findReferences(serviceId),
     'quiet-senders': async ({ serviceId }) => table.quietSenders.list(serviceId),
     'guards-internal': async () => true,
+    'knows-addresses': async () => true,
     'request-rate': async () =>
       [...table.runtimes()].reduce((sum, { metrics }) => sum + metrics.requestRate.rate(performance.now()), 0),
     usage: async () => usageOf(table),

@@ -9,6 +9,7 @@ import {
   roleTowards,
   roleTowardsToken,
   type TokenRecord,
+  tagsOf,
   writesOf,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
@@ -173,7 +174,7 @@ function listReleases({ rollouts }: ReleaseParts, token: string, live: TokenReco
   const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn ?? []).map(({ write }) => write)]
   const writes = writesOf(live)
   const foreign = writes.findIndex(({ owner }) => owner !== live.owner)
-  const own = [...(foreign < 0 ? writes : writes.slice(0, foreign)), ...recorded]
+  const own = [...(foreign < 0 ? writes : writes.slice(0, foreign)), ...recorded, ...tagsOf(live).map(tag => tag.write)]
   return own.flatMap(write => (write?.owner === live.owner ? (write.release ?? []) : []))
 }
 

@@ -1,6 +1,7 @@
 import { STEP_STATES, SYMPTOMS } from '@waiter/services'
 import { z } from 'zod'
 import { startedForSchema } from './ping.ts'
+import { addressSchema } from './tags.ts'
 
 // These schemas only describe responses, so they are built when `/openapi.json` is first read.
 
@@ -180,6 +181,7 @@ export const historySchema: z.ZodType = z.lazy(() =>
       state: z.enum(['serving', 'current', 'withdrawn', 'superseded']),
       reason: maybeText(),
       changes: texts(),
+      address: addressSchema.optional().meta({ description: 'Absent for a former owner, and during an upgrade.' }),
     }),
   ),
 )

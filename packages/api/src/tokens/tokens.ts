@@ -22,12 +22,13 @@ import { StoredQueue } from '../deployments/stored-queue.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { withKeys } from '../schemas/token-keys.ts'
+import { warnOfTagsOf } from '../tags/tag-warnings.ts'
+import { clusterUrlHeader } from '../token-url.ts'
 import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { warnOfRefusal } from './platform-refusal.ts'
 import { readJsonObject } from './read-json.ts'
 import { warnOfStaleBuild } from './stale-build.ts'
-import { clusterUrlHeader } from './token-url.ts'
 import { listWakeWarnings } from './wake-warnings.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
@@ -51,7 +52,8 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     const sources = nameSources(call)
     if (sources.queryToken || sources.headerToken) return sources
     const discovery = await parts.finder.discover(call.env.exchange, undefined)
-    return { ...sources, headerToken: discovery?.records[0]?.token }
+    // A write to the address of a version must not change the token by surprise.
+    return { ...sources, headerToken: discovery?.version ? undefined : discovery?.records[0]?.token }
   }
   const requireName = async (call: ApiCall): Promise<string> => {
     const sources = await withHostToken(call)
@@ -156,7 +158,15 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
       const refusals = await warnOfRefusal(parts, token.value, decision.record)
       const stale = deployment === undefined ? await warnOfStaleBuild(parts, before, decision.record) : []
-      const warnings = [...refusals, ...former, ...notices, ...stale, ...listWakeWarnings(parts, token.value)]
+      const ofTags = decision.kind === 'updated' ? warnOfTagsOf(parts, token.value, before, decision.record) : []
+      const warnings = [
+        ...refusals,
+        ...former,
+        ...notices,
+        ...stale,
+        ...ofTags,
+        ...listWakeWarnings(parts, token.value),
+      ]
       return call.json(withWarnings(decision.body, warnings), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,

@@ -5,6 +5,7 @@ import {
   hostEntriesOf,
   hostKey,
   STORE_PREFIXES,
+  splitVersionName,
   type TokenRecord,
 } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
@@ -45,9 +46,9 @@ export function planWriteGates(token: string, stored: TokenRecord | undefined, w
   const isSameOwner = live !== undefined && (wanted.owner ?? live.owner) === live.owner
   const held = new Set(isSameOwner ? before.map(formatHostEntry) : [])
   const added = after.filter(entry => !held.has(formatHostEntry(entry)))
-  const kept = new Set([hostKey(token), ...gatesOf(after)])
+  const kept = new Set([...gatesOfName(token), ...gatesOf(after)])
   return {
-    joined: [...(isSameOwner ? [] : [hostKey(token)]), ...gatesOf(added)],
+    joined: [...(isSameOwner ? [] : gatesOfName(token)), ...gatesOf(added)],
     left: gatesOf(before).filter(gate => !kept.has(gate)),
     // A new token need not be serialized with a wildcard over its name, because a token that is older keeps its name.
     consulted: live === undefined ? [domainKey(token)] : [],
@@ -58,11 +59,22 @@ export function planWriteGates(token: string, stored: TokenRecord | undefined, w
 /** Plans the deletion of a token. */
 export function planDeleteGates(token: string, stored: TokenRecord | undefined, isHardDelete: boolean): GatePlan {
   const listed = stored?.deleted === true ? [] : gatesOf(hostEntriesOf(stored))
-  return { joined: [], left: isHardDelete ? [hostKey(token), ...listed] : listed, consulted: [], taken: [] }
+  return { joined: [], left: isHardDelete ? [...gatesOfName(token), ...listed] : listed, consulted: [], taken: [] }
+}
+
+/** Plans a change of tags. A new tag takes an address below each of the token's names. */
+export function planTagGates(token: string, stored: TokenRecord | undefined): GatePlan {
+  const names = [token, ...hostEntriesOf(stored).map(({ name }) => name)]
+  return { joined: names.map(hostKey), left: [], consulted: [], taken: [] }
 }
 
 function gatesOf(entries: readonly HostEntry[]): readonly string[] {
-  return entries.flatMap(({ name }) => [hostKey(name), domainKey(name)])
+  return entries.flatMap(({ name }) => [...gatesOfName(name), domainKey(name)])
+}
+
+/** A name in the form of a version's address passes the gate of its base too, as the tag of that address would. */
+function gatesOfName(name: string): readonly string[] {
+  return [name, splitVersionName(name)?.base].flatMap(one => (one === undefined ? [] : hostKey(one)))
 }
 
 export interface NameGates {

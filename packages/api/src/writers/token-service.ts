@@ -24,7 +24,7 @@ import {
 } from '@waiter/services'
 import type { NamespacesRecord } from '@waiter/services/objects'
 import { type KeyValueStore, type Outcome, VALUE_BYTES_MAX, type Version, type Write } from '@waiter/store/port'
-import { type GatePlan, planDeleteGates, planWriteGates, readNameGates } from './name-gate.ts'
+import { type GatePlan, planDeleteGates, planTagGates, planWriteGates, readNameGates } from './name-gate.ts'
 
 /** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
@@ -61,6 +61,7 @@ type Known =
   | 'countLiveTokens'
   | 'findNamed'
   | 'findOverlaps'
+  | 'findVersionHolder'
 type PlanGates = (existing: TokenRecord | undefined) => GatePlan
 /** Runs between a decision and its write, and throws to cancel the write. */
 type Confirm = () => Promise<void>
@@ -151,6 +152,7 @@ export class TokenService {
       countLiveTokens: owner => replica.usageOf(owner).liveTokens,
       findNamed: name => replica.findNamed(name),
       findOverlaps: name => replica.findOverlaps(name),
+      findVersionHolder: name => replica.findVersionHolder(name),
     })
   }
 
@@ -165,6 +167,24 @@ export class TokenService {
         decided.kind === 'soft-deleted' ? fitDeletedToken(this.#fitOf(input.token, decided.record)) : undefined
       return { result: decided, change: { value } }
     })
+  }
+
+  /**
+   * Changes the tags of a live token. Tags count towards the owner's quota, but ending one always fits.
+   *
+   * @param change returns the token to store, or undefined to leave it; it may throw, and runs again after a conflict
+   */
+  async changeTags(name: string, change: (live: TokenRecord) => TokenRecord | undefined): Promise<TokenRecord> {
+    return await this.#write(
+      { name, planGates: existing => planTagGates(name, existing), confirm: undefined },
+      existing => {
+        if (existing === undefined || existing.deleted === true)
+          throw tokenFailure({ status: 404, message: `Couldn't find token ${name}`, details: { token: name } })
+        const record = change(existing)
+        if (record === undefined) return { result: existing, change: 'none' }
+        return { result: record, change: { value: fitLiveToken(this.#fitOf(name, record)) } }
+      },
+    )
   }
 
   /**

@@ -1,6 +1,13 @@
 // A release step is a command that must succeed before the first instance of a version, such as a migration.
 import { md5, quoteWord } from '@waiter/base'
-import { type PreviousToken, type RolloutRecord, type ServiceDescription, writesOf } from '@waiter/services'
+import {
+  keptWritesOf,
+  type PreviousToken,
+  type RolloutRecord,
+  type ServiceDescription,
+  type TokenRecord,
+  writesOf,
+} from '@waiter/services'
 
 export interface ReleaseStep {
   /** Identifies the code and the command. Versions that differ only in other parameters share a step. */
@@ -38,13 +45,10 @@ function findEmbeddedLine(cmd: string): string | undefined {
   return line && cmd.slice(0, start + ONCE.length + line.length)
 }
 
-/** Lists the steps of the versions to which a token can return. */
-export function listStepKeys(
-  token: PreviousToken | undefined,
-  rollout: RolloutRecord | undefined,
-): ReadonlySet<string> {
+/** Lists the steps of the versions to which a token can return, and of its tagged ones. */
+export function listStepKeys(token: TokenRecord | undefined, rollout: RolloutRecord | undefined): ReadonlySet<string> {
   const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn.map(({ write }) => write) ?? [])]
-  return new Set([...writesOf(token), ...recorded].flatMap(write => (write && releaseStepOf(write)?.key) ?? []))
+  return new Set([...keptWritesOf(token), ...recorded].flatMap(write => (write && releaseStepOf(write)?.key) ?? []))
 }
 
 /** Returns true if a version with this step has served, or if the token's latest write has returned to it or kept it. */

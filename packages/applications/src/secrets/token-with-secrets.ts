@@ -29,7 +29,8 @@ export function addSecretsId({ live, rollout, id, user, nowMs, config }: FirstSe
   const writeAfter = (before: TokenRecord, { previous: _, ...version }: PreviousToken): TokenRecord => {
     const previous = truncateHistory(before, config.token.historyLengthMax)
     const written = { deleted: false, 'last-update-time': nowMs, 'last-update-user': user, 'secrets-id': id }
-    return { ...version, ...written, ...(previous && { previous }) } as TokenRecord
+    const tags = live['version-tags'] && { 'version-tags': live['version-tags'] }
+    return { ...version, ...written, ...(previous && { previous }), ...tags } as TokenRecord
   }
   const fallback = rollout !== undefined && needsFallback(rollout) ? rollout.fallback?.token : undefined
   const isCopied = fallback !== undefined && findSecretsProblems(fallback, config).length === 0

@@ -1,11 +1,17 @@
 import type { StepRecord } from '@waiter/applications'
 import type { ReleaseId } from '@waiter/releases'
-import { type PreviousToken, type RolloutRecord, STORE_PREFIXES, type TokenRecord, writesOf } from '@waiter/services'
+import {
+  keptWritesOf,
+  type PreviousToken,
+  type RolloutRecord,
+  STORE_PREFIXES,
+  type TokenRecord,
+} from '@waiter/services'
 
 /** For each key prefix whose records can name a release, a function that lists the descriptions in such a record. */
 const DESCRIPTIONS: Readonly<Record<string, (record: never) => readonly (PreviousToken | undefined)[]>> = {
   // A deleted token has no history to which a user could roll back.
-  [STORE_PREFIXES.tokens]: (token: TokenRecord) => (token.deleted === true ? [] : writesOf(token)),
+  [STORE_PREFIXES.tokens]: (token: TokenRecord) => (token.deleted === true ? [] : keptWritesOf(token)),
   [STORE_PREFIXES.rollouts]: ({ latest, fallback, withdrawn }: RolloutRecord) => [
     latest.token,
     fallback?.token,

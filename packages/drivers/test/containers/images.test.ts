@@ -205,7 +205,7 @@ t.test(
 )
 
 t.test('the images of running services and of variants count as used', async t => {
-  const use = (serviceId: string, image = SHOP) => ({ serviceId, owner: 'alice', image })
+  const use = (serviceId: string, image = SHOP) => ({ serviceId, pinId: serviceId, owner: 'alice', image })
   const pins = new Map(['v1', 'variant', 'running'].map(id => [id, `${SHOP}@${digestOf(id)}`]))
   const keys = (...all: string[]) => all.map(one => contentKeyOf({ repository: 'r.test/shop', digest: digestOf(one) }))
   const list = (hasVariants: boolean, running = [use('running'), use('x', `r.test/shop@${digestOf('named')}`)]) => [

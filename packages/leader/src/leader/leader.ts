@@ -275,7 +275,7 @@ export class Leader {
    */
   async askRouters(question: { topic: string; argumentJson: string }, timeoutMs: number): Promise<GatheredAnswers> {
     // A router that has lost the leader still serves, so it matters for this question.
-    const isForAll = question.topic === 'guards-internal'
+    const isForAll = question.topic === 'guards-internal' || question.topic === 'knows-addresses'
     const absent = !isForAll ? [] : this.#knowsAllRouters ? [...this.#routers.lostIds] : ['of an earlier term']
     const { answers, silentRouterIds } = await this.#questions.ask(this.#state.sessions.values(), question, timeoutMs)
     return { answers, silentRouterIds: [...silentRouterIds, ...absent] }

@@ -20,6 +20,7 @@ import type { StepHistory } from '@waiter/schedulers'
 import {
   type Descriptor,
   isSingleInstance,
+  pinnedVersionOf,
   platformOfPlace,
   type RolloutRecord,
   type ServiceDefinition,
@@ -54,6 +55,7 @@ export interface StepTokens {
   findRollout(token: string): RolloutRecord | undefined
   findServing(token: string, requester: string | undefined): Descriptor | undefined
   servicesOf(token: string): Iterable<ManagedService>
+  readonly pinned: { of(token: string): Iterable<ManagedService> }
 }
 
 export interface StepSecrets {
@@ -95,7 +97,7 @@ export class ReleaseSteps implements StartGate, Migrations {
     this.#secrets = secrets
     this.#store = new StepStore(state, token => this.#recordChanged(token))
     this.#directories = new StepDirectories(state, {
-      servicesOf: token => tokens.servicesOf(token),
+      servicesOf: token => this.#allOf(token),
       onChange: token => this.#recordChanged(token),
     })
     this.#runs = new StepRuns(state, {
@@ -263,7 +265,8 @@ export class ReleaseSteps implements StartGate, Migrations {
   #decide(service: ManagedService, token: string, record: StepRecord | undefined): StepDecision {
     const step = this.#stepOf(service)
     // Most decisions need neither of these two facts, and both hash the token.
-    const isServing = (): boolean => this.#findServing(token)?.id === service.id
+    const isServing = (): boolean =>
+      pinnedVersionOf(service.definition.core) !== undefined || this.#findServing(token)?.id === service.id
     const hasLatestCode = (): boolean => releaseStepOf(this.#tokens.findLive(token) ?? {})?.key === step!.key
     // The leader runs no step for a service that depends on its requester or parameters, so that one must not wait.
     const mayHaveRun = (): boolean =>
@@ -391,7 +394,11 @@ export class ReleaseSteps implements StartGate, Migrations {
     const bind = (record: StepRecord | undefined) =>
       this.#directories.bind(record, token, () => this.#tokens.findLive(token))
     if (bind(this.#store.find(token)) !== undefined) void this.#store.update(token, record => bind(record) ?? record)
-    for (const service of this.#tokens.servicesOf(token)) this.#state.touch(service)
+    for (const service of this.#allOf(token)) this.#state.touch(service)
+  }
+
+  #allOf(token: string): readonly ManagedService[] {
+    return [...this.#tokens.servicesOf(token), ...this.#tokens.pinned.of(token)]
   }
 
   /** Prefers the definition of the leader's service, which has its overrides. */
@@ -401,8 +408,11 @@ export class ReleaseSteps implements StartGate, Migrations {
     return serving && (services.get(serving.id)?.definition ?? serving)
   }
 
+  /** A pinned service has a step only if its owner has asked for that. */
   #stepOf(service: ManagedService): ReleaseStep | undefined {
-    if (!this.#steps.has(service)) this.#steps.set(service, releaseStepOf(service.definition.core))
+    const { core } = service.definition
+    if (!this.#steps.has(service))
+      this.#steps.set(service, pinnedVersionOf(core)?.runsReleaseStep === false ? undefined : releaseStepOf(core))
     return this.#steps.get(service)
   }
 }

@@ -1,6 +1,7 @@
 import { changeStepRun, findUnfinishedRun, RELEASE_LINE_MARK, releaseStepOf } from '@waiter/applications'
 import { type BackoffLimits, type Millis, md5, WaiterError, type WorkQueue } from '@waiter/base'
 import {
+  pinnedVersionOf,
   RELEASE_STEP_SECS_MAX,
   type ServiceDefinition,
   type StepRun,
@@ -76,7 +77,10 @@ export class StepRuns {
     if (tasks === undefined) return { state: 'unknown', reason: 'Its platform is not configured any more.' }
     const findWanted = (): ServiceDefinition | undefined => {
       const serving = this.#options.findServing(token)
-      return serving?.id === run.serviceId ? serving : undefined
+      if (serving?.id === run.serviceId) return serving
+      const trial = this.#state.services.get(run.serviceId)
+      const isWanted = trial !== undefined && trial.deletion === undefined && pinnedVersionOf(trial.definition.core)
+      return isWanted ? trial.definition : undefined
     }
     const start = (definition: ServiceDefinition): Promise<string | undefined> => {
       const step = releaseStepOf(definition.core)!

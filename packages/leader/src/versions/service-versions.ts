@@ -21,6 +21,7 @@ import type { OpenSchedules, Schedules } from '../state/schedules-port.ts'
 import { AlwaysOnServices } from './always-on-services.ts'
 import { DeletedServices } from './deleted-services.ts'
 import { deleteUnlessServing, hasOnlyDeletedTokens } from './deleted-tokens.ts'
+import { PinnedServices } from './pinned-services.ts'
 import { RolloutReconciler } from './rollout-reconciler.ts'
 import { type ArchivedService, ServiceArchive } from './service-archive.ts'
 import { SleepingTokens } from './sleeping-tokens.ts'
@@ -45,6 +46,7 @@ export class ServiceVersions {
   readonly successions: SuccessionController
   readonly rollouts: RolloutReconciler
   readonly holds: TokenHolds
+  readonly pinned: PinnedServices
   /** The token references of services that are not running. */
   readonly history: ReferenceHistory = new ReferenceHistory()
   /** Called after a token has changed. */
@@ -87,6 +89,7 @@ export class ServiceVersions {
       token => this.#tokenChanged(token),
       token => this.#hasService(token),
     )
+    this.pinned = new PinnedServices(state, this.#knowledge)
     this.#sleeping = new SleepingTokens(state, this.#knowledge, this.#tracker)
     this.#unlinked = new UnlinkedServices(state, this.#knowledge, (one, source) =>
       this.addReference(one, [source], false),
@@ -282,12 +285,13 @@ export class ServiceVersions {
     }
     this.#superseded.review(service)
     this.#sleeping.review(service)
-    return nextMs
+    return Math.min(nextMs, this.pinned.review(service, nowMs))
   }
 
   forget(service: ManagedService): void {
     this.#tracker.forget(service)
     this.#unlinked.forget(service)
+    this.pinned.forget(service)
     this.holds.serviceChanged(service)
     this.#deleted.cancel(service.id)
     const kept = this.#alwaysOn.forget(service)
@@ -330,6 +334,7 @@ export class ServiceVersions {
       this.rollouts.invalidate(service)
       this.#state.touch(service)
     }
+    this.pinned.tokenChanged(token)
     this.#statusPages.prune(token)
     this.onTokenChange(token)
     this.holds.tokenChanged(token)

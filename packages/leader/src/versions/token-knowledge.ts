@@ -64,7 +64,9 @@ export class TokenKnowledge {
       onChange: (token, before, after) => {
         if (after === undefined) this.#erased.setNewest(token, true)
         else this.#erased.delete(token)
-        if (this.#isLoaded && after !== undefined) this.#moments.setNewest(after.writtenAtMs, state.clock.nowMs())
+        // A change of tags leaves the time of the token's write as it is.
+        const isWrite = after !== undefined && after.writtenAtMs !== before?.writtenAtMs
+        if (this.#isLoaded && isWrite) this.#moments.setNewest(after.writtenAtMs, state.clock.nowMs())
         if (this.#isLoaded) this.#rollouts.written(token, before && (() => readLazy(before.record)))
         this.#pool.release(before?.record)
         if (this.#isLoaded && this.findLive(token) === undefined) state.recorder?.noteDeletion(token)

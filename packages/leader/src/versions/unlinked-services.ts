@@ -1,5 +1,5 @@
 import type { SourceToken } from '@waiter/protocol'
-import { listVersions, namespaceOfUser, privateIdentityOf } from '@waiter/services'
+import { listVersions, namespaceOfUser, pinnedVersionOf, privateIdentityOf } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { ServicesByToken } from '../services/services-by-token.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -27,7 +27,7 @@ export class UnlinkedServices {
   collect(): void {
     for (const service of this.#state.services.values()) {
       const { sourceTokens, others } = service.references
-      if (sourceTokens.length > 0 || others !== undefined) continue
+      if (sourceTokens.length > 0 || others !== undefined || pinnedVersionOf(service.definition.core)) continue
       const identity = privateIdentityOf(service.definition.core)
       if (identity === undefined || namespaceOfUser(identity.owner) === undefined) continue
       this.#waiting.add(identity.token, service)

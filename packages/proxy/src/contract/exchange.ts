@@ -43,6 +43,12 @@ export type HeaderGetter = (lowerName: string) => string | undefined
 /** The protocol of a backend: HTTP/1.1 or HTTP/2, with or without TLS. `h2c` uses prior knowledge. */
 export type BackendProtocol = 'http' | 'https' | 'h2' | 'h2c'
 
+/** A host name, and the one that a backend gets in its place. Both are valid, in lower case, and without a port. */
+export interface RenamedHost {
+  readonly from: string
+  readonly to: string
+}
+
 /** Where and how one request is forwarded. */
 export interface ForwardTarget {
   /** Defaults to `http`. */
@@ -56,6 +62,8 @@ export interface ForwardTarget {
   readonly extraRequestHead: string
   /** Replaces the value of one field (lower-case name) of a request that arrived over HTTP/2. */
   readonly changedRequestField?: { readonly name: string; readonly value: string } | undefined
+  /** Renames the request's host in `host`, `origin`, `referer`, `forwarded` and `x-forwarded-host`. */
+  readonly renamedHost?: RenamedHost | undefined
   /** Additional response header lines, created with `renderHeader`. The engine reads them after `onResponseHead`. */
   readonly extraResponseHead: string
   /**

@@ -6,6 +6,7 @@ import type { UpstreamConnection } from '../upstream/upstream-connection.ts'
 import type { DirectBackend, DirectClient } from './direct-client.ts'
 import { TEXT_WRITE_BYTES_MAX } from './http1-client-side.ts'
 import { Http1UpstreamSide } from './http1-upstream-side.ts'
+import { renameInHead } from './renamed-host.ts'
 import { settleResponseLines } from './replaced-location.ts'
 import { idLineOf } from './request-id.ts'
 import type { RelayUpstreamHandler } from './sides.ts'
@@ -32,12 +33,13 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
   }
 
   protected writeHead(): void {
-    const { host, port, requestTarget, extraRequestHead, requestId } = this.target
+    const { host, port, requestTarget, extraRequestHead, requestId, renamedHost } = this.target
     const { client, head } = this.#front
     // An HTTP/1.0 request may come without a Host header, so use the backend's address in that case.
     const authority = head.authority === '' ? renderAuthority(host, port) : head.authority
     const { policy } = this.context
     this.text = renderRequestHead(head, policy, extraRequestHead + idLineOf(requestId), authority, requestTarget)
+    if (renamedHost !== undefined) this.text = renameInHead(this.text, renamedHost)
     if (client.body.isComplete) this.flush()
   }
 

@@ -21,6 +21,7 @@ export function openUpstreamSide(
     idField: idFieldOf(target.requestId),
     target: requestTarget,
     changedField: changedRequestField,
+    renamedHost: target.renamedHost,
     defaultAuthority: head.authority === '' ? authorityOf(target) : '',
   }
   if (protocol === 'http' || protocol === 'https') return new TranslatingUpstream(context, target, request, handler)

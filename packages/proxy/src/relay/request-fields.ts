@@ -7,6 +7,7 @@ import type { H1RequestHead } from '../h1/request-head.ts'
 import { FieldKind } from '../h2/field-name.ts'
 import { HeaderField, Http2RequestHead } from '../h2/index.ts'
 import { collectTrailers, pushLines } from './fields.ts'
+import { renameInFields, renameInHead } from './renamed-host.ts'
 import { idLineOf } from './request-id.ts'
 
 /** A request for a backend: its head and the data needed to forward it. */
@@ -21,6 +22,7 @@ export interface OutgoingRequest {
   readonly target?: string | undefined
   /** A header to replace. Applies only to requests that arrived over HTTP/2. */
   readonly changedField?: ForwardTarget['changedRequestField']
+  readonly renamedHost?: ForwardTarget['renamedHost']
   /** The Host value for an HTTP/1.0 request that has none. */
   readonly defaultAuthority: string
 }
@@ -77,7 +79,7 @@ export function renderHttp2Request(request: OutgoingRequest, isSecure: boolean, 
   else pushHttp1Fields(fields, request as OutgoingRequest & { head: H1RequestHead }, asConnect)
   pushLines(fields, extraRequestHead)
   if (request.idField !== undefined) fields.push(request.idField)
-  return fields
+  return renameInFields(fields, request.renamedHost)
 }
 
 /** Adds `:path` and `:authority`. Reuses the received field objects, which are already in the HPACK table. */
@@ -172,7 +174,8 @@ export function renderHttp1Request(request: OutgoingRequest, webSocketKey: strin
     else text += value === field.value ? field.line : `${name}: ${value}\r\n`
   }
   if (cookie !== '') text += `cookie: ${cookie}\r\n`
-  return `${text}${extraRequestHead}${idLineOf(request.idField?.value)}${renderFraming(head, webSocketKey)}\r\n`
+  text += `${extraRequestHead}${idLineOf(request.idField?.value)}${renderFraming(head, webSocketKey)}\r\n`
+  return renameInHead(text, request.renamedHost)
 }
 
 function renderFraming(head: Http2RequestHead, webSocketKey: string | null): string {

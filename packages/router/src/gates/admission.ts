@@ -195,7 +195,11 @@ export class AdmissionGates {
 
   #admitPage({ exchange, headers, selection }: IncomingRequest, origin: string): PageAdmission {
     const { foreignPages, cors } = this.#options
-    if (headers !== undefined && foreignPages.describes(headers) && !cors.isAllowedInApi(exchange, origin))
+    if (
+      headers !== undefined &&
+      foreignPages.describes(headers, discoveryOf(selection)) &&
+      !cors.isAllowedInApi(exchange, origin)
+    )
       return FOREIGN_ORIGIN
     return cors.admit(exchange, origin, discoveryOf(selection))
   }

@@ -5,6 +5,7 @@ import {
   type HostKind,
   isCacheableSelection,
   isFromBrowser,
+  isOpenVersion,
   isUntrustedPage,
   judgeNaming,
   matchRoute,
@@ -100,8 +101,8 @@ export class ForeignPages {
   }
 
   /** Checks whether the headers describe a service, or otherwise specify more than a token name. */
-  describes(headers: WaiterHeaders): boolean {
-    return !isCacheableSelection(headers, this.#options.unsupportedHeaders)
+  describes(headers: WaiterHeaders, discovery?: Discovery): boolean {
+    return !isCacheableSelection(withoutOpenVersion(headers, discovery), this.#options.unsupportedHeaders)
   }
 
   /**
@@ -127,7 +128,7 @@ export class ForeignPages {
     isIdOnly = false,
   ): RequestError | undefined {
     if (this.#isOwnHost(exchange)) return undefined
-    if (this.describes(headers)) return this.#judge(exchange, isIdOnly ? 'service' : 'description')
+    if (this.describes(headers, discovery)) return this.#judge(exchange, isIdOnly ? 'service' : 'description')
     if (!headers.has('token')) return undefined
     return this.#judge(exchange, discovery?.isAuthenticationDisabled ? 'open-token' : 'service')
   }
@@ -194,4 +195,11 @@ export class ForeignPages {
     const known = tokens.find(token)
     return known !== undefined && known.record.deleted !== true && known === tokens.findByHost(host)
   }
+}
+
+/** A header that only names an open version gives its sender no more than the token's own name does. */
+function withoutOpenVersion(headers: WaiterHeaders, discovery: Discovery | undefined): WaiterHeaders {
+  const version = discovery?.version
+  if (version?.place !== 'version' || (version.found !== undefined && !isOpenVersion(version.found))) return headers
+  return new Map([...headers].filter(([name]) => name !== 'version'))
 }

@@ -6,6 +6,7 @@ import {
   hostReadings,
   RAW_SERVICE_ID_PREFIX,
   STORE_PREFIXES,
+  splitVersionName,
   type WaiterHeaders,
   withoutPort,
 } from '@waiter/services'
@@ -65,7 +66,8 @@ export class ServiceFinder {
     const { head } = exchange
     const selection = this.selectKnown(exchange, headers, pinger)
     if (!selection.namesUnknownToken) return selection
-    const names = headers?.get('token') ?? namesOf(head).join(',')
+    const known = selection.discovery.ok ? selection.discovery.value.records[0]?.token : undefined
+    const names = known ?? withBases(headers?.get('token')?.split(',') ?? namesOf(head)).join(',')
     try {
       const isByHost = selection.discovery.ok
       const learned = await Promise.all([this.#learnTokens(names), isByHost && this.#learnListing(head.host)])
@@ -142,6 +144,11 @@ export class ServiceFinder {
     }
     return hasLearned
   }
+}
+
+/** Adds the names of the tokens whose versions these names may address. */
+function withBases(names: readonly string[]): readonly string[] {
+  return [...names, ...names.flatMap(name => splitVersionName(name.trim())?.base ?? [])]
 }
 
 /** Returns the token names that the host may stand for, both as written and in lower case. */

@@ -20,6 +20,8 @@ export interface Questions extends LeaderQuestions {
   'quiet-senders': { readonly argument: { readonly serviceId: string }; readonly answer: readonly QuietSender[] | null }
   /** Routers of releases without internal services return null. */
   'guards-internal': { readonly argument: null; readonly answer: true | null }
+  /** Routers of releases without version addresses return null. */
+  'knows-addresses': { readonly argument: null; readonly answer: true | null }
   /** Returns this router's requests per second, averaged over a minute. Routers up to 0.4.0 return null. */
   'request-rate': { readonly argument: null; readonly answer: number | null }
   /** Returns this router's counters, one row per service. */

@@ -17,7 +17,7 @@ import {
 import { answeredRequest } from './answered-request.ts'
 import { kindOfError, kindOfRefusal } from './failure-kind.ts'
 import { afterFailureNews } from './failure-news.ts'
-import { hasLocation, locationForClient } from './instance-location.ts'
+import { hasLocation } from './instance-location.ts'
 import { IN_VAIN_MS, JudgedRequest } from './judged-request.ts'
 import { NEVER } from './logged-request.ts'
 import { isClientsDeadline, lateError, queueDeadlineMs } from './request-deadline.ts'
@@ -271,8 +271,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
     if (this.#slot !== undefined) this.extraResponseHead += this.parts.session?.onResponseHead(this.#slot, get) ?? ''
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
     else if (status === 503) this.load.outcomes?.noteUnavailable(this.instance!.instanceId, get('retry-after'))
-    else if (hasLocation(status))
-      this.replaceLocation(locationForClient(get('location'), this.parts.exchange, this.port))
+    else if (hasLocation(status)) this.correctLocation(get('location'))
     this.noteGrpcStatus(get)
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(get('content-type'))) this.#openStream()

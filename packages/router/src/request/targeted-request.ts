@@ -3,9 +3,11 @@ import type { BackendProtocol, ForwardTarget } from '@waiter/proxy'
 import { BorrowedSlot, type Slot } from '@waiter/slots'
 import { debugHeadersOf } from '../client/request-context.ts'
 import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
+import { locationForClient } from './instance-location.ts'
 import { LoggedRequest } from './logged-request.ts'
 import { abandonedTimeoutMs, grpcTimeLeft, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
+import { locationOnVersionHost, renameVersionHost } from './version-host.ts'
 
 /** nginx keeps its idle connections to backends for the same time. */
 const ANNOUNCED_IDLE_MS_MAX = 60_000
@@ -28,6 +30,11 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
 
   get requestTarget(): string | undefined {
     return this.parts.requestTarget
+  }
+
+  get renamedHost(): ForwardTarget['renamedHost'] {
+    const { descriptor, exchange } = this.parts
+    return descriptor.discovery.version && renameVersionHost(descriptor, exchange.head)
   }
 
   get requestId(): string {
@@ -84,6 +91,13 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
     this.extraResponseHead = environment.responseLinesOf(this.protocol) + sessionLines
     if (answerHeaders.length > 0) this.extraResponseHead += this.#render(answerHeaders)
     if (parts.debugHeaders !== undefined) this.#addDebugHeaders(slot)
+  }
+
+  /** Makes a redirect point to the address that the client has used. */
+  protected correctLocation(given: string | undefined): void {
+    const { renamedHost } = this
+    const moved = renamedHost && locationOnVersionHost(given, renamedHost)
+    this.replaceLocation(locationForClient(moved ?? given, this.parts.exchange, this.port) ?? moved)
   }
 
   protected replaceLocation(url: string | undefined): void {

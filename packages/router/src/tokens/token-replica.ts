@@ -5,15 +5,20 @@ import {
   type HostClaim,
   HostClaims,
   type HostRoute,
+  hasVersionHosts,
   hostKey,
   hostReadings,
+  isSelectorInUse,
+  isWildcard,
   mayHaveDomain,
   type OwnedName,
   objectOfToken,
   readTokenSummary,
   type ServicesConfig,
   STORE_PREFIXES,
+  splitVersionName,
   type TokenRecord,
+  type VersionName,
 } from '@waiter/services'
 import { findClusterToken } from '@waiter/services/cluster-names'
 import { type KeyValueStore, RecordPool, StoreMirror, type Version, type Versioned } from '@waiter/store/port'
@@ -82,8 +87,33 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     this.#deletedNames = deletedNames
   }
 
+  /**
+   * Reads a host as the address of a version. A token that has exactly that name keeps it, but a wildcard does not get it.
+   * The other look-ups treat such a host like the one from which it derives.
+   */
+  findVersionHost(host: string): VersionName | undefined {
+    const address = this.#readAddress(host)
+    return address !== undefined && hasVersionHosts(address.base) ? address : undefined
+  }
+
+  /** Returns the token that has a name as the address of one of its versions. */
+  findVersionHolder(name: string): string | undefined {
+    const address = this.#readAddress(name)
+    const isInUse = (token: string): boolean => isSelectorInUse(this.find(token)!.record, address!.selector)
+    return address && this.listHolders(address.base).find(isInUse)
+  }
+
+  /** Lists the live tokens that have a host as their own name or DNS name, or in `hosts` without a wildcard. */
+  listHolders(host: string): readonly string[] {
+    const named = this.#ownersOf(hostKey(host))
+    const listing = this.#claims.findOverlaps(host).filter(({ name }) => !isWildcard(name))
+    const inCluster = findClusterToken(host, token => this.#findLive(token)?.owner, this.#config)
+    return [...named, ...listing].map(({ token }) => token).concat(inCluster ?? [])
+  }
+
   /** Returns the token that has a host as its own name or as its DNS name, even if it is deleted. */
-  findByHost(host: string): KnownToken | undefined {
+  findByHost(given: string): KnownToken | undefined {
+    const host = this.#baseOf(given)
     const named = findHostToken(host, {
       find: name => this.find(name),
       findIgnoringCase: folded => this.find(this.#hostNames.findOnly(folded) ?? folded),
@@ -95,14 +125,15 @@ export class TokenReplica extends StoreMirror<KnownToken> {
 
   /** Returns true if a live or deleted token has this host as its name, or lists it in `hosts`. */
   isTokenHost(host: string): boolean {
-    return this.findByHost(host) !== undefined || this.#claims.isListed(host)
+    return this.findByHost(host) !== undefined || this.#claims.isListed(this.#baseOf(host))
   }
 
   /**
    * Returns the routes of a host (without port), or undefined if it is no DNS name of a token and no token's `hosts` has
    * an effect on it. A DNS name counts like a token's own name, unless another token has exactly that name.
    */
-  findRoutes(host: string): readonly HostRoute[] | undefined {
+  findRoutes(given: string): readonly HostRoute[] | undefined {
+    const host = this.#baseOf(given)
     const inCluster = findClusterToken(host, token => this.#findLive(token)?.owner, this.#config)
     if (inCluster === undefined && !this.#claims.isListed(host)) return undefined
     const find = (token: string): OwnedName | undefined => this.#findLive(token)
@@ -124,7 +155,8 @@ export class TokenReplica extends StoreMirror<KnownToken> {
    * deleted token.
    */
   mayHavePages(host: string): boolean {
-    if (this.isTokenHost(host)) return true
+    const base = splitVersionName(host)?.base
+    if (this.isTokenHost(host) || (base !== undefined && this.mayHavePages(base))) return true
     const names = [...this.#hostNames.namesOf(hostKey(host)), ...this.#deletedNames.namesOf(hostKey(host))]
     const readings = hostReadings(host).map(foldHost)
     return names.some(name => readings.includes(foldHost(name)) && this.find(name) !== undefined)
@@ -157,6 +189,16 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       const tokens = this.findNameCollision(key)
       if (tokens !== undefined) yield [key, tokens]
     }
+  }
+
+  #readAddress(name: string): VersionName | undefined {
+    const address = splitVersionName(name)
+    const isAddress = address !== undefined && this.listHolders(address.base).length > 0
+    return isAddress && this.listHolders(name).length === 0 ? address : undefined
+  }
+
+  #baseOf(host: string): string {
+    return this.findVersionHost(host)?.base ?? host
   }
 
   #ownersOf(hostKey: string): readonly OwnedName[] {

@@ -72,7 +72,7 @@ export function renderToken(record: TokenRecord, bytesMax: number): string {
   let text = JSON.stringify(record)
   for (let versions = countVersions(record); versions > 1 && Buffer.byteLength(text) > bytesMax; ) {
     versions -= 1
-    text = JSON.stringify(truncateHistory(record, versions))
+    text = JSON.stringify({ ...truncateHistory(record, versions), 'version-tags': record['version-tags'] })
   }
   return text
 }

@@ -64,6 +64,12 @@ type Resolve = (discovery: Discovery, requester: Requester, wanted: Wanted) => C
 type Entry = CacheEntry<Selection>
 type Where = Pick<Entry, 'place' | 'name'>
 
+interface RoutedHost {
+  readonly routes: readonly HostRoute[]
+  /** Ends the cache key of a host that is the address of a version. It is empty for other hosts. */
+  readonly suffix: string
+}
+
 /**
  * Finds the service that a request names. Results that depend only on a token are cached until that token changes. So
  * the hot path costs one map lookup. All are dropped if a host may lead elsewhere: when any token is created or deleted,
@@ -77,7 +83,7 @@ export class DescriptorCache {
    * The routes of the hosts that tokens list in `hosts`. A wildcard matches any number of hosts, so these have their
    * own limit, and share one selection for each token. Many hosts then never evict the entries of other tokens.
    */
-  readonly #routesByHost = new BoundedMap<string, readonly HostRoute[]>(ROUTED_HOSTS_MAX)
+  readonly #routesByHost = new BoundedMap<string, RoutedHost>(ROUTED_HOSTS_MAX)
   readonly #byRoutedToken = new Map<string, Entry>()
   readonly #cached: CachedSelections<Selection>
   /** Counts the calls of `forget`. */
@@ -103,7 +109,7 @@ export class DescriptorCache {
         !headers.has('fallback-period-secs') &&
         !headers.has('forward-authorization'))
     if (!isCacheable) {
-      const routes = this.#routesOf(head)
+      const routes = this.#routesOf(head)?.routes
       return this.#discover(head, headers, undefined, routes && matchRoute(routes, routedPathOf(head)))
     }
     // A blank header names no token, so the host decides, as in `discoverService`.
@@ -113,28 +119,31 @@ export class DescriptorCache {
     const name = token ?? head.authority
     const cached = use(place.get(name))
     if (cached !== undefined) return cached
-    const routes = token === undefined ? this.#routesOf(head) : undefined
-    return routes === undefined
+    const routed = token === undefined ? this.#routesOf(head) : undefined
+    return routed === undefined
       ? this.#discover(head, headers ?? NO_HEADERS, { place, name })
-      : this.#selectByRoute(head, headers ?? NO_HEADERS, routes)
+      : this.#selectByRoute(head, headers ?? NO_HEADERS, routed)
   }
 
   /** Returns the routes of the request's host, or undefined if only a token's own name can match it. */
-  #routesOf({ authority }: RequestHead): readonly HostRoute[] | undefined {
+  #routesOf({ authority }: RequestHead): RoutedHost | undefined {
     const cached = this.#routesByHost.get(authority)
     if (cached !== undefined) return cached
     const host = withoutPort(authority)
     const routes = this.#options.tokens.findRoutes(host)
     if (routes === undefined || isOwnHostName(host, this.#options.config)) return undefined
-    this.#routesByHost.set(authority, routes)
-    return routes
+    const selector = this.#options.tokens.findVersionHost(host)?.selector
+    const routed = { routes, suffix: selector === undefined ? '' : ` ${selector}` }
+    this.#routesByHost.set(authority, routed)
+    return routed
   }
 
-  #selectByRoute(head: RequestHead, headers: WaiterHeaders, routes: readonly HostRoute[]): Selection {
-    const name = matchRoute(routes, routedPathOf(head))
-    if (name === undefined) return this.#discover(head, headers, undefined)
+  #selectByRoute(head: RequestHead, headers: WaiterHeaders, { routes, suffix }: RoutedHost): Selection {
+    const token = matchRoute(routes, routedPathOf(head))
+    if (token === undefined) return this.#discover(head, headers, undefined)
     const place = this.#byRoutedToken
-    return use(place.get(name)) ?? this.#discover(head, headers, { place, name }, name)
+    const name = suffix === '' ? token : token + suffix
+    return use(place.get(name)) ?? this.#discover(head, headers, { place, name }, token)
   }
 
   /**
@@ -153,9 +162,11 @@ export class DescriptorCache {
   #discover(head: RequestHead, headers: WaiterHeaders, where: Where | undefined, routedToken?: string): Selection {
     const { config, tokens, entitlements, isOneUser, findOverrides, findServiceDescription, versions } = this.#options
     const read = new Set<string>()
+    const address = tokens.findVersionHost(withoutPort(head.authority))
     const input = {
       headers,
-      host: head.authority,
+      host: address?.base ?? head.authority,
+      hostSelector: address?.selector,
       routedToken,
       findToken: (name: string) => {
         read.add(name)
@@ -181,7 +192,7 @@ export class DescriptorCache {
     }
     const discovery = discoverService(input)
     const isInternal = discovery.ok && namesInternalService(discovery.value, input.findToken)
-    const selection = new Selection(discovery, resolve, isInternal)
+    const selection = new Selection(discovery, resolve, isInternal, headers.has('version'))
     const entry: Entry | undefined = where && {
       selection,
       ...where,
@@ -206,6 +217,14 @@ export class DescriptorCache {
   }
 }
 
+/** @param hasLabel true if the request has `x-waiter-version`, which may name a version or a tag that is new */
+function namesUnknown({ source, records, version }: Discovery, hasLabel: boolean): boolean {
+  if (version !== undefined) return version.found === undefined
+  const record = records[0]?.record
+  if (record === undefined) return source === 'host'
+  return hasLabel && (record.release !== undefined || record['version-tags'] !== undefined)
+}
+
 function use(entry: Entry | undefined): Selection | undefined {
   if (entry === undefined) return undefined
   entry.isUsed = true
@@ -227,7 +246,7 @@ export class Selection {
   readonly isPlain: boolean
   /** True if only the requests that `InternalGate` admits may use this selection. */
   readonly isInternal: boolean
-  /** True if this router knows no token for the request. The store may have one. */
+  /** True if this router knows no token for the request, or not the version that it names. The store may. */
   readonly namesUnknownToken: boolean
   /** Undefined unless the tokens have `no-wake` rules. */
   readonly matchNoWake: NoWakeMatcher | undefined
@@ -238,13 +257,13 @@ export class Selection {
   #last: Choice | undefined
   #observing: Selection | undefined
 
-  constructor(discovery: Result<Discovery, DescriptorError>, resolve: Resolve, isInternal: boolean) {
+  constructor(discovery: Result<Discovery, DescriptorError>, resolve: Resolve, isInternal: boolean, hasLabel = false) {
     this.discovery = discovery
     this.isInternal = isInternal
     this.#resolve = resolve
     this.matchNoWake = discovery.ok ? compileNoWake(discovery.value.metadata['no-wake']) : undefined
     this.namesUnknownToken = discovery.ok
-      ? discovery.value.source === 'host' && discovery.value.records.length === 0
+      ? namesUnknown(discovery.value, hasLabel)
       : discovery.error.kind === 'token-not-found'
     this.isPlain =
       discovery.ok &&

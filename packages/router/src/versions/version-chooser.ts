@@ -10,6 +10,7 @@ import {
   findWithdrawal,
   isRolledBack,
   type ResolveInput,
+  refuseAddress,
   resolveDescriptor,
   stopsBeforeStart,
   type TokenRecord,
@@ -49,6 +50,12 @@ export interface VersionChooserOptions {
   readonly clocks: Clocks
 }
 
+/** A request, and the tokens' current version as it was resolved for that request. */
+interface Origin {
+  readonly latest: Descriptor
+  readonly input: ResolveInput
+}
+
 /** A choice that is updated when one of its candidate versions changes. */
 interface Followed extends Choice {
   readonly rollout: Rollout
@@ -68,7 +75,7 @@ export class VersionChooser implements VersionFacts {
   onOutdated: () => void = () => undefined
   readonly #requests: RolloutRequests
   /** The request from which each descriptor was resolved. An entry lives as long as a request has the descriptor. */
-  readonly #origins = new WeakMap<Descriptor, { readonly latest: Descriptor; readonly input: ResolveInput }>()
+  readonly #origins = new WeakMap<Descriptor, Origin>()
   readonly #sessionVersions = new WeakMap<Descriptor, readonly Descriptor[]>()
   /** The services that have had a healthy instance since they were last started from zero. */
   readonly #started = new BoundedMap<ServiceId, true>(STARTED_MAX)
@@ -97,6 +104,7 @@ export class VersionChooser implements VersionFacts {
     { isRemembered, isLatest }: { readonly isRemembered: boolean; readonly isLatest: boolean },
   ): Choice {
     const { requester } = input
+    if (latest.discovery.version !== undefined) return this.#chooseAddressed(latest, input)
     const rollout = isLatest ? undefined : Rollout.of(latest, input, this, this.#options.clocks.wallMs())
     if (!isLatest) for (const version of rollout?.versions ?? [latest]) this.#origins.set(version, { latest, input })
     const resolution = this.#permit(latest, undefined, requester)
@@ -119,8 +127,19 @@ export class VersionChooser implements VersionFacts {
     return followed
   }
 
+  /** No other version answers for one that a request names, even while that cannot start. */
+  #chooseAddressed(addressed: Descriptor, input: ResolveInput, { isUsed = true } = {}): Choice {
+    const permitted = this.#permit(addressed, undefined, input.requester)
+    const error = permitted.ok ? refuseAddress(addressed, this.findRollout, input.config) : permitted.error
+    if (error !== undefined) return { resolution: { ok: false, error }, splitter: undefined }
+    this.#origins.set(addressed, { latest: addressed, input })
+    if (isUsed) this.#options.references.note(addressed)
+    return { resolution: permitted, splitter: undefined }
+  }
+
   /** Chooses the version that serves at each moment, without asking the leader to start or to judge any. */
   observe(latest: Descriptor, input: ResolveInput): Choice {
+    if (latest.discovery.version !== undefined) return this.#chooseAddressed(latest, input, { isUsed: false })
     const { clocks, table } = this.#options
     const resolution = this.#permit(latest, undefined, input.requester)
     const rollout = resolution.ok ? Rollout.of(latest, input, this, clocks.wallMs()) : undefined
@@ -147,12 +166,21 @@ export class VersionChooser implements VersionFacts {
     const current = records.map(({ token }) => input.findToken(token))
     if (current.some(record => record === undefined || record.deleted === true))
       return (this.#summaryOf(from.serviceId)?.requested ?? 0) === 0 ? 'deleted' : undefined
+    if (from.discovery.version !== undefined) return this.#addressAgain(origin)
     const latest = records.every(({ record }, index) => isSameWrite(record, current[index]))
       ? origin.latest
       : this.#resolveAgain(origin)
     if (latest === undefined) return this.#isLockedOut(from, input) ? 'replaced' : undefined
     const { resolution } = this.choose(latest, input, { isRemembered: false, isLatest: false })
     return resolution.ok && resolution.value.serviceId !== from.serviceId ? resolution.value : undefined
+  }
+
+  /** A tag may have moved, and the latest version gets a service of its own when another one replaces it. */
+  #addressAgain(origin: Origin): Descriptor | 'replaced' | undefined {
+    const addressed = this.#resolveAgain(origin)
+    const resolution = addressed && this.#chooseAddressed(addressed, origin.input).resolution
+    if (!resolution?.ok) return 'replaced'
+    return resolution.value.serviceId === origin.latest.serviceId ? undefined : resolution.value
   }
 
   /**
@@ -176,7 +204,7 @@ export class VersionChooser implements VersionFacts {
 
   #listSessionVersions(chosen: Descriptor): readonly Descriptor[] {
     const origin = this.#origins.get(chosen)
-    if (origin === undefined) return [chosen]
+    if (origin === undefined || chosen.discovery.version !== undefined) return [chosen]
     const { latest, input } = origin
     const byService = new Map([[chosen.serviceId, chosen]])
     for (const version of listServingVersions(latest, input, this.findRollout)) {
@@ -196,7 +224,7 @@ export class VersionChooser implements VersionFacts {
   }
 
   /** Resolves a request after a write of its tokens. Returns undefined if its admission does not cover the result. */
-  #resolveAgain({ latest, input }: { latest: Descriptor; input: ResolveInput }): Descriptor | undefined {
+  #resolveAgain({ latest, input }: Origin): Descriptor | undefined {
     const resolved = resolveDescriptor(input)
     if (!resolved.ok) return undefined
     const { discovery, serviceId } = resolved.value

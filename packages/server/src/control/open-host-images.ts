@@ -2,6 +2,7 @@ import type { Logger } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import { type HostEngine, HostImages, imageUseOf, pullFailed, type TokenImages } from '@waiter/drivers/containers'
 import {
+  keptWritesOf,
   kindOf,
   mergeDefaults,
   type PreviousToken,
@@ -11,7 +12,6 @@ import {
   type ServicesConfig,
   STORE_PREFIXES,
   type TokenRecord,
-  writesOf,
 } from '@waiter/services'
 import { type LoginsRecord, openLogin, type RegistryLogin } from '@waiter/services/images'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
@@ -69,7 +69,11 @@ export function openHostImages(
   const ifNeeded = (write: PreviousToken | undefined) => (write && needsImage(write, config) ? write : undefined)
   const update = (token: string): void =>
     images.setToken(token, describeImages(token, [...(tokens.find(token) ?? []), fallbacks.find(token)], config))
-  const tokens = mirror(STORE_PREFIXES.tokens, text => writesOf(JSON.parse(text) as TokenRecord).map(ifNeeded), update)
+  const tokens = mirror(
+    STORE_PREFIXES.tokens,
+    text => keptWritesOf(JSON.parse(text) as TokenRecord).map(ifNeeded),
+    update,
+  )
   const fallbacks = mirror(
     STORE_PREFIXES.rollouts,
     text => ifNeeded((JSON.parse(text) as RolloutRecord).fallback?.token),

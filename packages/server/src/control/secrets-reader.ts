@@ -4,15 +4,17 @@ import { schedulerError } from '@waiter/schedulers'
 import {
   listVersions,
   type OpenSecrets,
+  pinnedVersionOf,
   type RolloutRecord,
+  resolvePinned,
   SECRETS_REVISION_FIELD,
   type SecretSealer,
   type SecretsRecord,
   type SecretsRef,
-  secretsRefOf,
   type ServiceDefinition,
   type ServicesConfig,
   STORE_PREFIXES,
+  secretsRefOf,
   type TokenRecord,
 } from '@waiter/services'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'
@@ -47,14 +49,15 @@ export class SecretsReader {
    *
    * @throws WaiterError WTR_SECRETS_UNAVAILABLE
    */
-  async readForPods({ id, core }: ServiceDefinition): Promise<OpenSecrets | undefined> {
+  async readForPods(definition: ServiceDefinition): Promise<OpenSecrets | undefined> {
+    const { id, core } = definition
     const ref = secretsRefOf(core)
     if (ref === undefined) return undefined
-    if (await this.#isVersion(ref.token, id)) return await this.#read(ref)
+    if (await this.#isVersion(ref.token, definition)) return await this.#read(ref)
     throw schedulerError('WTR_SECRETS_UNAVAILABLE', `${id} is not a version of ${ref.token}, so it gets no secrets.`)
   }
 
-  async #isVersion(token: string, serviceId: string): Promise<boolean> {
+  async #isVersion(token: string, { id, core }: ServiceDefinition): Promise<boolean> {
     const { store, config } = this.#options
     const [entry, stored] = await Promise.all([
       store.get(STORE_PREFIXES.tokens + token),
@@ -63,9 +66,10 @@ export class SecretsReader {
     if (entry === undefined) return false
     const rollout = stored && (JSON.parse(stored.value) as RolloutRecord)
     const context = { token, config, requester: config.oneUser }
-    return listVersions(JSON.parse(entry.value) as TokenRecord, rollout, context).some(
-      version => version.serviceId === serviceId,
-    )
+    const [record, pinned] = [JSON.parse(entry.value) as TokenRecord, pinnedVersionOf(core)]
+    if (pinned === undefined) return listVersions(record, rollout, context).some(({ serviceId }) => serviceId === id)
+    const resolved = resolvePinned(record, pinned.id, context)
+    return resolved.ok && resolved.value.serviceId === id
   }
 
   /** @throws WaiterError WTR_SECRETS_UNAVAILABLE if the secrets were removed or cannot be decrypted */

@@ -23,11 +23,12 @@ export function hidePodTemplate<Description extends object>(description: Descrip
   return 'pod-template' in description ? { ...description, 'pod-template': { [HIDDEN]: true } } : description
 }
 
-/** Returns a token and its history, hiding the values that the viewer may not read. */
+/** Returns a token and its history, hiding the values that the viewer may not read. Tags have variables too, so they go. */
 export function visibleToken(record: TokenRecord, viewer: TokenViewer): TokenRecord {
   const show = <Version extends PreviousToken>(version: Version): Version => {
     const shown = mayReadVersion(record, version, viewer) ? version : hideEnv(version)
     return version.previous === undefined ? shown : { ...shown, previous: show(version.previous) }
   }
-  return show(record)
+  const { 'version-tags': _, ...untagged } = show(record)
+  return untagged
 }

@@ -35,7 +35,7 @@ export interface SystemEntry extends BaseEntry {
 }
 
 /** The token metadata that only Waiter sets, or an administrator who copies a token. */
-export const SYSTEM_ENTRIES: Readonly<Record<keyof TokenSystemMetadata | 'previous', SystemEntry>> = {
+export const SYSTEM_ENTRIES: Readonly<Record<keyof TokenSystemMetadata | 'previous' | 'version-tags', SystemEntry>> = {
   cluster: { since: '0.1.0', about: 'The cluster to which the token belongs.' },
   deleted: { since: '0.1.0', about: 'True if the token is deleted.' },
   'kubernetes-object': {
@@ -51,6 +51,11 @@ export const SYSTEM_ENTRIES: Readonly<Record<keyof TokenSystemMetadata | 'previo
     since: FEATURES_SINCE.secrets,
     isHidden: true,
     about: "The id of the token's secrets.",
+  },
+  'version-tags': {
+    since: '0.6.0',
+    isHidden: true,
+    about: "The token's [tags](version-addresses.md#tags), with their versions.",
   },
   'wakes-confirmed': {
     since: '0.5.0',

@@ -2,6 +2,7 @@ import type { ValuesOf } from '../keys/key-entry.ts'
 import type { METADATA_ENTRIES } from '../keys/metadata-entries.ts'
 import type { TokenSystemMetadata } from '../keys/system-entries.ts'
 import type { ServiceDescription } from './description.ts'
+import type { VersionTag, VersionTags } from './version-tag.ts'
 
 /**
  * Whether a token gets a service of its own (`exclusive`), or shares it with tokens that have the same description
@@ -18,7 +19,14 @@ export interface TokenUserMetadata extends Partial<ValuesOf<typeof METADATA_ENTR
  */
 export type TokenRecord = ServiceDescription &
   TokenUserMetadata &
-  TokenSystemMetadata & { readonly owner: string; readonly previous?: PreviousToken }
+  TokenSystemMetadata & {
+    readonly owner: string
+    readonly previous?: PreviousToken
+    /** Only the latest write has the tags, and they do not count towards its etag. */
+    readonly 'version-tags'?: VersionTags<PreviousToken> | undefined
+  }
+
+export type Tag = VersionTag<PreviousToken>
 
 /** A former version of a token. Any field may be missing if an administrator copied it from another cluster. */
 export type PreviousToken = ServiceDescription &
@@ -64,4 +72,13 @@ export interface TokenError {
 export function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
   if (record === undefined || record.deleted === true || Object.keys(record).length === 0) return []
   return [record, ...writesOf(record.previous)]
+}
+
+export function tagsOf(record: Pick<TokenRecord, 'version-tags'> | undefined): readonly Tag[] {
+  return record?.['version-tags']?.live ?? []
+}
+
+/** Returns the writes whose code, images and release steps must be kept: the token's history, and its tagged versions. */
+export function keptWritesOf(record: TokenRecord | undefined): readonly PreviousToken[] {
+  return [...writesOf(record), ...tagsOf(record).map(({ write }) => write)]
 }

@@ -1,7 +1,9 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import { actsAsOwner } from '../access/env-access.ts'
-import type { DescriptionSource } from '../tokens/discovery.ts'
+import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
+import { isOpenVersion } from '../tokens/addressed-version.ts'
+import type { DescriptionSource, Discovery } from '../tokens/discovery.ts'
 import type { Descriptor, DescriptorError } from './descriptor.ts'
 
 const ADMINISTRATOR_ADVICE =
@@ -16,6 +18,15 @@ export function authorizeRequest(
 ): Result<undefined, DescriptorError> {
   if (descriptor.isAuthenticationDisabled) return ok(undefined)
   const user = requester === undefined ? undefined : entitlements.nameOf(requester)
+  const { discovery } = descriptor
+  if (discovery?.version?.found !== undefined && !isOpenVersion(discovery.version.found)) {
+    const { record } = discovery.records[0]!
+    const isManager =
+      requester !== undefined && isPermitted('change-token', roleTowardsToken(requester, record, entitlements))
+    if (!isManager) return err(closedVersion(user, discovery))
+    // The login was needed only for that check, because everybody may call the token itself.
+    if (record.authentication === 'disabled') return ok(undefined)
+  }
   const runAsUser = descriptor.effective['run-as-user']
   const permittedUser = descriptor.effective['permitted-user']
   const right = descriptor.runAsUserSource === 'header' ? 'mayChooseUser' : 'mayRunAs'
@@ -66,6 +77,11 @@ function notPermitted(user: string | undefined, permittedUser: string | undefine
     'authenticated-user': user,
     'permitted-user': permittedUser,
   })
+}
+
+function closedVersion(user: string | undefined, { records, version }: Discovery): DescriptorError {
+  const message = `Only those who manage ${records[0]!.token} may use its version ${version!.selector}. An open tag would let the token's callers use it`
+  return forbidden(message, { 'authenticated-user': user })
 }
 
 function forbidden(message: string, details: Readonly<Record<string, unknown>>): DescriptorError {

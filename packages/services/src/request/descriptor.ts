@@ -61,6 +61,9 @@ export interface DescriptorError {
     /** The host's token has no `run-as-user`, so the user must consent first. Otherwise the response is 400. */
     | 'consent-required'
     | 'forbidden'
+    /** The address names no version of its token, or one that may not run. */
+    | 'version-gone'
+    | 'version-refused'
   readonly status: number
   /** The message for the user. It has several lines if a description has several problems. */
   readonly message: string

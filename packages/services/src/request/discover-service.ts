@@ -3,13 +3,15 @@ import type { ServicesConfig } from '../config.ts'
 import { PARAMETERS } from '../keys/key-table.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import type { PreviousToken, TokenRecord } from '../model/token.ts'
+import { type AddressedVersion, addressByHeader, addressVersion, isOpenVersion } from '../tokens/addressed-version.ts'
 import type { DiscoveredToken, Discovery } from '../tokens/discovery.ts'
 import { findHostToken, hostToken } from '../tokens/host-token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
+import { splitVersionName } from '../tokens/version-names.ts'
 import { withoutPort } from '../values/host-names.ts'
 import type { DescriptorError } from './descriptor.ts'
-import type { WaiterHeaders } from './waiter-headers.ts'
+import { isDescriptionHeader, type WaiterHeaders } from './waiter-headers.ts'
 
 /** The prefix of a raw service id that is used as a token: `^SERVICE-ID#<service-id>`. */
 export const RAW_SERVICE_ID_PREFIX = '^SERVICE-ID#'
@@ -22,6 +24,8 @@ export interface DiscoveryInput {
   readonly host: string | undefined
   /** The token to which an entry of `hosts` sends this request. It takes the place of the token that `host` names. */
   readonly routedToken?: string | undefined
+  /** Given if the request's host was the address of a version. `host` is then the name from which it derives. */
+  readonly hostSelector?: string | undefined
   /** Looks a token up in the router's memory. Deleted tokens may be returned; they count as absent. */
   readonly findToken: (name: string) => TokenRecord | undefined
   /** Finds the only live token whose name matches a folded name (`foldHost`), ignoring case and a trailing dot. */
@@ -45,7 +49,8 @@ export function discoverService(input: DiscoveryInput): Result<Discovery, Descri
   const headerValue = headers.get('token')?.trim() ?? ''
   if (headerValue === '') {
     const host = hostToken(input.host, config)
-    return ok(host === undefined ? assemble([], 'none', [], config) : discoverHost(host, input))
+    if (host === undefined) return ok(assemble([], 'none', [], config))
+    return ok(withVersion(discoverHost(host, input), input.hostSelector, headers))
   }
   const names = headerValue
     .split(',')
@@ -55,10 +60,50 @@ export function discoverService(input: DiscoveryInput): Result<Discovery, Descri
   const found: Found[] = []
   for (const name of names) {
     const token = findOne(name, input)
-    if (token === undefined) return err(tokenNotFound(name))
+    if (token === undefined) return names.length === 1 ? discoverAddress(name, input) : err(tokenNotFound(name))
     found.push(token)
   }
-  return ok(assemble(names, 'header', found, config))
+  return ok(withVersion(assemble(names, 'header', found, config), undefined, headers))
+}
+
+/** Returns the discovery of the same request if its only token were this one. */
+export function replaceRecord(
+  { names, source, records }: Discovery,
+  record: TokenRecord,
+  config: ServicesConfig,
+): Discovery {
+  return assemble(names, source, [{ kind: 'token', token: { ...records[0]!, record } }], config)
+}
+
+/** Reads a name that no token has as the address of a version. */
+function discoverAddress(name: string, input: DiscoveryInput): Result<Discovery, DescriptorError> {
+  const address = splitVersionName(name)
+  const found = address && findOne(address.base, input)
+  if (address === undefined || found?.kind !== 'token') return err(tokenNotFound(name))
+  return ok(withVersion(assemble([address.base], 'header', [found], input.config), address.selector, input.headers))
+}
+
+/** @param selector the tag or id in the name by which the token was found */
+function withVersion(discovery: Discovery, selector: string | undefined, headers: WaiterHeaders): Discovery {
+  const version = findAddressed(discovery, selector, headers)
+  if (version === undefined) return discovery
+  // Everybody who may call the token is told that a version is gone.
+  const isOpen = version.found === undefined || isOpenVersion(version.found)
+  return { ...discovery, version, isAuthenticationDisabled: discovery.isAuthenticationDisabled && isOpen }
+}
+
+function findAddressed(
+  { names, records, source }: Discovery,
+  selector: string | undefined,
+  headers: WaiterHeaders,
+): AddressedVersion | undefined {
+  const record = names.length === 1 ? records[0]?.record : undefined
+  if (record === undefined) return undefined
+  if (selector !== undefined) return addressVersion(record, selector, source === 'host' ? 'host' : 'token')
+  const label = headers.get('version')
+  const describesService = (name: string): boolean =>
+    name !== 'version' && !name.startsWith('param-') && isDescriptionHeader(name)
+  return label === undefined || [...headers.keys()].some(describesService) ? undefined : addressByHeader(record, label)
 }
 
 type Found =

@@ -1,10 +1,10 @@
 import { err, ok, type Result } from '@waiter/base'
 import { chooseAuthorizationMode } from '../access/authorization-mode.ts'
-import { createSimpleEntitlements, type Entitlements } from '../access/entitlements.ts'
+import { createSimpleEntitlements } from '../access/entitlements.ts'
 import { mayUseRelease, withholdSecrets } from '../access/env-access.ts'
 import { hidePodTemplate } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
-import { computeEffectiveDescription, type ServiceOverrides } from '../description/effective-description.ts'
+import { computeEffectiveDescription } from '../description/effective-description.ts'
 import {
   CONFIG_TOKEN_VARIABLE,
   findPrivateFeature,
@@ -19,29 +19,15 @@ import type { SourceToken } from '../model/token.ts'
 import { kindOf } from '../platforms/find-platform.ts'
 import type { Discovery } from '../tokens/discovery.ts'
 import type { Descriptor, DescriptorError } from './descriptor.ts'
-import { type DiscoveryInput, discoverService } from './discover-service.ts'
+import { discoverService } from './discover-service.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
 import { REQUEST_MESSAGES } from './request-messages.ts'
+import { resolveAddress } from './resolve-address.ts'
+import type { ResolveInput } from './resolve-input.ts'
 
 const EVERYBODY_HIS_OWN = createSimpleEntitlements()
 
-export interface ResolveInput extends DiscoveryInput {
-  /** The authenticated user's principal; undefined only when the tokens disable authentication. */
-  readonly requester: string | undefined
-  /** True when authentication is one-user, which needs no consents. */
-  readonly isOneUser: boolean
-  /**
-   * True if the requester has agreed that the service may run as them. This is needed if the request's host name
-   * selects a token without `run-as-user`.
-   */
-  readonly hasConsent?: boolean
-  /** The request only asks for the id, so a header may set `authentication`. */
-  readonly isIdOnly?: boolean
-  /** Decides who may read whose `env`. By default users read only their own. */
-  readonly entitlements?: Entitlements
-  /** Looks up the overrides of a service. */
-  readonly findOverrides?: (serviceId: string) => ServiceOverrides | undefined
-}
+export type { ResolveInput }
 
 /** Resolves a request to a service: runs the discovery, then {@link resolveDiscovery}. */
 export function resolveDescriptor(input: ResolveInput): Result<Descriptor, DescriptorError> {
@@ -54,6 +40,12 @@ export function resolveDescriptor(input: ResolveInput): Result<Descriptor, Descr
  * to an older version happen afterwards.
  */
 export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Result<Descriptor, DescriptorError> {
+  const { version } = discovery
+  if (version === undefined) return resolveTokens(discovery, input)
+  return resolveAddress({ ...discovery, version }, input, resolveTokens)
+}
+
+function resolveTokens(discovery: Discovery, input: ResolveInput): Result<Descriptor, DescriptorError> {
   const read = readHeaderParameters(input.headers)
   if (!read.ok) return err(headerError(read.error, {}))
   const headers = read.value
@@ -121,6 +113,8 @@ function refuseHeaders(
   if (authentication !== 'standard' && authentication !== 'disabled') {
     return headerError("authentication must be one of: 'disabled', 'standard'", {})
   }
+  if (discovery.version !== undefined && Object.keys(headers.parameters).length > 0)
+    return headerError('The address of a version cannot be combined with headers that describe a service', {})
   if (discovery.isAuthenticationDisabled && headers.isPresent) {
     return headerError('An authentication disabled token may not be combined with on-the-fly headers', {})
   }

@@ -1,5 +1,6 @@
 import type { ServiceDescription } from '../model/description.ts'
 import type { PreviousToken, SourceToken, TokenRecord } from '../model/token.ts'
+import type { AddressedVersion } from './addressed-version.ts'
 import type { EffectiveTokenMetadata } from './token-metadata.ts'
 
 /**
@@ -21,10 +22,15 @@ export interface Discovery {
   /** Set if the tokens are in maintenance. The router then responds with 503 before any other check. */
   readonly maintenance: Maintenance | undefined
   readonly isHttpsRedirected: boolean
-  /** True if the request names a single token that has `authentication: disabled`, so no user is needed. */
+  /**
+   * True if no user is needed: the request names a single token that has `authentication: disabled`, and no version that
+   * is closed to the token's callers.
+   */
   readonly isAuthenticationDisabled: boolean
   /** True when a raw service id was among the names. */
   readonly hasRawServiceId: boolean
+  /** Present if the request names one version of its only token. All other fields describe the token as it is at present. */
+  readonly version?: AddressedVersion | undefined
 }
 
 export interface DiscoveredToken extends SourceToken {

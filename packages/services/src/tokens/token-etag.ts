@@ -4,7 +4,7 @@ import { isJsonObject } from '../values/json.ts'
 import { oncePerObject } from '../values/once-per-object.ts'
 
 /**
- * Computes a token's etag: `E-` plus the MD5 of all keys except `previous` in sorted order, each followed by its value.
+ * Computes a token's etag: `E-` plus the MD5 of all keys except `previous` and `version-tags` in sorted order, each followed by its value.
  * Strings are written unchanged, numbers and booleans as in JSON, and nested values as `{"a" "b", "c" 1}` and `["a"
  * "b"]`.
  */
@@ -12,7 +12,7 @@ export const tokenEtag: (record: TokenRecord | PreviousToken) => string = oncePe
   let text = ''
   for (const key of Object.keys(record).sort()) {
     const value: unknown = record[key as keyof typeof record]
-    if (key !== 'previous' && value !== undefined) text += key + topLevelText(value)
+    if (key !== 'previous' && key !== 'version-tags' && value !== undefined) text += key + topLevelText(value)
   }
   return `E-${md5(text)}`
 })

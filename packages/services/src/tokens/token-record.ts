@@ -1,7 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import { TOKEN_KEYS } from '../keys/key-table.ts'
 import type { TokenSystemMetadata } from '../keys/system-entries.ts'
-import { datesFromFirstRelease, type PreviousToken, type TokenError } from '../model/token.ts'
+import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenRecord } from '../model/token.ts'
 import { parseIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { SYSTEM_METADATA } from './token-metadata.ts'
@@ -27,11 +27,11 @@ export function pickEditable(record: JsonObject): JsonObject {
 /**
  * Truncates a token's history so that at most `lengthMax` versions remain. If versions of release 0.1.0 are dropped, an
  * empty version takes their place, so that `datesFromFirstRelease` stays true. Unlike a new field, this marker changes
- * no etag.
+ * no etag. The result has no tags, because they belong to the token and not to one of its writes.
  */
 export function truncateHistory(record: PreviousToken | undefined, lengthMax: number): PreviousToken | undefined {
   if (record === undefined || lengthMax <= 0) return datesFromFirstRelease(record) ? {} : undefined
-  const { previous, ...version } = record
+  const { previous, 'version-tags': _, ...version } = record as TokenRecord
   const rest = truncateHistory(previous, lengthMax - 1)
   return rest === undefined ? version : { ...version, previous: rest }
 }

@@ -3,9 +3,11 @@ import { mayReadVersion, type TokenViewer } from '../access/version-access.ts'
 import { type PreviousToken, type TokenError, type TokenRecord, writesOf } from '../model/token.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
+import { ACCESS_PARAMETERS } from '../tokens/addressed-version.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { pickEditable } from '../tokens/token-record.ts'
+import { joinVersionName } from '../tokens/version-names.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
 import { carryKeptPaths } from './carry-kept-paths.ts'
 import { descriptionKey, keyWithoutSecrets, type RolloutRecord } from './rollout-record.ts'
@@ -34,6 +36,17 @@ export function resolveVersion(
     findToken,
     isOneUser: false,
   })
+}
+
+/** The service that a request gets if it names only this version of the token, by a tag or its id. */
+export function resolvePinned(
+  record: TokenRecord,
+  selector: string,
+  { token, ...context }: VersionContext,
+): Result<Descriptor, DescriptorError> {
+  const headers = new Map([['token', joinVersionName(token, selector)]])
+  const findToken = (name: string): TokenRecord | undefined => (name === token ? record : undefined)
+  return resolveDescriptor({ ...context, headers, host: undefined, findToken, isOneUser: false })
 }
 
 /** Lists the token's writes since it was last created, newest first, and its fallback even if that is older. */
@@ -114,12 +127,21 @@ export function planRollback({ token, latest, rollout, to, viewer }: RollbackInp
       tokenError(409, `${token} has no earlier version ${what}. See: waiter history ${quoteWord(token)}`, { token }),
     )
   }
-  // Drop `traffic-split`, because it would send a share of the requests to the version that the user is rolling back.
+  return ok({ ...restore(target, latest, KEPT_KEYS), ...keepInternal(latest) })
+}
+
+/** Returns the token body that makes a tagged version the latest one. It has run with the present access, which stays. */
+export function planPromotion(write: PreviousToken, latest: TokenRecord): JsonObject {
+  return restore(write, latest, new Set([...KEPT_KEYS, ...ACCESS_PARAMETERS]))
+}
+
+function restore(target: PreviousToken, latest: TokenRecord, keptKeys: ReadonlySet<string>): JsonObject {
+  // Drop `traffic-split`, because it would send a share of the requests to the version that the user is leaving.
   const restored = Object.entries(editableOf(carryKeptPaths(target, latest))).filter(
-    ([key]) => !KEPT_KEYS.has(key) && key !== 'traffic-split',
+    ([key]) => !keptKeys.has(key) && key !== 'traffic-split',
   )
-  const kept = Object.entries(editableOf(latest)).filter(([key]) => KEPT_KEYS.has(key))
-  return ok({ ...Object.fromEntries([...restored, ...kept]), ...keepInternal(latest) })
+  const kept = Object.entries(editableOf(latest)).filter(([key]) => keptKeys.has(key))
+  return Object.fromEntries([...restored, ...kept])
 }
 
 /** A rollback never makes a service public. */

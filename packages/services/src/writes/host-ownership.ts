@@ -25,6 +25,8 @@ export interface HostOwnershipInput {
   readonly findOverlaps: (name: string) => readonly HostClaim[]
   /** Finds the live tokens whose own names, or short DNS names, could share a host with a name. */
   readonly findNamed: (name: string) => readonly OwnedName[]
+  /** Returns the token that has a name as the address of one of its versions. */
+  readonly findVersionHolder?: (name: string) => string | undefined
   /** The namespaces from which objects are read. Each owns the names below it. */
   readonly objectNamespaces?: readonly string[]
   readonly entitlements: Entitlements
@@ -47,6 +49,7 @@ export function checkHostOwnership(input: HostOwnershipInput): Result<readonly s
     isSameOwner || input.isAdminMode
       ? undefined
       : (refuseTokenName(input) ??
+        refuseVersionAddress(input.token, input) ??
         refuseTakenDnsName(input) ??
         refuseForeignDnsName(input.token, input) ??
         refuseForeignNamespace(input.token, input))
@@ -56,6 +59,7 @@ export function checkHostOwnership(input: HostOwnershipInput): Result<readonly s
       refuseReserved(entry, input) ??
       refuseWildcard(entry, held, input) ??
       refuseOverlap(entry, input) ??
+      refuseVersionAddress(entry.name, input) ??
       refuseForeignDnsName(entry.name, input) ??
       refuseForeignNamespace(entry.name, input)
     if (refusal !== undefined) return err(refusal)
@@ -87,6 +91,14 @@ function refuseTokenName(input: HostOwnershipInput): TokenError | undefined {
     `The name ${token} is taken: the token ${claim.token} of another owner has ${formatHostEntry(claim)} in its hosts. ${advice}`,
     { token, 'taken-by': claim.token },
   )
+}
+
+/** Refuses a name that would take the callers of a version. */
+function refuseVersionAddress(name: string, { token, findVersionHolder }: HostOwnershipInput): TokenError | undefined {
+  const holder = findVersionHolder?.(name)
+  if (holder === undefined) return undefined
+  const message = `The name ${name} is taken: it is the address of a version of ${holder}. Choose another name.`
+  return tokenError(403, message, { token, 'taken-by': holder })
 }
 
 function refuseReserved({ name }: HostEntry, { token, config }: HostOwnershipInput): TokenError | undefined {

@@ -49,8 +49,9 @@ export function decideTokenDelete(input: TokenDeleteInput): Result<TokenDeleteDe
   } as const
   if (isHardDelete) return ok({ kind: 'hard-deleted', ...answer })
   const history = truncateHistory(existing, input.config.token.historyLengthMax)
+  const { 'version-tags': _, ...untagged } = existing
   const record: TokenRecord = {
-    ...existing,
+    ...untagged,
     deleted: true,
     'last-update-time': input.nowMs,
     'last-update-user': input.entitlements.nameOf(input.requester),

@@ -30,6 +30,7 @@ import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import { checkHostOwnership } from './host-ownership.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
 import { protectKeptPaths } from './protect-kept-paths.ts'
+import { keepTags } from './tag-write.ts'
 import { authorizeTokenPost, refuseStranger } from './token-authorization.ts'
 import { validateTokenBody } from './validate-token-body.ts'
 
@@ -60,6 +61,8 @@ export interface TokenPostInput extends Preconditions {
   readonly findNamed: (name: string) => readonly OwnedName[]
   /** Finds the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */
   readonly findOverlaps: (name: string) => readonly HostClaim[]
+  /** Returns the token that has a name as the address of one of its versions. */
+  readonly findVersionHolder?: (name: string) => string | undefined
   /** The namespaces from which objects are read. Each owns the names below it. */
   readonly objectNamespaces?: readonly string[]
   readonly entitlements: Entitlements
@@ -149,7 +152,7 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
     ...system.value,
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
-  const marked = withWakesMark(record, wakes !== 'unconfirmed', input)
+  const marked = withWakesMark({ ...record, ...keepTags(live, record) }, wakes !== 'unconfirmed', input)
   return ok(describe(live === undefined ? 'created' : 'updated', marked, input, [...warnings, ...hostWarnings.value]))
 }
 

@@ -184,6 +184,38 @@ export interface HistoryEntry {
   readonly reason: string | null
   /** The keys that differ from the previous write. */
   readonly changes: readonly string[]
+  /** Absent if the write is no version of the present owner, and until all routers know addresses. */
+  readonly address?: VersionAddress | undefined
+}
+
+/** How requests reach one version of a token. */
+export interface VersionAddress {
+  readonly id: string
+  /** The tags of the version. */
+  readonly tags: readonly string[]
+  /** The value for `x-waiter-token`. */
+  readonly token: string
+  /** The first one is the one to show. A token that has only names without a wildcard has none. */
+  readonly urls: readonly string[]
+  /** True if the token's callers may use the version. Otherwise only those who manage the token may. */
+  readonly open: boolean
+  /** Why the version does not answer at this address. */
+  readonly refusal: string | null
+}
+
+/** A tag of a token. Its address has the tag in place of the version's id. */
+export interface TagEntry {
+  readonly name: string
+  readonly version: string | null
+  readonly address: VersionAddress
+  /** True if the token describes this version at present. */
+  readonly latest: boolean
+  /** True if the version is a trial that runs its release step. */
+  readonly 'release-step': boolean
+  readonly 'expires-after-hours': number | null
+  /** When the tag was last set or changed, and by whom. */
+  readonly time: string
+  readonly user: string
 }
 
 export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice' | 'output'> {

@@ -8,7 +8,7 @@ import {
   type ServiceId,
   WaiterError,
 } from '@waiter/base'
-import { BUILT_IMAGE, type ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, digestKeyOf, type ServiceDefinition } from '@waiter/services'
 import { isPinOf } from '../../images/pins.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import { unlessGone } from '../api/engine-error.ts'
@@ -24,15 +24,18 @@ const SERVICES_MAX = 10_000
 /** The facts about a service that decide which image it gets. */
 export interface ImageUse {
   readonly serviceId: ServiceId
+  /** The id under which the service's digest is stored. */
+  readonly pinId: ServiceId
   /** The service's `run-as-user`. */
   readonly owner: string
   readonly image: string
 }
 
 /** Returns undefined for a service without an image, and for a built image, which comes from its release. */
-export function imageUseOf({ id, effective }: ServiceDefinition): ImageUse | undefined {
-  const { image, 'run-as-user': owner } = effective
-  return image === undefined || image === BUILT_IMAGE ? undefined : { serviceId: id, owner, image }
+export function imageUseOf(definition: ServiceDefinition): ImageUse | undefined {
+  const { image, 'run-as-user': owner } = definition.effective
+  if (image === undefined || image === BUILT_IMAGE) return undefined
+  return { serviceId: definition.id, pinId: digestKeyOf(definition), owner, image }
 }
 
 export type ProvidedImage = Pick<PulledImage, 'id' | 'pinned'>
@@ -111,11 +114,11 @@ export class ServiceImages {
   }
 
   /** Makes the image of a healthy instance the service's final one, unless it has one. */
-  async noteHealthy({ serviceId, image }: ImageUse, pinned: string): Promise<void> {
+  async noteHealthy({ serviceId, pinId, image }: ImageUse, pinned: string): Promise<void> {
     const { pins } = this.#options
     this.#suspects.delete(serviceId)
-    if (!isPinOf(pinned, image) || pins.peek(serviceId, image)?.isTentative === false) return
-    await pins.offer(serviceId, image, { pinned, isTentative: false })
+    if (!isPinOf(pinned, image) || pins.peek(pinId, image)?.isTentative === false) return
+    await pins.offer(pinId, image, { pinned, isTentative: false })
   }
 
   async #run(use: ImageUse): Promise<ProvidedImage> {
@@ -139,12 +142,12 @@ export class ServiceImages {
   }
 
   async #find(use: ImageUse): Promise<ProvidedImage> {
-    const { serviceId, image } = use
+    const { serviceId, pinId, image } = use
     const { pins, localImages, log } = this.#options
     const reference = requireReference(image)
     if (isListedLocal(reference, localImages)) return await this.#findLocal(image)
     if (reference.digest !== undefined) return await this.#pull(use, image)
-    const pin = pins.peek(serviceId, image) ?? (await pins.read(serviceId, image))
+    const pin = pins.peek(pinId, image) ?? (await pins.read(pinId, image))
     if (pin === undefined) return await this.#pin(use)
     if (!pin.isTentative) return await this.#pull(use, pin.pinned)
     if (this.#suspects.get(serviceId) === pin.pinned) {
@@ -165,7 +168,7 @@ export class ServiceImages {
   async #pin(use: ImageUse, replaces?: string): Promise<ProvidedImage> {
     const pulled = await this.#pull(use, use.image)
     const offered = { pinned: pulled.pinned, isTentative: true }
-    const { pinned } = await this.#options.pins.offer(use.serviceId, use.image, offered, replaces)
+    const { pinned } = await this.#options.pins.offer(use.pinId, use.image, offered, replaces)
     return pinned === pulled.pinned ? pulled : await this.#pull(use, pinned)
   }
 

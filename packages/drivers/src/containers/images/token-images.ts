@@ -28,7 +28,7 @@ export function listUsedImages(
   // The ids of a version's variants are unknown, so every pin of its image counts.
   const varied = new Set(tokens.flatMap(one => (one.hasVariants ? one.versions.map(({ image }) => image) : [])))
   const names = [
-    ...uses.flatMap(({ serviceId, image }) => [image, pins.get(serviceId) ?? '']),
+    ...uses.flatMap(({ pinId, image }) => [image, pins.get(pinId) ?? '']),
     ...[...pins.values()].filter(pin => varied.has(pin.slice(0, pin.indexOf('@')))),
   ]
   return new Set(

@@ -1,6 +1,7 @@
 import { alignPause, type Logger, sleep, type Term } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
 import { computeRetryDelayMs, type KeyedLock } from '@waiter/schedulers/driver'
+import { digestKeyOf } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import type { KubeEvent, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
@@ -118,8 +119,9 @@ export class Upkeep {
   /** Stores the digests of a service's images first, and then writes them into its template. */
   #findPinning(service: KubeService): Task | undefined {
     const { pins, sets } = this.#options
-    const { id, set } = service
+    const { definition, set } = service
     if (pins === undefined || set === undefined) return undefined
+    const id = definition === undefined ? service.id : digestKeyOf(definition)
     const added = findNewPins(service, pins.get(id))
     const choose = (): SetChange | undefined => {
       const images = listUnapplied(service, pins.get(id))

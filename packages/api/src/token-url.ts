@@ -1,6 +1,6 @@
 import { hostKey, type TokenRecord, tokenUrls } from '@waiter/services'
 import { clusterUrlOf } from '@waiter/services/cluster-names'
-import type { ApiParts } from '../api-context.ts'
+import type { ApiParts } from './api-context.ts'
 
 /** Lists the URLs of a token for a client that reaches the API at `baseUrl`, with the one to show first. */
 export function urlsOfToken(parts: ApiParts, token: string, baseUrl: string): readonly [string, ...string[]] {

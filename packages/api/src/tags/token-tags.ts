@@ -1,0 +1,138 @@
+import { quoteWord, type WaiterError } from '@waiter/base'
+import {
+  endTag,
+  isPermitted,
+  type JsonObject,
+  type PreviousToken,
+  planPromotion,
+  refuseOtherWriter,
+  resolveVersion,
+  roleTowardsToken,
+  setTag,
+  type TagWish,
+  type TokenRecord,
+  tagsOf,
+  warnOfMigration,
+} from '@waiter/services'
+import type { TagEntry } from '@waiter/status'
+import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
+import { requireUsableRelease } from '../releases/release-access.ts'
+import { requireKnownKeys } from '../version-gate.ts'
+import { tokenFailure } from '../writers/token-service.ts'
+import { Addresses } from './addresses.ts'
+import { presentOf, warnOfTagsOf } from './tag-warnings.ts'
+import { explainUpgrade } from './upgrade-gate.ts'
+
+/** What one user can do with the tags of one token. */
+export class TokenTags {
+  readonly #call: ApiCall
+  readonly #parts: ApiParts
+  readonly #token: string
+
+  constructor(call: ApiCall, parts: ApiParts, token: string) {
+    this.#call = call
+    this.#parts = parts
+    this.#token = token
+  }
+
+  async list(): Promise<readonly TagEntry[]> {
+    return this.#render(await this.#read())
+  }
+
+  /** @param description a whole token, which becomes a version under this tag alone */
+  async set(
+    wish: Omit<TagWish, 'trial'>,
+    description: JsonObject | undefined,
+  ): Promise<{ readonly tag: TagEntry; readonly warnings: readonly string[] }> {
+    const [parts, token] = [this.#parts, this.#token]
+    const read = this.#requireWriter(await this.#read())
+    const waiting = await explainUpgrade(parts, read)
+    if (waiting !== undefined) throw this.#refusal(409, waiting)
+    const trial = description && (await this.#checkTrial(description))
+    const findHostHolder = (host: string): string | undefined => parts.tokens.listHolders(host)[0]
+    const record = await parts.tokenService.changeTags(token, live => {
+      // The trial was checked for the owner that the token had then.
+      if (this.#requireWriter(live).owner !== (trial?.owner ?? live.owner))
+        throw this.#refusal(409, 'A trial cannot have another owner than its token')
+      const input = { ...presentOf(parts, token, live), user: userOf(this.#call), nowMs: Date.now(), findHostHolder }
+      const tagged = setTag({ ...wish, trial }, input)
+      if (!tagged.ok) throw tokenFailure(tagged.error)
+      return tagged.value
+    })
+    const tag = this.#render(record).find(({ name }) => name === wish.name)!
+    const isMigrating = trial !== undefined && wish.runsReleaseStep === true
+    return { tag, warnings: isMigrating ? warnOfMigration(trial, presentOf(parts, token, record), read) : [] }
+  }
+
+  async remove(name: string): Promise<{ readonly warnings: readonly string[] }> {
+    await this.#parts.tokenService.changeTags(this.#token, live => {
+      const record = endTag(this.#requireWriter(live), { name, time: Date.now(), cause: 'removed' })
+      if (record === undefined) throw this.#noSuchTag(name)
+      return record
+    })
+    return { warnings: [] }
+  }
+
+  /** Returns the token to write, so that a tagged version gets all requests. */
+  async planPromotion(name: string): Promise<JsonObject> {
+    const record = this.#requireWriter(await this.#read())
+    const tag = tagsOf(record).find(one => one.name === name)
+    if (tag === undefined) throw this.#noSuchTag(name)
+    return planPromotion(tag.write, record)
+  }
+
+  /** Says what a write would do to the tags. A body that the write would refuse gets no warning. */
+  async warnOf(body: JsonObject): Promise<readonly string[]> {
+    const record = this.#requireWriter(await this.#read())
+    const decided = await this.#decide(body)
+    return decided.ok ? warnOfTagsOf(this.#parts, this.#token, record, decided.value.record) : []
+  }
+
+  /** A trial must pass the checks of a write, because the leader runs it and its owner may promote it. */
+  async #checkTrial(body: JsonObject): Promise<PreviousToken> {
+    const [parts, token, { requester }] = [this.#parts, this.#token, this.#call.env]
+    await requireKnownKeys(parts, token, body)
+    await requireUsableRelease(parts, { requester, token }, body)
+    const decided = await this.#decide(body)
+    if (!decided.ok) throw tokenFailure(decided.error)
+    const { services: config, entitlements } = parts.options
+    const resolved = resolveVersion(decided.value.record, { token, requester, config, entitlements })
+    if (!resolved.ok) throw tokenFailure(resolved.error)
+    return decided.value.record
+  }
+
+  #decide(body: JsonObject) {
+    const { requester, exchange } = this.#call.env
+    const input = { token: this.#token, body, requester, host: exchange.head.authority, nowMs: Date.now() }
+    return this.#parts.tokenService.check(input)
+  }
+
+  #render(record: TokenRecord): readonly TagEntry[] {
+    const addresses = new Addresses(this.#call, this.#parts, this.#token, record)
+    return tagsOf(record).map(tag => addresses.ofTag(tag))
+  }
+
+  async #read(): Promise<TokenRecord> {
+    const { record } = await this.#parts.tokenService.read(this.#token)
+    if (record === undefined || record.deleted === true) throw this.#refusal(404, `Couldn't find token ${this.#token}`)
+    return record
+  }
+
+  #requireWriter(record: TokenRecord): TokenRecord {
+    const otherWriter = refuseOtherWriter(this.#token, record)
+    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
+    const role = roleTowardsToken(this.#call.env.requester, record, this.#parts.options.entitlements)
+    if (isPermitted('change-token', role)) return record
+    const who = 'its owner, its editor and administrators may do this'
+    throw this.#refusal(403, `${this.#token} is owned by ${record.owner}; ${who}`)
+  }
+
+  #noSuchTag(name: string): WaiterError {
+    const token = this.#token
+    return this.#refusal(404, `${token} has no tag ${JSON.stringify(name)}. See: waiter tag list ${quoteWord(token)}`)
+  }
+
+  #refusal(status: number, message: string): WaiterError {
+    return tokenFailure({ status, message, details: { token: this.#token } })
+  }
+}

@@ -1,0 +1,64 @@
+import type { Millis } from '@waiter/base'
+import { explainUnpinned, type PinnedVersion, pinnedVersionOf } from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import { ServicesByToken } from '../services/services-by-token.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import type { TokenKnowledge } from './token-knowledge.ts'
+
+/** A router may know a new tag before the leader does, so a service stays for this long after its last new request. */
+const QUIET_MS = 2_000
+
+/** Deletes the pinned services to which no address leads any more, so that open streams do not keep their code running. */
+export class PinnedServices {
+  readonly #state: LeaderState
+  readonly #knowledge: TokenKnowledge
+  readonly #byToken = new ServicesByToken()
+  /** Why each service must go, or null if it may stay. A change of its token drops the entry. */
+  readonly #verdicts = new WeakMap<ManagedService, string | null>()
+
+  constructor(state: LeaderState, knowledge: TokenKnowledge) {
+    this.#state = state
+    this.#knowledge = knowledge
+  }
+
+  of(token: string): Iterable<ManagedService> {
+    return this.#byToken.of(token)
+  }
+
+  tokenChanged(token: string): void {
+    for (const service of this.of(token)) {
+      this.#verdicts.delete(service)
+      this.#state.touch(service)
+    }
+  }
+
+  /** @returns when the next check is due */
+  review(service: ManagedService, nowMs: Millis): Millis {
+    const pinned = pinnedVersionOf(service.definition.core)
+    if (pinned === undefined) return Number.POSITIVE_INFINITY
+    this.#byToken.add(pinned.token, service)
+    if (!this.#knowledge.isLoaded) return nowMs + QUIET_MS
+    const reason = this.#judge(service, pinned)
+    if (reason === null || service.deletion !== undefined) return Number.POSITIVE_INFINITY
+    const dueMs = (service.loads.waiting > 0 ? nowMs : service.lastModifiedMs) + QUIET_MS
+    if (nowMs < dueMs) return dueMs
+    const drainUntilMs = nowMs + this.#state.settings.drainTimeoutMs
+    service.deletion = { reason, drainUntilMs, isRevocable: true, isStarted: false }
+    this.#state.touch(service)
+    return Number.POSITIVE_INFINITY
+  }
+
+  forget(service: ManagedService): void {
+    const pinned = pinnedVersionOf(service.definition.core)
+    if (pinned !== undefined) this.#byToken.delete(pinned.token, service)
+  }
+
+  #judge(service: ManagedService, { token }: PinnedVersion): string | null {
+    if (!this.#verdicts.has(service)) {
+      const [record, rollout] = [this.#knowledge.findLive(token), this.#knowledge.findRollout(token)]
+      const present = record && { token, record, rollout, config: this.#state.options.services }
+      this.#verdicts.set(service, explainUnpinned(service.definition.core, present) ?? null)
+    }
+    return this.#verdicts.get(service) ?? null
+  }
+}

@@ -1,0 +1,18 @@
+// Frameworks refuse a host that they do not know, and the list of an old version cannot be changed any more. So a service
+// gets the token's own host name in place of a version's, and its redirects get the version's name back.
+import type { RenamedHost, RequestHead } from '@waiter/proxy'
+import { type Descriptor, splitVersionName } from '@waiter/services'
+
+const ABSOLUTE_URL = /^((?:https?:)?\/\/)([^/?#:]+)(.*)$/i
+
+/** Returns undefined unless the request's host is the address of a version. */
+export function renameVersionHost({ discovery }: Descriptor, { host }: RequestHead): RenamedHost | undefined {
+  const base = discovery.version?.place === 'host' ? splitVersionName(host)?.base : undefined
+  return base === undefined ? undefined : { from: host, to: base }
+}
+
+/** Returns the location on the version's host, or undefined if it does not point to the token's host. */
+export function locationOnVersionHost(location: string | undefined, renamed: RenamedHost): string | undefined {
+  const [, scheme, host, rest] = ABSOLUTE_URL.exec(location ?? '') ?? []
+  return host?.toLowerCase() === renamed.to ? `${scheme}${renamed.from}${rest}` : undefined
+}

@@ -1,0 +1,167 @@
+import { md5, quoteWord } from '@waiter/base'
+import type { ServicesConfig } from '../config.ts'
+import { RELEASE_LINE_FILES } from '../description/effective-description.ts'
+import { pinnedVersionOf } from '../description/pinned-version.ts'
+import { SECRETS_ID_VARIABLE } from '../description/private-service.ts'
+import { isSingleInstance, stopsBeforeStart } from '../description/single-instance.ts'
+import { listKeptPaths } from '../keys/checks/automatic-keys.ts'
+import type { ServiceDescription } from '../model/description.ts'
+import { type PreviousToken, type TokenRecord, tagsOf } from '../model/token.ts'
+import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
+import { findVersion, type KnownVersion, listOwnWrites } from '../tokens/addressed-version.ts'
+import { canonicalJson } from '../values/json.ts'
+import { descriptionKey, type FindRollout, type RolloutRecord, usesFallback } from './rollout-record.ts'
+
+/** A token at present. */
+export interface PresentToken {
+  readonly token: string
+  readonly record: TokenRecord
+  readonly rollout: RolloutRecord | undefined
+  readonly config: ServicesConfig
+}
+
+type Rule = (version: KnownVersion, present: PresentToken) => string | undefined
+
+/** The reasons why a version cannot run beside the token's latest one. */
+const BESIDE_LATEST: readonly Rule[] = [refuseSecondInstance, refuseOtherFiles, refuseReleaseLine, refuseUnmigrated]
+
+/** Returns the reason why a version does not answer at its address, as sentences. Returns undefined if it does. */
+export function refuseVersion(version: KnownVersion, present: PresentToken): string | undefined {
+  for (const rule of [refuseWithdrawn, ...(version.isLatest ? [] : BESIDE_LATEST)]) {
+    const reason = rule(version, present)
+    if (reason !== undefined) return reason
+  }
+  return undefined
+}
+
+/** Returns the error for a request that names a version which may not answer. */
+export function refuseAddress(
+  { discovery: { records, version } }: Descriptor,
+  findRollout: FindRollout,
+  config: ServicesConfig,
+): DescriptorError | undefined {
+  if (version?.found === undefined) return undefined
+  const { token, record } = records[0]!
+  const reason = refuseVersion(version.found, { token, record, rollout: findRollout(token), config })
+  if (reason === undefined) return undefined
+  return {
+    kind: 'version-refused',
+    status: 409,
+    message: `Version ${version.selector} of ${token} does not run. ${reason}`,
+    errorClass: 'waiter.VersionRefused',
+    details: { token, version: version.selector },
+  }
+}
+
+/** Returns the reason why no address leads to a pinned service any more. Returns undefined if one still does. */
+export function explainUnpinned(core: ServiceDescription, present: PresentToken | undefined): string | undefined {
+  if (present === undefined) return 'Its token was deleted.'
+  const { record } = present
+  const version = findVersion(record, pinnedVersionOf(core)!.id)
+  if (version === undefined) return 'Its version has no tag, and is no longer in the history of its token.'
+  if (version.isLatest) return 'Its version has become the latest one of its token.'
+  // Without a user of its own, the token runs as each requester, who is then the permitted user too.
+  const named = (record['run-as-user'] ?? '*') === '*' ? [] : (['run-as-user', 'permitted-user'] as const)
+  const hasOtherAccess =
+    (['authentication', 'internal'] as const).some(key => core[key] !== record[key]) ||
+    named.some(key => core[key] !== (record[key] ?? core[key])) ||
+    core.env?.[SECRETS_ID_VARIABLE] !== record['secrets-id']
+  return hasOtherAccess ? 'Its token has other users or its first secrets.' : refuseVersion(version, present)
+}
+
+/** Warns of each tag that a write would disable, and of those whose code it would leave with migrated data. */
+export function warnOfTags(next: PreviousToken, present: PresentToken): readonly string[] {
+  const { record } = present
+  const tags = tagsOf(record)
+  if (tags.length === 0) return []
+  if ((next.owner ?? record.owner) !== record.owner)
+    return [`A new owner ends all tags: ${tags.map(({ name }) => name).join(', ')}.`]
+  const written = { ...next, owner: record.owner, previous: record, 'version-tags': record['version-tags'] }
+  const after = { ...present, record: written as TokenRecord }
+  const disabled = tags.flatMap(({ name, id }) => {
+    const [was, will] = [present, after].map(token => refuseVersion(findVersion(token.record, id)!, token))
+    return was === undefined && will !== undefined
+      ? `After this change, the tag ${name} no longer answers. ${will}`
+      : []
+  })
+  return [...disabled, ...warnOfMigration(next, after, record)]
+}
+
+/**
+ * Warns of the tags whose code the release step of a new version would leave with migrated data.
+ *
+ * @param before the token before it had that version
+ */
+export function warnOfMigration(next: PreviousToken, after: PresentToken, before: TokenRecord): readonly string[] {
+  const step = stepOf(next)
+  const isKnown = step === before['version-tags']?.['trial-step']?.step
+  if (step === undefined || isKnown || listOwnWrites(before).some(write => stepOf(write) === step)) return []
+  return tagsOf(after.record)
+    .filter(({ id, write }) => stepOf(write) !== step && !refuseVersion(findVersion(after.record, id)!, after))
+    .map(({ name }) => `The release step may migrate data that the tag ${name} still uses with its own code.`)
+}
+
+function refuseWithdrawn({ write }: KnownVersion, { rollout }: PresentToken): string | undefined {
+  const withdrawal = rollout?.withdrawn.find(({ key }) => key === descriptionKey(write))
+  return withdrawal && `The version was withdrawn. ${withdrawal.reason}`
+}
+
+function refuseSecondInstance({ write }: KnownVersion, present: PresentToken): string | undefined {
+  const { record, config } = present
+  if (listServing(present).some(isSingleInstance)) return 'The token has single-instance, so no second version can run.'
+  if (isSingleInstance(write)) return 'The version has single-instance, so it cannot run beside another one.'
+  return stopsBeforeStart(record, config)
+    ? 'The token stops one version before it starts another, so no second version can run.'
+    : undefined
+}
+
+/** All versions share the kept paths, and a start puts the files of its release into them. */
+function refuseOtherFiles({ write }: KnownVersion, present: PresentToken): string | undefined {
+  const [{ record }, serving] = [present, listServing(present)]
+  const filesOf = (one: PreviousToken): string =>
+    canonicalJson([listKeptPaths(one).toSorted(), one.release ?? one.image ?? null, one['fixed-directory'] === true])
+  const [path] = [...serving, write].flatMap(listKeptPaths)
+  if (path !== undefined && serving.some(one => filesOf(one) !== filesOf(write)))
+    return `The versions share kept paths, such as ${path}, so other code could change the files that the latest version sees.`
+  return write['data-directory'] === true && record['data-directory'] !== true
+    ? 'The version needs a data directory, which the token no longer has.'
+    : undefined
+}
+
+function refuseReleaseLine({ write }: KnownVersion): string | undefined {
+  return hasReleaseLine(write)
+    ? "The version's cmd would run a Procfile's release line. Only a version with release-cmd can leave that out."
+    : undefined
+}
+
+/** A step counts even if it has failed, because it may have changed a part of the data. */
+function refuseUnmigrated({ id, write, tags }: KnownVersion, { token, record }: PresentToken): string | undefined {
+  if (tags.length > 0) return undefined
+  const writes = listOwnWrites(record)
+  const position = writes.indexOf(write)
+  const known = new Set([undefined, ...writes.slice(position).map(stepOf)])
+  const trial = record['version-tags']?.['trial-step']
+  const trials = trial !== undefined && trial.time >= (write['last-update-time'] ?? 0) ? [trial] : []
+  const steps = writes.slice(0, position).map(one => ({ step: stepOf(one), version: one.version }))
+  const later = [...steps, ...trials].findLast(({ step }) => !known.has(step))
+  if (later === undefined) return undefined
+  return (
+    `The release step of version ${later.version} may have migrated the data since. ` +
+    `If this code works with that data, tag it: waiter tag set ${quoteWord(token)} TAG ${id}`
+  )
+}
+
+/** Identifies the code and the command of a write's release step, if it has one. */
+export function stepOf(write: PreviousToken): string | undefined {
+  const command = write['release-cmd'] ?? (hasReleaseLine(write) ? write.cmd : undefined)
+  return command && md5(JSON.stringify([write.release ?? write.version, write.image, command]))
+}
+
+/** Lists the latest write, and the fallback while that gets requests in its place. */
+function listServing({ record, rollout }: PresentToken): readonly PreviousToken[] {
+  return rollout?.fallback !== undefined && usesFallback(rollout) ? [record, rollout.fallback.token] : [record]
+}
+
+function hasReleaseLine({ cmd = '' }: PreviousToken): boolean {
+  return RELEASE_LINE_FILES.every(name => cmd.includes(name))
+}

@@ -1,0 +1,283 @@
+import {
+  authorizeRequest,
+  createSimpleEntitlements,
+  decideTokenDelete,
+  descriptionKey,
+  digestKeyOf,
+  endTag,
+  explainUnpinned,
+  findVersion,
+  joinVersionName,
+  keptWritesOf,
+  pinnedVersionOf,
+  planPromotion,
+  refuseVersion,
+  setTag,
+  splitVersionName,
+  TAGS_PER_TOKEN_MAX,
+  type TagWish,
+  type TokenRecord,
+  tagsOf,
+  tokenEtag,
+  versionIdOf,
+  versionUrls,
+  warnOfTags,
+} from '@waiter/services'
+import t from 'tap'
+import { complete, config, post, posted, refused, resolve, resolved } from './fixtures.ts'
+
+const entitlements = createSimpleEntitlements(['root'])
+const releaseOf = (n: number): string => `sha256:${String(n).repeat(64).slice(0, 64)}`
+const labelOf = (n: number): string => releaseOf(n).slice(7, 19)
+const code = (n: number, more = {}) => ({ ...complete, release: releaseOf(n), version: labelOf(n), ...more })
+let nowMs = 1_800_000_000_000
+
+function write(existing: TokenRecord | undefined, ...bodies: object[]): TokenRecord {
+  let record = existing
+  for (const body of bodies)
+    record = posted({ token: 'shop', existing: record, body: body as never, nowMs: ++nowMs }).record
+  return record!
+}
+
+const presentOf = (record: TokenRecord, rollout?: object) => ({
+  token: 'shop',
+  record,
+  rollout: rollout as never,
+  config,
+})
+const tryTag = (record: TokenRecord, wish: TagWish, holder?: string) =>
+  setTag(wish, { ...presentOf(record), user: 'alice', nowMs: ++nowMs, findHostHolder: () => holder })
+
+function tag(record: TokenRecord, wish: TagWish): TokenRecord {
+  const tagged = tryTag(record, wish)
+  if (!tagged.ok) throw new Error(tagged.error.message)
+  return tagged.value
+}
+
+const ask = (shop: TokenRecord, selector: string, more = {}) => ({
+  tokens: { shop },
+  with: { 'x-waiter-token': `shop---${selector}` },
+  requester: 'alice',
+  ...more,
+})
+
+t.test('the names of versions', async t => {
+  for (const [base, selector, name] of [
+    ['shop', 'v1', 'shop---v1'],
+    ['shop.example.com', 'old-api', 'shop---old-api.example.com'],
+    ['a---b.localhost', '0123456789', 'a---b---0123456789.localhost'],
+    ['shop-', 'v1', 'shop----v1'],
+  ] as const) {
+    t.equal(joinVersionName(base, selector), name)
+    t.strictSame(splitVersionName(name), { base, selector })
+  }
+  for (const name of ['shop', 'shop--v1', '---v1', 'shop---', 'shop---1x', 'shop.a---v1.com', 'shop---a--b'])
+    t.equal(splitVersionName(name), undefined, name)
+  const hosts = ['shop.localhost:9091/', 'shop.apps.example.com/api', 'example.com/', 'example.co.uk/', 'taken.a.com/']
+  const urls = [...hosts, 'shop.apps.svc.cluster.local/', `${'s'.repeat(59)}.a.com/`].map(host => `http://${host}`)
+  t.strictSame(
+    versionUrls(urls, 'v1', host => host.startsWith('taken')),
+    ['http://shop---v1.localhost:9091/', 'http://shop---v1.apps.example.com/api'],
+  )
+})
+
+t.test('an id names code and settings, and not who may call', async t => {
+  const id = versionIdOf(code(1))
+  t.equal(id, '4383c7c0a2', 'callers keep ids, so the hash stays')
+  t.equal(versionIdOf(code(1, { 'permitted-user': 'bob', authentication: 'disabled', hosts: ['a.com'] })), id)
+  t.not(versionIdOf(code(1, { env: { A: '1' } })), id)
+})
+
+t.test('an earlier version runs as a service of its own, with the present access and no minimum', async t => {
+  const own = { env: { A: 'old' }, 'min-instances': 3, 'idle-timeout-mins': 0, 'routing-mode': 'headless' }
+  const first = write(undefined, code(1, { ...own, 'permitted-user': '*', authentication: 'disabled' }))
+  const shop = { ...write(first, code(2, { 'permitted-user': 'bob', 'queue-timeout-ms': 7 })), 'secrets-id': 'today' }
+  const id = versionIdOf(first)
+  const old = resolved(ask(shop, id))
+  t.match(old.effective, { release: releaseOf(1), 'permitted-user': 'bob', authentication: 'standard' })
+  t.match(old.effective, { 'min-instances': 0, 'idle-timeout-mins': 30, 'routing-mode': 'default' })
+  t.match(old.core.env, { A: 'old', WAITER_SECRETS_ID: 'today' })
+  t.equal(old.timeouts.queueTimeoutMs, 7)
+  t.strictSame(pinnedVersionOf(old.core), { token: 'shop', id, runsReleaseStep: false })
+  t.strictSame(old.reference, [{ token: `^SERVICE-ID#${old.serviceId}`, version: '' }], 'no token leads to it')
+  const ordinary = resolved({ tokens: { shop: first }, host: 'shop' })
+  t.equal(digestKeyOf(old.definition), ordinary.serviceId, 'it keeps the digest of its image')
+  const latest = resolved({ tokens: { shop }, host: 'shop' })
+  t.equal(resolved(ask(shop, versionIdOf(shop))).serviceId, latest.serviceId, 'the latest version runs only once')
+  t.equal(resolved({ tokens: { shop }, host: 'shop.localhost', hostSelector: id }).serviceId, old.serviceId)
+  t.match(post({ body: { ...complete, env: { WAITER_PINNED_VERSION: id } } }), { ok: false }, 'nobody forges the mark')
+})
+
+t.test('x-waiter-version', async t => {
+  const [one, other] = [code(1), code(1, { mem: 512 })]
+  const shop = tag(write(undefined, one, other, code(2)), { name: 'v1', version: versionIdOf(one) })
+  const image = write(undefined, complete, { ...complete, version: 'v2' })
+  const outcome = (token: TokenRecord, value: string, more = {}): string => {
+    const result = resolve(ask(token, '', { with: { 'x-waiter-token': 'shop', 'x-waiter-version': value, ...more } }))
+    if (!result.ok) return result.error.kind
+    return result.value.discovery.version?.found?.id ?? `relabelled ${result.value.core.release ?? 'command'}`
+  }
+  t.equal(outcome(shop, labelOf(1)), versionIdOf(other), 'a label selects the newest of its versions')
+  t.equal(outcome(shop, 'v1'), versionIdOf(one))
+  t.equal(outcome(shop, versionIdOf(one)), versionIdOf(one))
+  t.equal(outcome(shop, labelOf(7)), 'version-gone')
+  t.equal(outcome(endTag(shop, { name: 'v1', time: 0, cause: 'removed' })!, 'v1'), 'version-gone')
+  t.equal(outcome(shop, 'my-own'), `relabelled ${releaseOf(2)}`)
+  t.equal(outcome(shop, labelOf(1), { 'x-waiter-mem': '300' }), `relabelled ${releaseOf(2)}`)
+  t.equal(outcome(image, 'v1'), 'relabelled command', 'without a release, the label may select the code')
+  const trial = tag(shop, { name: 'try', trial: write(shop, code(2, { mem: 300 })) })
+  t.equal(outcome(trial, labelOf(2)), versionIdOf(code(2)), 'a closed trial takes no label')
+  const described = ask(shop, '', { with: { 'x-waiter-token': 'shop---v1', 'x-waiter-mem': '300' } })
+  t.match(refused(described).message, 'cannot be combined')
+})
+
+t.test('who may use a version', async t => {
+  const users = [undefined, 'stranger', 'bob', 'ed', 'alice', 'root']
+  const allowed = (access: object, wish?: Omit<TagWish, 'name'>): string => {
+    const first = write(undefined, code(1, { 'permitted-user': '*', authentication: 'disabled' }))
+    const shop = write(wish ? tag(first, { name: 'v1', ...wish }) : first, code(2, { editor: 'ed', ...access }))
+    const mayUse = (requester: string | undefined): boolean => {
+      const descriptor = resolved(ask(shop, versionIdOf(first), { requester }))
+      if (requester === undefined) return descriptor.isAuthenticationDisabled
+      return authorizeRequest(descriptor, requester, entitlements).ok
+    }
+    return users
+      .filter(mayUse)
+      .map(user => user ?? 'anonymous')
+      .join(' ')
+  }
+  const open = { 'permitted-user': '*', authentication: 'disabled' }
+  t.equal(allowed(open), 'ed alice root')
+  t.equal(allowed(open, { isOpen: false }), 'ed alice root')
+  t.equal(allowed(open, {}), 'anonymous stranger bob ed alice root')
+  t.equal(allowed({ 'permitted-user': '*' }), 'ed alice root')
+  t.equal(allowed({ 'permitted-user': '*' }, {}), 'stranger bob ed alice root')
+  t.equal(allowed({ 'permitted-user': 'bob' }), '', 'managing the token is not enough')
+  t.equal(allowed({ 'permitted-user': 'bob' }, {}), 'bob')
+  t.equal(allowed({ 'permitted-user': 'alice' }), 'alice')
+})
+
+t.test('versions that may not run', async t => {
+  const data = { 'data-directory': true, 'single-instance': false }
+  const line = "flock .release-lock sh -c 'test -e .release-done' x; serve"
+  const step = { 'release-cmd': 'migrate' }
+  const cases: readonly (readonly [string, object, object, RegExp | undefined, RegExp | undefined])[] = [
+    ['plain', code(1), code(2), undefined, undefined],
+    ['single now', code(1), code(2, { 'single-instance': true }), /single-instance/, /single-instance/],
+    ['single then', code(1, { 'single-instance': true }), code(2), /single-instance/, /single-instance/],
+    ['a shared directory', code(1, data), code(2, data), undefined, undefined],
+    ['a lost directory', code(1, data), code(2), /data directory/, /data directory/],
+    ['kept paths', code(1, { ...data, keep: ['up'] }), code(2, { ...data, keep: ['up'] }), /kept paths/, /kept paths/],
+    [
+      'the same files',
+      code(1, { ...data, keep: ['up'] }),
+      code(1, { ...data, keep: ['up'], mem: 9 }),
+      undefined,
+      undefined,
+    ],
+    ['a release line', code(1, { cmd: line }), code(2), /release line/, /release line/],
+    ['a migration', code(1, step), code(2, step), /may have migrated/, undefined],
+    ['a first migration', code(1), code(2, step), /may have migrated/, undefined],
+    ['the same migration', code(1, step), code(1, { ...step, mem: 9 }), undefined, undefined],
+  ]
+  for (const [name, before, after, untagged, tagged] of cases) {
+    const first = write(undefined, before)
+    for (const [start, expected] of [
+      [first, untagged],
+      [tag(first, { name: 'v1' }), tagged],
+    ] as const) {
+      const shop = write(start, after)
+      const reason = refuseVersion(findVersion(shop, versionIdOf(first))!, presentOf(shop))
+      if (expected === undefined) t.equal(reason, undefined, name)
+      else t.match(reason, expected, name)
+      t.equal(refuseVersion(findVersion(shop, versionIdOf(shop))!, presentOf(shop)), undefined, `${name}: the latest`)
+    }
+  }
+  const shop = write(undefined, code(1), code(2))
+  const rollout = { withdrawn: [{ key: descriptionKey(shop), reason: 'It crashed.' }] }
+  t.match(refuseVersion(findVersion(shop, versionIdOf(shop))!, presentOf(shop, rollout)), 'withdrawn. It crashed.')
+  const migrated = tag(shop, { name: 'try', trial: write(shop, code(3, step)), runsReleaseStep: true })
+  const ended = endTag(migrated, { name: 'try', time: 0, cause: 'removed' })!
+  t.match(refuseVersion(findVersion(ended, versionIdOf(code(1)))!, presentOf(ended)), 'may have migrated')
+  const fallback = { token: code(0, { 'single-instance': true }) }
+  const standingIn = presentOf(shop, { ...rollout, latest: { token: shop, key: descriptionKey(shop) }, fallback })
+  t.match(refuseVersion(findVersion(shop, versionIdOf(code(1)))!, standingIn), 'single-instance')
+})
+
+t.test('a tag outlasts the history, and ends with its owner', async t => {
+  const first = write(undefined, code(1))
+  const tagged = tag(first, { name: 'v1' })
+  t.equal(tokenEtag(tagged), tokenEtag(first), 'a tag is no write')
+  const shop = write(tagged, ...[2, 3, 4, 5, 6, 7, 8, 9].map(n => code(n)))
+  t.equal(resolved(ask(shop, 'v1')).core.release, releaseOf(1))
+  t.ok(keptWritesOf(shop).some(({ release }) => release === releaseOf(1)))
+  t.equal(JSON.stringify(shop).split('version-tags').length, 2, 'the history has no copies of the tags')
+  t.match(refused(ask(shop, versionIdOf(code(2)))), { status: 404, message: /has no version/ })
+  const removed = endTag(shop, { name: 'v1', time: 0, cause: 'expired' })!
+  t.match(refused(ask(removed, 'v1')), { status: 404, message: /v1 of shop expired at 1970/ })
+  t.equal(tagsOf(tag(removed, { name: 'v1' }))[0]?.id, versionIdOf(shop), 'the name is free again')
+
+  const given = write(shop, code(9, { owner: 'bob', 'run-as-user': '*' }))
+  t.strictSame(tagsOf(given), [])
+  t.equal(refused(ask(given, versionIdOf(code(8)))).kind, 'version-gone', 'no version of a former owner runs')
+  const input = { token: 'shop', existing: shop, isHardDelete: false, requester: 'alice', nowMs, entitlements, config }
+  const deleted = decideTokenDelete(input) as { value: { record: TokenRecord } }
+  t.equal(refused(ask(write(deleted.value.record, code(2)), 'v1')).kind, 'version-gone')
+})
+
+t.test('setting tags', async t => {
+  const shop = tag(write(undefined, code(1), code(2, { 'permitted-user': 'bob' })), {
+    name: 'v2',
+    expiresAfterHours: 5,
+  })
+  const problemOf = (wish: TagWish, record = shop, holder?: string) => {
+    const result = tryTag(record, wish, holder)
+    return result.ok ? 'ok' : `${result.error.status} ${result.error.message}`
+  }
+  for (const name of ['V1', '1a', 'a--b', 'a-', 'a.b', 'abcdef0123', 'a'.repeat(21)])
+    t.match(problemOf({ name }), /^400/, name)
+  t.match(problemOf({ name: 'v1', version: 'none' }), /^404/)
+  t.match(problemOf({ name: 'v1' }, shop, 'other'), /^409 The address shop---v1 belongs to the token other/)
+  const full = Array.from({ length: TAGS_PER_TOKEN_MAX - 1 }).reduce<TokenRecord>(
+    (one, _, n) => tag(one, { name: `t${n}` }),
+    shop,
+  )
+  t.match(problemOf({ name: 'more' }, full), /^403/)
+  t.equal(problemOf({ name: 'v2', version: labelOf(1) }, full), 'ok', 'a tag can still move')
+  t.match(tagsOf(tag(shop, { name: 'v2', version: labelOf(1) }))[0], { 'is-open': true, 'expires-after-hours': 5 })
+  t.match(problemOf({ name: 'v1', version: labelOf(1) }, write(shop, code(3, { 'single-instance': true }))), /^409/)
+
+  const trial = write(shop, code(3, { 'release-cmd': 'migrate', authentication: 'disabled', 'permitted-user': '*' }))
+  t.match(problemOf({ name: 'v2', trial }), /^409 Callers use the tag v2/)
+  const tried = tag(shop, { name: 'try', trial, runsReleaseStep: true })
+  t.equal(tagsOf(tried)[0]?.['is-open'], false)
+  t.equal(pinnedVersionOf(resolved(ask(tried, 'try')).core)?.runsReleaseStep, true)
+  const promoted = write(tried, planPromotion(tagsOf(tried)[0]!.write, tried))
+  t.strictSame([versionIdOf(promoted), promoted.authentication], [versionIdOf(trial), undefined])
+  t.equal(pinnedVersionOf(resolved(ask(write(promoted, code(4)), 'try')).core)?.runsReleaseStep, false)
+})
+
+t.test('a write warns of what it does to tags', async t => {
+  const shop = write(tag(write(undefined, code(1)), { name: 'v1' }), code(2))
+  const warningsOf = (body: object): string => warnOfTags(body, presentOf(shop)).join('\n')
+  t.equal(warningsOf(code(3)), '')
+  t.match(warningsOf(code(3, { 'single-instance': true })), /v1 no longer answers\. The token has single-instance/)
+  t.match(warningsOf(code(3, { 'release-cmd': 'migrate' })), /may migrate data that the tag v1 still uses/)
+  t.match(warningsOf(code(3, { owner: 'bob' })), /ends all tags: v1/)
+})
+
+t.test('a pinned service ends when no address leads to it', async t => {
+  const shop = write(tag(write(undefined, code(1)), { name: 'v1' }), ...[2, 3, 4, 5, 6, 7, 8].map(n => code(n)))
+  const { core } = resolved(ask(shop, 'v1'))
+  const reasonWith = (record?: TokenRecord) => explainUnpinned(core, record && presentOf(record))
+  t.equal(reasonWith(write(shop, code(9))), undefined)
+  t.match(reasonWith(), 'deleted')
+  const anybody = { 'run-as-user': '*', 'permitted-user': '*' }
+  const forEach = write(undefined, code(1, anybody), code(2, anybody))
+  t.equal(explainUnpinned(resolved(ask(forEach, versionIdOf(code(1)))).core, presentOf(forEach)), undefined)
+  t.match(reasonWith(endTag(shop, { name: 'v1', time: 0, cause: 'removed' })), 'has no tag')
+  t.match(reasonWith(write(shop, code(1))), 'the latest one')
+  t.match(reasonWith(write(shop, code(9, { internal: true }))), 'other users')
+  t.match(reasonWith({ ...shop, 'secrets-id': 'new' }), 'first secrets')
+  t.match(reasonWith(write(shop, code(9, { 'single-instance': true }))), 'single-instance')
+})

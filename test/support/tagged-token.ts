@@ -1,0 +1,33 @@
+import type { StartedWaiter } from '@waiter/testkit'
+
+/** Answers with its `NAME` and the host that it got. `/away` redirects to that host. */
+const SERVER = `require('http').createServer(({ url, headers: { host } }, response) => {
+  if (url === '/away') response.writeHead(302, { location: 'http://' + host + '/there' })
+  response.end(process.env.NAME + ' ' + host)
+}).listen(process.env.PORT)`
+
+/** Writes a token and its tags through the API. Each name of a version is also its answer. */
+export function manageToken(waiter: StartedWaiter, token: string, common: object = {}) {
+  const call = async (method: string, path: string, body?: object) => {
+    const { status, text } = await waiter.request({ method, path, ...(body && { body: JSON.stringify(body) }) })
+    if (status !== 200) throw new Error(`${method} ${path} got ${status}: ${text}`)
+    return JSON.parse(text)
+  }
+  const describe = (name: string, more: object = {}) => ({
+    cmd: `exec ${process.execPath} -e "$SERVER"`,
+    cpus: 0.1,
+    mem: 128,
+    version: name,
+    env: { NAME: name, SERVER },
+    ...common,
+    ...more,
+  })
+  return {
+    describe,
+    write: (name: string, more?: object) => call('POST', `/token?token=${token}`, describe(name, more)),
+    tag: (tag: string, body: object = {}) => call('PUT', `/token-tags?token=${token}&tag=${tag}`, body),
+    untag: (tag: string) => call('DELETE', `/token-tags?token=${token}&tag=${tag}`),
+    history: () => call('GET', `/token-versions?token=${token}`),
+    call,
+  }
+}
