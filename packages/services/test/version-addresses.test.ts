@@ -23,6 +23,7 @@ import {
   versionUrls,
   warnOfTags,
 } from '@waiter/services'
+import fc from 'fast-check'
 import t from 'tap'
 import { complete, config, post, posted, refused, resolve, resolved } from './fixtures.ts'
 
@@ -280,4 +281,42 @@ t.test('a pinned service ends when no address leads to it', async t => {
   t.match(reasonWith(write(shop, code(9, { internal: true }))), 'other users')
   t.match(reasonWith({ ...shop, 'secrets-id': 'new' }), 'first secrets')
   t.match(reasonWith(write(shop, code(9, { 'single-instance': true }))), 'single-instance')
+})
+
+t.test('whatever is written and tagged, an address leads to its own version or to an error', async t => {
+  const [name, n] = [fc.constantFrom('a', 'b'), fc.integer({ min: 1, max: 9 })]
+  const settings = fc.constantFrom({}, { mem: 99 }, { 'permitted-user': 'bob' }, { hosts: ['a.b.com'] })
+  const step = fc.oneof(
+    { weight: 4, arbitrary: fc.record({ kind: fc.constant('write'), n, settings, name }) },
+    fc.record({ kind: fc.constantFrom('tag', 'trial', 'promote', 'remove'), n, settings, name }),
+  )
+  const property = fc.property(fc.array(step, { maxLength: 30 }), steps => {
+    let shop = write(undefined, code(0))
+    const runsOf = ({ release, mem }: { release?: string; mem?: number }): string => `${release} ${mem}`
+    const [ids, tags] = [new Map<string, string>(), new Map<string, string>()]
+    for (const { kind, n, settings, name } of steps) {
+      const tagged = tagsOf(shop).find(one => one.name === name)
+      if (kind === 'write') shop = write(shop, code(n, settings))
+      else if (kind === 'promote') shop = tagged ? write(shop, planPromotion(tagged.write, shop)) : shop
+      else if (kind === 'remove') {
+        shop = endTag(shop, { name, time: 0, cause: 'removed' }) ?? shop
+        tags.delete(name)
+      } else {
+        const version = kind === 'trial' ? write(shop, code(n, settings)) : shop
+        shop = tag(shop, {
+          name,
+          isOpen: true,
+          ...(kind === 'trial' ? { trial: version } : { version: versionIdOf(shop) }),
+        })
+        tags.set(name, runsOf(version))
+      }
+      ids.set(versionIdOf(shop), runsOf(shop))
+      for (const [selector, expected] of [...ids, ...tags]) {
+        const result = resolve(ask(shop, selector))
+        const isRight = result.ok ? runsOf(result.value.core) === expected : !tags.has(selector)
+        if (!isRight) throw new Error(`${selector} does not lead to ${expected}`)
+      }
+    }
+  })
+  t.doesNotThrow(() => fc.assert(property, { seed: 94, numRuns: 100 }))
 })
