@@ -69,6 +69,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
       upstreamTls: options.upstreamTls ?? {},
       http2Limits: options.http2Limits ?? {},
       onRefusal: options.onRefusal,
+      onStreamLimit: options.onStreamLimit,
     })
     this.context.pool = new UpstreamPool(this.context, undefined)
     this.context.securePool = new UpstreamPool(this.context, this.context.upstreamTls)
@@ -198,6 +199,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
       upstreamReusedTotal: context.upstreamReusedTotal,
       staleRetriesTotal: context.staleRetriesTotal,
       droppedConnectionsTotal: context.droppedConnectionsTotal,
+      streamLimitReachedTotal: context.streamLimitReachedTotal,
       tlsHandshakes,
       tlsHandshakesFailedTotal,
       bufferedBytes,

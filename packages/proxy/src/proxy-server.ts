@@ -32,6 +32,11 @@ export interface ProxyServerOptions {
   readonly renderError?: RenderError
   /** Called for every request that is rejected before an exchange exists, so that it can be logged. */
   readonly onRefusal?: (refusal: Refusal) => void
+  /**
+   * Called when a request takes the last of its connection's `clientStreamsMax` streams. Most clients then hold their
+   * further requests back, so that the server cannot see them.
+   */
+  readonly onStreamLimit?: (remoteAddress: string) => void
   readonly clock?: Clock
   /** The TLS settings for connections to backends. */
   readonly upstreamTls?: UpstreamTls
@@ -52,6 +57,8 @@ export interface ProxyStats {
   readonly upstreamReusedTotal: number
   readonly staleRetriesTotal: number
   readonly droppedConnectionsTotal: number
+  /** How often a request has taken the last stream that its HTTP/2 connection may have. */
+  readonly streamLimitReachedTotal: number
   /** The handshakes in progress. */
   readonly tlsHandshakes: number
   readonly tlsHandshakesFailedTotal: number

@@ -121,11 +121,18 @@ t.test('a client that stalls within its body gets 408, and a merely slow one is 
 })
 
 t.test('a minimum rate of request bodies is enforced only if the owner sets it or its window', async t => {
+  const {
+    waitingBodyBytesMax: _,
+    waitingBodiesBytesMax: __,
+    clientStreamsMax: ___,
+    ...earlierDefaults
+  } = DEFAULT_LIMITS
   const rows: [story: string, limits: Partial<ProxyLimits>, isCut: boolean][] = [
     ['both', { bodyBytesPerSecondMin: 10, bodyRateWindowMs: 30_000 }, true],
     ['the default rate', { bodyBytesPerSecondMin: DEFAULT_LIMITS.bodyBytesPerSecondMin }, true],
     ['a window in a copy of the defaults', { ...DEFAULT_LIMITS, bodyRateWindowMs: 29_000 }, true],
     ['a copy of the defaults', { ...DEFAULT_LIMITS }, false],
+    ['a copy of the defaults of an earlier release', earlierDefaults, false],
     ['a rate of 0', { bodyBytesPerSecondMin: 0 }, false],
   ]
   for (const [story, limits, isCut] of rows) {

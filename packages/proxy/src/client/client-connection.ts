@@ -11,6 +11,7 @@ import type { BodyPeek, BodySink } from './body-sink.ts'
 import type { ConnectionOwner } from './connection-owner.ts'
 import type { ExchangeSide } from './exchange-side.ts'
 import { type ChunkWriter, CONTINUE, HalfCloseProbe } from './half-close-probe.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { RequestBody } from './request-body.ts'
 
 /**
@@ -39,6 +40,7 @@ export class ClientConnection implements SocketListener {
   #minorVersion = 1
   #side: ExchangeSide | null = null
   #peek: BodyPeek | null = null
+  #readAhead: ReadAhead | null = null
   #isPumping = false
   #isTunnel = false
   #isLingering = false
@@ -197,6 +199,7 @@ export class ClientConnection implements SocketListener {
     this.hasResponseStarted = true
     this.keepAlive = false
     this.#timer.disarm()
+    this.#endReadAhead()
     this.#pump()
   }
 
@@ -268,6 +271,7 @@ export class ClientConnection implements SocketListener {
     this.#isClosed = true
     this.#timer.release()
     this.#input.clear()
+    this.#endReadAhead()
     this.body.detach()
     this.#socket.destroy()
     this.#owner.forget(this)
@@ -364,8 +368,30 @@ export class ClientConnection implements SocketListener {
   /** Pauses the socket while unread input exceeds its limit, and resumes it afterwards. */
   #updateFlow(): void {
     if (this.#isClosed || this.#isTunnel) return
-    if (this.#input.length > this.context.limits.clientInputBytesMax) this.#socket.pause()
-    else this.#socket.resume()
+    if (this.#readAhead !== null) this.#updateReadAhead(this.#readAhead)
+    else if (this.#input.length <= this.context.limits.clientInputBytesMax) this.#socket.resume()
+    else this.#pause()
+  }
+
+  #pause(): void {
+    this.#socket.pause()
+    if (this.body.isWaiting) this.#readAhead = new ReadAhead(this.context, this.body, this.#input, this.#socket)
+  }
+
+  #updateReadAhead(readAhead: ReadAhead): void {
+    if (!readAhead.isDone) {
+      readAhead.updateFlow()
+      return
+    }
+    this.#endReadAhead()
+    this.#updateFlow()
+    // The end of the body has stopped the timer, but a client whose FIN came before that must still be probed.
+    if (this.#probe !== null && this.#side !== null) this.#timer.arm(this.context.limits.halfCloseProbeMs)
+  }
+
+  #endReadAhead(): void {
+    this.#readAhead?.release()
+    this.#readAhead = null
   }
 
   #awaitHead(): void {
@@ -551,6 +577,7 @@ export class ClientConnection implements SocketListener {
     if (this.#isClosed || this.#isLingering) return
     this.#isLingering = true
     this.#input.clear()
+    this.#endReadAhead()
     this.#socket.resume()
     this.#socket.endWriting()
     this.#armLinger()

@@ -6,6 +6,9 @@ import type { TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
 import { BodyRateWatch, type WatchedBody } from './body-rate-watch.ts'
 import type { BodySink } from './body-sink.ts'
 
+/** The most that a sink gets at once, so that it can apply back-pressure to a body that was read ahead. */
+const PIECE_BYTES_MAX = 128 * 1024
+
 /** The result of discarding unwanted input. */
 export type Discarded = 'more' | 'done' | 'too-much'
 
@@ -46,6 +49,11 @@ export class RequestBody implements WatchedBody {
 
   get isHeld(): boolean {
     return this.#isHeld
+  }
+
+  /** Whether the request has a body that nothing consumes or discards yet. */
+  get isWaiting(): boolean {
+    return this.#sink === null && !this.isComplete && !this.hasBeenTaken && !this.isDiscarding
   }
 
   /** Whether the rest of an already answered request is being discarded. */
@@ -125,7 +133,8 @@ export class RequestBody implements WatchedBody {
   feed(input: InputBuffer): boolean {
     const sink = this.#sink
     if (sink === null || this.#isHeld || this.isComplete || input.length === 0) return false
-    const { bytes, start, end } = input
+    const { bytes, start } = input
+    const end = Math.min(input.end, start + PIECE_BYTES_MAX)
     const { decoder } = this
     this.hasBeenTaken = true
     this.#timer.arm(this.patienceMs)

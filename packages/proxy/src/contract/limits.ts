@@ -32,10 +32,19 @@ export interface ProxyLimits {
   readonly bodyBytesPerSecondMin: number
   readonly bodyRateWindowMs: number
   /**
-   * How many bytes are buffered from a client before they can be used, such as the body of a queued request or
-   * pipelined requests. Above this size the socket is paused.
+   * How many bytes are buffered from a client before they can be used, such as pipelined requests. Above this size the
+   * socket is paused, unless the body of a waiting request is read ahead.
    */
   readonly clientInputBytesMax: number
+  /** The largest body of a waiting HTTP/1.1 request that is read ahead, to notice when its client leaves. */
+  readonly waitingBodyBytesMax: number
+  /**
+   * The memory for the bodies of all waiting requests of the server. When it is used up, no further HTTP/1.1 body is
+   * read ahead, and waiting HTTP/2 streams get narrow windows.
+   */
+  readonly waitingBodiesBytesMax: number
+  /** The number of concurrent requests on a client's HTTP/2 connection. */
+  readonly clientStreamsMax: number
   /** An unread request body up to this size is discarded to keep the connection. A larger one closes the connection. */
   readonly discardBytesMax: number
   /**
@@ -109,6 +118,9 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   bodyBytesPerSecondMin: 16,
   bodyRateWindowMs: 30_000,
   clientInputBytesMax: 64 * KIB,
+  waitingBodyBytesMax: 2 * 1024 * KIB,
+  waitingBodiesBytesMax: 64 * 1024 * KIB,
+  clientStreamsMax: 256,
   discardBytesMax: 256 * KIB,
   lingerTimeoutMs: 2_000,
   writeBufferBytesMax: 256 * KIB,
@@ -132,13 +144,16 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   clientAckCheckMs: 15_000,
 }
 
+/** The limits that a full copy of the defaults lacks if it was made with an earlier release. */
+const LATER_LIMITS: readonly string[] = ['waitingBodyBytesMax', 'waitingBodiesBytesMax', 'clientStreamsMax']
+
 /**
  * Fills in the default for each limit that is not given. The minimum upload rate stays disabled unless
  * `bodyBytesPerSecondMin` or `bodyRateWindowMs` is set explicitly. In a full copy of `DEFAULT_LIMITS`, unchanged values
  * do not count as explicit.
  */
 export function resolveLimits(given: Partial<ProxyLimits> = {}): ProxyLimits {
-  const isCopy = Object.keys(DEFAULT_LIMITS).every(name => name in given)
+  const isCopy = Object.keys(DEFAULT_LIMITS).every(name => name in given || LATER_LIMITS.includes(name))
   const isChosen = (name: keyof ProxyLimits): boolean =>
     given[name] !== undefined && !(isCopy && given[name] === DEFAULT_LIMITS[name])
   const hasRate = isChosen('bodyBytesPerSecondMin') || isChosen('bodyRateWindowMs')

@@ -13,6 +13,7 @@ import { type TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
 import type { Http2UpstreamPool } from '../upstream/http2-pool.ts'
 import type { UpstreamPool } from '../upstream/upstream-pool.ts'
 import type { ClientRoom } from './client-room.ts'
+import { WaitingBudget } from './waiting-budget.ts'
 
 /** The maximum size of one read. */
 const READ_BUFFER_BYTES = 64 * 1024
@@ -38,6 +39,8 @@ export class EngineContext {
   readonly renderError: RenderError
   readonly onExchange: (exchange: Exchange) => void
   readonly onRefusal: ((refusal: Refusal) => void) | undefined
+  readonly onStreamLimit: ((remoteAddress: string) => void) | undefined
+  readonly waitingBudget: WaitingBudget
   pool!: UpstreamPool
   /** The pool of TLS connections to backends. */
   securePool!: UpstreamPool
@@ -68,6 +71,7 @@ export class EngineContext {
   upstreamReusedTotal = 0
   staleRetriesTotal = 0
   droppedConnectionsTotal = 0
+  streamLimitReachedTotal = 0
   readonly #spareScanners: HeadScanner[] = []
   readonly #spareResponseHeads: ResponseHead[] = []
   #date = ''
@@ -84,6 +88,7 @@ export class EngineContext {
     upstreamTls: UpstreamTls
     http2Limits: Partial<Http2Limits>
     onRefusal?: ((refusal: Refusal) => void) | undefined
+    onStreamLimit?: ((remoteAddress: string) => void) | undefined
   }) {
     const { limits, wheel, clock, http2Limits } = options
     this.limits = limits
@@ -99,6 +104,8 @@ export class EngineContext {
     this.renderError = options.renderError
     this.onExchange = options.onExchange
     this.onRefusal = options.onRefusal
+    this.onStreamLimit = options.onStreamLimit
+    this.waitingBudget = new WaitingBudget(limits.waitingBodiesBytesMax)
   }
 
   /** Takes a request scanner from the pool, or creates one. */
@@ -136,8 +143,8 @@ export class EngineContext {
   }
 }
 
-/** Derives the HTTP/2 limits of client connections from their HTTP/1.1 equivalents. */
-function clientLimits(limits: ProxyLimits): Http2Limits {
+/** Derives the HTTP/2 limits of all connections from their HTTP/1.1 equivalents. */
+function commonLimits(limits: ProxyLimits): Http2Limits {
   return {
     ...DEFAULT_HTTP2_LIMITS,
     headerListBytesMax: limits.headBytesMax,
@@ -150,15 +157,23 @@ function clientLimits(limits: ProxyLimits): Http2Limits {
   }
 }
 
-/**
- * Derives the HTTP/2 limits of upstream connections. Each stream may fill its window, so that a slow client cannot
- * block the others.
- */
+/** The limits on resets grow with the number of streams, because all streams may reach their deadline at once. */
+function clientLimits(limits: ProxyLimits): Http2Limits {
+  const { concurrentStreamsMax, resetsBurst, resetsPerSecond, unsentControlFramesMax } = DEFAULT_HTTP2_LIMITS
+  const factor = Math.max(1, limits.clientStreamsMax / concurrentStreamsMax)
+  return {
+    ...commonLimits(limits),
+    concurrentStreamsMax: limits.clientStreamsMax,
+    resetsBurst: resetsBurst * factor,
+    resetsPerSecond: resetsPerSecond * factor,
+    unsentControlFramesMax: unsentControlFramesMax * factor,
+  }
+}
+
 function upstreamLimits(limits: ProxyLimits): Http2Limits {
   return {
-    ...clientLimits(limits),
+    ...commonLimits(limits),
     headerFieldsMax: limits.responseFieldsMax + PSEUDO_FIELDS_MAX,
     idleTimeoutMs: limits.upstreamHttp2IdleTimeoutMs,
-    receiveBufferBytesMax: limits.upstreamStreamsPerConnectionMax * DEFAULT_HTTP2_LIMITS.streamWindowBytes,
   }
 }

@@ -54,8 +54,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
     for (const field of stream.request!.fields) this.requestBytes += field.name.length + field.value.length
     context.requestsTotal += 1
     context.activeExchanges += 1
-    // The body has no consumer yet. The peer may send up to one flow-control window of it.
-    if (!isEnd) stream.pause()
+    if (!isEnd) stream.wait()
   }
 
   get awaitsContinue(): boolean {
@@ -75,6 +74,7 @@ export class Http2ClientStream implements RelayClient, Http2StreamHandler, Watch
   openBody(sink: RelayBodySink): void {
     this.#sink = sink
     this.#isHeld = false
+    this.stream.admit()
     if (!this.hasResponseStarted && !this.stream.request!.isUpgrade) this.#startWatching()
     if (this.context.limits.bodyBytesPerSecondMin > 0) this.#watchRate()
     const first = this.#firstPiece

@@ -44,6 +44,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
       clock: context.http2Clock,
       scheduler: context.turns,
       limits: context.http2ClientLimits,
+      waitingBudget: context.waitingBudget,
       allowsConnectProtocol: true,
       owner: this,
     })
@@ -140,6 +141,12 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     context.refusedTotal += 1
     const { remoteAddress, localPort } = this
     if (status !== 0) context.onRefusal?.({ status, message, remoteAddress, localPort })
+  }
+
+  onStreamLimit(): void {
+    const { context } = this.#owner
+    context.streamLimitReachedTotal += 1
+    context.onStreamLimit?.(this.remoteAddress)
   }
 
   renderRefusal(status: number, message: string, head: Http2RequestHead): RefusalPage {

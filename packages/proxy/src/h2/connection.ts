@@ -23,6 +23,7 @@ import { SettingsAcks } from './settings-acks.ts'
 import { Http2Stream, type Http2StreamHandler, type StreamHost, type StreamReset } from './stream.ts'
 import { StreamTable } from './stream-table.ts'
 import type { TurnScheduler } from './turn-scheduler.ts'
+import { type SharedBudget, WaitingStreams } from './waiting-streams.ts'
 
 /** How a connection ended. `code` is NO_ERROR for an orderly end. */
 export interface Http2ConnectionEnd {
@@ -37,6 +38,8 @@ export interface Http2ConnectionOwner {
   onRequest(stream: Http2Stream, isEnd: boolean): Http2StreamHandler
   /** Called when the engine rejects a request (server role). `status` is the response status, or 0 for a reset. */
   onRefused(status: number, detail: string): void
+  /** Called when a request has taken the last stream that the peer may have open (server role). */
+  onStreamLimit?(): void
   /** Renders the content of a refusal. Without this method only the status is sent. */
   renderRefusal?(status: number, detail: string, head: Http2RequestHead): RefusalPage
   /**
@@ -61,6 +64,8 @@ export interface Http2ConnectionOptions {
   readonly scheduler: TurnScheduler
   readonly owner: Http2ConnectionOwner
   readonly limits?: Partial<Http2Limits>
+  /** The memory that this connection's waiting streams share with those of others (server role). */
+  readonly waitingBudget?: SharedBudget
   /** Whether to advertise extended CONNECT (RFC 8441) in the server role. */
   readonly allowsConnectProtocol?: boolean
 }
@@ -89,6 +94,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
   readonly closedStreams: ClosedStreams = new ClosedStreams()
   readonly outbound: Outbound
   readonly settingsAcks: SettingsAcks
+  readonly waitingStreams: WaitingStreams
   readonly #io: Http2Io
   readonly #owner: Http2ConnectionOwner
   readonly #peer: PeerSettings
@@ -105,8 +111,6 @@ export class Http2Connection implements InboundOwner, StreamHost {
   #draining: number = Draining.NO
   #hasPeerGoaway = false
   #isOver = false
-  #heldBytes = 0
-  #uncreditedBytes = 0
 
   constructor(options: Http2ConnectionOptions) {
     const { role, io, scheduler } = options
@@ -119,6 +123,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#peer = new PeerSettings({ isPeerServer: !isServer })
     this.outbound = new Outbound({ io, scheduler, peer: this.#peer, limits: this.limits })
     this.settingsAcks = new SettingsAcks(this.outbound, options.clock)
+    this.waitingStreams = new WaitingStreams(this, options.clock, options.waitingBudget)
     this.#guard = new FloodGuard(this.limits, () => options.clock.nowMs())
     this.#inbound = new Inbound(this)
     this.#reader = new FrameReader(this.#inbound, {
@@ -153,9 +158,9 @@ export class Http2Connection implements InboundOwner, StreamHost {
     return this.#peer.initialWindowBytes
   }
 
-  /** The number of body bytes buffered in paused streams. */
+  /** The number of body bytes buffered in open streams. */
   get heldBytes(): number {
-    return this.#heldBytes
+    return this.streams.reduce((bytes, stream) => bytes + stream.heldBytes, 0)
   }
 
   /** Whether the server supports extended CONNECT (RFC 8441). */
@@ -195,6 +200,7 @@ export class Http2Connection implements InboundOwner, StreamHost {
       [SettingId.MAX_HEADER_LIST_SIZE, limits.headerListBytesMax],
       ...(this.#allowsConnectProtocol ? [[SettingId.ENABLE_CONNECT_PROTOCOL, 1] as const] : []),
     ])
+    this.waitingStreams.narrowIfFull()
     const widening = limits.connectionWindowBytes - INITIAL_WINDOW_BYTES
     if (widening > 0) output.writeWindowUpdate(0, widening)
     this.outbound.schedule()
@@ -349,7 +355,9 @@ export class Http2Connection implements InboundOwner, StreamHost {
     }
     const stream = this.#addPeerStream(streamId, head, isEnd)
     stream.handler = this.#owner.onRequest(stream, isEnd)
-    if (isEnd && !stream.isOver) stream.receiveEnd(null)
+    if (!isEnd) stream.keepFullWindow()
+    else if (!stream.isOver) stream.receiveEnd(null)
+    if (this.#streams.size === concurrentStreamsMax) this.#owner.onStreamLimit?.()
   }
 
   onStreamFields(stream: Http2Stream, fields: readonly HeaderField[], isEnd: boolean, excess: string): void {
@@ -394,8 +402,12 @@ export class Http2Connection implements InboundOwner, StreamHost {
   }
 
   onSettingsAck(): void {
-    if (this.settingsAcks.receive()) this.#timer.onHandshakeDone(this.#streams.size)
-    else this.fail(ErrorCode.PROTOCOL_ERROR, 'acknowledgement of SETTINGS that were not sent')
+    if (!this.settingsAcks.receive()) {
+      this.fail(ErrorCode.PROTOCOL_ERROR, 'acknowledgement of SETTINGS that were not sent')
+      return
+    }
+    this.#timer.onHandshakeDone(this.#streams.size)
+    if (!this.settingsAcks.isPending) this.waitingStreams.onAcknowledged()
   }
 
   onPing(isAck: boolean, bytes: Buffer, start: number): void {
@@ -461,18 +473,6 @@ export class Http2Connection implements InboundOwner, StreamHost {
 
   creditConnection(bytes: number): void {
     this.#inbound.credit(bytes)
-  }
-
-  noteHeld(bytes: number): void {
-    this.#heldBytes += bytes
-    if (bytes > 0) {
-      if (this.#heldBytes <= this.limits.receiveBufferBytesMax) this.creditConnection(bytes)
-      else this.#uncreditedBytes += bytes
-    } else if (this.#uncreditedBytes > 0) {
-      const credited = Math.min(this.#uncreditedBytes, -bytes)
-      this.#uncreditedBytes -= credited
-      this.creditConnection(credited)
-    }
   }
 
   writeReset(streamId: number, code: number): void {

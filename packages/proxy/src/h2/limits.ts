@@ -26,8 +26,10 @@ export interface Http2Limits {
   readonly streamWindowBytes: number
   /** The receive window of the whole connection. */
   readonly connectionWindowBytes: number
-  /** The bytes that a connection's paused streams may buffer before the connection window is no longer replenished. */
+  /** The bytes that a connection's waiting streams may buffer before their windows are narrowed. */
   readonly receiveBufferBytesMax: number
+  /** The narrow receive window of a waiting stream. A small request still fits into it. */
+  readonly waitingWindowBytes: number
   /** The maximum of unsent bytes per socket. Above it, DATA stays queued in its stream. */
   readonly outputBytesMax: number
   /** The DATA that one stream may queue. If its source ignores back-pressure, the stream is reset. */
@@ -85,6 +87,7 @@ export const DEFAULT_HTTP2_LIMITS: Http2Limits = {
   streamWindowBytes: 256 * KIB,
   connectionWindowBytes: 1024 * KIB,
   receiveBufferBytesMax: 4 * 1024 * KIB,
+  waitingWindowBytes: 4 * KIB,
   outputBytesMax: 256 * KIB,
   sendQueueBytesMax: 2 * 1024 * KIB,
   unsentControlFramesMax: 1000,

@@ -16,6 +16,11 @@ export class ReceiveWindow {
     return true
   }
 
+  /** Lets the peer send `bytes` more than the window's size. The caller announces them. */
+  widen(bytes: number): void {
+    this.#available += bytes
+  }
+
   /** Marks octets as consumed. Returns the increment to announce, or 0 if it is still too small for a WINDOW_UPDATE. */
   credit(bytes: number): number {
     this.#owed += bytes

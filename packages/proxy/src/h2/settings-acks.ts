@@ -18,8 +18,8 @@ const SYNCS_PER_SECOND = 2
 export class SettingsAcks {
   readonly #outbound: Outbound
   readonly #clock: Http2Clock
-  /** Whether a SETTINGS frame of ours awaits its acknowledgement. At most one does at a time. */
-  #isPending = false
+  /** How many of our SETTINGS frames await their acknowledgement. */
+  #pendingCount = 0
   #isClosed = false
   /**
    * The callbacks that wait for the next SETTINGS acknowledgement. The set and the rate limiter are created on first
@@ -33,21 +33,25 @@ export class SettingsAcks {
     this.#clock = clock
   }
 
+  get isPending(): boolean {
+    return this.#pendingCount > 0
+  }
+
   get hasWaiters(): boolean {
     return this.#waiters !== null && this.#waiters.size > 0
   }
 
   /** Sends a SETTINGS frame. */
   send(settings: readonly (readonly [id: number, value: number])[]): void {
-    this.#isPending = true
+    this.#pendingCount += 1
     this.#outbound.output.writeSettings(settings)
     this.#outbound.schedule()
   }
 
   /** Handles a SETTINGS acknowledgement. Returns false if none was expected. */
   receive(): boolean {
-    if (!this.#isPending) return false
-    this.#isPending = false
+    if (!this.isPending) return false
+    this.#pendingCount -= 1
     this.#callWaiters()
     return true
   }
@@ -58,7 +62,7 @@ export class SettingsAcks {
    */
   wait(callback: () => void): boolean {
     if (this.#isClosed) return false
-    if (!this.#isPending) {
+    if (!this.isPending) {
       this.#syncs ??= new TokenBucket(SYNCS_BURST, SYNCS_PER_SECOND)
       if (!this.#syncs.take(this.#clock.nowMs())) return false
       this.send([])

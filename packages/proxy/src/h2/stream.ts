@@ -6,6 +6,7 @@ import type { Outbound } from './outbound.ts'
 import { ReceiveWindow } from './receive-window.ts'
 import type { Http2RequestHead } from './request-head.ts'
 import { SendSide, type SendSideOwner } from './send-side.ts'
+import type { WaitingStreams } from './waiting-streams.ts'
 
 /** Why a stream ended prematurely. */
 export interface StreamReset {
@@ -39,19 +40,21 @@ export interface Http2StreamHandler {
 export interface StreamHost {
   readonly role: 'server' | 'client'
   readonly outbound: Outbound
+  readonly waitingStreams: WaitingStreams
   readonly sendQueueBytesMax: number
   readonly streamWindowBytes: number
   readonly peerInitialWindowBytes: number
   /** Returns flow-control credit for received octets that were consumed or dropped. */
   creditConnection(bytes: number): void
-  /** Adjusts the count of buffered received octets. A negative number releases them. */
-  noteHeld(bytes: number): void
   writeReset(streamId: number, code: number): void
   /** Resets the stream after a protocol violation, and counts the reset toward the peer's rate limit. */
   resetStream(streamId: number, code: number, detail: string): void
   /** Called when both sides have ended the stream, or one has reset it. */
   onStreamOver(stream: Http2Stream, isResetByUs: boolean): void
 }
+
+/** A stream is WIDENED once it has got back what `WaitingStreams` takes from all windows. It needs that only once. */
+const Standing = { USUAL: 0, WAITING: 1, WIDENED: 2 } as const
 
 /**
  * One stream, in either role. `handler` receives the peer's messages, and the `send*` methods send ours. Calls on a
@@ -69,6 +72,7 @@ export class Http2Stream implements SendSideOwner {
   #expectedBytes = -1
   #receivedBytes = 0
   #isPaused = false
+  #standing: number = Standing.USUAL
   /** The data buffered while the stream is paused. The list is created on demand. */
   #held: Buffer[] | null = null
   #heldBytes = 0
@@ -168,6 +172,34 @@ export class Http2Stream implements SendSideOwner {
     this.#finish(true)
   }
 
+  /**
+   * Pauses a new stream whose body has no consumer yet, and marks it as waiting until `admit`. The window of a waiting
+   * stream may be narrow, so before `admit` a handler can rely on `resume` only for the first bytes.
+   */
+  wait(): void {
+    this.#standing = Standing.WAITING
+    this.#isPaused = true
+  }
+
+  /** Ends the wait, and gives the stream its full window. The stream stays paused until `resume`. */
+  admit(): void {
+    if (this.#standing !== Standing.WAITING) return
+    this.#standing = Standing.USUAL
+    const { waitingStreams } = this.#host
+    waitingStreams.release(this.#heldBytes)
+    waitingStreams.widenIfEmpty()
+    this.keepFullWindow()
+  }
+
+  /** Makes up for the narrow windows of the connection, unless this stream waits. */
+  keepFullWindow(): void {
+    const bytes = this.#host.waitingStreams.narrowingBytes
+    if (bytes === 0 || this.#standing !== Standing.USUAL) return
+    this.#standing = Standing.WIDENED
+    this.#window.widen(bytes)
+    this.#announceWindow(bytes)
+  }
+
   /** Buffers incoming data. The peer may send up to one more window. */
   pause(): void {
     this.#isPaused = true
@@ -180,7 +212,7 @@ export class Http2Stream implements SendSideOwner {
     while (this.#heldBytes > 0 && !this.#isPaused) {
       const bytes = this.#held!.shift()!
       this.#heldBytes -= bytes.length
-      this.#host.noteHeld(-bytes.length)
+      if (this.#standing === Standing.WAITING) this.#host.waitingStreams.release(bytes.length)
       this.#creditStream(bytes.length)
       this.handler.onData(bytes, 0, bytes.length)
     }
@@ -221,7 +253,8 @@ export class Http2Stream implements SendSideOwner {
       if (this.#held === null) this.#held = []
       this.#held.push(Buffer.from(bytes.subarray(start, end)))
       this.#heldBytes += length
-      this.#host.noteHeld(length)
+      if (this.#standing === Standing.WAITING) this.#host.waitingStreams.hold(length)
+      else this.#host.creditConnection(length)
       return
     }
     this.#host.creditConnection(length)
@@ -292,7 +325,11 @@ export class Http2Stream implements SendSideOwner {
 
   #creditStream(bytes: number): void {
     const increment = this.#window.credit(bytes)
-    if (increment === 0 || this.isRemoteEnded || this.isOver) return
+    if (increment > 0) this.#announceWindow(increment)
+  }
+
+  #announceWindow(increment: number): void {
+    if (this.isRemoteEnded || this.isOver) return
     this.#host.outbound.output.writeWindowUpdate(this.id, increment)
     this.#host.outbound.schedule()
   }
@@ -301,20 +338,28 @@ export class Http2Stream implements SendSideOwner {
     this.#host.resetStream(this.id, ErrorCode.PROTOCOL_ERROR, detail)
   }
 
-  /** Closes the stream after both sides have ended normally. Buffered data may still be delivered. */
+  /**
+   * Closes the stream after both sides have ended normally. Buffered data may still be delivered, unless the request
+   * was answered while it waited.
+   */
   #leaveTable(): void {
     this.isOver = true
+    if (this.#standing === Standing.WAITING) this.#dropHeld()
     this.#host.onStreamOver(this, false)
   }
 
   #finish(isResetByUs: boolean): void {
     this.isOver = true
     this.sending.close()
+    this.#dropHeld()
+    this.#host.onStreamOver(this, isResetByUs)
+  }
+
+  #dropHeld(): void {
+    if (this.#standing === Standing.WAITING) this.#host.waitingStreams.release(this.#heldBytes)
     this.#held = null
-    this.#host.noteHeld(-this.#heldBytes)
     this.#heldBytes = 0
     this.#owesEnd = false
-    this.#host.onStreamOver(this, isResetByUs)
   }
 }
 

@@ -42,16 +42,21 @@ export class InputBuffer {
   pushCopy(source: Buffer, from: number, to: number): void {
     const added = to - from
     if (!this.#isOwn || this.end + added > this.bytes.length) {
-      const length = this.end - this.start
-      const grown = Buffer.allocUnsafe(Math.max(GROWTH_BYTES_MIN, (length + added) * 2))
-      this.bytes.copy(grown, 0, this.start, this.end)
-      this.bytes = grown
-      this.start = 0
-      this.end = length
-      this.#isOwn = true
+      this.resize(Math.max(GROWTH_BYTES_MIN, (this.length + added) * 2))
     }
     source.copy(this.bytes, this.end, from, to)
     this.end += added
+  }
+
+  /** Moves the unread bytes into new memory of the given size. */
+  resize(capacityBytes: number): void {
+    const { length } = this
+    const memory = Buffer.allocUnsafe(capacityBytes)
+    this.bytes.copy(memory, 0, this.start, this.end)
+    this.bytes = memory
+    this.start = 0
+    this.end = length
+    this.#isOwn = true
   }
 
   /** Discards the bytes before `start`, and frees the buffer if none remain. */

@@ -188,7 +188,7 @@ t.test('DATA beyond a window', async t => {
     limits: { streamWindowBytes: 200_000, connectionWindowBytes: 66_000, receiveBufferBytesMax: 0 },
   })
   whole.push(headers(1, POST, 0))
-  whole.requests[0]!.pause()
+  whole.requests[0]!.wait()
   for (let i = 0; i < 5; i++) whole.push(data(1, Buffer.alloc(16_384)))
   t.equal(whole.ends[0]?.code, ErrorCode.FLOW_CONTROL_ERROR, 'of the connection')
 })
@@ -228,27 +228,6 @@ t.test('a handler may pause while buffered data is being delivered', async t => 
   t.strictSame(recorder.events, [])
   stream!.resume()
   t.strictSame(recorder.events, ['end'])
-})
-
-t.test('paused streams block the connection only when they exceed the buffer limit', async t => {
-  const rig = readyRig('server', {
-    limits: { streamWindowBytes: 100_000, connectionWindowBytes: 100_000, receiveBufferBytesMax: 60_000 },
-  })
-  rig.push(headers(1, POST, 0))
-  const [stream] = rig.requests
-  stream!.pause()
-  for (let i = 0; i < 9; i++) rig.push(data(1, Buffer.alloc(10_000)))
-  t.strictSame(
-    rig.frames().map(it => it.payload.readUInt32BE(0)),
-    [50_000],
-    'credit up to the bound',
-  )
-  stream!.resume()
-  const later = rig.frames().filter(it => it.streamId === 0)
-  t.equal(rig.connection.heldBytes, 0)
-  rig.push(...Array.from({ length: 5 }, () => data(1, Buffer.alloc(10_000))))
-  const all = [...later, ...rig.frames().filter(it => it.streamId === 0)]
-  t.ok(all.length > 0, 'and the rest when it was delivered')
 })
 
 t.test('all streams share one write per event loop turn', async t => {

@@ -180,7 +180,6 @@ t.test('our client and server interoperate for any bodies, pauses, resets and se
     streamWindowBytes: 70_000,
     connectionWindowBytes: 90_000,
     outputBytesMax: 60_000,
-    receiveBufferBytesMax: 50_000,
   }
   t.doesNotThrow(() =>
     fc.assert(

@@ -88,7 +88,8 @@ export class Pairing {
 
   get session(): http2.ClientHttp2Session {
     if (this.#session === null || this.#session.destroyed || this.#session.closed) {
-      this.#session = http2.connect(`http://127.0.0.1:${this.port}`)
+      // Node's client cancels its own streams while it has more than 10 MB unsent, unless it may use more memory.
+      this.#session = http2.connect(`http://127.0.0.1:${this.port}`, { maxSessionMemory: 100 })
       this.#session.on('error', () => {})
     }
     return this.#session

@@ -5,7 +5,6 @@ import {
   type Http2ConnectionEnd,
   type Http2ConnectionOptions,
   type Http2Io,
-  type Http2Limits,
   type Http2ResponseHead,
   type Http2Stream,
   type Http2StreamHandler,
@@ -102,6 +101,8 @@ export class Recorder implements Http2StreamHandler {
   }
 }
 
+type RigOptions = Pick<Http2ConnectionOptions, 'limits' | 'allowsConnectProtocol' | 'waitingBudget'>
+
 /** One engine with its transport, its clock and the calls to its owner. */
 export class Rig {
   readonly clock: VirtualClock = new VirtualClock(1_000)
@@ -115,10 +116,7 @@ export class Rig {
   onRequest: ((stream: Http2Stream) => Recorder | undefined) | null = null
   readonly #deferred: (() => void)[] = []
 
-  constructor(
-    role: 'server' | 'client',
-    options: { limits?: Partial<Http2Limits>; allowsConnectProtocol?: boolean } = {},
-  ) {
+  constructor(role: 'server' | 'client', options: RigOptions = {}) {
     const wheel = new TimerWheel(this.clock)
     const full: Http2ConnectionOptions = {
       role,
@@ -168,10 +166,7 @@ export class Rig {
 }
 
 /** A rig whose handshake is done. */
-export function readyRig(
-  role: 'server' | 'client',
-  options: { limits?: Partial<Http2Limits>; allowsConnectProtocol?: boolean } = {},
-): Rig {
+export function readyRig(role: 'server' | 'client', options: RigOptions = {}): Rig {
   const rig = new Rig(role, options)
   rig.shakeHands()
   return rig
