@@ -13,6 +13,7 @@ import { STATUS_BODY_BYTES_MAX } from '../../packages/api/src/general/basic.ts'
 import { KEPT_REPORT_CHARS_MAX, ROWS_MAX } from '../../packages/api/src/monitoring/external-metrics.ts'
 import { WATCHERS_MAX } from '../../packages/api/src/operations/instance-watch.ts'
 import { STREAM_PENDING_MAX } from '../../packages/api/src/tokens/json-stream.ts'
+import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/applications/src/secrets/change-secrets.ts'
 import { PROVIDER_BODY_BYTES_MAX } from '../../packages/auth/src/web-token/fetch-json.ts'
 import { TOKEN_CHARS_MAX } from '../../packages/auth/src/web-token/verify-token.ts'
 import { TIMEOUT_S_MAX } from '../../packages/cli/src/add-command.ts'
@@ -40,29 +41,28 @@ import { NODES_DEFAULT, NODES_MAX } from '../../packages/server/src/launcher/opt
 import { OLD_SPACE_MB } from '../../packages/server/src/process/control-engine-flags.ts'
 import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/carried/data/data-problems.ts'
 import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/services/src/images/registry-logins.ts'
-import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
-import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
-import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/keys/checks/no-wake.ts'
-import { QUIET_LIMITS } from '../../packages/services/src/request/quiet-senders.ts'
-import { HELD_TOKENS_MAX } from '../../packages/services/src/rollout/wakes.ts'
-import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/keys/checks/schedule-entry.ts'
-import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/applications/src/secrets/change-secrets.ts'
-import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/values/token-names.ts'
-import { REASON_CHARS_MAX } from '../../packages/status/src/reports/rows.ts'
 import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/keys/checks/host-entry.ts'
-import { CORS_RULES_MAX, WAKES_MAX } from '../../packages/services/src/keys/checks/metadata-checks.ts'
-import { QUERY_VALUES_MAX } from '../../packages/services/src/reads/token-listing.ts'
 import {
   ENTRIES_MAX,
   ENV_VALUE_BYTES_MAX,
   KEY_CHARS_MAX,
   METADATA_VALUE_CHARS_MAX,
 } from '../../packages/services/src/keys/checks/map-checks.ts'
+import { CORS_RULES_MAX, WAKES_MAX } from '../../packages/services/src/keys/checks/metadata-checks.ts'
+import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/keys/checks/no-wake.ts'
+import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/keys/checks/schedule-entry.ts'
+import { QUERY_VALUES_MAX } from '../../packages/services/src/reads/token-listing.ts'
+import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
+import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
+import { QUIET_LIMITS } from '../../packages/services/src/request/quiet-senders.ts'
+import { HELD_TOKENS_MAX } from '../../packages/services/src/rollout/wakes.ts'
 import { PATTERN_CHARS_MAX } from '../../packages/services/src/values/pattern-parser.ts'
+import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/values/token-names.ts'
 import {
   REMEMBERED_TOKEN_SETS_MAX,
   TOKEN_SETS_PER_SERVICE_MAX,
 } from '../../packages/services/src/versions/reference-history.ts'
+import { REASON_CHARS_MAX } from '../../packages/status/src/reports/rows.ts'
 import { BUILD_SECTION } from './build-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
 import {
@@ -114,9 +114,27 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       [
         'requests at once on an HTTP/2 connection',
-        count(DEFAULT_HTTP2_LIMITS.concurrentStreamsMax),
-        'the stream is refused (`REFUSED_STREAM`); clients send it again',
+        count(numberOf('server-options.http2-streams-max')),
+        'further ones wait in the client, or get `REFUSED_STREAM`. The log says so',
+        linkTo('server-options.http2-streams-max'),
+      ],
+      [
+        'queued HTTP/1.1 body that is [read ahead](time-outs.md#clients-that-leave-the-queue)',
+        bytes(DEFAULT_LIMITS.waitingBodyBytesMax),
+        'Waiter notices that the client has left only when it forwards the request',
         FIXED,
+      ],
+      [
+        'bodies of queued requests on an HTTP/2 connection',
+        bytes(DEFAULT_HTTP2_LIMITS.receiveBufferBytesMax),
+        `each queued request may send only ${bytes(DEFAULT_HTTP2_LIMITS.waitingWindowBytes)} until it has a slot`,
+        FIXED,
+      ],
+      [
+        'bodies of all queued requests of a router process',
+        `${bytes(numberOf('server-options.queued-bodies-bytes-max'))}, shared`,
+        'as in the two rows above, until there is room again',
+        linkTo('server-options.queued-bodies-bytes-max'),
       ],
       [
         'TLS handshakes at once of a router process',

@@ -19,7 +19,7 @@ export const MAIN_SETTINGS: readonly (readonly [path: string, wish: string])[] =
 
 /** The sections of the configuration by purpose. */
 export const SECTION_GROUPS: readonly { readonly title: string; readonly names: readonly string[] }[] = [
-  { title: 'HTTPS', names: ['acme', 'server-options'] },
+  { title: 'HTTPS and connections', names: ['acme', 'server-options'] },
   { title: 'Users and permissions', names: ['authenticator-config', 'entitlement-config', 'cors-config'] },
   {
     title: 'Instances and scaling',

@@ -2,7 +2,7 @@ import type { StatsFs } from 'node:fs'
 import type { AuthenticationSettings } from '@waiter/auth'
 import type { Durations, Logger } from '@waiter/base'
 import type { ControlReport } from '@waiter/protocol'
-import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
+import type { ProxyLimits, ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
 import type { EffectiveDescription, Entitlements, SecretSealer, ServicesConfig, TokenRecord } from '@waiter/services'
 import type { DiskReport } from '@waiter/services/data'
 import type { EjectionConfig, FindService } from '@waiter/slots'
@@ -88,6 +88,8 @@ export interface RouterOptions {
   readonly upstreamTls?: UpstreamTls | undefined
   readonly handshakeTimeoutMs: number
   readonly handshakesMax: number
+  /** If absent, the proxy's defaults apply. */
+  readonly connectionLimits?: Pick<ProxyLimits, 'clientStreamsMax' | 'waitingBodiesBytesMax'>
   readonly webSocketAgeMsMax: number
   /** Returns the password of the user `waiter`, which the router sends to a service's instances. */
   readonly passwordFor: (serviceId: string) => string

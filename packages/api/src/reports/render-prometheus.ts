@@ -91,6 +91,7 @@ function addRouterFigures(
     page.add('waiter_upstream_connections', engine.upstreamConnections)
     page.add('waiter_http_requests_total', engine.requestsTotal)
     page.add('waiter_http_refused_total', engine.refusedTotal)
+    page.add('waiter_http2_stream_limit_reached_total', engine.streamLimitReachedTotal)
   }
   addExchangeFigures(page, table.exchangeCounts())
   addGossipFigures(page, gossip)

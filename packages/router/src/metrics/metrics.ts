@@ -49,6 +49,10 @@ export const ROUTER_METRICS = {
   waiter_upstream_connections: ['gauge', 'Open connections to instances.'],
   waiter_http_requests_total: ['counter', 'Requests received, those of the API included.'],
   waiter_http_refused_total: ['counter', 'Requests refused because they break the rules of HTTP, or a limit.'],
+  waiter_http2_stream_limit_reached_total: [
+    'counter',
+    'Requests that took the last stream of their HTTP/2 connection (`server-options.http2-streams-max`).',
+  ],
   waiter_api_calls_total: ['counter', 'Calls of the API, by endpoint.'],
   waiter_slots_lent_total: ['counter', 'Slots lent to other routers.'],
   waiter_slots_borrowed_total: ['counter', 'Slots borrowed from other routers.'],

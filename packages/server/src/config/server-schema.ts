@@ -12,6 +12,7 @@ const certificate = z.strictObject({
 })
 
 const CERTIFICATES_MAX = 1_000
+const STREAMS_MAX = 10_000
 
 const backendTls = z
   .strictObject({
@@ -69,7 +70,20 @@ export const server = z
       'TLS handshakes at the same time in a router process. Beyond that the oldest one is dropped.',
     ),
     'certificate-check-interval-ms': positive(2_000, 'How often Waiter checks whether certificate files have changed.'),
+    'http2-streams-max': z
+      .int()
+      .min(1)
+      .max(STREAMS_MAX)
+      .default(256)
+      .describe('Requests or gRPC calls at the same time on one HTTP/2 connection. Further ones wait in the client.'),
+    'queued-bodies-bytes-max': z
+      .int()
+      .min(0)
+      .default(64 * 1024 * 1024)
+      .describe(
+        'Memory of a router process for the bodies of queued requests, which it reads to notice clients that leave.',
+      ),
     'backend-tls': backendTls,
   })
   .prefault({})
-  .describe('HTTPS.')
+  .describe('HTTPS, and the connections of clients.')

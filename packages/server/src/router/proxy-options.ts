@@ -1,6 +1,8 @@
 import { OWN_COOKIES, type RequestAuthentication, withoutOwnCookies } from '@waiter/auth'
+import { systemClock } from '@waiter/base/node'
 import type { ProxyServerOptions } from '@waiter/proxy'
 import { FORWARDED_FIELDS, type OwnAnswers, type Pipeline, type RouterOptions } from '@waiter/router'
+import { createStreamLimitWarning } from './stream-limit-warning.ts'
 
 /**
  * The CORS response headers that Waiter sets itself. They must not be duplicated by an instance's response, because
@@ -25,6 +27,7 @@ export function proxyOptionsOf(
       handshakeTimeoutMs: options.handshakeTimeoutMs,
       handshakesMax: options.handshakesMax,
       webSocketAgeMsMax: options.webSocketAgeMsMax,
+      ...options.connectionLimits,
     },
     headerPolicy: {
       // Drop the client's `x-cid`, because the router sends one validated value itself (see `contextOf`). With tracing
@@ -42,6 +45,7 @@ export function proxyOptionsOf(
     onExchange: exchange => pipeline.handle(exchange),
     renderError: (status, message, head) => ownAnswers.renderRefusal(status, message, head),
     onRefusal: refusal => options.accessLog?.refused(refusal),
+    onStreamLimit: createStreamLimitWarning(options.log, systemClock.nowMs),
     log: options.log,
   }
 }

@@ -122,6 +122,10 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     handshakeTimeoutMs: settings['server-options']['handshake-timeout-ms'],
     webSocketAgeMsMax: settings['websocket-config']['max-age-ms'],
     handshakesMax: settings['server-options']['handshakes-max'],
+    connectionLimits: {
+      clientStreamsMax: settings['server-options']['http2-streams-max'],
+      waitingBodiesBytesMax: settings['server-options']['queued-bodies-bytes-max'],
+    },
     tlsState: tls && (() => ({ ...tls.files.state(), acme: tls.acme?.describeOrdered('all') })),
     listCertificateFiles: tls && (() => tls.files.certificates),
     acme: tls?.acme,
