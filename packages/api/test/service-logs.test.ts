@@ -67,5 +67,6 @@ t.test('a version that is written during a read is included in the response', as
     ids.unshift(await write({ ...BASE, version: '2' }))
     return await readOutput(query)
   }
-  t.strictSame(await read('bob', '&cursor=start'), ids)
+  // The pinned service of the replaced version comes last.
+  t.strictSame((await read('bob', '&cursor=start')).slice(0, -1), ids)
 })

@@ -418,7 +418,7 @@ export {
 } from './tokens/token-name.ts'
 export { truncateHistory } from './tokens/token-record.ts'
 export { mayHaveDomain, readTokenSummary, summarizeToken, type TokenSummary } from './tokens/token-summary.ts'
-export { joinVersionName, splitVersionName, type VersionName } from './tokens/version-names.ts'
+export { isTagName, joinVersionName, splitVersionName, TAG_RULE, type VersionName } from './tokens/version-names.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
 export { foldHost, hostKey, hostReadings, withoutPort } from './values/host-names.ts'
 export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'

@@ -1,5 +1,5 @@
 import type { ServiceView } from '@waiter/protocol'
-import { mayInspect, type ServiceDefinition } from '@waiter/services'
+import { findVersion, mayInspect, mayOperate, pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
 import { tokenSetsOf } from './render-versions.ts'
 
@@ -18,13 +18,25 @@ export async function keepReadable(
   const inspector = new (await import('../status/token-inspector.ts')).TokenInspector(parts)
   const findOperated = async (token: string): Promise<readonly string[]> => {
     const record = await inspector.read(token)
-    return record === undefined ? [] : inspector.operatedBy(viewer, { token, record })
+    if (record === undefined) return []
+    const isOperated = ({ core }: ServiceDefinition): boolean => {
+      const pinned = pinnedVersionOf(core)
+      const isOfToken = pinned?.token === token && findVersion(record, pinned.id) !== undefined
+      return (
+        isOfToken &&
+        core['run-as-user'] === record['run-as-user'] &&
+        mayOperate(viewer, record, parts.options.entitlements)
+      )
+    }
+    return [...inspector.operatedBy(viewer, { token, record }), ...services.filter(isOperated).map(({ id }) => id)]
   }
   const operated = (await Promise.all([...new Set(tokens)].slice(0, TOKENS_MAX).map(findOperated))).flat()
   return services.filter(service => isOwn(service) || operated.includes(service.id))
 }
 
-/** Lists the tokens that have led to a service by themselves. */
+/** Lists the tokens that have led to a service by themselves, or the token of a pinned service. */
 export function ownTokensOf(service: ServiceView): readonly string[] {
+  const pinned = pinnedVersionOf(service.definition.core)
+  if (pinned !== undefined) return [pinned.token]
   return tokenSetsOf(service).flatMap(set => (set.length === 1 ? set.map(({ token }) => token) : []))
 }

@@ -1,7 +1,17 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { MergedOutput } from '@waiter/protocol'
 import type { OutputQuery } from '@waiter/schedulers'
-import { resolveVersion, type ServiceDefinition, writesOf } from '@waiter/services'
+import {
+  findVersion,
+  joinVersionName,
+  keptWritesOf,
+  listKnownVersions,
+  type PreviousToken,
+  resolveDescriptor,
+  type ServiceDefinition,
+  type TokenRecord,
+  versionIdOf,
+} from '@waiter/services'
 import { z } from 'zod'
 import { type ApiParts, leaderOf, notManager, viewerOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -26,6 +36,7 @@ const START = 'start'
 
 const QUERY = {
   token: text('Shows all versions of this token.'),
+  version: text('Shows only the version of `token` that has this tag or id.'),
   'service-id': text('Shows this service, instead of a token.'),
   instance: text('The id of one instance, or the end of its id.'),
   since: text('The earliest time, in ISO 8601.'),
@@ -100,31 +111,51 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
 async function findVisibleServices(
   parts: ApiParts,
   viewer: string,
-  { token, 'service-id': id }: QueryOf<typeof QUERY>,
+  { token, version, 'service-id': id }: QueryOf<typeof QUERY>,
 ): Promise<readonly ServiceId[]> {
   if (!token === !id) throw badRequest('Give either token or service-id')
+  if (id && version !== undefined) throw badRequest('version goes with token')
   const named = id ? await findService(parts, id) : undefined
-  const services = named ? [named.definition] : await findVersions(parts, viewer, token ?? '')
+  const services = named ? [named.definition] : await findVersions(parts, viewer, token ?? '', version)
   const visible = await keepReadable(parts, viewer, services, named ? ownTokensOf(named) : [token ?? ''])
   if (services[0] !== undefined && visible.length === 0) throw notManager(services[0].effective['run-as-user'], 403)
   return [...new Set(visible.map(service => service.id))].slice(0, SERVICES_MAX)
 }
 
-/** Finds the services in the token's history, and the running services that requests have derived from the token. */
-async function findVersions(parts: ApiParts, viewer: string, token: string): Promise<readonly ServiceDefinition[]> {
+/**
+ * Finds the services in the token's history, their pinned services, and the running services that requests have derived
+ * from the token.
+ *
+ * @param selector the tag or id of the only version that is wanted
+ */
+async function findVersions(
+  parts: ApiParts,
+  viewer: string,
+  token: string,
+  selector: string | undefined,
+): Promise<readonly ServiceDefinition[]> {
   const record = parts.tokens.find(token)?.record ?? (await parts.tokenService.read(token)).record
   if (record === undefined || record.deleted)
     throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
+  const wanted = selector === undefined ? undefined : findVersion(record, selector)
+  if (selector !== undefined && wanted === undefined)
+    throw new WaiterError(`${token} has no version ${selector}`, { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
   const { services: config, entitlements } = parts.options
-  // A token without `run-as-user` has one service per user. So look up the owner's service as well as the viewer's,
-  // because administrators want to see the owner's logs.
-  const versions = writesOf(record).flatMap(write =>
+  const resolve = (name: string, write: PreviousToken): readonly ServiceDefinition[] =>
+    // A token without `run-as-user` has one service per user. So look up the owner's service as well as the viewer's,
+    // because administrators want to see the owner's logs.
     [...new Set([viewer, write.owner ?? viewer])].flatMap(requester => {
-      const resolved = resolveVersion(write, { token, requester, config, entitlements })
-      return resolved.ok ? [resolved.value] : []
-    }),
-  )
-  return [...versions.map(({ definition }) => definition), ...parts.table.definitionsOfToken(token)]
+      const findToken = (one: string) => (one === token ? (write as TokenRecord) : undefined)
+      const request = { headers: new Map([['token', name]]), host: undefined, requester, isOneUser: false }
+      const resolved = resolveDescriptor({ ...request, findToken, config, entitlements })
+      return resolved.ok ? [resolved.value.definition] : []
+    })
+  const writes = keptWritesOf(record).filter(write => wanted === undefined || versionIdOf(write) === wanted.id)
+  return [
+    ...writes.flatMap(write => resolve(token, write)),
+    ...(wanted ? [] : parts.table.definitionsOfToken(token)),
+    ...(wanted ? [wanted] : listKnownVersions(record)).flatMap(({ id }) => resolve(joinVersionName(token, id), record)),
+  ]
 }
 
 function parseTime(name: string, given: string | undefined): number | undefined {

@@ -4,6 +4,7 @@ import {
   descriptionKey,
   editableOf,
   findUnmetCondition,
+  findVersion,
   isPermitted,
   type JsonObject,
   mayInspect,
@@ -97,8 +98,8 @@ export class Deployments {
     return { ...deployment, instances: service?.healthy ?? 0, symptom, ...notes, ...failure, ...steps }
   }
 
-  /** Returns the state of the latest version's release step, and a piece of its output. */
-  async releaseStep(position: Parameters<typeof readStepOutput>[2]): Promise<StepOutputReport> {
+  /** Returns the state of a release step, and a piece of its output. @param version a tag or id; default: the latest */
+  async releaseStep(position: Parameters<typeof readStepOutput>[2], version?: string): Promise<StepOutputReport> {
     const { token, requester } = this.#call
     const record = await this.#read()
     const { entitlements, services } = this.#parts.options
@@ -107,8 +108,10 @@ export class Deployments {
     const service = isOpen ? { ...record, 'run-as-user': services.oneUser } : record
     if (!mayInspect(requester, service, entitlements) && !mayOperate(requester, record, entitlements))
       throw this.#refusal(403, `Only those who may read the logs of ${token} may read its release step`)
-    const run = await readStepRun(this.#parts, token, record)
-    if (run === undefined) throw this.#refusal(404, `No release step has run for the latest version of ${token}`)
+    const write = version === undefined ? record : findVersion(record, version)?.write
+    const run = write && (await readStepRun(this.#parts, token, write))
+    const which = version === undefined ? 'the latest version' : `the version ${version}`
+    if (run === undefined) throw this.#refusal(404, `No release step has run for ${which} of ${token}`)
     if (run.owner !== record.owner || run.user !== record['run-as-user'])
       throw this.#refusal(403, `The release step of ${token} has run for another owner or run-as-user`)
     return await readStepOutput(this.#parts, run, position)

@@ -157,13 +157,14 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       access: 'operate',
       query: {
         ...common.query,
+        version: text('The tag or id of another version.'),
         task: text('The `task` of the previous answer.'),
         from: integer('from', 'The `next` of the previous answer. It counts only for the same `task`.'),
       },
       answers: { 200: { description: 'The newest run, and a piece of its output.', json: stepOutputSchema } },
     },
-    async ({ call, query: { token, task, from } }) =>
-      call.json(await (await open(call, token)).releaseStep({ task, from })),
+    async ({ call, query: { token, version, task, from } }) =>
+      call.json(await (await open(call, token)).releaseStep({ task, from }, version)),
   )
   endpoints.add(
     {

@@ -8,20 +8,20 @@ import {
   type StepRecord,
 } from '@waiter/applications'
 import { recordBusy, updateRecord } from '@waiter/base'
-import { type StepRun, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import { type PreviousToken, STORE_PREFIXES, type StepRun, type TokenRecord } from '@waiter/services'
 import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/status'
 import type { StatusParts } from './token-inspector.ts'
 
 /** A retry gives up after this many changes of the record by the leader. */
 const CONFLICTS_MAX = 5
 
-/** Returns the newest run of the step of a token's latest version. */
+/** Returns the newest run of the step of one of a token's versions. */
 export async function readStepRun(
   parts: StatusParts,
   token: string,
-  latest: TokenRecord,
+  write: PreviousToken,
 ): Promise<StepRun | undefined> {
-  const key = releaseStepOf(latest)?.key
+  const key = releaseStepOf(write)?.key
   return key === undefined ? undefined : findStepRun(await readRecord(parts, token), key)
 }
 
@@ -71,11 +71,11 @@ export interface RetryWishes {
   readonly repeatsStep?: boolean
 }
 
-/** Lets the step of a token's latest version run again. @returns false if no run stands in its way */
+/** Lets the step of one of a token's versions run again. @returns false if no run stands in its way */
 export async function allowStepAgain(
   parts: StatusParts,
   token: string,
-  latest: TokenRecord,
+  write: PreviousToken,
   isWithdrawn: boolean,
   { isChecked = false, repeatsStep = false }: RetryWishes,
 ): Promise<boolean> {
@@ -84,7 +84,7 @@ export async function allowStepAgain(
     store: parts.options.store,
     key: STORE_PREFIXES.releaseSteps + token,
     update: stored => {
-      const [record, key] = [stored && JSON.parse(stored), releaseStepOf(latest)?.key]
+      const [record, key] = [stored && JSON.parse(stored), releaseStepOf(write)?.key]
       const repeated = repeatsStep ? repeatStep(record, key) : undefined
       const retried = repeated ?? retryStep(record, key, isWithdrawn, isChecked)
       isAllowed = retried !== undefined

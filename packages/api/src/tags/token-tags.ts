@@ -17,6 +17,7 @@ import {
 import type { TagEntry } from '@waiter/status'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
+import { allowStepAgain, readStepRun } from '../status/release-steps.ts'
 import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { Addresses } from './addresses.ts'
@@ -59,6 +60,9 @@ export class TokenTags {
       if (!tagged.ok) throw tokenFailure(tagged.error)
       return tagged.value
     })
+    // Whoever asks for a step that has failed may have repaired the database since.
+    if (trial && wish.runsReleaseStep && (await readStepRun(parts, token, trial))?.state === 'failed')
+      await allowStepAgain(parts, token, trial, false, {})
     const tag = this.#render(record).find(({ name }) => name === wish.name)!
     const isMigrating = trial !== undefined && wish.runsReleaseStep === true
     return { tag, warnings: isMigrating ? warnOfMigration(trial, presentOf(parts, token, record), read) : [] }

@@ -22,7 +22,7 @@ import { StoredQueue } from '../deployments/stored-queue.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { withKeys } from '../schemas/token-keys.ts'
-import { warnOfTagsOf } from '../tags/tag-warnings.ts'
+import { tagsHeader, warnOfTagsOf } from '../tags/tag-warnings.ts'
 import { clusterUrlHeader } from '../token-url.ts'
 import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
@@ -74,7 +74,10 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       access: 'user',
       query: { token: tokenName, include: include('include', ['metadata', 'deleted']) },
       answers: {
-        200: { description: 'Its service parameters and metadata; `etag` is its version.', json: tokenSchema },
+        200: {
+          description: 'Its service parameters and metadata; `etag` is its version, and `x-waiter-tags` has its tags.',
+          json: tokenSchema,
+        },
         304: { description: '`if-none-match` names the present version.' },
       },
     },
@@ -100,7 +103,12 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const unmet = findUnmetCondition({ ifMatch }, { token: name, etag, isPresent: true })
       if (unmet !== undefined) throw tokenFailure(unmet)
       // Users see different parts of a token, so a browser must not reuse one user's response for the next.
-      const headers = { etag, vary: 'authorization, cookie', ...clusterUrlHeader(parts, name, record) }
+      const headers = {
+        etag,
+        vary: 'authorization, cookie',
+        ...clusterUrlHeader(parts, name, record),
+        ...tagsHeader(record),
+      }
       const isKnown = ifNoneMatch !== undefined && isNamed(ifNoneMatch, etag)
       return isKnown ? call.body(null, 304, headers) : call.json(body, 200, headers)
     },

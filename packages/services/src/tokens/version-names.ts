@@ -2,6 +2,7 @@
 const SEPARATOR = '---'
 export const VERSION_ID_CHARS = 10
 export const TAG_CHARS_MAX = 20
+export const TAG_RULE: string = `A tag begins with a letter, has at most ${TAG_CHARS_MAX} lower-case letters, digits and single dashes, and does not look like the id of a version`
 const VERSION_ID = new RegExp(`^[0-9a-f]{${VERSION_ID_CHARS}}$`)
 const TAG = /^[a-z][a-z0-9]*(?:-[a-z0-9]+)*$/
 

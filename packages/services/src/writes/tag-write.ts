@@ -11,7 +11,7 @@ import {
   versionIdOf,
 } from '../tokens/addressed-version.ts'
 import { tokenError } from '../tokens/token-name.ts'
-import { isTagName, joinVersionName, TAG_CHARS_MAX } from '../tokens/version-names.ts'
+import { isTagName, joinVersionName, TAG_RULE } from '../tokens/version-names.ts'
 import { type PresentToken, refuseVersion, stepOf } from '../versions/refuse-version.ts'
 
 /** Each tag keeps a release and the result of its release step. */
@@ -108,10 +108,8 @@ function findWanted(name: string | undefined, record: TokenRecord): KnownVersion
 }
 
 function refuseNewTag(name: string, { token, record, findHostHolder }: TagInput): TokenError | undefined {
-  if (!isTagName(name)) {
-    const rule = `A tag begins with a letter, has at most ${TAG_CHARS_MAX} lower-case letters, digits and single dashes, and does not look like the id of a version`
-    return tokenError(400, `${JSON.stringify(name.slice(0, 64))} is no tag. ${rule}.`, { token })
-  }
+  if (!isTagName(name))
+    return tokenError(400, `${JSON.stringify(name.slice(0, 64))} is no tag. ${TAG_RULE}.`, { token })
   if (tagsOf(record).length >= TAGS_PER_TOKEN_MAX) {
     const advice = `Remove one first: waiter tag remove ${quoteWord(token)} TAG`
     return tokenError(403, `A token can have at most ${TAGS_PER_TOKEN_MAX} tags. ${advice}`, { token })
