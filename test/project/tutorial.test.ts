@@ -12,6 +12,7 @@ import { TEST_MS_MAX } from '../support/time-limit.ts'
 const GUIDES = [
   'deploy',
   'versions',
+  'tags',
   'host-names',
   'run',
   'status',

@@ -1,7 +1,7 @@
 import type { Command, Option } from 'commander'
 
 /** A new flag must not make the abbreviation of a released flag ambiguous, so these flags yield to others. */
-const LATER_FLAGS: readonly unknown[] = ['--detect']
+const LATER_FLAGS: readonly unknown[] = ['--detect', '--release-step']
 
 /**
  * Works around two gaps in Commander: expands abbreviated long flags (`--no-serv`), and appends `--help` to a command

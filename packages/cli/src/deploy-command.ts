@@ -1,5 +1,5 @@
-import { Option } from 'commander'
-import { type AddCommand, collect, seconds, wholeNumber, withFormats } from './add-command.ts'
+import { type Command, Option } from 'commander'
+import { type AddCommand, collect, orFolderToken, seconds, wholeNumber, withFormats } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
 const PORT_MAX = 65_535
@@ -18,6 +18,13 @@ export function addDeploy(add: AddCommand): void {
       ]),
     )
     .option('--name <token>', 'the token (default: from waiter-app.yaml, else the folder or image)')
+    .addOption(
+      new Option('--tag <name>', 'try it under this tag, and leave the token as it is').conflicts([
+        'init',
+        'watchSecs',
+      ]),
+    )
+    .option('--release-step', 'with --tag: also run its release step, such as a migration')
     .option('--port <port>', 'the port on which it listens, if that is not $PORT', wholeNumber(1, PORT_MAX))
     .option('--env <NAME=VALUE>', 'set a variable; may be repeated', collect)
     .option('--host <name>', 'a host name of the service; may be repeated', collect)
@@ -35,14 +42,32 @@ export function addDeploy(add: AddCommand): void {
     .option('--detect', 'let a token of Waiter 0.3.0 be planned as a new one')
     .option('--rebuild', 'build again although nothing has changed')
     .option('-n, --dry-run', 'only print the settings and the files to upload')
-    .option('--wait-timeout <seconds>', 'how long the start may take after the build (default: 300)', seconds())
-    .option('--watch-secs <seconds>', 'how long to watch for a withdrawal (default: 5 with traffic)', seconds(0))
-  withFormats(command)
+  withFormats(withLimits(command))
   withExamples(
     command,
     ['deploy', 'deploy this folder under its own name'],
     ['deploy ./web --name shop', 'deploy the folder web as the token shop'],
     ['deploy --image nginx --port 80', 'deploy an image as the token nginx'],
+    ['deploy --tag next', 'try this folder at an address of its own; then: waiter promote'],
     ['deploy --init', 'write the detected settings to a file that you can edit'],
   )
+}
+
+export function addPromote(add: AddCommand): void {
+  const command = add(
+    'promote <token> <tag>',
+    'give a tagged version all requests, without another build',
+    orFolderToken(async (context, token, tag, options) => {
+      const { promote } = await import('./deploy/promote.ts')
+      return await promote(context, { token, tag }, options)
+    }),
+  )
+  withFormats(withLimits(command))
+  withExamples(command, ['promote shop next', 'deploy the trial of waiter deploy --tag next'])
+}
+
+function withLimits(command: Command): Command {
+  return command
+    .option('--wait-timeout <seconds>', 'how long the start may take, without a build (default: 300)', seconds())
+    .option('--watch-secs <seconds>', 'how long to watch for a withdrawal (default: 5 with traffic)', seconds(0))
 }

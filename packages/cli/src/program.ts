@@ -5,7 +5,7 @@ import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
 import { createContext, type GlobalOptions, wantsOriginal } from './context.ts'
 import { addDataCommands } from './data-commands.ts'
-import { addDeploy } from './deploy-command.ts'
+import { addDeploy, addPromote } from './deploy-command.ts'
 import { EXIT, isNotFound } from './errors.ts'
 import { addExamples } from './help/examples.ts'
 import { explainForeignCommand } from './help/foreign-commands.ts'
@@ -20,6 +20,7 @@ import { addServerCommands } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
 import { addStatusCommands, withWait } from './status-commands.ts'
 import { addSyncer } from './syncer-commands.ts'
+import { addTagCommands } from './tag-commands.ts'
 import { addTaskCommands } from './task-commands.ts'
 import { addMaintenance, addTokenCommands } from './token-commands.ts'
 import { VERSION } from './version.ts'
@@ -98,6 +99,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
     return command
   }
   addDeploy(add)
+  addPromote(add)
   addApply(add)
   addImport(add)
   addCompare(add)
@@ -122,6 +124,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   for (const command of addDataCommands(program, add)) addGlobals(command)
   for (const command of addSecretCommands(program, add)) addGlobals(command)
   for (const command of addRegistryCommands(program, add)) addGlobals(command)
+  for (const command of addTagCommands(program, add)) addGlobals(command)
   for (const command of addTaskCommands(program, add)) addGlobals(command)
   addCluster(program, add)
   addOwnLogs(program, io, finish)

@@ -11,7 +11,8 @@ t.test('completes commands, flags and values', async t => {
   const tokens = ['shop', 'shed', 'blog', 'sh; rm x'].map(token => ({ token }))
   const server = createServer(({ url = '' }, response) => {
     if (url.startsWith('/broken')) response.writeHead(500)
-    response.end(url === '/waiter-auth' ? 'ann' : JSON.stringify(tokens))
+    const json = url === '/token-tags?token=shop' ? { tags: [{ name: 'next' }, { name: 'v1' }] } : tokens
+    response.end(url === '/waiter-auth' ? 'ann' : JSON.stringify(json))
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close())
@@ -46,6 +47,9 @@ t.test('completes commands, flags and values', async t => {
     ['waiter maintenance start b', 'words blog'],
     ['waiter update --min-instances 2 b', 'words blog'],
     ['waiter simulate --recorded b', 'words blog'],
+    ['waiter tag set b', 'words blog'],
+    ['waiter tag remove shop ', 'words next v1'],
+    ['waiter promote shop n', 'words next'],
     ['waiter -c west show b', 'words'],
     ['waiter show --url="$BROKEN" b', 'words'],
   ] as const) {

@@ -1,11 +1,14 @@
 import { setTimeout as wait } from 'node:timers/promises'
+import { quoteWord } from '@waiter/base'
+import { splitVersionName } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { type Json, listOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { parseLogTime, renderOutputLine } from '../logs/output-line.ts'
-import { chooseService, findDestination, findToken } from '../lookup/find.ts'
-import { StepOutput } from '../status/step-output.ts'
+import { choosePrimary, chooseService, findDestination, findToken, searchCopies } from '../lookup/find.ts'
+import { ask } from '../status/status-api.ts'
+import { StepOutput, type TokenVersion } from '../status/step-output.ts'
 import { chooseInstance, FAILURES_MAX, type Instance, listInstances, POLL_MS, showFiles } from './instance-files.ts'
 
 export interface LogsOptions {
@@ -37,22 +40,33 @@ export async function showLogs(context: CommandContext, name: string, options: L
   const { io } = context
   if (options.release === true) return await showStep(context, name, options)
   const filters = readFilters(options)
-  const { api, kind } = await findDestination(context, name, options.serviceId === true)
+  const addressed = options.serviceId === true ? undefined : await findAddressed(context, name)
+  if (addressed !== undefined && options.file !== undefined)
+    throw cliError('usage', '--file takes a token or the id of a service, and not the address of a version')
+  const { api, kind } = addressed ?? (await findDestination(context, name, options.serviceId === true))
   const serviceId =
-    kind === 'service' ? name : textOf(chooseService(await api.listServicesOf(name), name) ?? {}, 'service-id')
+    kind === 'token'
+      ? textOf(chooseService(await api.listServicesOf(name), name) ?? {}, 'service-id')
+      : kind === 'service'
+        ? name
+        : ''
   const instances = serviceId === '' ? [] : await listInstances(api, serviceId)
   const { lines = LINES_DEFAULT } = options
   const follow = options.f === true || options.follow === true
   const showOne = (): Promise<number> =>
     showFiles(context, api, chooseInstance(name, instances, options.instance), { ...options, lines, follow })
-  if (wantsFiles(io, options, instances)) return await showOne()
+  if (addressed === undefined && wantsFiles(io, options, instances)) return await showOne()
 
-  const query = { [kind === 'service' ? 'service-id' : 'token']: name, ...filters }
+  const query = { ...(addressed?.version ?? { [kind === 'service' ? 'service-id' : 'token']: name }), ...filters }
   const wantsAll = options.since !== undefined && options.lines === undefined
   const first = await api.readLog({
     ...query,
     ...(wantsAll ? { cursor: 'start' } : { lines: String(Math.min(lines, LINES_MAX)) }),
   })
+  if (first === undefined && addressed !== undefined) {
+    const { token, version } = addressed.version
+    throw cliError('notFound', `${token} has no version ${version}. See: waiter history ${quoteWord(token)}`)
+  }
   if (first === undefined) {
     io.err('waiter: this Waiter is too old to keep logs; showing the files of one instance')
     return await showOne()
@@ -63,12 +77,29 @@ export async function showLogs(context: CommandContext, name: string, options: L
   return EXIT.ok
 }
 
-async function showStep(context: CommandContext, token: string, options: LogsOptions): Promise<number> {
+/** Reads a name that no token has as the address of a version, such as `shop---v1`. */
+async function findAddressed(
+  context: CommandContext,
+  name: string,
+): Promise<{ readonly kind: 'version'; readonly api: WaiterApi; readonly version: TokenVersion } | undefined> {
+  const address = splitVersionName(name)
+  if (address === undefined || (await searchCopies(context, name)).found.length > 0) return undefined
+  const { found } = await searchCopies(context, address.base)
+  if (found.length === 0) return undefined
+  const { api, token } = await choosePrimary(found)
+  // This call fails on an earlier release, which would ignore the version and show other output.
+  await ask(api, 'GET /token-tags', { token })
+  return { kind: 'version', api, version: { token, version: address.selector } }
+}
+
+async function showStep(context: CommandContext, name: string, options: LogsOptions): Promise<number> {
   const { instance, serviceId, file, lines, since, until, json, f, follow } = options
   if ([instance, serviceId, file, lines, since, until, json, f, follow].some(value => value !== undefined))
     throw cliError('usage', '--release shows the whole output of a step; leave out the other options')
   const { io } = context
-  const output = new StepOutput((await findToken(context, token)).api, token, line => io.out(line))
+  const addressed = await findAddressed(context, name)
+  const { api } = addressed ?? (await findToken(context, name))
+  const output = new StepOutput(api, addressed?.version ?? { token: name }, line => io.out(line))
   const { version, state, reason } = await output.read()
   output.end()
   io.err(`waiter: The release step of version ${version}: ${state}. ${reason ?? ''}`.trimEnd())

@@ -1,9 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { excerptOutput, withoutTerminalCodes } from '@waiter/base'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
-import { labelOf, readWaiterError } from '../http/problems.ts'
-import { CALL_MS_MAX, type Json, numberOf, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { hasTimedOut, isAnswered, renderFailure } from '../http/ping-answer.ts'
+import { labelOf } from '../http/problems.ts'
+import { CALL_MS_MAX, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { belongsTo, type Destination, findDestinations } from '../lookup/find.ts'
 import { type AsMeOptions, describeOwnersService, runsAsCaller, warnOfLending } from '../lookup/owners-service.ts'
@@ -22,10 +22,6 @@ const MS_PER_S = 1000
 /** The seconds that a ping waits even with `--no-wait`, so that a service with a broken command has time to fail. */
 const NO_WAIT_S = 5
 const POLL_MS = 500
-/** Limits how much of a health check response is shown. */
-const BODY_CHARS_SHOWN = 500
-/** How many lines of instance output are shown. `waiter logs` shows the rest. */
-const OUTPUT_LINES_SHOWN = 10
 
 /**
  * `waiter ping`: starts the service if needed, requests an instance's health check page, and waits until the service is
@@ -91,14 +87,14 @@ async function pingOne(
   const response = objectOf(answer, 'ping-response')
   const state = objectOf(answer, 'service-state')
   const serviceId = textOf(state, 'service-id')
-  const isAnswered = isSuccess(response) || servesWithoutPage(answer)
+  const hasAnswered = isAnswered(answer)
   const isPending = !options.wait && hasTimedOut(answer)
-  if (isAnswered) io.out(io.style('green', 'Ping successful.'))
+  if (hasAnswered) io.out(io.style('green', 'Ping successful.'))
   else if (isPending) io.out('The service has not answered yet.')
   else tellFailure(renderFailure(response))
   let status = textOf(state, 'status')
-  if (isAnswered && options.wait && serviceId !== '') status = await waitForRunning(api, serviceId, status, deadlineMs)
-  const success = isPending || (isAnswered && (!options.wait || status === 'Running'))
+  if (hasAnswered && options.wait && serviceId !== '') status = await waitForRunning(api, serviceId, status, deadlineMs)
+  const success = isPending || (hasAnswered && (!options.wait || status === 'Running'))
   if (success) io.out(`Successfully pinged ${what}.`)
   if (status !== '') io.out(printable(`${`Service ${serviceId}`.trimEnd()} is currently ${status}.`))
   return { cluster: api.cluster.name, success, status, ...answer }
@@ -111,54 +107,6 @@ async function sendPing(found: Destination, deadlineMs: number, options: AsMeOpt
     const answer = await found.api.ping(target, Math.min(leftMs, CALL_MS_MAX), options)
     if (leftMs <= CALL_MS_MAX || !hasTimedOut(answer)) return answer
   }
-}
-
-function hasTimedOut(answer: Json): boolean {
-  return textOf(objectOf(answer, 'ping-response'), 'result') === 'timed-out'
-}
-
-/** Checks whether the instance's health check response was successful. */
-function isSuccess(response: Json): boolean {
-  const status = numberOf(response, 'status')
-  return textOf(response, 'result') === 'received-response' && status >= 200 && status < 300
-}
-
-/**
- * Returns true if the service sets no `health-check-url`, responded to the ping, and counts as healthy. Such an
- * application works even though it does not serve the default health check path.
- */
-function servesWithoutPage(answer: Json): boolean {
-  const isPageChosen = objectOf(answer, 'service-description')['health-check-url'] !== undefined
-  const isHealthy = objectOf(answer, 'service-state')['healthy?'] === true
-  return !isPageChosen && isHealthy && textOf(objectOf(answer, 'ping-response'), 'result') === 'received-response'
-}
-
-function renderFailure(response: Json): string {
-  const what =
-    {
-      'received-response': `the answer was ${numberOf(response, 'status')}`,
-      'timed-out': 'timed out',
-      'descriptor-error': 'there is no service to ask',
-      'waiter-response': `Waiter answered ${numberOf(response, 'status')} for it`,
-    }[textOf(response, 'result')] ?? 'Waiter could not do it'
-  const text = textOf(response, 'body')
-  const body = printable(readWaiterError({ body: Buffer.from(text) })?.message ?? text).trim()
-  const shown = body.length > BODY_CHARS_SHOWN ? `${body.slice(0, BODY_CHARS_SHOWN)}…` : body
-  return [`Ping failed: ${what}.`, shown, ...explain(objectOf(response, 'details'))]
-    .filter(line => line !== '')
-    .join('\n')
-}
-
-/** Formats Waiter's diagnosis: facts, advice, and the service's last output lines. */
-function explain(details: Json): readonly string[] {
-  const written = [details['stderr'], details['stdout'], details['start-output']].flat().filter(isText)
-  const sentences = ['cause', 'advice', 'start-progress', 'start-trouble'].map(name => textOf(details, name))
-  const shown = excerptOutput(written.join('\n'), { linesMax: OUTPUT_LINES_SHOWN }).split('\n').filter(isText)
-  return [sentences.filter(isText).join(' '), ...shown.map(line => `  ${withoutTerminalCodes(line)}`)].map(printable)
-}
-
-function isText(value: unknown): value is string {
-  return typeof value === 'string' && value !== ''
 }
 
 /**

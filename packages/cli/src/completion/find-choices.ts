@@ -11,7 +11,9 @@ export interface Choices {
   /** The values that the command tree knows. */
   readonly known: readonly Choice[]
   /** The source of further values. */
-  readonly source?: 'tokens' | 'clusters' | 'files'
+  readonly source?: 'tokens' | 'clusters' | 'files' | 'tags'
+  /** The token whose tags are meant. */
+  readonly token?: string | undefined
   /** The text that precedes a value in the same word, such as `--level=`. */
   readonly prefix?: string
 }
@@ -29,6 +31,7 @@ interface Position {
 /** The name of an argument or of an option's value says where its values come from. */
 const SOURCES = [
   ['tokens', /token|destination/],
+  ['tags', /^tag$/],
   ['files', /file|dir|folder/],
   ['clusters', /^(?:clusters?|old|new)$/],
 ] as const
@@ -80,7 +83,7 @@ function choicesAt({ command, operands, awaited, areOptionsOver }: Position, wor
   }
   const declared = command.registeredArguments
   const argument = declared[operands.length] ?? declared.findLast(({ variadic }) => variadic)
-  return argument === undefined ? { known: [] } : choicesOfValue(argument, argument.name())
+  return argument === undefined ? { known: [] } : { ...choicesOfValue(argument, argument.name()), token: operands[0] }
 }
 
 function findOption({ options }: Command, flag: string): Option | undefined {

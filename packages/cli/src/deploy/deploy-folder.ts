@@ -25,7 +25,9 @@ import { adviseOnData, fitToProduction } from './production/fit-to-production.ts
 import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
 import { markRebuild, warnOfCachedLayers } from './rebuild.ts'
-import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
+import type { Report } from './report.ts'
+import { type DeployOptions, type NewVersion, serve } from './serve.ts'
+import { serveTrial } from './trial.ts'
 import { withVolumes } from './volumes.ts'
 import { explainWindowsLineEnds } from './windows-line-ends.ts'
 import { openTarget } from './write-version.ts'
@@ -104,7 +106,8 @@ export async function deployFolder(
     }
   }
   const code = { files: [...project.chosen.files], databases: target.plan.databases }
-  return await serve(target, { description, commit, ...code, prepare }, options, report)
+  const run = options.tag === undefined ? serve : serveTrial
+  return await run(target, { description, commit, ...code, prepare }, options, report)
 }
 
 /** Without this reminder, the next deployment would create a second token with the folder's name. */

@@ -4,8 +4,10 @@ import type { JsonObject } from '../documents/json-document.ts'
 import { checkImage } from './build.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from './image-name.ts'
-import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
+import type { Report } from './report.ts'
+import { type DeployOptions, type NewVersion, serve } from './serve.ts'
 import { composeImageBody, type ImageBodyInput } from './token-body.ts'
+import { serveTrial } from './trial.ts'
 import { withVolumes } from './volumes.ts'
 import { openTarget } from './write-version.ts'
 
@@ -44,7 +46,8 @@ export async function deployImage(
       listHints: listImageHints,
     }
   }
-  return await serve(target, { description, prepare }, options, report)
+  const run = options.tag === undefined ? serve : serveTrial
+  return await run(target, { description, prepare }, options, report)
 }
 
 /** Returns advice for an image that does not answer at the expected port. */

@@ -108,7 +108,11 @@ async function isBusy(api: WaiterApi, token: string): Promise<boolean> {
  * Requests `/` once, and returns the status if it is a server error. The default health check accepts a 404 for
  * `/status`, which says nothing about the application's own pages.
  */
-async function findBrokenFrontPage({ api, token, body }: Rollout): Promise<number | undefined> {
+export async function findBrokenFrontPage({
+  api,
+  token,
+  body,
+}: Pick<Rollout, 'api' | 'token' | 'body'>): Promise<number | undefined> {
   if (body['health-check-url'] !== undefined || body['traffic-split'] !== undefined) return undefined
   const answer = await api
     .send({

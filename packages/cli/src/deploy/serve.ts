@@ -1,31 +1,33 @@
-import { WaiterError } from '@waiter/base'
 import type { GitCommit, Symptom } from '@waiter/services'
 import { symptomOf } from '@waiter/status/diagnosis'
 import type { FormatOptions } from '../context.ts'
 import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { EXIT } from '../errors.ts'
-import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { nameConflicts } from '../status/name-conflicts.ts'
 import { explainUnkeptFallback } from './auto-keep/explain.ts'
 import { keepsWrittenFiles, keepWrittenFiles } from './auto-keep/keep-written.ts'
 import { awaitCertificates } from './await-certificates.ts'
+import { explainingEnd } from './explaining-end.ts'
 import { FIXED_PORT, PortFinder } from './fixed-port.ts'
 import type { KeyFlags } from './flag-keys.ts'
 import { HealthPathFinder } from './health-path.ts'
 import { describePrivacy } from './privacy.ts'
+import type { Report } from './report.ts'
 import { withRetries } from './retry.ts'
 import { type Rollout, rollOut } from './roll-out.ts'
 import type { Target } from './target.ts'
 import { nameTemporaryFiles } from './temporary-files.ts'
 import { listUrls } from './token-body.ts'
-import { beginTurn, OVERTAKEN, type Turn } from './turn.ts'
+import { beginTurn, type Turn } from './turn.ts'
 import { type Compose, type WrittenVersion, writeVersion } from './write-version.ts'
 
 export interface DeployOptions extends FormatOptions, KeyFlags {
   readonly name?: string
   readonly image?: string
+  readonly tag?: string
+  readonly releaseStep?: boolean
   readonly init?: boolean
   readonly detect?: boolean
   readonly rebuild?: boolean
@@ -34,20 +36,12 @@ export interface DeployOptions extends FormatOptions, KeyFlags {
   readonly watchSecs?: number
 }
 
-/** The output of `--json`. Each step adds its fields, so that a failure reports how far the command came. */
-export type Report = Record<string, unknown>
-
 /** The version of a folder or an image that is ready to be written. */
 export interface NewVersion {
   readonly compose: Compose
   /** Returns advice for a failure whose cause lies in the folder or the image. */
   listHints(body: JsonObject, symptom: Symptom | null): readonly string[]
 }
-
-/** The exit code of a shell command that SIGINT has ended. */
-const INTERRUPTED = 130
-/** The statuses for a token that is invalid or forbidden, or that a node of the cluster would not understand. */
-const REFUSALS: readonly unknown[] = [400, 403, 409]
 
 /** A deployment of a folder or an image. */
 export interface Deployment {
@@ -111,7 +105,7 @@ async function follow(
   const { result, etag, body, clusterUrl } = version
   Object.assign(report, { result, version: body['version'] })
   const written = { api, token, etag, body, isFirst: result === 'created', isUnchanged: result === 'unchanged' }
-  const hasFolder = options.image === undefined
+  const hasFolder = body['release'] !== undefined
   const finding = { api, token, tell, nowMs: () => performance.now() }
   const ports = new PortFinder({ ...finding, body })
   const paths = new HealthPathFinder({ ...finding, body: () => ports.body })
@@ -144,37 +138,4 @@ async function follow(
   if (limit !== undefined) tell(limit)
   io.out(printable(url))
   return EXIT.ok
-}
-
-/**
- * Runs a step. If the step throws or the user presses Ctrl-C, `state` tells the user what became of the token.
- * @param beforeExit runs after Ctrl-C, and the step's result is ignored from then on
- * @param ifRefused replaces `state` if the cluster has refused what the step has sent
- */
-async function explainingEnd<Result>(
-  io: Io,
-  state: string,
-  step: () => Promise<Result>,
-  beforeExit?: () => Promise<void>,
-  ifRefused = state,
-): Promise<Result> {
-  let exit: Promise<never> | undefined
-  const interrupt = (): void => {
-    if (exit !== undefined) process.exit(INTERRUPTED)
-    io.err(`waiter: Interrupted. ${state}`)
-    exit = Promise.resolve(beforeExit?.()).then(() => process.exit(INTERRUPTED))
-  }
-  process.on('SIGINT', interrupt)
-  try {
-    return await step()
-  } catch (error) {
-    // A deployment that is out of date does not go on, and its message says what became of the token.
-    if (!(error instanceof WaiterError) || error.code === OVERTAKEN) throw error
-    const { code, status, details } = error
-    const end = REFUSALS.includes(status) ? ifRefused : state
-    throw new WaiterError(`${error.message}\n${end}`, { code, status, details, cause: error })
-  } finally {
-    await exit
-    process.off('SIGINT', interrupt)
-  }
 }

@@ -5,11 +5,12 @@ import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { isCommitRefused } from '../http/causes.ts'
 import type { StoredToken } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
 import { chooseTarget } from '../lookup/find.ts'
 import { keepKnownDefaults, readMemberReleases } from '../lookup/known-defaults.ts'
-import { computeChanges, renderChange } from '../output/changes.ts'
+import { type Change, computeChanges, renderChange } from '../output/changes.ts'
 import { isPlaceholder } from '../secrets/placeholder.ts'
-import { mayPass } from '../status/status-api.ts'
+import { ask, mayPass } from '../status/status-api.ts'
 import { progressOf } from '../status/wait.ts'
 import { readClusterSettings, withAutoTune, withTunedLevel } from './auto-tune.ts'
 import { withRetries } from './retry.ts'
@@ -28,7 +29,7 @@ export interface WrittenVersion extends Pick<StoredToken, 'clusterUrl'> {
 const PRECONDITION_FAILED = 412
 const COMMIT = 'deploy-commit'
 /** These keys only change with others, so their changes are not shown. */
-const UNSHOWN: readonly unknown[] = ['release', 'deploy-keys', 'deploy-plan', 'automatic-keys']
+const UNSHOWN: readonly unknown[] = ['release', 'deploy-keys', 'deploy-plan', 'automatic-keys', COMMIT]
 
 /** Chooses the cluster of a token, and reads the token. */
 export async function openTarget(
@@ -65,6 +66,13 @@ export async function writeVersion(
   const { io, api, token, user, tell } = target
   const isConflict = (error: unknown): boolean =>
     error instanceof WaiterError && (error.status === PRECONDITION_FAILED || error.code === 'WTR_DEPLOYMENT_WAITS')
+  const warned = new Set<string>()
+  const warn = (warnings: readonly string[]): void => {
+    for (const warning of warnings.filter(one => !warned.has(one))) {
+      warned.add(warning)
+      tell(warning)
+    }
+  }
   const write = async (): Promise<WrittenVersion> => {
     const stored = await api.readToken(token)
     const before = bodyOf(stored, user)
@@ -80,6 +88,7 @@ export async function writeVersion(
     }
     // A node that keeps no order does not know the key either.
     const body = withCommit(composed, turn.id === undefined ? undefined : commit)
+    if (stored?.hasTags) warn(await checkTags(target, body))
     const send = (sent: JsonObject) => api.writeToken(token, sent, stored?.etag ?? '', undefined, turn.id)
     const { etag, warnings, clusterUrl } = await send(body).catch(error => {
       // During an upgrade, a load balancer may send this one call to a router of an earlier release.
@@ -87,10 +96,8 @@ export async function writeVersion(
       return send(withCommit(body, undefined))
     })
     tell(`${before === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
-    const shown = changes.filter(({ path }) => !UNSHOWN.includes(path[0]))
-    for (const change of shown)
-      if (before !== undefined || change.path[0] !== 'cmd') io.err(`  ${renderChange(change)}`)
-    for (const warning of [...warnings, ...warnOfLostSecrets(stored, body, user)]) tell(warning)
+    showChanges(io, before === undefined ? changes.filter(({ path }) => path[0] !== 'cmd') : changes)
+    warn([...warnings, ...warnOfLostSecrets(stored, body, user)])
     if (changes.some(({ path, to }) => path[0] === 'data-directory' && to === true))
       tell('The data directory, $WAITER_DATA, is on one host and is not replicated. Back it up yourself.')
     return { result: before === undefined ? 'created' : 'updated', etag, body, clusterUrl }
@@ -102,7 +109,20 @@ export async function writeVersion(
   return await withRetries(tell, writeInTurn, error => mayPass(error) || isConflict(error))
 }
 
-function withCommit({ [COMMIT]: _, ...body }: JsonObject, commit: GitCommit | undefined): JsonObject {
+/** Prints the changes of a token that matter to its user. */
+export function showChanges(io: Io, changes: readonly Change[]): void {
+  for (const change of changes) if (!UNSHOWN.includes(change.path[0])) io.err(`  ${renderChange(change)}`)
+}
+
+/** Asks what a write would do to the token's tags. A router that cannot tell leaves the warnings to the write. */
+async function checkTags({ api, token }: Target, description: JsonObject): Promise<readonly string[]> {
+  const answer = await ask(api, 'POST /token-tags-check', { token }, { description }).catch(error => {
+    if (!(error instanceof WaiterError)) throw error
+  })
+  return answer?.warnings ?? []
+}
+
+export function withCommit({ [COMMIT]: _, ...body }: JsonObject, commit: GitCommit | undefined): JsonObject {
   const { release } = body
   return commit === undefined || release === undefined ? body : { ...body, [COMMIT]: { ...commit, release } }
 }

@@ -9,6 +9,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [line: string, effect
   ],
   logs: [
     ['logs shop -f', 'follow all instances'],
+    ['logs shop---v1', 'show only the version that has the tag v1'],
     ['logs shop --since 1h | grep -i error', 'search the last hour, also in instances that have failed'],
   ],
   rollback: [

@@ -8,6 +8,7 @@ export const GROUPS: readonly (readonly [heading: string, commands: readonly str
     'Run an application:',
     ['open', 'run', 'secrets', 'registry', 'data', 'history', 'explain', 'restart', 'retry', 'maintenance'],
   ],
+  ['Run several versions side by side:', ['tag', 'promote']],
   [
     'Edit tokens (a token is the stored description of a service):',
     ['tokens', 'show', 'export', 'apply', 'create', 'update', 'delete', 'init', 'import'],

@@ -16,6 +16,8 @@ export interface StoredToken {
   readonly body: Json
   /** The URL at which pods reach the token, if it has a DNS name in a Kubernetes cluster. */
   readonly clusterUrl?: string | undefined
+  /** True if a version of the token has a tag. */
+  readonly hasTags?: boolean
 }
 
 /** Part of a file. */
@@ -83,6 +85,7 @@ export class WaiterApi {
       etag: answer.header('etag') ?? '',
       body: this.#json(request, answer),
       clusterUrl: answer.header(CLUSTER_URL),
+      hasTags: answer.header('x-waiter-tags') !== undefined,
     }
   }
 

@@ -11,9 +11,11 @@ import type {
   StatusRow,
   StepOutputReport,
   Suggestion,
+  TagEntry,
   VersionWritten,
 } from '@waiter/status'
 import { saysUnknownPath } from '@waiter/status/diagnosis'
+import type { JsonObject } from '../documents/json-document.ts'
 import { cliError, ERRORS } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -118,6 +120,11 @@ interface Answers {
   'GET /explain': ShownExplanation
   'GET /advice': { readonly suggestions: readonly Suggestion[] }
   'GET /token-versions': readonly HistoryEntry[]
+  'GET /token-tags': { readonly tags: readonly TagEntry[] }
+  'PUT /token-tags': { readonly tag: TagEntry; readonly warnings: readonly string[] }
+  'DELETE /token-tags': { readonly warnings: readonly string[] }
+  'POST /token-tags-check': { readonly warnings: readonly string[] }
+  'GET /token-promotion': JsonObject
   'POST /token-deploy': DeploymentReport
   'GET /token-release-step': StepOutputReport
   'POST /token-rollback': VersionWritten
@@ -151,7 +158,7 @@ export async function ask<Call extends keyof Answers>(
   query: Readonly<Record<string, string | undefined>>,
   json?: object,
 ): Promise<Answers[Call]> {
-  const [method, path] = call.split(' ') as ['GET' | 'POST' | 'DELETE', string]
+  const [method, path] = call.split(' ') as ['GET' | 'POST' | 'PUT' | 'DELETE', string]
   const search = new URLSearchParams(
     Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined),
   )

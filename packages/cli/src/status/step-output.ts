@@ -10,26 +10,32 @@ const PIECES_MAX = 64
 /** A longer line is printed in parts. */
 const LINE_CHARS_MAX = 16_384
 
+/** A token, and the tag or id of one of its versions. The default is the latest version. */
+export interface TokenVersion {
+  readonly token: string
+  readonly version?: string | undefined
+}
+
 /** Prints the output of a token's release step in whole lines, each of them once. */
 export class StepOutput {
   readonly #api: WaiterApi
-  readonly #token: string
+  readonly #of: TokenVersion
   readonly #print: (line: string) => void
   readonly #decoder = new StringDecoder()
   #task: string | undefined
   #from = 0
   #rest = ''
 
-  constructor(api: WaiterApi, token: string, print: (line: string) => void) {
+  constructor(api: WaiterApi, of: TokenVersion, print: (line: string) => void) {
     this.#api = api
-    this.#token = token
+    this.#of = of
     this.#print = line => print(printable(line.trimEnd()))
   }
 
   /** Prints what is new. @returns the state of the step */
   async read(): Promise<StepReport> {
     for (let pieces = 1; ; pieces++) {
-      const query = { token: this.#token, task: this.#task, from: String(this.#from) }
+      const query = { ...this.#of, task: this.#task, from: String(this.#from) }
       const { output, next, skipped, ...step } = await ask(this.#api, 'GET /token-release-step', query)
       if (step.task !== this.#task) this.end()
       this.#task = step.task
@@ -41,9 +47,10 @@ export class StepOutput {
   }
 
   /** Like `read`, for a caller whose result does not depend on the output. */
-  async tryToRead(): Promise<void> {
-    await this.read().catch((error: unknown) => {
+  async tryToRead(): Promise<StepReport | undefined> {
+    return await this.read().catch((error: unknown) => {
       if (!(error instanceof WaiterError)) throw error
+      return undefined
     })
   }
 

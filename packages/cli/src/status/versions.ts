@@ -1,7 +1,7 @@
 import { warnOfUnkeptPaths } from '@waiter/applications'
 import { countOf } from '@waiter/base'
 import { findMemberLacking, type GitCommit, shortCommitId } from '@waiter/services'
-import type { HistoryEntry } from '@waiter/status'
+import type { HistoryEntry, VersionAddress } from '@waiter/status'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
@@ -10,8 +10,9 @@ import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { type Copy, findToken } from '../lookup/find.ts'
 import { readMemberReleases } from '../lookup/known-defaults.ts'
+import { nameAddress } from '../output/address.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
-import { printable } from '../output/printable.ts'
+import { printable, printableLine } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import { nameConflicts } from './name-conflicts.ts'
 import { SECRETS_WAIT } from './secrets-wait.ts'
@@ -58,13 +59,25 @@ function renderHistory(io: Io, versions: readonly HistoryEntry[]): string {
     changes.join(', '),
   ])
   const [head, ...lines] = renderTable(['VERSION', 'STATE', 'WRITTEN', 'BY', 'ETAG', 'CHANGED'], rows).split('\n')
-  const explained = versions.flatMap(({ reason, commit }, index) => [
+  // Writes that differ only in metadata are one version, whose address is shown once.
+  const isNewest = (index: number): boolean =>
+    versions.findIndex(({ address }) => address?.id === versions[index]?.address?.id) === index
+  const explained = versions.flatMap(({ state, reason, commit, address }, index) => [
     lines[index],
-    // A pipe gets no commit, because scripts read this table.
+    // A pipe gets neither commit nor address, because scripts read this table.
     ...(commit === undefined || io.columns === undefined ? [] : [clip(`  ${describeCommit(commit)}`, widthOf(io))]),
     ...(reason === null ? [] : wrap('  ! ', reason, widthOf(io))),
+    ...(address && io.columns !== undefined && isNewest(index) ? describeAddress(address, state, widthOf(io)) : []),
   ])
   return [head, ...explained].join('\n')
+}
+
+function describeAddress(address: VersionAddress, state: HistoryEntry['state'], width: number): readonly string[] {
+  const { id, tags, open, refusal } = address
+  const named = tags.length === 0 ? '' : `; ${tags.length === 1 ? 'tag' : 'tags'} ${tags.join(', ')}`
+  if (refusal === null) return [printableLine(`  ${nameAddress(address)} (${open ? 'open' : 'closed'}${named})`)]
+  // The reason of a withdrawal is shown already.
+  return wrap('  ', `id ${id} (does not run${named})${state === 'withdrawn' ? '' : `: ${refusal}`}`, width)
 }
 
 function describeCommit({ id, subject, modified }: GitCommit): string {

@@ -148,7 +148,7 @@ async function* pollDeployment(
   tell: (text: string) => void,
   options: WaitOptions,
 ): AsyncGenerator<DeploymentReport> {
-  const output = new StepOutput(api, token, line => io.err(`  | ${line}`.trimEnd()))
+  const output = new StepOutput(api, { token }, line => io.err(`  | ${line}`.trimEnd()))
   let hasSeenRunning = false
   let shown: string | undefined
   let owner: string | undefined

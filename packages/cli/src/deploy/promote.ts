@@ -1,0 +1,37 @@
+import { quoteWord } from '@waiter/base'
+import { commitOf, type PreviousToken, planPromotion, type TokenRecord } from '@waiter/services'
+import type { CommandContext } from '../context.ts'
+import type { JsonObject } from '../documents/json-document.ts'
+import { EXIT } from '../errors.ts'
+import { findCopies } from '../lookup/find.ts'
+import { ask } from '../status/status-api.ts'
+import { withReport } from './report.ts'
+import { type DeployOptions, type NewVersion, serve } from './serve.ts'
+import { openTarget } from './write-version.ts'
+
+/** `waiter promote`: deploys a tagged version. Its code is built already, and the rest is an ordinary deployment. */
+export async function promote(
+  given: CommandContext,
+  { token, tag }: { readonly token: string; readonly tag: string },
+  options: DeployOptions,
+): Promise<number> {
+  return await withReport(given, options, async (context, report) => {
+    report['token'] = token
+    const target = await openTarget((await findCopies(context, token)).reachable, token)
+    report['cluster'] = target.api.cluster.name
+    const description = await ask(target.api, 'GET /token-promotion', { token, tag })
+    const commit = commitOf(description as PreviousToken)
+    Object.assign(report, { commit, release: description['release'], image: description['image'] })
+    // The keys that a promotion leaves alone may change while it waits for its turn.
+    const version: NewVersion = { compose: stored => applyVersion(description, stored), listHints: () => [] }
+    const exitCode = await serve(target, { description, commit, prepare: async () => version }, options, report)
+    if (exitCode === EXIT.ok)
+      target.tell(`The tag ${tag} stays on this version. To remove it: waiter tag remove ${quoteWord(token)} ${tag}`)
+    return exitCode
+  })
+}
+
+/** Returns the token as the promotion of a version leaves it. */
+export function applyVersion(version: JsonObject, stored: JsonObject): JsonObject {
+  return planPromotion(version as PreviousToken, stored as PreviousToken as TokenRecord) as JsonObject
+}

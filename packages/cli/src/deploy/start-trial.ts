@@ -1,0 +1,96 @@
+import { setTimeout as wait } from 'node:timers/promises'
+import { quoteWord } from '@waiter/base'
+import { joinVersionName } from '@waiter/services'
+import type { TagEntry } from '@waiter/status'
+import type { JsonObject } from '../documents/json-document.ts'
+import { cliError, isNotFound } from '../errors.ts'
+import { hasTimedOut, isAnswered, renderFailure } from '../http/ping-answer.ts'
+import { CALL_MS_MAX, type Json, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
+import { mayPass } from '../status/status-api.ts'
+import { StepOutput } from '../status/step-output.ts'
+import { withRetries } from './retry.ts'
+import { findBrokenFrontPage } from './roll-out.ts'
+import type { Target } from './target.ts'
+
+export interface TrialOutcome {
+  /** `unknown` means that Waiter has not let this user call the trial. */
+  readonly state: 'serving' | 'failed' | 'timed-out' | 'unknown'
+  readonly reason: string
+}
+
+const TIMEOUT_S = 300
+const MS_PER_SECOND = 1_000
+const READ_EVERY_MS = 250
+const NOT_FOUND = 404
+const FAILURES = {
+  failed: 'fails',
+  'timed-out': 'did not answer before the time-out (--wait-timeout)',
+  unknown: 'could not be tried',
+}
+
+/** Starts a trial with a ping, and prints the output of its release step and the result to stderr. */
+export async function startTrial(
+  target: Target,
+  { tag, body }: { readonly tag: TagEntry; readonly body: JsonObject },
+  { waitTimeout = TIMEOUT_S }: { readonly waitTimeout?: number },
+): Promise<TrialOutcome> {
+  const { io, api, token, tell } = target
+  const { id } = tag.address
+  // A router that has not yet heard of the change would take the tag for its former version.
+  const address = joinVersionName(token, id)
+  const ping = () => pingKnown(target, address, Math.min(waitTimeout * MS_PER_SECOND, CALL_MS_MAX))
+  const output = new StepOutput(api, { token, version: id }, line => io.err(`  | ${line}`.trimEnd()))
+  tell(`Version ${tag.version} is starting.`)
+  let answer: Json
+  let hasRunStep = false
+  // The step has a time limit of its own.
+  do {
+    const pinging = withRetries(tell, ping, error => mayPass(error) || isNotFound(error))
+    hasRunStep = tag['release-step'] && (await followStep(output, pinging))
+    answer = await pinging
+  } while (hasRunStep && hasTimedOut(answer))
+  const status = isAnswered(answer) ? await findBrokenFrontPage({ api, token: address, body }) : undefined
+  const outcome = judge(answer, status)
+  const subject = `The trial ${tag.name} of ${token}`
+  if (outcome.state === 'serving') io.err(`${subject} answers.`)
+  else io.err(`waiter: ${subject} ${FAILURES[outcome.state]}. ${outcome.reason}`)
+  if (outcome.state === 'failed' || outcome.state === 'timed-out')
+    io.err(`To read its output: waiter logs ${quoteWord(tag.address.token)}`)
+  return outcome
+}
+
+/** @throws WaiterError if the router does not know the version yet */
+async function pingKnown({ api }: Target, address: string, timeoutMs: number): Promise<Json> {
+  const answer = await api.ping(address, timeoutMs, {})
+  const response = objectOf(answer, 'ping-response')
+  if (textOf(response, 'result') === 'descriptor-error' && numberOf(response, 'status') === NOT_FOUND)
+    throw cliError('notFound', textOf(response, 'message'))
+  return answer
+}
+
+/** Prints the output of a step until the ping has ended. @returns true if the step was running meanwhile */
+async function followStep(output: StepOutput, pinging: Promise<unknown>): Promise<boolean> {
+  const ended = pinging.then(
+    () => true,
+    () => true,
+  )
+  let hasRun = false
+  for (let hasEnded = false; !hasEnded; ) {
+    hasEnded = await Promise.race([ended, wait(READ_EVERY_MS, false)])
+    if ((await output.tryToRead())?.state === 'running') hasRun = true
+  }
+  output.end()
+  return hasRun
+}
+
+function judge(answer: Json, frontPageStatus: number | undefined): TrialOutcome {
+  if (frontPageStatus !== undefined)
+    return { state: 'failed', reason: `It runs, but it answers / with ${frontPageStatus}.` }
+  if (isAnswered(answer)) return { state: 'serving', reason: 'It has passed its health check.' }
+  const response = objectOf(answer, 'ping-response')
+  const isRefused = answer['service-description'] === null
+  return {
+    state: isRefused ? 'unknown' : hasTimedOut(answer) ? 'timed-out' : 'failed',
+    reason: renderFailure(response),
+  }
+}

@@ -1,0 +1,49 @@
+import { type Command, Option } from 'commander'
+import { type AddCommand, orFolderToken, withFormats } from './add-command.ts'
+import { withExamples } from './help/format-help.ts'
+
+/** Adds `waiter tag`. @returns its subcommands */
+export function addTagCommands(program: Command, add: AddCommand): readonly Command[] {
+  const tag = program.command('tag').alias('tags').description('give a version a lasting name and address')
+  const load = () => import('./commands/tags.ts')
+  const addToTag = (...[usage, meaning, run]: Parameters<AddCommand>): Command =>
+    add(usage, meaning, orFolderToken(run), tag)
+  addToTag(
+    'set <token> <tag> [version]',
+    'set or move a tag; without a version, it names the latest one',
+    async (context, token, name, version, options) => (await load()).setTag(context, { token, name, version }, options),
+  )
+    .addOption(new Option('--open', "let the token's callers use it (the default for a new tag)").conflicts('closed'))
+    .option('--closed', 'let only those use it who may change the token')
+    .option('--expire-after <time>', 'remove it after this time without requests: 12h, 30d or never')
+  addToTag('list [token]', 'list the tags, with their versions and addresses', async (context, token, options) =>
+    (await load()).listTags(context, token, options),
+  ).alias('ls')
+  addToTag('open <token> <tag>', "let the token's callers use a tag", async (context, token, name, options) =>
+    (await load()).changeTag(context, { token, name }, { ...options, open: true }),
+  )
+  addToTag(
+    'close <token> <tag>',
+    'keep a tag for those who may change the token',
+    async (context, token, name, options) =>
+      (await load()).changeTag(context, { token, name }, { ...options, closed: true }),
+  )
+  addToTag(
+    'expire <token> <tag> <time>',
+    'remove a tag after a time without requests: 12h, 30d or never',
+    async (context, token, name, expireAfter, options) =>
+      (await load()).changeTag(context, { token, name }, { ...options, expireAfter }),
+  )
+  addToTag('remove <token> <tag>', 'remove a tag; its callers get 404', async (context, token, name, options) =>
+    (await load()).removeTag(context, { token, name }, options),
+  ).alias('rm')
+  for (const command of tag.commands) withFormats(command)
+  withExamples(
+    tag,
+    ['tag set shop v1', 'keep the latest version at the address shop---v1'],
+    ['tag set shop v1 3f9c2ab410', 'move the tag to a version of waiter history shop'],
+    ['tag open shop next', 'let others call the trial of waiter deploy --tag next'],
+    ['tag expire shop v1 30d', 'remove the tag when nobody has called it for 30 days'],
+  )
+  return tag.commands
+}
