@@ -33,6 +33,7 @@ export type ApiOptions = Pick<
   | 'listCertificateFiles'
   | 'findClockProblem'
   | 'findContactProblem'
+  | 'firstAssignment'
   | 'isAnotherReady'
   | 'findRefusal'
   | 'tlsState'

@@ -45,3 +45,12 @@ t.test('with unless-all, a router that is cut off fails /ready only if another o
   router.setDraining(true)
   t.equal(await check(), 503, 'a draining router fails in any case')
 })
+
+t.test('a new router passes /ready only after its first assignment, even if no other one does', async t => {
+  const { promise: firstAssignment, resolve } = Promise.withResolvers<void>()
+  const { call } = await startTestRouter(t, { firstAssignment, isAnotherReady: async () => false })
+  t.match(await call({ path: '/ready?unless-all=true' }), { status: 503, text: /no assignment/ })
+  t.equal((await call({ path: '/status' })).status, 200)
+  resolve()
+  t.equal((await call({ path: '/ready' })).status, 200)
+})

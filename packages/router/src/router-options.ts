@@ -108,6 +108,8 @@ export interface RouterOptions {
   readonly warnings: () => readonly string[]
   /** Says which host's clock is off, for `waiter status`. */
   readonly findClockProblem?: () => string | undefined
+  /** Resolves when the router has applied its first assignment. Until then it knows no instance. */
+  readonly firstAssignment?: Promise<void>
   /** Returns why the router is cut off from its cluster, for `/ready`. `advice` replaces that to check the network. */
   readonly findContactProblem?: (advice?: string) => string | undefined
   /** Whether a router behind `router-service` passes `/ready`. */

@@ -46,6 +46,8 @@ export interface RouterAgentOptions extends LeaderCallsOptions {
   readonly host: AgentHost
   /** Handles the leader's queries. If it is absent, the router responds to every query with null. */
   readonly answer?: AnswerQuestion
+  /** Called after each assignment has been applied. */
+  readonly onAssignment?: () => void
   readonly onLeaderEvent?: (event: LeaderEvent) => void
   readonly log: Logger
 }
@@ -286,6 +288,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#pieces = assignment.moreFollows ? change : undefined
     if (assignment.moreFollows) return
     host.applyAssignment(change)
+    this.#options.onAssignment?.()
     if (host.definitionOf !== undefined) this.#definitions.clear()
     this.#backoff.reset()
     const serviceIds = change.upserts.map(({ definition }) => definition.id)

@@ -82,6 +82,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const keyFiles = await openKeyFiles(settings, process.env, log)
   const fullDisks = watchFullDisks(message, store, log)
   let contact: ClusterContact | undefined
+  const firstAssignment = Promise.withResolvers<void>()
   const router: Router = await startRouter({
     routerId,
     nodeId,
@@ -133,6 +134,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
       [tls?.files, tls?.acme, keyFiles].flatMap(part => part?.warnings() ?? []).concat(clocks.findProblem() ?? []),
     findClockProblem: clocks.findProblem,
     findRefusal: async (...question) => (await import('./find-refusal.ts')).findRefusal(settings, ...question),
+    firstAssignment: firstAssignment.promise,
     findContactProblem: advice => {
       const problem = contact?.findProblem(advice)
       return problem && (clocks.findProblem() ?? problem)
@@ -175,6 +177,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     gossipAddress: () => gossip?.address() ?? '',
     host: router.table,
     answer: router.answer,
+    onAssignment: firstAssignment.resolve,
     onLeaderEvent: event => contact?.onLeaderEvent(event),
     log,
   })
