@@ -3,14 +3,13 @@ import { silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import { onlyControl } from '@waiter/protocol'
 import { createTestLogger, eventually } from '@waiter/testkit'
-import { RouterAgent } from '../src/agent/router-agent.ts'
 import t, { type Test } from 'tap'
+import { service } from '../../leader/test/support/leader-world.ts'
 import {
   type AttachRequest,
   type AttachResponse,
   CoordinatorServiceClient,
 } from '../../protocol/src/generated/waiter/v1/coordinator.ts'
-import { service } from '../../leader/test/support/leader-world.ts'
 import {
   auth,
   clients,
@@ -19,6 +18,7 @@ import {
   type RunningLeader,
   startLeader,
 } from '../../protocol/test/support/rpc-world.ts'
+import { RouterAgent } from '../src/agent/router-agent.ts'
 
 const hello = service('hello')
 
@@ -291,3 +291,25 @@ t.test(
     ])
   },
 )
+
+t.test('a router that leaves gives up its slots at once, and does not attach again', async t => {
+  const log = createTestLogger()
+  const { scheduler, server, leader } = await lead(t, { term: 1, log })
+  const [leaving, staying] = [new FakeHost(), new FakeHost()]
+  const agent = attach(t, server.address, leaving)
+  await leaving.changes.waitFor(() => true)
+  agent.needService(hello, [])
+  await eventually(() => scheduler.count('create') === 1 || undefined, 'the service')
+  attach(t, server.address, staying, 'router-2')
+  await staying.changes.waitFor(() => true)
+  await agent.leave()
+  const deaths = log.records.items.filter(({ fields }) => fields['event'] === 'router-dead')
+  t.strictSame(
+    deaths.map(({ fields }) => fields['routerId']),
+    ['router-1'],
+  )
+  t.strictSame(
+    leader.view().routers.map(({ routerId }) => routerId),
+    ['router-2'],
+  )
+})

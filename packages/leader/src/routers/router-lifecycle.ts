@@ -185,7 +185,7 @@ export class RouterLifecycle implements SessionSource {
     this.#lost.add(routerId, session, true)
   }
 
-  /** Handles a host's report that the router's process has exited. */
+  /** Handles a report that the router has ended, from its host or from the router itself. */
   ended(routerId: RouterId): void {
     const session = this.#state.sessions.get(routerId)
     if (session === undefined && !this.#lost.has(routerId)) return

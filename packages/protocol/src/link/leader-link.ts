@@ -360,5 +360,7 @@ export interface LeaderStream {
   noteReducedUse(): void
   /** Signals that `AgentHost.sessions` has a message for the leader. */
   noteSessions?(): void
+  /** Tells the leader that this router sends and lends nothing any more, so that its slots are free at once. */
+  leave?(): Promise<void>
   close(): void
 }

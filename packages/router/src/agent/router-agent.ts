@@ -24,6 +24,8 @@ import { RouterUplink } from './router-uplink.ts'
 const REPORT_FLOOR_MS = 50
 /** A full load report is sent at this interval, so that a lost report cannot keep an instance running. */
 const REPEAT_LOADS_MS = 30_000
+/** A stop waits this long for the leader to take note of it. A leader that misses it waits for the usual time-out. */
+const LEAVE_MS_MAX = 500
 const RECONNECT: BackoffLimits = { firstMs: 20, maxMs: 500 }
 
 type AttachStream = ClientDuplexStream<AttachRequest, AttachResponse>
@@ -166,6 +168,19 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
       this.#areSessionsDue = false
       this.#uplink?.sendSessions()
     })
+  }
+
+  async leave(): Promise<void> {
+    const stream = this.#stream
+    if (stream === undefined || !this.#isWelcome) return
+    // The leader ends the stream of a router that has ended, and this one must not attach again.
+    this.#isClosed = true
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const cancel = this.clock.schedule(LEAVE_MS_MAX, resolve)
+    stream.on('error', () => resolve()).on('end', resolve)
+    this.reportEnded(this.#options.routerId)
+    await promise
+    cancel()
   }
 
   close(): void {

@@ -211,8 +211,12 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
     stop: async graceMs => {
       for (const part of [drain, gossip, overview, asyncRequests, authentication.identityProvider]) part?.stop()
       api.close()
+      // The leader then moves each slot to another router as soon as its request has ended.
+      link?.setDraining(true)
       await Promise.all([stopServing({ server, table, leader: link?.leader }, graceMs), scheduledCalls.stop(graceMs)])
-      for (const part of [exchange, link]) part?.close()
+      exchange?.close()
+      await link?.leave?.()
+      link?.close()
       for (const mirror of mirrors) mirror.stop()
       await Promise.all(following)
       requestParts.descriptors.forget()
