@@ -1,5 +1,6 @@
 import {
   computeHealthCheckTarget,
+  GRPC_HEALTH_PATH,
   type HealthCheckFinding,
   type ServiceDefinition,
   type StartFindings,
@@ -317,6 +318,12 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
   const { status, problem } = check
   const isClientError = status !== null && status >= CLIENT_ERROR && status < SERVER_ERROR
   const symptom = status === BAD_REQUEST ? 'bad-request' : isClientError ? 'client-error' : undefined
+  if (check.path === GRPC_HEALTH_PATH && check.path !== effective['health-check-url'])
+    return {
+      text: `The health service of gRPC on port ${check.port} answered NOT_SERVING.`,
+      advice: `If it needs longer to start, raise ${grace}. If that answer is wrong, set health-check-grpc to false.`,
+      isCertain: false,
+    }
   // The front page of a new release stands in for a missing health page.
   if (status !== null && effective.release !== undefined && check.path !== effective['health-check-url'])
     return {

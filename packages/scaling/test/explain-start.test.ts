@@ -267,6 +267,14 @@ const ROWS: readonly Row[] = [
     isCertain: true,
   },
   {
+    story: 'is a gRPC server that does not serve',
+    flags: CONNECTED,
+    instance: { findings: { check: check({ path: '/grpc.health.v1.Health/Check', status: 503 }) } },
+    text: 'The health service of gRPC on port 10169 answered NOT_SERVING.',
+    advice: /raise grace-period-secs \(30\).*health-check-grpc/,
+    isCertain: false,
+  },
+  {
     story: 'was not ready',
     flags: CONNECTED,
     instance: { findings: { check: check({ status: 503 }) } },

@@ -165,7 +165,13 @@ export {
   type ServiceOverrides,
 } from './description/effective-description.ts'
 export { GUESSED_AFFINITY, isAffinityGuessed } from './description/guessed-affinity.ts'
-export { computeHealthCheckTarget, type HealthCheckTarget, healthCheckHost } from './description/health-check-target.ts'
+export {
+  asksGrpcHealth,
+  computeHealthCheckTarget,
+  GRPC_HEALTH_PATH,
+  type HealthCheckTarget,
+  healthCheckHost,
+} from './description/health-check-target.ts'
 export {
   computeInstanceEnvironment,
   type InstanceEnvironmentInput,

@@ -1,4 +1,5 @@
 import {
+  asksGrpcHealth,
   computeEffectiveDescription,
   createServicesConfig,
   findStatusPage,
@@ -81,4 +82,19 @@ t.test('M8 chooses the Host header of health checks', async t => {
     healthCheckHost(computeEffectiveDescription({ ...complete, ...core }, config), 10_007)
   t.equal(hostOf({}), 'localhost:10007')
   t.equal(hostOf({ 'health-check-host': 'shop.example.com' }), 'shop.example.com')
+})
+
+t.test("M12 asks gRPC's health service over HTTP/2, unless the token has a check of its own", async t => {
+  const asks = (changes: ServiceDescription): boolean => {
+    const core = { ...complete, 'backend-proto': 'h2c', ...changes } as const
+    return asksGrpcHealth({ core, effective: computeEffectiveDescription(core, config) })
+  }
+  t.equal(asks({}), true)
+  t.equal(asks({ 'backend-proto': 'h2' }), true)
+  t.equal(asks({ 'backend-proto': 'http', 'health-check-grpc': true }), false)
+  t.equal(asks({ 'health-check-proto': 'http' }), false)
+  t.equal(asks({ 'health-check-url': '/status' }), false)
+  t.equal(asks({ profile: 'web' }), false)
+  t.equal(asks({ 'health-check-grpc': false }), false)
+  t.equal(asks({ 'health-check-grpc': true, 'health-check-url': '/up' }), true)
 })

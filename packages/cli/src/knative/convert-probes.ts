@@ -13,8 +13,10 @@ const FAILURES = 3
 /** How long Waiter waits for the answer to a health check. */
 const CHECK_TIMEOUT_SECS = 5
 const DEADLINE = 'serving.knative.dev/progress-deadline'
-const OTHER_KINDS = ['exec', 'grpc']
-const BY_HTTP = 'Waiter asks by HTTP'
+const OTHER_KINDS = {
+  exec: 'Waiter asks by HTTP',
+  grpc: 'with `backend-proto: h2c`, Waiter asks the port of the service about the whole server',
+}
 
 /** Converts the probes of the serving container. Waiter uses one health check for all three. */
 export function convertProbes({ fields: container, portNames }: ConvertedContainer, annotations: Fields): JsonObject {
@@ -54,7 +56,7 @@ function noteTiming(probe: Fields): void {
 }
 
 function pathOf(probe: Fields, portNames: readonly string[]): string | undefined {
-  for (const kind of OTHER_KINDS) if (probe.has(kind)) probe.note([kind], BY_HTTP)
+  for (const [kind, note] of Object.entries(OTHER_KINDS)) if (probe.has(kind)) probe.note([kind], note)
   const http = probe.map('httpGet')
   for (const action of [http, probe.map('tcpSocket')]) {
     const port = action.scalar('port') ?? ''

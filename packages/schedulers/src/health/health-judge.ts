@@ -26,7 +26,7 @@ export interface HealthCheck {
 }
 
 /** The settings that determine how a health check is judged. They may change while an instance runs. */
-export type HealthRules = Pick<ServiceDefinition, 'effective' | 'statusPage'>
+type HealthRules = Pick<ServiceDefinition, 'effective' | 'statusPage'>
 
 /**
  * Decides from health checks whether an instance is in service, and whether it must be replaced. Uses no clock or

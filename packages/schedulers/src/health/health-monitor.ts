@@ -1,7 +1,16 @@
 import type { CancelTimer, Clock, Millis } from '@waiter/base'
-import { computeHealthCheckTarget, type HealthCheckFinding, healthCheckHost, judgeHealthStatus } from '@waiter/services'
+import {
+  asksGrpcHealth,
+  computeHealthCheckTarget,
+  GRPC_HEALTH_PATH,
+  type HealthCheckFinding,
+  healthCheckHost,
+  judgeHealthStatus,
+  type ServiceDefinition,
+} from '@waiter/services'
 import type { InstanceFlag, InstanceState } from '../scheduler.ts'
-import { HealthJudge, type HealthRules, mayBeFull } from './health-judge.ts'
+import { isGrpcNotServing, NOT_SERVING_STATUS } from './grpc-health.ts'
+import { HealthJudge, mayBeFull } from './health-judge.ts'
 import { findListener, type ProbeResult, type ProbeTarget, probeHealth } from './health-probe.ts'
 
 /** The delay before the first probe of a new process. No server starts listening faster than this. */
@@ -69,7 +78,7 @@ const FRONT_PAGE = '/'
 const BROKEN_STATUSES: ReadonlySet<number> = new Set([500, 502, 503, 504])
 
 export interface HealthMonitorOptions {
-  readonly rules: () => HealthRules
+  readonly rules: () => ServiceDefinition
   /** The addresses to probe, in order of preference. */
   readonly hosts: readonly string[]
   /** The port to which client requests are forwarded. */
@@ -142,6 +151,8 @@ export class HealthMonitor {
   #checkedAtMs = Number.NEGATIVE_INFINITY
   #isSpread = false
   #isCheckWanted = false
+  /** True if the last response of gRPC's health service was NOT_SERVING. */
+  #isNotServing = false
   /** Until this time, check timeouts are ignored because the instance is busy with requests. */
   #busyUntilMs = Number.NEGATIVE_INFINITY
 
@@ -262,6 +273,10 @@ export class HealthMonitor {
     const probed = await probeHealth(target, signal)
     const isClosed = isProxied && (probed.kind === 'hangup' || probed.kind === 'tls-error')
     const result: ProbeResult = isClosed ? { kind: 'refused' } : probed
+    if (result.kind === 'response' && (await this.#saysNotServing(target, result))) {
+      const host = page === undefined ? result.host : null
+      return { result: { ...result, status: NOT_SERVING_STATUS }, port: asked.port, host, path: GRPC_HEALTH_PATH }
+    }
     if (page === undefined) {
       const checked = { result, port, host: 'host' in result ? result.host : null }
       return this.#needsFrontPage(result) ? await this.#probeFrontPage(target, checked) : checked
@@ -277,6 +292,15 @@ export class HealthMonitor {
     const isPortClosed =
       listener.kind === 'refused' && !this.#hasListened && result.status >= 200 && result.status < 300
     return { result: isPortClosed ? result : listener, port, host: null, isPortClosed }
+  }
+
+  /** Asks gRPC's health service after a check that would pass. While it does not respond, its last response holds. */
+  async #saysNotServing(target: ProbeTarget, { host, status }: { host: string; status: number }): Promise<boolean> {
+    const rules = this.#options.rules()
+    if (!asksGrpcHealth(rules) || judgeHealthStatus(status, rules) === 'failed') return false
+    const answer = await isGrpcNotServing({ ...target, hosts: [host], timeoutMs: ANSWER_MS_MAX }, this.#abort.signal)
+    this.#isNotServing = answer ?? this.#isNotServing
+    return this.#isNotServing
   }
 
   /** Whether this is the start of a release that has never been healthy, and that has no health endpoint. */

@@ -1,6 +1,6 @@
-import { connect as connectH2, constants } from 'node:http2'
+import { type ClientHttp2Session, connect as connectH2, constants, type OutgoingHttpHeaders } from 'node:http2'
 import { connect as connectTcp, isIPv4, type Socket } from 'node:net'
-import { connect as connectTls, type TLSSocket } from 'node:tls'
+import { connect as connectTls } from 'node:tls'
 import type { BackendProto } from '@waiter/services'
 
 /** The size limit of the status line in a health check response. A longer line is treated as invalid HTTP. */
@@ -62,10 +62,19 @@ export type ListenerResult = NoConnection | { readonly kind: 'found'; readonly h
 
 /** Performs one health check: connect, GET, read the status. Never throws. */
 export function probeHealth(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
+  return probeWith(target.proto === 'h2' || target.proto === 'h2c' ? askH2 : askH1, target, signal)
+}
+
+/** Sends one request on an open connection, and reports its result. */
+export type Ask = (target: ProbeTarget, socket: Socket, host: string, finish: Finish) => void
+
+/** Connects, with TLS if the protocol has it, and lets `ask` use the connection. Never throws. */
+export function probeWith(ask: Ask, target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
   return connectFirst<ProbeResult>(target, signal, (socket, host, finish) => {
     target.onConnected?.()
     try {
-      ask(target, socket, host, finish)
+      if (target.proto === 'https' || target.proto === 'h2') askSecurely(ask, target, socket, host, finish)
+      else ask(target, socket, host, finish)
     } catch {
       finish({ kind: 'hangup', host }) // a path that HTTP/2 cannot send
     }
@@ -151,13 +160,7 @@ function limitBody(socket: Socket): void {
 
 type Finish = (result: ProbeResult) => void
 
-function ask(target: ProbeTarget, socket: Socket, host: string, finish: Finish): void {
-  const isSecure = target.proto === 'https' || target.proto === 'h2'
-  if (!isSecure) {
-    if (target.proto === 'h2c') askH2(target, socket, host, finish)
-    else askH1(target, socket, host, finish)
-    return
-  }
+function askSecurely(ask: Ask, target: ProbeTarget, socket: Socket, host: string, finish: Finish): void {
   const secure = connectTls({
     socket,
     // Do not verify the certificate, because an instance may use a self-signed one.
@@ -168,13 +171,12 @@ function ask(target: ProbeTarget, socket: Socket, host: string, finish: Finish):
   secure.once('error', onError)
   secure.once('secureConnect', () => {
     secure.removeListener('error', onError)
-    if (target.proto === 'h2') askH2(target, secure, host, finish)
-    else askH1(target, secure, host, finish)
+    ask(target, secure, host, finish)
   })
   socket.once('close', () => finish({ kind: 'tls-error', host }))
 }
 
-function askH1(target: ProbeTarget, socket: Socket | TLSSocket, host: string, finish: Finish): void {
+function askH1(target: ProbeTarget, socket: Socket, host: string, finish: Finish): void {
   let head = ''
   let bodyBytes = 0
   let hasStatus = false
@@ -235,33 +237,42 @@ function looksLikeHttp(head: string): boolean {
   return 'HTTP/1.'.startsWith(head.slice(0, 7))
 }
 
-/**
- * Probes over HTTP/2. Older gRPC servers (grpc-go, and so etcd) reset a non-gRPC request; newer ones respond with 415.
- */
-function askH2(target: ProbeTarget, socket: Socket | TLSSocket, host: string, finish: Finish): void {
+/** Begins HTTP/2 on a connection. The end of the session is reported as a hang-up. */
+export function openH2(target: ProbeTarget, socket: Socket, host: string, finish: Finish): ClientHttp2Session {
   const scheme = target.proto === 'h2' ? 'https' : 'http'
   const session = connectH2(`${scheme}://${target.authority}`, { createConnection: () => socket })
   const onHangup = (): void => {
     finish({ kind: 'hangup', host })
     session.destroy()
   }
-  session.on('error', onHangup)
-  session.on('close', onHangup)
+  return session.on('error', onHangup).on('close', onHangup)
+}
+
+export function h2FieldsOf(target: ProbeTarget): OutgoingHttpHeaders {
   const { method = 'GET', purpose = 'health-check' } = target
-  const request = session.request({
+  return {
     ':method': method,
     ':authority': target.authority,
     ':path': escapePath(target.path),
     'user-agent': `waiter-${purpose}`,
     'x-waiter-request-type': purpose,
     ...credentialsOf(target),
-  })
+  }
+}
+
+/**
+ * Probes over HTTP/2. Older gRPC servers (grpc-go, and so etcd) reset a non-gRPC request; newer ones respond with 415.
+ */
+function askH2(target: ProbeTarget, socket: Socket, host: string, finish: Finish): void {
+  const session = openH2(target, socket, host, finish)
+  const request = session.request(h2FieldsOf(target))
   const onReset = (): void => {
     // Treat a reset of only this stream as a gRPC server's 415. A peer that does not speak HTTP/2 would end the whole
     // session.
     if (request.rstCode === constants.NGHTTP2_PROTOCOL_ERROR && !session.destroyed)
       finish({ kind: 'response', host, status: constants.HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE })
-    onHangup()
+    else finish({ kind: 'hangup', host })
+    session.destroy()
   }
   request.on('error', onReset)
   request.on('close', onReset)

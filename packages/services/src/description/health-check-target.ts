@@ -1,4 +1,5 @@
-import type { EffectiveDescription } from '../model/description.ts'
+import { HEALTH_CHECK_ENTRIES } from '../keys/health-entries.ts'
+import type { EffectiveDescription, ServiceDefinition } from '../model/description.ts'
 import type { BackendProto } from '../model/parameters.ts'
 
 /** The port, protocol and URL of an instance's health check. */
@@ -20,6 +21,17 @@ export function computeHealthCheckTarget(effective: EffectiveDescription): Healt
     url: effective['health-check-url'],
     isAuthenticated: effective['health-check-authentication'] === 'standard',
   }
+}
+
+/** The method of gRPC's standard health service. */
+export const GRPC_HEALTH_PATH = '/grpc.health.v1.Health/Check'
+
+/** Returns true if health checks also ask gRPC's health service (rule M12). */
+export function asksGrpcHealth({ core, effective }: Pick<ServiceDefinition, 'core' | 'effective'>): boolean {
+  const { proto, url } = computeHealthCheckTarget(effective)
+  if (proto !== 'h2' && proto !== 'h2c') return false
+  const hasOwnCheck = core['health-check-url'] !== undefined || url !== HEALTH_CHECK_ENTRIES['health-check-url'].default
+  return effective['health-check-grpc'] ?? !hasOwnCheck
 }
 
 /**
