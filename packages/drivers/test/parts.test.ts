@@ -44,8 +44,35 @@ for (const [streak, factor, want, story] of [
 
 const record = (id: number, state: 'failed' | 'killed', more: Partial<InstanceRecord> = {}): InstanceRecord =>
   ({ serviceId: 's', instanceId: `s.${id}`, state, healthyAtMs: null, endedAtMs: id, ...more }) as InstanceRecord
-const failing = (streak: number, healthyMs = 0): Instance =>
-  ({ healthyMs, setup: { streak }, record: { state: 'failed' } }) as unknown as Instance
+const failing = (streak: number, healthyMs?: number): Instance => {
+  const record = { state: 'failed', healthyAtMs: healthyMs === undefined ? null : 0 }
+  return { healthyMs: healthyMs ?? 0, setup: { streak }, record } as unknown as Instance
+}
+
+/** Returns the pause after each of these lives, which are times in service. */
+function pausesAfter(livesMs: readonly (number | undefined)[], isUsed = true): number[] {
+  const service = createServiceState(createExampleDefinition('s', 'true'), 1, 0)
+  let nowMs = 60_000
+  return livesMs.map(healthyMs => {
+    nowMs = Math.max(nowMs, service.startsFromMs) + (healthyMs ?? 0)
+    if (isUsed) service.usedAtMs = nowMs
+    applyFailure(service, failing(service.streak, healthyMs), nowMs)
+    return Math.max(0, service.startsFromMs - nowMs) / 1_000
+  })
+}
+
+t.test('back-off: a page that ends the process, and its retry, cause no pause', async t => {
+  const lives = Array.from({ length: 100 }, (_, index) => (index % 2 === 0 ? 2_000 : 0))
+  t.strictSame(new Set(pausesAfter(lives)), new Set([0]))
+})
+
+t.test('back-off: a crash loop pauses, also while it gets requests', async t => {
+  const lives = (healthyMs?: number) => Array.from({ length: 13 }, () => healthyMs)
+  const growing = [0, 1, 2, 4, 8, 16, 32, 60, 60, 60, 60, 60, 60]
+  t.strictSame(pausesAfter(lives()), growing, 'failed starts')
+  t.strictSame(pausesAfter(lives(5_000), false), growing, 'no request can be the cause')
+  t.strictSame(pausesAfter(lives(50)), [0, 0, 0, 0, 0, ...growing.slice(0, 8)])
+})
 
 t.test('back-off: ten instances of one round that fail together count once', async t => {
   const service = createServiceState(createExampleDefinition('s', 'true'), 10, 0)
@@ -60,9 +87,9 @@ t.test('back-off: ten instances of one round that fail together count once', asy
 t.test('back-off: a long healthy period resets the failure count', async t => {
   const service = createServiceState(createExampleDefinition('s', 'true'), 1, 0)
   service.streak = 7
-  applyFailure(service, failing(7, 10_000), 10_000)
+  applyFailure(service, failing(7, 10_000), 60_000)
   t.equal(service.streak, 1)
-  applyFailure(service, failing(7, 9_999), 10_000)
+  applyFailure(service, failing(7, 9_999), 60_000)
   t.equal(service.streak, 8, 'but not one that was healthy only shortly')
 })
 

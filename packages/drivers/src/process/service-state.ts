@@ -4,8 +4,10 @@ import { obstacleOf } from '@waiter/schedulers'
 import {
   computeBackoffMs,
   countAllowed,
+  judgeCrash,
   keepNewestEnded,
   REST_AFTER_MS,
+  SPARE_RESTARTS_MAX,
   SUCCESS_HEALTHY_MS,
 } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
@@ -22,6 +24,8 @@ export interface ServiceState {
   ended: InstanceRecord[]
   /** The number of consecutive failed starts. Instances that fail together count once. */
   streak: number
+  /** See `judgeCrash`. */
+  spareRestarts: number
   /** The earliest time at which a replacement may start. */
   startsFromMs: Millis
   cancelRetry: CancelTimer | undefined
@@ -46,6 +50,7 @@ export function createServiceState(definition: ServiceDefinition, requested: num
     running: new Map(),
     ended: [],
     streak: 0,
+    spareRestarts: SPARE_RESTARTS_MAX,
     startsFromMs: 0,
     cancelRetry: undefined,
     problem: null,
@@ -156,12 +161,16 @@ const IDLE_AFTER_MS = 1_000
  */
 const IDLE_EXIT_PAUSE_MS = 500
 
-/** Records a failure and schedules the next start: immediately after the first failure, then with back-off. */
+/** Records a failure and schedules the next start: at once after a crash or a first failure, then with back-off. */
 export function applyFailure(service: ServiceState, instance: Instance, nowMs: Millis): void {
-  const wasSuccess = instance.healthyMs >= SUCCESS_HEALTHY_MS
-  service.streak = wasSuccess ? 1 : Math.max(service.streak, instance.setup.streak + 1)
-  applyBackoff(service, nowMs)
-  const isIdleExit = instance.record.state === 'killed' && nowMs - service.usedAtMs >= IDLE_AFTER_MS
+  const healthyMs = instance.record.healthyAtMs === null ? null : instance.healthyMs
+  const unusedMs = nowMs - service.usedAtMs
+  const { isSpared, spareRestarts } = judgeCrash(service.spareRestarts, { healthyMs, unusedMs })
+  service.spareRestarts = spareRestarts
+  if (instance.healthyMs >= SUCCESS_HEALTHY_MS) service.streak = 1
+  else if (!isSpared) service.streak = Math.max(service.streak, instance.setup.streak + 1)
+  if (!isSpared) applyBackoff(service, nowMs)
+  const isIdleExit = instance.record.state === 'killed' && unusedMs >= IDLE_AFTER_MS
   if (isIdleExit) service.startsFromMs = Math.max(service.startsFromMs, nowMs + IDLE_EXIT_PAUSE_MS)
 }
 

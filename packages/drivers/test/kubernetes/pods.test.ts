@@ -6,7 +6,7 @@ import { type AccessRule, findDenial } from '../../src/kubernetes/spec/access.ts
 import { findNoRoom } from '../../src/kubernetes/state/find-no-room.ts'
 import { describeFailedCreate, readEventTrouble, readPodTrouble } from '../../src/kubernetes/state/trouble.ts'
 import { assertRunnable } from '../../src/process/assert-runnable.ts'
-import { createWorld, web, webOf } from './world.ts'
+import { createWorld, podNamesOf, web, webOf } from './world.ts'
 
 const DEFAULT = '/api/v1/namespaces/default'
 const EVERYTHING: AccessRule[] = [
@@ -363,6 +363,19 @@ t.test('a restarted container and the replacement of an evicted pod are new inst
     message: 'Evicted: The node was low on resource: memory.',
   })
   t.not((await view.untilHealthy('s', 1))[0]?.host, first?.host)
+})
+
+t.test("a pod that has served does not wait for the kubelet's back-off", async t => {
+  const { cluster, lead } = await createWorld(t, { timeScale: 1 })
+  const { start, view } = await lead()
+  const instances = [...(await start(web('s', { 'restart-backoff-factor': 1_000 }), 1))]
+  for (let crashes = 0; crashes < 4; crashes++) {
+    const [name] = podNamesOf(instances.slice(-1))
+    cluster.killContainer(cluster.pods().find(pod => pod.metadata.name === name)!)
+    await view.untilEnded('s', instances.at(-1)!.instanceId)
+    instances.push(...(await view.untilHealthy('s', 1)))
+  }
+  t.equal(new Set(podNamesOf(instances)).size, 3, 'the kubelet restarts each pod once without a pause')
 })
 
 t.test('a crash loop shows its output, and logs belong to one run', async t => {

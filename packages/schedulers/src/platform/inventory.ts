@@ -157,6 +157,11 @@ export class Inventory {
     if (service !== undefined) noteServiceUse(service, this.#options.clock.nowMs())
   }
 
+  /** Returns the time since the service was last used. */
+  unusedMs(id: ServiceId): number {
+    return this.#options.clock.nowMs() - (this.#services.get(id)?.usedAtMs ?? Number.NEGATIVE_INFINITY)
+  }
+
   noteBusy(ref: InstanceRef, forMs: number): void {
     this.findRunning(ref)?.noteBusy(forMs)
   }

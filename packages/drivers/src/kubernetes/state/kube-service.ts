@@ -1,6 +1,6 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { StartError } from '@waiter/schedulers'
-import { PostponedStarts, type RemoteInstance } from '@waiter/schedulers/driver'
+import { PostponedStarts, type RemoteInstance, SPARE_RESTARTS_MAX } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { PodFacts } from './read-pod.ts'
 import type { SetFacts } from './read-replica-set.ts'
@@ -22,6 +22,8 @@ export interface PodEntry {
    * already been reported as ended.
    */
   endedBelow: number
+  /** True if the last end of the pod's container was a crash that needs no pause (`judgeCrash`). */
+  isSpared?: boolean
   /** The latest warning in the pod's events, and when the events were last read. */
   warning: Trouble | null
   eventsReadAtMs: Millis
@@ -60,6 +62,8 @@ export interface KubeService {
   retriedAtMs: Millis
   /** The series of retries that requests have caused: their number, and the time and reason of the last one. */
   retries: { readonly count: number; readonly sinceMs: Millis; readonly trouble: Trouble | null } | undefined
+  /** See `judgeCrash`. */
+  spareRestarts: number
 }
 
 export function createService(id: ServiceId): KubeService {
@@ -78,6 +82,7 @@ export function createService(id: ServiceId): KubeService {
     onStandby: undefined,
     retriedAtMs: 0,
     retries: undefined,
+    spareRestarts: SPARE_RESTARTS_MAX,
   }
   return service
 }

@@ -5,6 +5,7 @@ import {
   type InstanceFacts,
   type InstanceHooks,
   type Inventory,
+  judgeCrash,
 } from '@waiter/schedulers/driver'
 import { APP_CONTAINER, containerPortsOf, SECRETS_REVISION_FIELD, type ServiceDefinition } from '@waiter/services'
 import { sumMemoryMb } from '../spec/standby-requests.ts'
@@ -43,6 +44,7 @@ export function syncInstances(service: KubeService, entry: PodEntry, context: In
     }
     const facts = describeRun(pod, run, definition)
     if (run.end !== null) {
+      noteCrash(service, entry, context)
       if (entry.instance === undefined) inventory.addEnded(facts, describeExit(run.end, facts.healthyAtMs !== null))
       else entry.instance.exit(run.end)
       entry.instance = undefined
@@ -58,6 +60,16 @@ export function syncInstances(service: KubeService, entry: PodEntry, context: In
       if (trouble?.code) entry.instance?.end({ state: 'failed', message: trouble.message })
     }
   }
+}
+
+function noteCrash(service: KubeService, entry: PodEntry, { inventory, clock }: InstanceContext): void {
+  const healthyAtMs = entry.instance?.record.healthyAtMs ?? null
+  const { isSpared, spareRestarts } = judgeCrash(service.spareRestarts, {
+    healthyMs: healthyAtMs === null ? null : clock.wallMs() - healthyAtMs,
+    unusedMs: inventory.unusedMs(service.id),
+  })
+  service.spareRestarts = spareRestarts
+  entry.isSpared = isSpared
 }
 
 function isWanted(service: KubeService, pod: PodFacts, { instanceId, healthyAtMs }: InstanceFacts): boolean {

@@ -47,7 +47,8 @@ export function listRetries(options: RetriesOptions): (() => Promise<void>)[] {
       const isDue = isRetryDue(service, options)
       service.retriedAtMs = nowMs
       if (!isDue) return () => options.sets.retry(service)
-      const count = (service.retries?.count ?? 0) + 1
+      const count = (service.retries?.count ?? 0) + (isSpared(service) ? 0 : 1)
+      for (const pod of stayingPods(service)) pod.isSpared = false
       service.retries = { count, sinceMs: nowMs, trouble: findStuckTrouble(service) }
       return () => retry(service, options)
     })
@@ -69,10 +70,16 @@ function hasFailed(service: KubeService): boolean {
   return Boolean(service.set?.trouble) || stayingPods(service).some(isStuck)
 }
 
-/** Whether Waiter's back-off has passed, and the service has been asked for since the last attempt. */
+/** Whether a pod waits in the kubelet's back-off after a crash that needs no pause. */
+function isSpared(service: KubeService): boolean {
+  return stayingPods(service).some(pod => pod.isSpared === true && isStuck(pod))
+}
+
+/** Whether no pause is needed, or Waiter's back-off has passed and the service has been asked for since the last attempt. */
 function isRetryDue(service: KubeService, { inventory, clock }: RetriesOptions): boolean {
   const { retries, definition, id } = service
   if (retries === undefined || definition === undefined || !hasFailed(service)) return false
+  if (isSpared(service)) return true
   // Kubernetes has made the first attempt and the second, which follows at once.
   const pauseMs = computeBackoffMs(retries.count + 2, definition.effective['restart-backoff-factor'])
   return clock.nowMs() >= retries.sinceMs + pauseMs && (inventory.services.get(id)?.usedAtMs ?? 0) > retries.sinceMs

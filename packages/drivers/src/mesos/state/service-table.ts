@@ -28,6 +28,8 @@ export interface Service {
   readonly tasks: Set<Task>
   /** The number of consecutive failed starts. */
   streak: number
+  /** See `judgeCrash`. Absent until the first failure. */
+  spareRestarts?: number
   /** The value of `streak` after the last failure of a task that ran. Absent if this streak has no such failure. */
   streakAtCrash?: number | undefined
   /** True if a task has become healthy since the last failure. */

@@ -4,6 +4,8 @@ import {
   computeStopGraceMs,
   type InstanceFacts,
   type Inventory,
+  judgeCrash,
+  SPARE_RESTARTS_MAX,
   SUCCESS_HEALTHY_MS,
 } from '@waiter/schedulers/driver'
 import type { TaskName, TaskStatus } from '../api/messages.ts'
@@ -264,12 +266,26 @@ export class TaskTracker {
     const { service, streak, stored } = task
     // A failed start after a successful one begins a new count, so that one bad agent does not slow the service down.
     const isFirst = this.#hasSucceeded(task) || (!stored.healthyAtMs && service.hasRecovered)
-    service.streak = isFirst ? 1 : Math.max(service.streak, streak + 1)
+    const isSpared = this.#spare(task)
+    if (isFirst) service.streak = 1
+    else if (!isSpared) service.streak = Math.max(service.streak, streak + 1)
     service.hasRecovered = false
     if (task.instance !== undefined) service.streakAtCrash = service.streak
     else if (isFirst) service.streakAtCrash = undefined
+    if (isSpared) return
     const delayMs = computeBackoffMs(service.streak, service.definition.effective['restart-backoff-factor'])
     service.startsFromMs = Math.max(service.startsFromMs, this.#options.clock.nowMs() + delayMs)
+  }
+
+  /** Uses one of the service's spare restarts, if the end of this task deserves it. */
+  #spare({ service, stored }: Task): boolean {
+    const { clock, inventory } = this.#options
+    const { isSpared, spareRestarts } = judgeCrash(service.spareRestarts ?? SPARE_RESTARTS_MAX, {
+      healthyMs: stored.healthyAtMs ? clock.wallMs() - stored.healthyAtMs : null,
+      unusedMs: inventory.unusedMs(stored.serviceId),
+    })
+    service.spareRestarts = spareRestarts
+    return isSpared
   }
 
   #factsOf({ stored }: Task): InstanceFacts {

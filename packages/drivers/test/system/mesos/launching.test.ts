@@ -145,3 +145,17 @@ t.test('failures come with their reason', async t => {
   t.match(view.services.get('image')?.startError?.message, "Failed to pull image 'absent'")
   await t.rejects(scheduler.create(define({ 'service-account': 'a' }, 'pod'), 1, FENCE), /not support service-account/)
 })
+
+t.test('a task that has served is launched again without a pause', async t => {
+  const { mesos, lead } = await startRig(t)
+  const { view, serve } = lead()
+  // The third failed start would pause for a minute.
+  let instances: readonly { instanceId: string }[] = await serve(1, { 'restart-backoff-factor': 100 })
+  for (let crashes = 0; crashes < 4; crashes++) {
+    const { instanceId } = instances[0]!
+    for (const { execution } of mesos.running()) execution?.signal('SIGKILL')
+    await view.untilEnded('s', instanceId)
+    instances = await view.untilHealthy('s', 1)
+  }
+  t.equal(mesos.launched().length, 5)
+})
