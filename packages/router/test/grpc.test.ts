@@ -1,7 +1,8 @@
+import { status } from '@grpc/grpc-js'
 import t from 'tap'
 import type { ErrorContext } from '../src/errors/error-context.ts'
 import { renderRequestError } from '../src/errors/error-response.ts'
-import { isBusyStatus, isGrpcRequest } from '../src/errors/grpc.ts'
+import { classifyResult, isGrpcRequest } from '../src/errors/grpc.ts'
 
 const context: ErrorContext = {
   cid: 'cid-1',
@@ -30,12 +31,31 @@ t.test('detects gRPC calls', async t => {
   ]
   for (const [sentence, httpVersion, contentType, expected] of rows)
     t.equal(isGrpcRequest({ httpVersion, get: () => contentType }), expected, sentence)
-  t.ok(isBusyStatus('14'))
-  t.notOk(isBusyStatus('13') || isBusyStatus(undefined))
+})
+
+t.test("a gRPC status stands for an HTTP status, and a caller's error for none from 500 on", async t => {
+  const names = Object.keys(status).filter(name => !/^\d/.test(name)) as (keyof typeof status)[]
+  const namesWith = (isWanted: (result: number) => boolean) =>
+    names.filter(name => isWanted(classifyResult(200, String(status[name]))))
+  t.strictSame(
+    namesWith(result => result < 400),
+    ['OK'],
+  )
+  t.strictSame(
+    namesWith(result => result >= 500),
+    ['UNKNOWN', 'DEADLINE_EXCEEDED', 'INTERNAL', 'UNAVAILABLE', 'DATA_LOSS'],
+  )
+  t.strictSame(
+    namesWith(result => result === 429 || result === 503),
+    ['RESOURCE_EXHAUSTED', 'UNAVAILABLE'],
+  )
+  for (const other of ['17', '', 'constructor']) t.equal(classifyResult(200, other), 400, `the code '${other}'`)
+  t.equal(classifyResult(204, undefined), 204)
+  t.equal(classifyResult(502, '0'), 502, 'a gRPC client ignores the code after such a status')
 })
 
 t.test('an error is trailers only: status 200, a gRPC status, the message in one line of ASCII', async t => {
-  const rows: [status: number, code: string][] = [
+  const rows: [httpStatus: number, code: string][] = [
     [400, '3'],
     [401, '16'],
     [403, '7'],
@@ -46,11 +66,11 @@ t.test('an error is trailers only: status 200, a gRPC status, the message in one
     [504, '4'],
     [418, '2'],
   ]
-  for (const [status, code] of rows) {
-    const answer = renderRequestError({ status, message: 'no' }, context)
+  for (const [httpStatus, code] of rows) {
+    const answer = renderRequestError({ status: httpStatus, message: 'no' }, context)
     t.equal(answer.status, 200)
     t.equal(answer.body, undefined)
-    t.strictSame(new Map(answer.headers).get('grpc-status'), code, `status ${status}`)
+    t.strictSame(new Map(answer.headers).get('grpc-status'), code, `status ${httpStatus}`)
   }
   const answer = renderRequestError({ status: 503, message: '100 % full\n  try später' }, context)
   const headers = new Map(answer.headers)

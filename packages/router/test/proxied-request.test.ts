@@ -251,7 +251,10 @@ t.test('gRPC status 14 in headers or trailers counts as busy; the backend protoc
     t.equal(target.protocol, protocol)
     const get = (name: string) => (name === 'grpc-status' ? grpcStatus : undefined)
     if (from === 'onResponseHead') target.onResponseHead?.(200, get, 1)
-    else target.onResponseTrailers?.(get)
+    else {
+      target.onResponseHead?.(200, () => undefined, 0)
+      target.onResponseTrailers?.(get)
+    }
     fake.end(completed(200))
     t.match(w.counts, { successful: 1 })
     t.equal(w.runtime.machine.instanceStates()[0]?.consecutiveFailures, failures, `${protocol} ${grpcStatus} ${from}`)

@@ -24,19 +24,51 @@ const UNKNOWN_CODE = 2
  * own code.
  */
 export const GRPC_HTTP_STATUS = 200
-/** gRPC's UNAVAILABLE, which means that the backend is overloaded. */
-const BUSY = '14'
+
+/**
+ * The HTTP status that means the same as a `grpc-status`, as in Google's `code.proto`. UNIMPLEMENTED differs from it,
+ * because a call of an unknown method is the caller's error, like a request for an unknown page.
+ */
+const STATUSES: ReadonlyMap<string, number> = new Map([
+  ['0', 200], // OK
+  ['1', 499], // CANCELLED
+  ['2', 500], // UNKNOWN
+  ['3', 400], // INVALID_ARGUMENT
+  ['4', 504], // DEADLINE_EXCEEDED
+  ['5', 404], // NOT_FOUND
+  ['6', 409], // ALREADY_EXISTS
+  ['7', 403], // PERMISSION_DENIED
+  ['8', 429], // RESOURCE_EXHAUSTED
+  ['9', 400], // FAILED_PRECONDITION
+  ['10', 409], // ABORTED
+  ['11', 400], // OUT_OF_RANGE
+  ['12', 404], // UNIMPLEMENTED
+  ['13', 500], // INTERNAL
+  ['14', 503], // UNAVAILABLE
+  ['15', 500], // DATA_LOSS
+  ['16', 401], // UNAUTHENTICATED
+])
+/** Some applications invent further codes for their callers' errors, so such a code is no evidence of a failure. */
+const OTHER_CODE_STATUS = 400
 
 const GRPC_CONTENT_TYPE = /^application\/grpc(?:$|[+;])/
 
 /** Returns true for a gRPC call, which requires HTTP/2. */
 export function isGrpcRequest(head: Pick<RequestHead, 'httpVersion' | 'get'>): boolean {
-  return head.httpVersion === '2.0' && GRPC_CONTENT_TYPE.test(head.get('content-type') ?? '')
+  return head.httpVersion === '2.0' && isGrpcType(head.get('content-type'))
 }
 
-/** Checks whether a `grpc-status` means that the instance is overloaded. */
-export function isBusyStatus(grpcStatus: string | undefined): boolean {
-  return grpcStatus === BUSY
+export function isGrpcType(contentType: string | undefined): boolean {
+  return contentType !== undefined && GRPC_CONTENT_TYPE.test(contentType)
+}
+
+/**
+ * Returns the HTTP status that a response stands for. Metrics, the verdicts on versions and instances, and `auto-tune`
+ * all use this status, so none of them needs to know of gRPC.
+ */
+export function classifyResult(status: number, grpcStatus: string | undefined): number {
+  if (grpcStatus === undefined || status !== GRPC_HTTP_STATUS) return status
+  return STATUSES.get(grpcStatus) ?? OTHER_CODE_STATUS
 }
 
 /** Maps the HTTP status of a Waiter error to a `grpc-status`. */

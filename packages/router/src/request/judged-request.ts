@@ -1,6 +1,6 @@
 import type { HeaderGetter } from '@waiter/proxy'
 import type { FailureKind } from '@waiter/services'
-import { isBusyStatus } from '../errors/grpc.ts'
+import { classifyResult, GRPC_HTTP_STATUS, isGrpcType } from '../errors/grpc.ts'
 import { isRefusal } from '../routes/route-ticket.ts'
 import { NEVER } from './logged-request.ts'
 import { TargetedRequest } from './targeted-request.ts'
@@ -8,21 +8,48 @@ import { isUnknownSession } from './unknown-session.ts'
 
 /** A request that ends without a response after this time has failed at its instance, even if its client ended it. */
 export const IN_VAIN_MS = 1_000
+/** A gRPC call that is still open so long after its first message is a stream, whose status may come hours later. */
+const STREAM_MS = 1_000
 
 /** The part of a `ProxiedRequest` that records what a response says about its instance and its version. */
 export abstract class JudgedRequest extends TargetedRequest {
   /** True if an instance may already have received the request. */
   isRepeated = false
-  /** True if a gRPC backend has said that it is unavailable. */
-  protected isBusy = false
+  /** The HTTP status that the response stands for, or 0 before its head. The trailers of a gRPC call can change it. */
+  protected result = 0
+  /** True once the response has counted for its instance. */
+  #isCounted = false
+  #cancelStreamTimer: (() => void) | undefined
   /** True while the request is among the answered event streams of its instance. */
   #isCountedStream = false
 
   /** Records a result for the comparison of the instance with its siblings. */
   protected countOutcome(isFailed: boolean): void {
-    const isOverload =
-      isFailed && (this.status === 503 || this.isBusy || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS)
+    const isOverload = isFailed && (this.result === 503 || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS)
     this.load.outcomes?.count(this.instance!.instanceId, this.parts.exchange.head, isFailed, this.isApart, isOverload)
+  }
+
+  /** Counts the response for its instance, unless that has been done. */
+  protected countResponse(isFailed: boolean): void {
+    if (this.#isCounted) return
+    this.#isCounted = true
+    this.#cancelStreamTimer?.()
+    this.countOutcome(isFailed)
+  }
+
+  /** Counts a response that may last long by its head. The head of a gRPC call says nothing, so that waits for its status. */
+  protected countLasting(get: HeaderGetter): void {
+    if (this.status !== GRPC_HTTP_STATUS || !isGrpcType(get('content-type'))) this.countResponse(this.result >= 500)
+  }
+
+  /** Counts a complete response for the metrics, the learner, the version and the instance. */
+  protected countCompleted(isTunnel: boolean, nowMs: number): void {
+    const { result } = this
+    this.parts.runtime.metrics.onStatus(result)
+    if (result >= 400 && result < 500) this.#countClientError(result)
+    if (isRefusal(result)) this.load.routes?.press(nowMs)
+    if (!isTunnel) this.tally(result >= 500 ? 'status' : undefined, nowMs)
+    this.countResponse(result >= 500)
   }
 
   /** True if a failure says nothing about the instance: its session may be the cause, or the request has failed before. */
@@ -31,23 +58,22 @@ export abstract class JudgedRequest extends TargetedRequest {
   }
 
   onResponseTrailers(get: HeaderGetter): void {
-    this.noteGrpcStatus(get)
+    if (this.result === GRPC_HTTP_STATUS) this.noteResult(GRPC_HTTP_STATUS, get)
   }
 
-  /** Records `grpc-status`, which gRPC uses instead of the HTTP status. */
-  protected noteGrpcStatus(get: HeaderGetter): void {
-    if (this.protocol !== 'h2c' && this.protocol !== 'h2') return
-    const status = get('grpc-status')
-    if (status === undefined) return
-    this.grpcStatus = status
-    this.isBusy ||= isBusyStatus(status)
-    if (isBusyStatus(status)) this.load.outcomes?.noteUnavailable(this.instance!.instanceId)
+  /** Classifies the response by its head or by its trailers, either of which may have `grpc-status`. */
+  protected noteResult(status: number, get: HeaderGetter): void {
+    if (this.protocol === 'h2c' || this.protocol === 'h2') this.grpcStatus = get('grpc-status') ?? this.grpcStatus
+    this.result = classifyResult(status, this.grpcStatus)
+    if (this.result !== 503) return
+    this.load.outcomes?.noteUnavailable(this.instance!.instanceId, get('retry-after') ?? get('grpc-retry-pushback-ms'))
   }
 
   /** Counts an event stream whose body has begun. It may need no worker, so `auto-tune` may give its instance a further slot. */
   protected countStream(): void {
-    if (this.#isCountedStream || this.load.routes === undefined || this.status! >= 500 || isRefusal(this.status!))
-      return
+    if (!this.#isCounted)
+      this.#cancelStreamTimer ??= this.environment.schedule(STREAM_MS, this.countResponse.bind(this, false))
+    if (this.#isCountedStream || this.load.routes === undefined || this.result >= 500 || isRefusal(this.result)) return
     this.#isCountedStream = true
     this.parts.runtime.instanceLoads.countStream(this.instance!.instanceId, 1)
     this.parts.runtime.touch()
@@ -58,7 +84,7 @@ export abstract class JudgedRequest extends TargetedRequest {
     this.#isCountedStream = false
   }
 
-  protected countClientError(status: number): void {
+  #countClientError(status: number): void {
     this.load.clientErrors += 1
     if (isUnknownSession(status, this.parts.exchange.head)) this.load.noteFailure('unknown-session')
   }
@@ -72,7 +98,7 @@ export abstract class JudgedRequest extends TargetedRequest {
   /** Returns the latency for load balancing. A quick failure must not make an instance look fast. */
   protected latencyMs(): number {
     if (!this.parts.runtime.machine.wantsLatency) return NEVER
-    if (this.isBusy || (this.status ?? 0) >= 500) return Number.POSITIVE_INFINITY
+    if (this.result >= 500 || (this.status ?? 0) >= 500) return Number.POSITIVE_INFINITY
     return this.answeredAtMs === NEVER ? NEVER : this.answeredAtMs - this.grantedAtMs
   }
 }

@@ -1,4 +1,5 @@
 import type { RequestError } from '@waiter/auth'
+import type { HeaderGetter } from '@waiter/proxy'
 import { QueuedRequest, type Slot } from '@waiter/slots'
 import type { RequestType, ResponseLogPart } from '../access-log/entries.ts'
 import { GRPC_HTTP_STATUS, grpcStatusOf, isGrpcRequest } from '../errors/grpc.ts'
@@ -7,6 +8,9 @@ import type { ProxiedRequestParts, RequestEnvironment } from './request-environm
 
 /** The timestamp of an event that has not happened. */
 export const NEVER = -1
+export const SWITCHING_PROTOCOLS = 101
+/** The status for an accepted WebSocket over HTTP/2, which has no 101 (RFC 8441). */
+const ACCEPTED_CONNECT = 200
 
 /**
  * The fields of a `ProxiedRequest` that the request log needs. They live in a base class rather than a separate object,
@@ -34,6 +38,17 @@ export abstract class LoggedRequest extends QueuedRequest {
     this.environment = environment
     this.pinnedTo = parts.session?.instanceId
     this.load = parts.load ?? parts.runtime
+  }
+
+  /** Keeps what the request log needs of the response's head. */
+  protected recordHead(get: HeaderGetter, fieldCount: number): void {
+    this.response = this.environment.accessLog?.responsePart(get, fieldCount)
+    if (this.status !== SWITCHING_PROTOCOLS) return
+    if (this.parts.exchange.head.httpVersion === '2.0') this.status = ACCEPTED_CONNECT
+    // The request is logged now as an upgrade. The upgraded connection gets a second log line when it closes.
+    this.type = 'websocket-upgrade'
+    this.record(undefined)
+    this.type = 'waiter-proxy'
   }
 
   protected recordError(error: RequestError): void {

@@ -3,7 +3,7 @@ import { type InstanceId, isEventStream } from '@waiter/base'
 import type { ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
-import { isRefusal, type RouteTicket } from '../routes/route-ticket.ts'
+import type { RouteTicket } from '../routes/route-ticket.ts'
 import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import {
   isBrokenOff,
@@ -19,18 +19,16 @@ import { kindOfError, kindOfRefusal } from './failure-kind.ts'
 import { afterFailureNews } from './failure-news.ts'
 import { hasLocation } from './instance-location.ts'
 import { IN_VAIN_MS, JudgedRequest } from './judged-request.ts'
-import { NEVER } from './logged-request.ts'
+import { NEVER, SWITCHING_PROTOCOLS } from './logged-request.ts'
 import { isClientsDeadline, lateError, queueDeadlineMs } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
+import { Suspect } from './suspect.ts'
 import { judgeUnsent, mayRetryUnsent } from './unsent-rules.ts'
 
 /** The queue priority of a retry. It has already waited, so it goes ahead of newer requests. */
 const RETRY_PRIORITY = 1
 /** A `no-wake` request adds no instance, so it waits behind the requests that do. */
 const NO_WAKE_PRIORITY = -1
-const SWITCHING_PROTOCOLS = 101
-/** The status for an accepted WebSocket over HTTP/2, which has no 101 (RFC 8441). */
-const ACCEPTED_CONNECT = 200
 const ACCEPTED = 202
 
 /**
@@ -46,6 +44,8 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
   /** The work that continues after a 202 response. */
   #asyncWork: AsyncWork | undefined
   #unsentAttempts = 0
+  /** Set if the only instance of the service has broken off this request. */
+  #suspect: Suspect | undefined
   #problem: string | undefined
   /**
    * How long this request lets its instance send nothing, as registered in `allowedSilences`, or 0 if not registered.
@@ -110,6 +110,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
 
   granted(slot: Slot): void {
     const nowMs = this.environment.nowMs()
+    if (this.#suspect?.stepsAside(slot, this.#deadlineMs - nowMs)) return
     // A session must learn of its slot at once, because it may have to ask the leader.
     if (this.parts.session !== undefined) this.#forward(slot, nowMs)
     else {
@@ -267,26 +268,17 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
   onResponseHead(status: number, get: HeaderGetter, fieldCount: number): void {
     this.status = status
     this.answeredAtMs = this.environment.nowMs()
-    if (this.#isPending) this.#endPending(status, this.answeredAtMs)
+    this.noteResult(status, get)
+    if (this.#isPending) this.#endPending(this.result, this.answeredAtMs)
     if (this.#slot !== undefined) this.extraResponseHead += this.parts.session?.onResponseHead(this.#slot, get) ?? ''
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
-    else if (status === 503) this.load.outcomes?.noteUnavailable(this.instance!.instanceId, get('retry-after'))
     else if (hasLocation(status)) this.correctLocation(get('location'))
-    this.noteGrpcStatus(get)
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(get('content-type'))) this.#openStream()
-    if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.countOutcome(status >= 500)
-    if (this.#ticket !== undefined) this.#noteHead(this.#ticket, status)
+    if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.countLasting(get)
+    if (this.#ticket !== undefined) this.#noteHead(this.#ticket, this.result)
     this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
-    const { accessLog } = this.environment
-    if (accessLog === undefined) return
-    this.response = accessLog.responsePart(get, fieldCount)
-    if (status !== SWITCHING_PROTOCOLS) return
-    if (this.parts.exchange.head.httpVersion === '2.0') this.status = ACCEPTED_CONNECT
-    // The request is logged now as an upgrade. The upgraded connection gets a second log line when it closes.
-    this.type = 'websocket-upgrade'
-    this.record(undefined)
-    this.type = 'waiter-proxy'
+    if (this.environment.accessLog !== undefined) this.recordHead(get, fieldCount)
   }
 
   #openTunnel(): void {
@@ -356,9 +348,10 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
   /** Handles the outcome of the current forwarding attempt. */
   onOutcome(outcome: Outcome): void {
     const slot = this.#slot
-    if (outcome.kind !== 'completed' && outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
+    if (outcome.kind === 'completed') this.result ||= outcome.status
+    else if (outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
     if (outcome.kind === 'client-gone' && (this.#isPending || this.#hasOnlyHead)) this.#countLeft()
-    this.#ticket?.onOutcome(outcome, this.grpcStatus, this.environment.nowMs())
+    this.#ticket?.onOutcome(outcome, this.result, this.environment.nowMs())
     if (this.#isPending) {
       const isFault = outcome.kind === 'failed-before-response' || outcome.kind === 'response-timeout'
       if (isFault || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS) this.countOutcome(true)
@@ -392,7 +385,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
         this.backendFailure = outcome.detail
         this.record(outcome.kind)
         this.tally(outcome.isStalled ? 'stream-timeout' : 'broken')
-        if (this.#lasting === undefined) this.countOutcome(true)
+        this.countResponse(true)
         this.#end(slot, 'instance-error', 'instance-error')
         return
       case 'client-gone':
@@ -411,17 +404,11 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
    * Completes the request. It reads the clock only once, because one clock read costs as much as updating all the
    * metrics.
    */
-  #complete(slot: Slot, { status, tunnelEnd }: Extract<Outcome, { kind: 'completed' }>): void {
+  #complete(slot: Slot, { tunnelEnd }: Extract<Outcome, { kind: 'completed' }>): void {
     const nowMs = this.environment.nowMs()
     this.record(undefined, undefined, nowMs)
-    this.parts.runtime.metrics.onStatus(status)
-    if (status >= 400 && status < 500) this.countClientError(status)
-    if (isRefusal(status, this.grpcStatus)) this.load.routes?.press(nowMs)
-    // A gRPC backend reports UNAVAILABLE in a trailer, which counts like status 503.
-    const isFailed = status >= 500 || this.isBusy
-    if (tunnelEnd === undefined) this.tally(isFailed ? 'status' : undefined, nowMs)
-    if (this.#lasting === undefined) this.countOutcome(isFailed)
-    this.#end(slot, status === 503 || this.isBusy ? 'instance-busy' : 'success', 'successful', nowMs)
+    this.countCompleted(tunnelEnd !== undefined, nowMs)
+    this.#end(slot, this.result === 503 ? 'instance-busy' : 'success', 'successful', nowMs)
   }
 
   /** Retries a request that never reached a backend. This is safe for every method. */
@@ -456,6 +443,8 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
     }
     if (this.#mayRetry(outcome.retryable && !this.isRepeated, true)) {
       this.isRepeated = true
+      if ((this.parts.runtime.summary?.healthy ?? 0) <= 1)
+        this.#suspect = new Suspect(this.parts.runtime, this.environment, slot, this.#wait.bind(this, RETRY_PRIORITY))
       this.#slot = undefined
       this.parts.runtime.release(slot, 'instance-error')
       this.#wait(RETRY_PRIORITY)
@@ -527,10 +516,11 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
     this.#finish('client-error')
   }
 
-  /** Ends the wait for a slot, for the pacer, or for the leader's decision about a new session. Returns false if there is none. */
+  /** Ends the wait for a slot, the pacer, other requests, or the leader's decision about a session. Returns false if there is none. */
   #stopWaiting(): boolean {
     const { runtime, session } = this.parts
-    if (!runtime.machine.cancel(this) && !session?.dropSlot() && !this.#dropPacedSlot()) return false
+    const hasWaited = runtime.machine.cancel(this) || session?.dropSlot() || this.#dropPacedSlot()
+    if (!hasWaited && !this.#suspect?.cancel()) return false
     runtime.armTimer()
     return true
   }
@@ -580,7 +570,10 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
   #leave(nowMs: number): void {
     this.#close()
     const { runtime, exchange } = this.parts
-    if (this.#lasting !== undefined) runtime.tunnels.delete(this.#lasting.instanceId, this.#lasting.closable)
+    if (this.#lasting !== undefined) {
+      runtime.tunnels.delete(this.#lasting.instanceId, this.#lasting.closable)
+      this.countResponse(false)
+    }
     this.endStream()
     if (this.#lasting?.isTunnel) {
       runtime.instanceLoads.countSocket(this.#lasting.instanceId, -1)

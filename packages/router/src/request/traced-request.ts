@@ -2,13 +2,12 @@ import type { RequestError } from '@waiter/auth'
 import type { HeaderGetter, Outcome } from '@waiter/proxy'
 import { REDACTION_VARIABLE } from '../access-log/access-log.ts'
 import { codeOf } from '../errors/error-response.ts'
-import { NEVER } from './logged-request.ts'
+import { NEVER, SWITCHING_PROTOCOLS } from './logged-request.ts'
 import { ProxiedRequest } from './proxied-request.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 import { clientAttributes, type SpanRequest, serverAttributes } from './span-attributes.ts'
 import type { AttemptTrace, RequestTrace, TraceReport, Tracer } from './tracer.ts'
 
-const SWITCHING_PROTOCOLS = 101
 const CLIENT_ERROR = 400
 const SERVER_ERROR = 500
 
@@ -83,7 +82,7 @@ export class TracedRequest extends ProxiedRequest {
       'waiter.outcome': problem,
       'waiter.grpc_status': this.grpcStatus,
     }
-    const errorType = this.#errorType ?? findFailure(this.status, SERVER_ERROR, problem)
+    const errorType = this.#errorType ?? findFailure(this.result || this.status, SERVER_ERROR, problem)
     this.#trace.end({ target: token, endedAtMs, attributes, errorType, phases: this.#listPhases(endedAtMs) })
   }
 

@@ -15,9 +15,9 @@ const DROPPED_MS_MAX = 15_000
 /** A request that is refused later than this has occupied its instance, for example while it waited for a database. */
 const QUICK_REFUSAL_MS = 500
 
-/** Returns true if an instance has said that it is full. gRPC says so with RESOURCE_EXHAUSTED or UNAVAILABLE. */
-export function isRefusal(status: number, grpcStatus?: string): boolean {
-  return status === 429 || status === 503 || grpcStatus === '8' || grpcStatus === '14'
+/** Returns true if an instance has said that it is full. */
+export function isRefusal(status: number): boolean {
+  return status === 429 || status === 503
 }
 
 /** Counts one router's sorted requests at one instance. */
@@ -105,10 +105,10 @@ export class RouteTicket {
   }
 
   /** Counts the response if it is an answer or a refusal. Only the first call for an attempt counts. */
-  judge(nowMs: number, grpcStatus?: string, status: number = this.#status): void {
+  judge(nowMs: number, status: number = this.#status): void {
     if (this.#isJudged) return
     const { news } = this.#meter
-    if (isRefusal(status, grpcStatus)) {
+    if (isRefusal(status)) {
       news.refusals += 1
       news.crowdAtRefusals += this.#inFlightBefore
       if (this.#crowd !== undefined && nowMs - this.#sentAtMs < QUICK_REFUSAL_MS) this.#discount(this.#crowd)
@@ -150,11 +150,14 @@ export class RouteTicket {
     crowd.refusals += 1
   }
 
-  /** Ends an attempt. The request stays in flight while the instance goes on working. */
-  onOutcome(outcome: Outcome, grpcStatus: string | undefined, nowMs: number): void {
+  /**
+   * Ends an attempt. The request stays in flight while the instance goes on working.
+   * @param result the status that a completed response stands for
+   */
+  onOutcome(outcome: Outcome, result: number, nowMs: number): void {
     if (this.#crowd === undefined) return
     const { kind } = outcome
-    if (kind === 'completed') this.judge(nowMs, grpcStatus, outcome.status)
+    if (kind === 'completed') this.judge(nowMs, result)
     else if (kind === 'failed-before-response' || kind === 'response-timeout' || kind === 'failed-mid-response')
       this.#isJudged = true
     if (kind === 'completed' || kind === 'not-sent' || outcome.isBackendBusy !== true) this.#land(nowMs)
@@ -162,7 +165,7 @@ export class RouteTicket {
 
   /** Ends a request whose response nobody has waited for. @param status that of a head that came after the outcome */
   onBackendFree(status: number | undefined, hasAnswered: boolean, nowMs: number): void {
-    if (this.#crowd !== undefined && hasAnswered) this.judge(nowMs, undefined, status)
+    if (this.#crowd !== undefined && hasAnswered) this.judge(nowMs, status)
     this.#land(nowMs)
   }
 
