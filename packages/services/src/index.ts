@@ -169,13 +169,9 @@ export {
   asksGrpcHealth,
   computeHealthCheckTarget,
   GRPC_HEALTH_PATH,
-  type HealthCheckTarget,
   healthCheckHost,
 } from './description/health-check-target.ts'
-export {
-  computeInstanceEnvironment,
-  type InstanceEnvironmentInput,
-} from './description/instance-environment.ts'
+export { computeInstanceEnvironment } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export { describeOversize, findOversize } from './description/oversize.ts'
 export { digestKeyOf, type PinnedVersion, pinnedVersionOf } from './description/pinned-version.ts'
@@ -208,7 +204,6 @@ export {
   isHealthCheckUrlChosen,
   judgeHealthStatus,
   noteStatusPage,
-  type StatusPageInput,
   type StatusPageRecord,
 } from './description/status-page.ts'
 export { type BusyCheck, busyCheckOf, sessionIdleSecsOf } from './description/stay-parameters.ts'
@@ -349,7 +344,6 @@ export {
   parseGrpcTimeout,
   type RequestTimeoutLimits,
   type RequestTimeouts,
-  type RequestTimeoutsInput,
   renderGrpcTimeout,
 } from './request/request-timeouts.ts'
 export {
@@ -469,7 +463,6 @@ export {
   renderReference,
   type ServiceReference,
   type Staleness,
-  type StalenessInput,
 } from './versions/references.ts'
 export {
   explainUnpinned,
