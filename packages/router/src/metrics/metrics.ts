@@ -96,7 +96,10 @@ export const SERVICE_METRICS = {
   waiter_queue_timeouts_total: ['counter', 'Requests that got no slot in time.'],
   waiter_fallback_requests_total: ['counter', 'Requests that the previous version answered instead.'],
   waiter_version_withdrawn: ['gauge', '1 if this version was withdrawn.'],
-  waiter_responses_total: ['counter', 'Responses, by status.'],
+  waiter_responses_total: [
+    'counter',
+    'Responses, by status. A gRPC call has the status that its `grpc-status` stands for.',
+  ],
   waiter_requests_waiting_foreign: ['gauge', 'Requests at other routers that wait for slots of this one.'],
   waiter_slots_assigned: ['gauge', 'Slots that the leader has assigned to this router.'],
   waiter_slots_in_use: ['gauge', 'Slots in use, lent ones included.'],
