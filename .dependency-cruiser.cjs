@@ -110,7 +110,7 @@ const FLOORS = {
     'services',
   ],
   services: [
-    'objects|images|workers',
+    'objects|images|use|workers',
     'writes|reads|carried|validate-config',
     'rollout',
     'versions',

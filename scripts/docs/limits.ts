@@ -1,6 +1,7 @@
 import { DEFAULT_LIMITS } from '@waiter/proxy'
 import { REQUESTS_MAX } from '@waiter/scaling/simulator'
 import { ADMIN_TOKEN_BODY_LIMITS, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
+import { USE_LIMITS } from '@waiter/services/use'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { ACCOUNT_ORDERS_MAX, ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
 import { ORDERS_AT_ONCE_MAX } from '../../packages/acme/src/leader/certificate-keeper.ts'
@@ -12,6 +13,7 @@ import { VALUES_MAX } from '../../packages/api/src/contract/query.ts'
 import { STATUS_BODY_BYTES_MAX } from '../../packages/api/src/general/basic.ts'
 import { KEPT_REPORT_CHARS_MAX, ROWS_MAX } from '../../packages/api/src/monitoring/external-metrics.ts'
 import { WATCHERS_MAX } from '../../packages/api/src/operations/instance-watch.ts'
+import { TOKENS_WITH_VERSIONS_MAX } from '../../packages/api/src/tags/read-use.ts'
 import { STREAM_PENDING_MAX } from '../../packages/api/src/tokens/json-stream.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/applications/src/secrets/change-secrets.ts'
 import { PROVIDER_BODY_BYTES_MAX } from '../../packages/auth/src/web-token/fetch-json.ts'
@@ -34,6 +36,7 @@ import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
+import { NOTED_USES_MAX } from '../../packages/router/src/versions/use-recorder.ts'
 import { VALUE_FILE_BYTES_MAX, WATCHED_FILE_BYTES_MAX } from '../../packages/server/src/config/file-limits.ts'
 import { CONFIG_BYTES_MAX } from '../../packages/server/src/config/load-settings.ts'
 import { WORKERS_MAX } from '../../packages/server/src/count-workers.ts'
@@ -209,6 +212,24 @@ export const LIMITS: readonly LimitSection[] = [
         'registry logins of a user',
         `${LOGINS_PER_OWNER_MAX}, each password ${PASSWORD_BYTES_MAX / 1024} KiB`,
         '400',
+        FIXED,
+      ],
+      [
+        'stored callers of the versions of a token',
+        `${USE_LIMITS.callers} for each of ${USE_LIMITS.uses} addresses, with ${USE_LIMITS.textChars} characters of user and agent`,
+        'the oldest are forgotten, but not the last caller of a tag',
+        FIXED,
+      ],
+      [
+        'addresses of versions whose requests a router process notes at a time',
+        `${count(NOTED_USES_MAX)}, shared`,
+        'requests to further ones are not noted',
+        FIXED,
+      ],
+      [
+        'tokens with their versions in one `waiter status`',
+        count(TOKENS_WITH_VERSIONS_MAX),
+        'the others lack them',
         FIXED,
       ],
       ['value in `metadata`', `${METADATA_VALUE_CHARS_MAX} characters`, '400', FIXED],

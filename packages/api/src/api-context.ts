@@ -22,6 +22,7 @@ import {
   type ServiceFinder,
   type ServiceTable,
   type TokenReplica,
+  type UseRecorder,
 } from '@waiter/router'
 import {
   isPermitted,
@@ -45,6 +46,7 @@ export interface ApiParts {
   readonly table: ServiceTable
   readonly tokens: TokenReplica
   readonly tokenService: TokenService
+  readonly versionUse: Pick<UseRecorder, 'read'>
   readonly overrides: OverrideService
   readonly suspensions: SuspensionService
   readonly descriptions: KnownDescriptions

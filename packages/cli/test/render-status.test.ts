@@ -104,3 +104,25 @@ t.test('a schedule shows its last result, a later skip, and its next time', asyn
   const madeUp = { ...entry, skipped: { time: at(8), reason: 'Late.' } }
   t.match(render([{ ...ROW, schedule: [madeUp] }], Infinity).join(' '), /Skipped: /, 'a later call does not hide it')
 })
+
+t.test('only a terminal lists the versions, and their callers stay text', async t => {
+  const time = new Date(0).toISOString()
+  const callers = [{ user: 'billing', address: '10.0.0.7', agent: 'curl\u001b[2J', 'last-request': time }]
+  const old = { id: '7d793037a0', version: '1', tags: ['v1'], latest: false, instances: 0 }
+  const pinned = [{ 'service-id': 'shop-7', state: 'failing' as const, reason: 'It exits.' }]
+  const versions = [
+    { ...old, id: '5d41402abc', version: '2', tags: [], latest: true, pinned: [], use: { 'last-request': null } },
+    { ...old, pinned, use: { 'last-request': time, callers } },
+  ]
+  const linesOf = (columns: number | undefined, more: object): readonly string[] =>
+    renderStatus(
+      { services: [{ ...ROW, ...more }], total: 1, warnings: [] },
+      { columns, style: (_, text) => text, nowMs: 120_000, linesMax: Infinity },
+    )
+  t.strictSame(linesOf(undefined, { versions }), linesOf(undefined, {}))
+  const [latest, tagged, trouble, caller] = linesOf(100, { versions }).slice(-4)
+  t.equal(latest, '  Version 2 (5d41402abc, latest): 0 instances, no known request')
+  t.equal(tagged, '  Version 1 (7d793037a0, tag v1): 0 instances, last request 2 min ago')
+  t.equal(trouble, '    It exits. See: waiter explain shop-7')
+  t.match(caller, /^ {4}2 min ago: billing at 10\.0\.0\.7, curl[ -~]+\[2J$/)
+})

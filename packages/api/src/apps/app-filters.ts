@@ -1,5 +1,5 @@
 import type { ServiceView } from '@waiter/protocol'
-import { compilePattern, findParameter, type Pattern, type ServiceDescription } from '@waiter/services'
+import { compilePattern, findParameter, type Pattern, pinnedVersionOf, type ServiceDescription } from '@waiter/services'
 import { badRequest } from '../contract/query.ts'
 
 /** Query parameters that have their own meaning and are not filters. */
@@ -79,7 +79,7 @@ function textsOf(
     case 'service-id':
       return [definition.id]
     case 'token':
-      return sources.map(source => source.token)
+      return sources.map(source => source.token).concat(pinnedVersionOf(definition.core)?.token ?? [])
     case 'token-version':
       return sources.map(source => source.version)
     default:

@@ -2,9 +2,10 @@ import type { ServiceView } from '@waiter/protocol'
 import {
   formerVersions,
   joinTokenSets,
+  pinnedVersionOf,
+  type ResolveInput,
   renderReference,
   resolveDescriptor,
-  type ResolveInput,
   type TokenSets,
   type Withdrawal,
   type WithdrawalRecord,
@@ -26,8 +27,10 @@ export function withdrawalsOf(
  * Renders the fields that show a service's part in the rollouts of its tokens, such as whether it is stale or withdrawn
  * (docs/reference/versions.md). Empty fields are left out.
  */
-export function renderVersionFields({ summary }: ServiceView, withdrawals: readonly Withdrawal[]): Json {
+export function renderVersionFields({ definition, summary }: ServiceView, withdrawals: readonly Withdrawal[]): Json {
+  const pinned = pinnedVersionOf(definition.core)
   return {
+    ...(pinned && { 'pinned-version': { token: pinned.token, id: pinned.id } }),
     ...(summary.isStale ? { stale: true } : {}),
     ...(summary.successions.length === 0
       ? {}

@@ -59,11 +59,11 @@ export class Deployments {
 
   /** @param openAddresses returns a function that finds the address of each write */
   async history(
-    openAddresses: (record: TokenRecord) => Promise<(write: PreviousToken) => HistoryEntry['address']>,
+    openAddresses: (standing: TokenStanding) => Promise<(write: PreviousToken) => HistoryEntry['address']>,
   ): Promise<readonly HistoryEntry[]> {
     const record = await this.#read()
-    const addressOf = await openAddresses(record)
     const { standing } = await this.#inspector.inspect(this.#call.token, record, record.owner)
+    const addressOf = await openAddresses(standing)
     const releases = standing.versions.map(version => version.record.release)
     const gone = await findGoneReleases(
       this.#parts,
@@ -165,6 +165,7 @@ export class Deployments {
 
   /**
    * Replaces the instances that get the token's requests. Healthy ones keep serving until their replacements are ready.
+   * The answer leaves out pinned services, so that a broken old version does not fail a client that waits.
    */
   async restart(): Promise<Restart> {
     const { token, requester } = this.#call
@@ -177,11 +178,14 @@ export class Deployments {
     const { entitlements } = this.#parts.options
     const operated = this.#inspector.operatedBy(requester, standing)
     const isOperator = operated.length > 0 && running.every(({ status }) => operated.includes(status.id))
+    const mayControl = (user: string): boolean => isPermitted('control', roleTowards(requester, user, entitlements))
     for (const user of running.length === 0 ? [record.owner] : running.map(({ status }) => status.user))
-      if (!isOperator && !isPermitted('control', roleTowards(requester, user, entitlements)))
+      if (!isOperator && !mayControl(user))
         throw this.#refusal(403, `Only ${user} and administrators may restart ${token}`)
     this.#requireMatch(record)
-    for (const { status, instances } of running) {
+    const mayRestart = (user: string): boolean => (isOperator && user === record['run-as-user']) || mayControl(user)
+    const pinned = details.filter(({ status }) => status.pinned && status.state !== 'idle' && mayRestart(status.user))
+    for (const { status, instances } of [...running, ...pinned]) {
       // A stopping instance does not count as healthy, but it may still have requests.
       const mayHaveRequests = status.healthy > 0 || instances.some(({ state }) => state === 'stopping')
       if (!mayHaveRequests) await this.#startAfresh(status)
@@ -204,11 +208,13 @@ export class Deployments {
    * Deletes a service and starts it again, which resets the back-off after failed starts. Use it only for a service
    * without serving instances, so that no request is interrupted.
    */
-  async #startAfresh({ id, sources }: ServiceStatus): Promise<void> {
+  async #startAfresh({ id, sources, pinned }: ServiceStatus): Promise<void> {
     const { link } = this.#inspector
     const [view] = (await link.viewServices(id)).services
     if (view === undefined) return
     await link.deleteService(id)
+    // The next request starts a pinned service.
+    if (pinned !== undefined) return
     link.needService(view.definition, sources.filter(({ token }) => token === this.#call.token).slice(-1))
   }
 

@@ -60,9 +60,11 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const shared: SharedReads | undefined = shown.length > ROWS_PER_SLICE ? { rows } : undefined
       const complete = async (slice: readonly StatusRow[]) =>
         withUrls(call, parts, await addWakesToRows(parts, slice, shared), shared)
-      return shared === undefined
-        ? call.json({ services: await complete(shown), total, warnings })
-        : sendOverview(call, parts, { rows: shown, total, warnings, complete })
+      if (shared !== undefined) return sendOverview(call, parts, { rows: shown, total, warnings, complete })
+      const services = await complete(shown)
+      if (names === undefined) return call.json({ services, total, warnings })
+      const { addVersionsToRows } = await import('../tags/read-use.ts')
+      return call.json({ services: await addVersionsToRows(call, parts, overview, services), total, warnings })
     },
   )
 
@@ -126,7 +128,7 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
         open(call, query.token),
         import('../tags/addresses.ts'),
       ])
-      return call.json(await deployments.history(record => openAddresses(call, parts, query.token!, record)))
+      return call.json(await deployments.history(standing => openAddresses(call, parts, standing)))
     },
   )
   endpoints.add(

@@ -44,6 +44,10 @@ const commonFields = {
   references: referencesSchema.optional(),
   'request-metrics': z.strictObject({ outstanding: z.int().min(0), total: z.int().min(0) }),
   'resource-usage': z.strictObject({ cpus: z.number(), mem: z.number() }),
+  'pinned-version': z
+    .strictObject({ token: z.string(), id: z.string() })
+    .optional()
+    .meta({ description: 'Present if the service runs for the address of this version.' }),
   'scaling-state': z.enum(['scale-up', 'scale-down', 'stable']),
   'service-description': descriptionSchema,
   'source-tokens': sourceTokensSchema.optional(),

@@ -1,7 +1,7 @@
 import { STEP_STATES, SYMPTOMS } from '@waiter/services'
 import { z } from 'zod'
 import { startedForSchema } from './ping.ts'
-import { addressSchema } from './tags.ts'
+import { addressSchema, versionStatusSchema } from './tags.ts'
 
 // These schemas only describe responses, so they are built when `/openapi.json` is first read.
 
@@ -128,6 +128,10 @@ const row = () =>
     'temporary-files': temporaryFiles()
       .optional()
       .meta({ description: 'Only if the application would lose files, and the caller may read its logs.' }),
+    versions: z
+      .array(versionStatusSchema)
+      .optional()
+      .meta({ description: 'Only in an overview with `name`, for a token with a tag or with requests to a version.' }),
     certificates: z.array(certificate()).optional().meta({ description: 'Only with the section `acme`.' }),
   })
 

@@ -1,6 +1,6 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import { isPermitted, roleTowardsToken } from '@waiter/services'
-import type { Explanation, StatusRow } from '@waiter/status'
+import type { Explanation, ServiceStatus, StatusRow } from '@waiter/status'
 import { warnOfDisks } from './disk-warnings.ts'
 import { NO_LEADER, noLeaderError } from './no-leader.ts'
 import { warnOfRedis } from './redis-warning.ts'
@@ -46,6 +46,11 @@ export class Overview {
     return this.#isInformed
   }
 
+  /** False if the leader did not answer the last refresh. A read of the store would then wait in vain. */
+  get hasLeader(): boolean {
+    return this.#warning !== NO_LEADER
+  }
+
   /** Refreshes the rows of these names, or all. If the leader does not respond, `warnings` reports that. */
   async refresh(names?: readonly string[]): Promise<void> {
     this.#table ??= new RowTable(this.#parts, this.inspector)
@@ -77,6 +82,11 @@ export class Overview {
       'change-token',
       roleTowardsToken(requester, known ?? { owner }, this.#parts.options.entitlements),
     )
+  }
+
+  /** Returns a token's ordinary and pinned services, as of the last refresh. */
+  servicesOf(token: string): readonly ServiceStatus[] {
+    return this.#table?.services.servicesOf(token) ?? []
   }
 
   /** Returns one of `rows` as this user may see it: those who may read a service's logs get the names of its routes. */

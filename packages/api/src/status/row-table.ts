@@ -3,7 +3,7 @@ import type { Millis, ServiceId } from '@waiter/base'
 import type { KnownToken } from '@waiter/router'
 import { findMissingRequired, type TokenRecord, type TokenVersion } from '@waiter/services'
 import { hasRouteNames, rowOfService, rowOfToken, type ServiceStatus, type StatusRow } from '@waiter/status'
-import { StatusReplica } from './status-replica.ts'
+import { StatusReplica, tokensOf } from './status-replica.ts'
 import type { StatusParts, TokenInspector } from './token-inspector.ts'
 
 /** How many rows are computed before yielding to the event loop. */
@@ -100,16 +100,16 @@ export class RowTable {
     return { changed, removed }
   }
 
-  #mark({ id, sources }: ServiceStatus): void {
-    this.#markedServices.add(id)
-    for (const { token } of sources) this.markToken(token)
+  #mark(service: ServiceStatus): void {
+    this.#markedServices.add(service.id)
+    for (const token of tokensOf(service)) this.markToken(token)
   }
 
   #rowOfService(id: ServiceId): StatusRow | undefined {
     const service = this.services.find(id)
     this.#personal.delete(id)
     if (service === undefined || service.state === 'idle') return undefined
-    const isCovered = service.sources.some(({ token }) => this.#covered.get(token)?.includes(id))
+    const isCovered = tokensOf(service).some(token => this.#covered.get(token)?.includes(id))
     if (isCovered) return undefined
     if (hasRouteNames(service))
       this.#personal.set(id, requester => rowOfService(this.#inspector.showServiceTo(requester, service)))
@@ -126,9 +126,11 @@ export class RowTable {
       this.#covered.delete(token)
       return undefined
     }
-    const versions = this.#findPlainVersion(token, known, services) ?? this.#resolve(token, known.record)
+    const ordinary = services.filter(({ pinned }) => pinned === undefined)
+    const versions = this.#findPlainVersion(token, known, ordinary) ?? this.#resolve(token, known.record)
     const standing = this.#inspector.standingOf(token, known.record, versions, services)
-    const ids = [...versions.map(({ serviceId }) => serviceId), ...standing.services.map(({ id }) => id)]
+    const own = [...standing.services, ...standing.pinned]
+    const ids = [...versions.map(({ serviceId }) => serviceId), ...own.map(({ id }) => id)]
     this.#covered.set(token, ids)
     if (Number.isFinite(standing.untilMs)) this.#expiries.set(token, standing.untilMs)
     const variants = services.filter(one => one.state !== 'idle' && !ids.includes(one.id))

@@ -11,6 +11,11 @@ const PAGES_MAX = 200
 const LISTING_PAUSE_MS_PER_SERVICE = 3
 const START: StatusCursor = { epoch: '', revision: 0 }
 
+/** Lists the tokens that have led to a service, or the token of a pinned one. */
+export function tokensOf({ sources, pinned }: ServiceStatus): readonly string[] {
+  return pinned === undefined ? sources.map(({ token }) => token) : [pinned.token]
+}
+
 /** A router's copy of the statuses of all services. */
 export class StatusReplica {
   readonly #services = new Map<ServiceId, ServiceStatus>()
@@ -68,7 +73,7 @@ export class StatusReplica {
   #set(service: ServiceStatus): void {
     this.#remove(service.id)
     this.#services.set(service.id, service)
-    for (const { token } of service.sources)
+    for (const token of tokensOf(service))
       this.#idsByToken.set(token, (this.#idsByToken.get(token) ?? new Set()).add(service.id))
     this.#onChange(service)
   }
@@ -78,7 +83,7 @@ export class StatusReplica {
     this.#unconfirmed.delete(id)
     if (service === undefined) return
     this.#services.delete(id)
-    for (const { token } of service.sources) {
+    for (const token of tokensOf(service)) {
       const ids = this.#idsByToken.get(token)
       ids?.delete(id)
       if (ids?.size === 0) this.#idsByToken.delete(token)

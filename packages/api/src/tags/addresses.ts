@@ -12,9 +12,18 @@ import {
   versionIdOf,
   versionUrls,
 } from '@waiter/services'
-import type { TagEntry, VersionAddress } from '@waiter/status'
+import { callersOfTag } from '@waiter/services/use'
+import {
+  describeUse,
+  type TagEntry,
+  type TokenStanding,
+  type UseFacts,
+  useOfVersion,
+  type VersionAddress,
+} from '@waiter/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import { urlsOfToken } from '../token-url.ts'
+import { readUse } from './read-use.ts'
 import { presentOf } from './tag-warnings.ts'
 import { explainUpgrade } from './upgrade-gate.ts'
 
@@ -23,9 +32,12 @@ export class Addresses {
   readonly #parts: ApiParts
   readonly #token: string
   readonly #record: TokenRecord
+  readonly #facts: UseFacts
   readonly #tokenUrls: readonly string[]
 
-  constructor(call: ApiCall, parts: ApiParts, token: string, record: TokenRecord) {
+  constructor(call: ApiCall, parts: ApiParts, facts: UseFacts) {
+    const { token, record } = facts
+    this.#facts = facts
     this.#parts = parts
     this.#token = token
     this.#record = record
@@ -38,15 +50,17 @@ export class Addresses {
   ofWrite(write: PreviousToken): VersionAddress | undefined {
     const isOwn = listOwnWrites(this.#record).includes(write)
     const version = findVersion(this.#record, versionIdOf(write))
-    return version && (isOwn || version.tags.length > 0) ? this.#render(version, version.id) : undefined
+    if (version === undefined || (!isOwn && version.tags.length === 0)) return undefined
+    return { ...this.#render(version, version.id), use: useOfVersion(this.#facts, version.id) }
   }
 
   ofTag(tag: Tag): TagEntry {
     const version = findVersion(this.#record, tag.id)!
+    const use = describeUse(callersOfTag(this.#facts.use, tag), this.#facts.showsCallers)
     return {
       name: tag.name,
       version: tag.write.version ?? null,
-      address: this.#render(version, tag.name),
+      address: { ...this.#render(version, tag.name), use },
       latest: version.isLatest,
       'release-step': tag['runs-release-step'] === true,
       'expires-after-hours': tag['expires-after-hours'] ?? null,
@@ -72,10 +86,10 @@ export class Addresses {
 export async function openAddresses(
   call: ApiCall,
   parts: ApiParts,
-  token: string,
-  record: TokenRecord,
+  { token, record, services, pinned }: TokenStanding,
 ): Promise<(write: PreviousToken) => VersionAddress | undefined> {
   if ((await explainUpgrade(parts, record)) !== undefined) return () => undefined
-  const addresses = new Addresses(call, parts, token, record)
+  const facts = { ...(await readUse(call, parts, token, record)), services: [...services, ...pinned] }
+  const addresses = new Addresses(call, parts, facts)
   return write => addresses.ofWrite(write)
 }

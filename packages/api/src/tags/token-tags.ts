@@ -14,6 +14,7 @@ import {
   tagsOf,
   warnOfMigration,
 } from '@waiter/services'
+import { warnOfCallers } from '@waiter/services/use'
 import type { TagEntry } from '@waiter/status'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
@@ -21,8 +22,12 @@ import { allowStepAgain, readStepRun } from '../status/release-steps.ts'
 import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { Addresses } from './addresses.ts'
+import { readUse } from './read-use.ts'
 import { presentOf, warnOfTagsOf } from './tag-warnings.ts'
 import { explainUpgrade } from './upgrade-gate.ts'
+
+const NO_EXPIRY =
+  'The tag does not expire, because the tokens are in Redis, where other clusters may serve its requests.'
 
 /** What one user can do with the tags of one token. */
 export class TokenTags {
@@ -37,7 +42,7 @@ export class TokenTags {
   }
 
   async list(): Promise<readonly TagEntry[]> {
-    return this.#render(await this.#read())
+    return await this.#render(await this.#read())
   }
 
   /** @param description a whole token, which becomes a version under this tag alone */
@@ -51,7 +56,7 @@ export class TokenTags {
     if (waiting !== undefined) throw this.#refusal(409, waiting)
     const trial = description && (await this.#checkTrial(description))
     const findHostHolder = (host: string): string | undefined => parts.tokens.listHolders(host)[0]
-    const record = await parts.tokenService.changeTags(token, live => {
+    const { record, warnings } = await this.#change(wish.name, live => {
       // The trial was checked for the owner that the token had then.
       if (this.#requireWriter(live).owner !== (trial?.owner ?? live.owner))
         throw this.#refusal(409, 'A trial cannot have another owner than its token')
@@ -63,18 +68,20 @@ export class TokenTags {
     // Whoever asks for a step that has failed may have repaired the database since.
     if (trial && wish.runsReleaseStep && (await readStepRun(parts, token, trial))?.state === 'failed')
       await allowStepAgain(parts, token, trial, false, {})
-    const tag = this.#render(record).find(({ name }) => name === wish.name)!
+    const tag = (await this.#render(record)).find(({ name }) => name === wish.name)!
     const isMigrating = trial !== undefined && wish.runsReleaseStep === true
-    return { tag, warnings: isMigrating ? warnOfMigration(trial, presentOf(parts, token, record), read) : [] }
+    const ofMigration = isMigrating ? warnOfMigration(trial, presentOf(parts, token, record), read) : []
+    const isShared = typeof wish.expiresAfterHours === 'number' && (await parts.options.store.describeShared?.())
+    return { tag, warnings: [...warnings, ...ofMigration, ...(isShared ? [NO_EXPIRY] : [])] }
   }
 
   async remove(name: string): Promise<{ readonly warnings: readonly string[] }> {
-    await this.#parts.tokenService.changeTags(this.#token, live => {
+    const { warnings } = await this.#change(name, live => {
       const record = endTag(this.#requireWriter(live), { name, time: Date.now(), cause: 'removed' })
       if (record === undefined) throw this.#noSuchTag(name)
       return record
     })
-    return { warnings: [] }
+    return { warnings }
   }
 
   /** Returns the token to write, so that a tagged version gets all requests. */
@@ -90,6 +97,18 @@ export class TokenTags {
     const record = this.#requireWriter(await this.#read())
     const decided = await this.#decide(body)
     return decided.ok ? warnOfTagsOf(this.#parts, this.#token, record, decided.value.record) : []
+  }
+
+  /** Changes one tag, and says what that does to its callers. */
+  async #change(name: string, change: (live: TokenRecord) => TokenRecord) {
+    const [{ tokenService, versionUse }, token] = [this.#parts, this.#token]
+    let before: TokenRecord | undefined
+    const record = await tokenService.changeTags(token, live => {
+      before = live
+      return change(live)
+    })
+    const use = await versionUse.read(token, before!)
+    return { record, warnings: warnOfCallers({ token, name, before: before!, after: record }, use, Date.now()) }
   }
 
   /** A trial must pass the checks of a write, because the leader runs it and its owner may promote it. */
@@ -111,8 +130,9 @@ export class TokenTags {
     return this.#parts.tokenService.check(input)
   }
 
-  #render(record: TokenRecord): readonly TagEntry[] {
-    const addresses = new Addresses(this.#call, this.#parts, this.#token, record)
+  async #render(record: TokenRecord): Promise<readonly TagEntry[]> {
+    const facts = { ...(await readUse(this.#call, this.#parts, this.#token, record)), services: [] }
+    const addresses = new Addresses(this.#call, this.#parts, facts)
     return tagsOf(record).map(tag => addresses.ofTag(tag))
   }
 

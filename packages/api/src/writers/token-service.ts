@@ -174,17 +174,18 @@ export class TokenService {
    *
    * @param change returns the token to store, or undefined to leave it; it may throw, and runs again after a conflict
    */
-  async changeTags(name: string, change: (live: TokenRecord) => TokenRecord | undefined): Promise<TokenRecord> {
-    return await this.#write(
-      { name, planGates: existing => planTagGates(name, existing), confirm: undefined },
-      existing => {
-        if (existing === undefined || existing.deleted === true)
-          throw tokenFailure({ status: 404, message: `Couldn't find token ${name}`, details: { token: name } })
-        const record = change(existing)
-        if (record === undefined) return { result: existing, change: 'none' }
-        return { result: record, change: { value: fitLiveToken(this.#fitOf(name, record)) } }
-      },
-    )
+  async changeTags(
+    name: string,
+    change: (live: TokenRecord) => TokenRecord | undefined,
+    confirm?: Confirm,
+  ): Promise<TokenRecord> {
+    return await this.#write({ name, planGates: existing => planTagGates(name, existing), confirm }, existing => {
+      if (existing === undefined || existing.deleted === true)
+        throw tokenFailure({ status: 404, message: `Couldn't find token ${name}`, details: { token: name } })
+      const record = change(existing)
+      if (record === undefined) return { result: existing, change: 'none' }
+      return { result: record, change: { value: fitLiveToken(this.#fitOf(name, record)) } }
+    })
   }
 
   /**

@@ -115,13 +115,13 @@ export async function findDestination(
   return chosen
 }
 
-/** Picks a token's service: that of its current version if there is one, else the most recently requested one. */
+/** Picks a token's service: that of its current version if there is one, else the most recently requested unpinned one. */
 export function chooseService(services: readonly Json[], token: string): Json | undefined {
   const isCurrent = (service: Json): boolean => {
     const tokens = service['current-for-tokens']
     return Array.isArray(tokens) && tokens.includes(token)
   }
-  return services.find(isCurrent) ?? services[0]
+  return services.find(isCurrent) ?? services.find(service => service['pinned-version'] === undefined)
 }
 
 /** Checks whether a service may be in use, that is, running, starting or failing. */

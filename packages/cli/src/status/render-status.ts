@@ -7,6 +7,7 @@ import { describeCertificate } from './certificates.ts'
 import { describeScheduleEntry } from './schedules.ts'
 import type { Overview, ShownRow } from './status-api.ts'
 import { clip, clipMiddle, renderMs, renderTime, widthOf, wrap, wrapCommand } from './text.ts'
+import { renderVersions } from './version-lines.ts'
 
 type ShownState = StatusState | 'degraded'
 
@@ -66,7 +67,9 @@ export function renderStatus({ services, total }: Overview, screen: Screen): rea
       .flatMap(one => wrap(GAP, describeScheduleEntry(one, screen.nowMs), width))
       .map(text => screen.style('dim', text))
     const files = temporaryFilesOf(row, width).map(text => screen.style('yellow', text))
-    const notes = [...details, ...files, ...certificates, ...schedule]
+    // Piped output keeps its lines.
+    const versions = screen.columns === undefined ? [] : renderVersions(row.versions ?? [], width, screen.nowMs)
+    const notes = [...details, ...files, ...certificates, ...schedule, ...versions]
     const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...notes]
     if (lines.length + block.length >= screen.linesMax) break
     lines.push(...block)

@@ -12,6 +12,7 @@ import type {
   StepOutputReport,
   Suggestion,
   TagEntry,
+  VersionStatus,
   VersionWritten,
 } from '@waiter/status'
 import { saysUnknownPath } from '@waiter/status/diagnosis'
@@ -26,6 +27,7 @@ export type ShownRow = StatusRow & {
   readonly certificates?: readonly CertificateStatus[]
   readonly schedule?: readonly ScheduleStatus[]
   readonly 'temporary-files'?: TemporaryFilesNotice
+  readonly versions?: readonly VersionStatus[]
 }
 export type ShownExplanation = Explanation & { readonly status: ShownRow }
 

@@ -24,6 +24,7 @@ const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }
 
 /** The leader's knowledge of which versions newer ones have replaced. */
 interface Versions {
+  readonly pinned: { of(token: string): Iterable<ManagedService> }
   supersededOf(token: string): readonly ManagedService[]
   findSuperseded(service: ManagedService): Superseded | undefined
 }
@@ -58,25 +59,22 @@ export class StatusReporter {
   /**
    * Returns the status, instances and history of the given services. Unknown services are omitted.
    *
-   * @param token adds this token's superseded services, which may have left its history
+   * @param token adds this token's superseded services, which may have left its history, and its pinned ones
    */
   explain(serviceIds: readonly ServiceId[], token = ''): readonly ServiceDetails[] {
     const { services, clock } = this.#state
-    return [...new Set([...serviceIds, ...this.#versions.supersededOf(token).map(({ id }) => id)])].flatMap(
-      (id): ServiceDetails[] => {
-        const [status, service] = [this.#statusOf(id), services.get(id)]
-        if (status === undefined) return []
-        const failedPlaces = this.#failedPlacesOf(id)
-        if (service === undefined)
-          return [{ status, failedPlaces, instances: [], ...(this.#histories.get(id) ?? NO_HISTORY) }]
-        const superseded = this.#versions.findSuperseded(service)
-        const remains = superseded && describeRemains(service, superseded, clock)
-        const instances = describeInstances(viewOf(service, clock), status)
-        return [
-          { status, failedPlaces, ...describeTuning(service), remains, ...instances, ...this.#historyOf(service) },
-        ]
-      },
-    )
+    const ofToken = [...this.#versions.supersededOf(token), ...this.#versions.pinned.of(token)]
+    return [...new Set([...serviceIds, ...ofToken.map(({ id }) => id)])].flatMap((id): ServiceDetails[] => {
+      const [status, service] = [this.#statusOf(id), services.get(id)]
+      if (status === undefined) return []
+      const failedPlaces = this.#failedPlacesOf(id)
+      if (service === undefined)
+        return [{ status, failedPlaces, instances: [], ...(this.#histories.get(id) ?? NO_HISTORY) }]
+      const superseded = this.#versions.findSuperseded(service)
+      const remains = superseded && describeRemains(service, superseded, clock)
+      const instances = describeInstances(viewOf(service, clock), status)
+      return [{ status, failedPlaces, ...describeTuning(service), remains, ...instances, ...this.#historyOf(service) }]
+    })
   }
 
   /** Records the result of a review in the service's journal. */

@@ -25,6 +25,12 @@ export class PinnedServices {
     return this.#byToken.of(token)
   }
 
+  hasOpenRequests(token: string, versionId: string): boolean {
+    return [...this.of(token)].some(
+      ({ definition, loads }) => loads.outstanding > 0 && pinnedVersionOf(definition.core)?.id === versionId,
+    )
+  }
+
   tokenChanged(token: string): void {
     for (const service of this.of(token)) {
       this.#verdicts.delete(service)

@@ -29,9 +29,11 @@ import { StalenessTracker } from './staleness-tracker.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
 import { SupersededVersions } from './superseded-versions.ts'
+import { TagExpiry } from './tag-expiry.ts'
 import { TokenHolds } from './token-holds.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
 import { UnlinkedServices } from './unlinked-services.ts'
+import { UseRecords } from './use-records.ts'
 
 /** The retry delay after the stored service records could not be read. */
 const RESTORE_RETRY_MS = 1_000
@@ -64,6 +66,8 @@ export class ServiceVersions {
   readonly #alwaysOn: AlwaysOnServices
   readonly #schedules: Schedules
   readonly #unlinked: UnlinkedServices
+  readonly #use: UseRecords
+  readonly #expiry: TagExpiry
   /** Resolves when the stored records of all services have been read once. */
   readonly #restored = Promise.withResolvers<void>()
   /** The services that users have killed until then. The listing takes many turns, and may have their older records. */
@@ -94,6 +98,8 @@ export class ServiceVersions {
     this.#unlinked = new UnlinkedServices(state, this.#knowledge, (one, source) =>
       this.addReference(one, [source], false),
     )
+    this.#use = new UseRecords(state, this.#knowledge)
+    this.#expiry = new TagExpiry(state, this.#knowledge, this.pinned)
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
       findLive: token => this.#knowledge.findLive(token),
@@ -142,7 +148,7 @@ export class ServiceVersions {
       this.rollouts.resume()
     })
     void Promise.all([this.#knowledge.ready, this.#statusPages.ready]).then(() => this.#statusPages.pruneAll())
-    await Promise.all([this.#knowledge.run(), this.#statusPages.run()])
+    await Promise.all([this.#knowledge.run(), this.#statusPages.run(), this.#use.run()])
   }
 
   /** Resolves when the stored records of which tokens serve the default health check page have been loaded. */
@@ -229,6 +235,7 @@ export class ServiceVersions {
   stop(): void {
     this.#knowledge.stop()
     this.#statusPages.stop()
+    this.#use.stop()
   }
 
   /** Records that a request has reached a service through these tokens, or on the fly. */
@@ -336,6 +343,8 @@ export class ServiceVersions {
     }
     this.pinned.tokenChanged(token)
     this.#statusPages.prune(token)
+    this.#use.tokenChanged(token)
+    this.#expiry.tokenChanged(token)
     this.onTokenChange(token)
     this.holds.tokenChanged(token)
     this.#alwaysOn.tokenChanged(token)

@@ -7,10 +7,11 @@ const MENTIONS = {
   schedule: { bit: 2, part: '"schedule":[{' },
   previous: { bit: 4, part: '"previous":' },
   deleted: { bit: 8, part: '"deleted":true' },
+  expiry: { bit: 16, part: '"expires-after-hours":' },
 } as const
 const ALL_MENTIONS = Object.values(MENTIONS)
 
-export type Mention = 'alwaysOn' | 'schedule' | 'previous' | 'deleted'
+export type Mention = 'alwaysOn' | 'schedule' | 'previous' | 'deleted' | 'expiry'
 
 /** A stored token, with what a new leader asks about every token. The answers need no unpacking and no parsing. */
 export class SkimmedToken {

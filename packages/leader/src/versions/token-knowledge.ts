@@ -127,7 +127,7 @@ export class TokenKnowledge {
   }
 
   /** A token with one of these settings has no summary, so it is never among the unread ones. */
-  findMentioning(mention: 'alwaysOn' | 'schedule'): string[] {
+  findMentioning(mention: 'alwaysOn' | 'schedule' | 'expiry'): string[] {
     const names: string[] = []
     for (const [name, token] of this.#tokens.entriesRead()) if (token.mentions(mention)) names.push(name)
     return names

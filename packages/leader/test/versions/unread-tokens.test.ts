@@ -9,6 +9,7 @@ const RUN = { key: 'step', state: 'succeeded', owner: 'alice', directory: null, 
 for (const [prefix, record, kept] of [
   [STORE_PREFIXES.statusPages, { exists: true, without: [] }, ['asleep', 'deleted']],
   [STORE_PREFIXES.releaseSteps, { runs: [RUN] }, ['asleep']],
+  [STORE_PREFIXES.versionUse, { owner: 'alice', uses: [] }, ['asleep']],
 ] as const)
   t.test(`a new leader prunes ${prefix} without reading the tokens that sleep`, async t => {
     const w = new LeaderWorld()

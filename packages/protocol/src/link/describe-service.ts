@@ -1,6 +1,6 @@
 import { excerptOutput, type InstanceId, type Millis } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
-import { envOwnersOf, type ServiceDefinition } from '@waiter/services'
+import { envOwnersOf, pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import type { ServiceDetails, ServiceStatus, StandbyStatus, StatusState } from '@waiter/status'
 import {
   describeCalm,
@@ -71,12 +71,14 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     if (standby) return `It is on standby in ${standby.memMb} MiB, so the next request needs no start.`
     return describeCalm({ ...condition, isScalingDown: facts.isScalingDown, hold: facts.hold })
   }
+  const pinned = pinnedVersionOf(definition.core)
   return {
     id: definition.id,
     version: definition.effective.version,
     user: definition.effective['run-as-user'],
     // The leader keeps the statuses of stopped services, so the copy drops the spare capacity that `flat` leaves.
     sources: summary.sourceTokens.flat().slice(),
+    ...(pinned && { pinned: { token: pinned.token, id: pinned.id } }),
     state,
     sinceMs: isErring ? facts.errorsSinceMs : facts.sinceMs,
     reason: trouble?.reason ?? describeUsual(),

@@ -37,6 +37,7 @@ import { suspendedError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { Selection } from '../versions/descriptor-cache.ts'
+import type { UseRecorder } from '../versions/use-recorder.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { classifyRequest } from './classify.ts'
 import { NoWakeRequests } from './no-wake-requests.ts'
@@ -65,6 +66,7 @@ export interface PipelineOptions {
   readonly api: ApiServer
   readonly table: ServiceTable
   readonly versions: Pick<VersionChooser, 'findReplacement' | 'findSessionVersions' | 'isOutdated'>
+  readonly versionUse: Pick<UseRecorder, 'note'>
   readonly sessionCookies: SessionCookies
   readonly finder: Pick<ServiceFinder, 'select' | 'selectKnown' | 'refresh'>
   readonly admission: Pick<AdmissionGates, 'admit'>
@@ -353,6 +355,7 @@ export class Pipeline {
     }
     const { exchange, context, headers } = request
     const { descriptor, fallbackFrom, identity, answerHeaders, requestTarget } = admission
+    if (descriptor.discovery.version !== undefined) this.#noteUse(exchange, admission)
     const plan = this.#planOf(descriptor)
     if (plan.runtime === undefined || plan.runtime.isDisposed)
       plan.runtime = this.#options.table.open(descriptor.definition)
@@ -383,6 +386,12 @@ export class Pipeline {
     if (exchange.arrivedAtMs - runtime.lastArrivalMs >= QUIET_MS) this.#noteQuietSender(runtime, exchange)
     runtime.lastArrivalMs = exchange.arrivedAtMs
     this.#start(parts)
+  }
+
+  #noteUse(exchange: Exchange, { descriptor, identity }: Admitted): void {
+    const { versionUse, clientAddresses } = this.#options
+    const agent = exchange.head.get('user-agent') ?? ''
+    versionUse.note(descriptor.discovery, identity?.user ?? '', clientAddresses.of(exchange), agent)
   }
 
   #noteQuietSender({ id }: ServiceRuntime, { head }: Exchange): void {

@@ -33,6 +33,7 @@ import {
   type ServiceTable,
   SessionCookies,
   type TokenReplica,
+  type UseRecorder,
   type VersionChooser,
   withServiceAddresses,
 } from '@waiter/router'
@@ -164,7 +165,12 @@ export function createPipeline(
     versions,
     asyncRequests,
     api,
-  }: Pick<RouterState, 'table' | 'versions'> & { readonly asyncRequests: AsyncRequests; readonly api: ApiServer },
+    versionUse,
+  }: Pick<RouterState, 'table' | 'versions'> & {
+    readonly asyncRequests: AsyncRequests
+    readonly api: ApiServer
+    readonly versionUse: UseRecorder
+  },
 ): Pipeline {
   const { secrets, clusterName } = options.authentication
   const box = createSealedBox({ secrets, clusterName, purpose: 'session cookie', charsMax: SESSION_COOKIE_CHARS_MAX })
@@ -173,6 +179,7 @@ export function createPipeline(
     api,
     table,
     versions,
+    versionUse,
     asyncRequests,
     finder: parts.finder,
     admission: parts.admission,

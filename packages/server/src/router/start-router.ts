@@ -28,6 +28,7 @@ import {
   type SlotExchange,
   stopServing,
   TokenReplica,
+  UseRecorder,
   VersionChooser,
 } from '@waiter/router'
 import { ScheduledCalls } from '@waiter/router/schedules'
@@ -125,6 +126,7 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
     leader: () => link,
     clocks: systemClock,
   })
+  const versionUse = new UseRecorder({ store, log, findToken: name => tokens.find(name)?.record, clock: systemClock })
   const asyncRequests = createAsyncRequests({ routerId, authentication: options.authentication, log })
   const descriptions = new KnownDescriptions({ store, log, table, history: references.history, leader: () => link })
   const requestParts = createRequestParts(options, { table, tokens, overrides, descriptions, versions })
@@ -147,6 +149,7 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
     drain,
     rollouts,
     withdrawals,
+    versionUse,
     tokenService: new TokenService({ store, services, entitlements, replica: tokens }),
     overrides: new OverrideService({ store, services, mirror: overrides }),
     suspensions: new SuspensionService({ store, mirror: suspensions }),
@@ -157,7 +160,7 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
     },
   }
   const api = createApi(parts)
-  const pipeline = createPipeline(options, requestParts, { table, versions, asyncRequests, api })
+  const pipeline = createPipeline(options, requestParts, { table, versions, asyncRequests, api, versionUse })
 
   const { descriptors, backendFields } = requestParts
   const scheduledCalls = new ScheduledCalls({ store, table, tokens, descriptors, backendFields, services, log })
@@ -217,6 +220,7 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
       exchange?.close()
       await link?.leave?.()
       link?.close()
+      await versionUse.stop()
       for (const mirror of mirrors) mirror.stop()
       await Promise.all(following)
       requestParts.descriptors.forget()

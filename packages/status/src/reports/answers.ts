@@ -201,6 +201,34 @@ export interface VersionAddress {
   readonly open: boolean
   /** Why the version does not answer at this address. */
   readonly refusal: string | null
+  /** The requests to the version, or in a `TagEntry` those that depend on the tag. */
+  readonly use?: VersionUse | undefined
+}
+
+/** The requests to a version or to a tag. */
+export interface VersionUse {
+  /** Null if no request is known. */
+  readonly 'last-request': string | null
+  /** Those who have named the version, newest first. Present only for those who manage the token. */
+  readonly callers?: readonly {
+    readonly user: string | null
+    readonly address: string
+    readonly agent: string | null
+    readonly 'last-request': string
+  }[]
+}
+
+/** A version of a token in its status. */
+export interface VersionStatus {
+  readonly id: string
+  readonly version: string | null
+  readonly tags: readonly string[]
+  readonly latest: boolean
+  /** The healthy instances of the version's ordinary and pinned services. */
+  readonly instances: number
+  /** The services that run for the version's address. */
+  readonly pinned: readonly { readonly 'service-id': string; readonly state: StatusState; readonly reason: string }[]
+  readonly use: VersionUse
 }
 
 /** A tag of a token. Its address has the tag in place of the version's id. */

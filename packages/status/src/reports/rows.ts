@@ -4,6 +4,7 @@ import type { HistoryEntry, StatusRow, StatusState } from './answers.ts'
 import { type Diagnosis, diagnose } from './diagnose.ts'
 import type { ServiceStatus, StandbyStatus } from './service-status.ts'
 import type { TokenStanding, VersionStanding } from './token-standing.ts'
+import { notePinned } from './version-use.ts'
 
 /** The length limit for reasons, because platform and maintenance messages can be long. */
 export const REASON_CHARS_MAX = 500
@@ -39,7 +40,7 @@ export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
     name: token,
     kind: 'token',
     owner: record.owner,
-    ...verdictOf(diagnose(standing), notes.join('') + total + others),
+    ...verdictOf(diagnose(standing), notes.join('') + total + notePinned(record, standing.pinned) + others),
     'wanted-version': record.version ?? null,
     ...figures,
     instances,

@@ -28,6 +28,8 @@ export interface ServiceStatus {
   readonly user: string
   /** The token versions that resolved to this service. */
   readonly sources: readonly SourceToken[]
+  /** Present for a pinned service, which has no `sources`: its token, and the id of its version. */
+  readonly pinned?: { readonly token: string; readonly id: string } | undefined
   readonly state: StatusState
   readonly sinceMs: Millis | null
   /** The reason of the most important trouble, or a plain sentence if there is none. */

@@ -50,6 +50,8 @@ export interface TokenStanding {
   readonly versions: readonly VersionStanding[]
   /** The services of the versions, and then the superseded ones that have left the token's history. */
   readonly services: readonly ServiceStatus[]
+  /** The pinned services. They have no part in the token's state, so that a broken old version does not make it fail. */
+  readonly pinned: readonly ServiceStatus[]
   /** The services whose routes may be named. Set only on a copy, for an answer to a user who may read their logs. */
   readonly showsRoutesOf?: readonly ServiceId[] | undefined
   readonly latest: VersionStanding
@@ -115,6 +117,7 @@ export function computeStanding(input: StandingInput): TokenStanding {
     record,
     versions,
     services: [...new Set([...versions.flatMap(({ service }) => service ?? []), ...superseded])],
+    pinned: input.services.filter(({ pinned }) => pinned !== undefined),
     latest,
     chosen,
     predecessor: nowMs < fallbackUntilMs ? predecessor : undefined,

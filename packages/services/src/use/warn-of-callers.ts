@@ -1,0 +1,38 @@
+import { type Millis, quoteWord } from '@waiter/base'
+import { type Tag, type TokenRecord, tagsOf } from '../model/token.ts'
+import { findVersion, isOpenVersion } from '../tokens/addressed-version.ts'
+import { formatIsoTime } from '../values/iso-time.ts'
+import { callersOfTag, type UseRecord } from './use-record.ts'
+
+const MS_PER_DAY = 86_400_000
+/** A tag is in use for so many days after a request. */
+const TAG_IN_USE_DAYS = 7
+
+export interface TagChange {
+  readonly token: string
+  readonly name: string
+  readonly before: TokenRecord
+  readonly after: TokenRecord
+}
+
+/** Warns if a tag that is in use has been removed, moved or closed. */
+export function warnOfCallers(change: TagChange, use: UseRecord, nowMs: Millis): readonly string[] {
+  const { token, name, before } = change
+  const tag = tagsOf(before).find(one => one.name === name)
+  const [last] = tag === undefined ? [] : callersOfTag(use, tag)
+  if (tag === undefined || last === undefined || nowMs - last.atMs > TAG_IN_USE_DAYS * MS_PER_DAY) return []
+  const effect = describeEffect(tag, change)
+  if (effect === undefined) return []
+  const undo = `waiter tag set ${quoteWord(token)} ${name} ${tag.id}`
+  const hasWayBack = findVersion(change.after, tag.id) !== undefined && !effect.isClosed
+  const lead = `The tag ${name} is in use: its last request came at ${formatIsoTime(last.atMs)}, from ${last.user || last.address}.`
+  return [`${lead} ${effect.text}${hasWayBack ? ` To give them their version back: ${undo}` : ''}`]
+}
+
+function describeEffect({ name, id }: Tag, { before, after }: TagChange) {
+  const present = tagsOf(after).find(tag => tag.name === name)
+  if (present === undefined) return { text: 'Its callers get 404 from now on.', isClosed: false }
+  const isClosed = isOpenVersion(findVersion(before, id)!) && !isOpenVersion(findVersion(after, present.id)!)
+  if (isClosed) return { text: 'From now on, only those who manage the token may call it.', isClosed }
+  return present.id === id ? undefined : { text: 'Its callers get another version from now on.', isClosed }
+}
