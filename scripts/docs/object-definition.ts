@@ -9,6 +9,7 @@ import {
   OBJECT_VERSION,
   plainAbout,
   STEP_STATES,
+  TAGS_PER_TOKEN_MAX,
   TOKEN_KEYS,
   type TokenKey,
   type ValueSchema,
@@ -46,6 +47,35 @@ const STEP = fields(
   ['version', 'state', 'task', 'startTime', 'key', 'serviceId'],
 )
 
+const BY_NAME = { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': ['name'] }
+
+const DECLARED_TAGS = {
+  description: 'Names for versions. A tag keeps its version, and lets all callers of the token reach it.',
+  ...listOf(
+    fields(
+      {
+        name: { ...text, maxLength: 63 },
+        version: { ...text, description: 'The version parameter or the id of a version. Default: that of this spec.' },
+      },
+      ['name'],
+    ),
+  ),
+  maxItems: TAGS_PER_TOKEN_MAX,
+  ...BY_NAME,
+}
+
+const LISTED_TAG = fields(
+  {
+    name: text,
+    version: text,
+    id: { ...text, description: 'Names the code and the settings of the version.' },
+    token: { ...text, description: 'The value for the header x-waiter-token.' },
+    url: { ...text, description: 'The address of the tag, if one of the hosts can have one.' },
+    problem: { ...text, description: 'Why the tag is not set as the spec says, or does not answer.' },
+  },
+  ['name'],
+)
+
 /** Waiter writes no status in a namespace that it does not read, so the API server has to give this hint. */
 const UNSEEN = {
   type: 'Ready',
@@ -68,6 +98,7 @@ const STATUS = {
     instances: { type: 'integer', description: 'The healthy instances of the serving version.' },
     output: { ...text, description: 'The last output of ended pods, while the annotation waiter/show-output is true.' },
     releaseSteps: { description: 'The runs of release-cmd, newest first.', ...listOf(STEP) },
+    tags: { description: 'The tags, with their addresses.', ...listOf(LISTED_TAG) },
     conditions: {
       description: 'Ready is true if the spec serves, or would at the next request. Else Reconciling or Stalled is.',
       ...listOf(CONDITION),
@@ -91,7 +122,7 @@ const COLUMNS = [
 export function renderObjectDefinition(): string {
   const keys = TOKEN_KEYS.filter(({ name }) => OBJECT_SPEC_KEYS.includes(name))
   const properties = keys.map(key => [key.name, { description: describe(key), ...toStructural(key.check.schema) }])
-  const spec = fields(Object.fromEntries(properties), ['image'])
+  const spec = fields({ ...Object.fromEntries(properties), tags: DECLARED_TAGS }, ['image'])
   const openAPIV3Schema = {
     description: 'An HTTP service that Waiter runs while it has requests. Its token is named NAME.NAMESPACE.',
     ...fields(
@@ -99,7 +130,7 @@ export function renderObjectDefinition(): string {
         apiVersion: text,
         kind: text,
         metadata: fields({ name: { ...text, pattern: OBJECT_NAME.source } }),
-        spec: { description: 'The keys of the token.', ...spec },
+        spec: { description: 'The keys of the token, and its tags.', ...spec },
         status: STATUS,
       },
       ['spec'],

@@ -46,6 +46,26 @@ export async function createNamespace(
   }
 }
 
+/** Gives the account `waiter` of the namespace `services` exactly the documented rights for objects, and all rights for pods. */
+export function grantIn(namespace: string, services: string): object[] {
+  const common = { apiVersion: 'rbac.authorization.k8s.io/v1', metadata: { name: 'waiter', namespace } }
+  const rules = [
+    { apiGroups: ['', 'apps', 'coordination.k8s.io', 'policy'], resources: ['*'], verbs: ['*'] },
+    { apiGroups: ['waiter.internal'], resources: ['waitertokens'], verbs: ['list', 'watch'] },
+    { apiGroups: ['waiter.internal'], resources: ['waitertokens/status'], verbs: ['patch'] },
+  ]
+  const subjects = [{ kind: 'ServiceAccount', name: 'waiter', namespace: services }]
+  return [
+    { ...common, kind: 'Role', rules },
+    {
+      ...common,
+      kind: 'RoleBinding',
+      subjects,
+      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'Role', name: 'waiter' },
+    },
+  ]
+}
+
 export interface InstalledWaiter {
   /** The routers' Service, at its cluster IP. Send `Host` or `x-waiter-token` to reach a service. */
   readonly routersUrl: string

@@ -7,7 +7,7 @@ import t from 'tap'
 import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { startApiProxy } from './api-proxy.ts'
-import { apply, createNamespace, get, IMAGES, kubectl } from './fixture.ts'
+import { apply, createNamespace, get, grantIn, IMAGES, kubectl } from './fixture.ts'
 
 const MANY = SKIPS_LONG_TESTS ? 20 : 500
 const WAIT = { everyMs: 500, timeoutMs: 120_000 }
@@ -25,7 +25,7 @@ const [services, team, unlisted] = await Promise.all([create('objects-all'), cre
 await apply(
   { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'waiter', namespace: services } },
   { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'words', namespace: team }, stringData: { WORD: 'secret ' } },
-  ...[services, team, unlisted].flatMap(grantIn),
+  ...[services, team, unlisted].flatMap(namespace => grantIn(namespace, services)),
 )
 const proxy = stack.use(await startApiProxy(services, 'waiter'))
 const kubernetes = { kubeconfig: proxy.kubeconfig, namespace: services, 'object-namespaces': [team, services] }
@@ -165,26 +165,6 @@ await t.test(
 
 function objectOf(name: string, spec: object, namespace = team): object {
   return { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata: { name, namespace }, spec }
-}
-
-/** Gives Waiter exactly the documented rights for objects, and all rights for pods. */
-function grantIn(namespace: string): object[] {
-  const common = { apiVersion: 'rbac.authorization.k8s.io/v1', metadata: { name: 'waiter', namespace } }
-  const rules = [
-    { apiGroups: ['', 'apps', 'coordination.k8s.io', 'policy'], resources: ['*'], verbs: ['*'] },
-    { apiGroups: ['waiter.internal'], resources: ['waitertokens'], verbs: ['list', 'watch'] },
-    { apiGroups: ['waiter.internal'], resources: ['waitertokens/status'], verbs: ['patch'] },
-  ]
-  const subjects = [{ kind: 'ServiceAccount', name: 'waiter', namespace: services }]
-  return [
-    { ...common, kind: 'Role', rules },
-    {
-      ...common,
-      kind: 'RoleBinding',
-      subjects,
-      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'Role', name: 'waiter' },
-    },
-  ]
 }
 
 function inTeam(...args: string[]): Promise<string> {

@@ -59,7 +59,7 @@ spec:
                   type: string
                   pattern: ^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$
             spec:
-              description: The keys of the token.
+              description: The keys of the token, and its tags.
               type: object
               required:
                 - image
@@ -547,6 +547,24 @@ spec:
                 withdraw-bad-versions:
                   description: "false: a bad version is not withdrawn, and keeps its requests. Default: true."
                   type: boolean
+                tags:
+                  description: Names for versions. A tag keeps its version, and lets all callers of the token reach it.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - name
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 63
+                      version:
+                        type: string
+                        description: "The version parameter or the id of a version. Default: that of this spec."
+                  maxItems: 10
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
             status:
               description: What Waiter has made of the spec.
               default:
@@ -613,6 +631,30 @@ spec:
                         type: string
                       hasDataDirectory:
                         type: boolean
+                tags:
+                  description: The tags, with their addresses.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - name
+                    properties:
+                      name:
+                        type: string
+                      version:
+                        type: string
+                      id:
+                        type: string
+                        description: Names the code and the settings of the version.
+                      token:
+                        type: string
+                        description: The value for the header x-waiter-token.
+                      url:
+                        type: string
+                        description: The address of the tag, if one of the hosts can have one.
+                      problem:
+                        type: string
+                        description: Why the tag is not set as the spec says, or does not answer.
                 conditions:
                   description: Ready is true if the spec serves, or would at the next request. Else Reconciling or Stalled is.
                   type: array

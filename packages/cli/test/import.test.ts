@@ -511,10 +511,24 @@ t.test('converts traffic rules for the newest and the previous version', async t
   t.match(body, { 'traffic-split': { percent: 10 } })
   t.match(
     notes.map(({ message }) => message),
-    [/^container/, /^revisionName: .* hello-00001/, /^tag: write a token/],
+    [/^container/, /^revisionName: .* hello-00001/, /^tag: write the token/],
   )
   split.spec.template.metadata.name = 'hello-00001'
   t.equal(convertService(split).body['traffic-split'], undefined, 'the revision of the file is the newest')
+})
+
+t.test('the tags of traffic become the tags of an object', async t => {
+  const traffic = [
+    { latestRevision: true, percent: 100, tag: 'current' },
+    { revisionName: 'hello-00001', tag: 'old' },
+  ]
+  const tagged = parse(service('containers: [{image: a}]'))
+  tagged.spec.traffic = traffic
+  const { stdout, stderr } = await commandLine.runHere(['import', '-', '--objects'], { stdin: JSON.stringify(tagged) })
+  const { spec } = parse(stdout)
+  t.strictSame(spec.tags, [{ name: 'current' }, { name: 'old', version: 'hello-00001' }])
+  t.equal(spec['traffic-split'], undefined)
+  t.match(stderr, /the file does not say what hello-00001 runs/)
 })
 
 t.test('parses Kubernetes quantities and durations', async t => {

@@ -89,8 +89,10 @@ function convertAll(services: readonly Found[], options: ConvertOptions) {
       else remarks.set(message, remarks.get(message) ?? { line, tokens: new Set() })
       remarks.get(message)?.tokens.add(token)
     }
-    const body = keepValid(converted.body, message => losses.push(`${renderPlace(place)}: ${token}: ${message}`))
-    return objects ? { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata, spec: body } : { token, ...body }
+    const { tags, ...keys } = converted.body
+    const body = keepValid(keys, message => losses.push(`${renderPlace(place)}: ${token}: ${message}`))
+    const spec = tags === undefined ? body : { ...body, tags }
+    return objects ? { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata, spec } : { token, ...body }
   })
   const lines = [...remarks.values()].map(({ line, tokens }) =>
     tokens.size === 1 ? line : `${line} (also in ${countOf(tokens.size - 1, 'other Service')})`,

@@ -96,7 +96,7 @@ function convertSpec(spec: Fields, serviceLabels: JsonObject, options: ConvertOp
     ...(app && { ...app.parameters, ...convertProbes(app, annotations) }),
     ...convertScaling(annotations, pod, { isObject, isTuned }),
     ...convertTimeouts(pod),
-    ...convertTraffic(spec, revisionName),
+    ...convertTraffic(spec, revisionName, isObject),
   }
   // The annotations that are left now are those of the pods.
   const from = { labels: revision.map('labels'), annotations }

@@ -28,7 +28,8 @@ function milliseconds(key: string, seconds: number | undefined): JsonObject {
  *
  * @param newestName the name that the file gives its revision, if any
  */
-export function convertTraffic(spec: Fields, newestName: string | undefined): JsonObject {
+export function convertTraffic(spec: Fields, newestName: string | undefined, isObject: boolean): JsonObject {
+  const tags: JsonObject[] = []
   let newest: number | undefined
   let older = 0
   for (const target of spec.maps('traffic')) {
@@ -36,10 +37,12 @@ export function convertTraffic(spec: Fields, newestName: string | undefined): Js
     const percent = target.number('percent') ?? 0
     const isNewest = revision === undefined || revision === newestName
     target.skip('latestRevision', 'url')
-    if (target.has('tag')) target.note(['tag'], 'write a token of its own for it')
+    const tag = isObject ? target.text('tag') : undefined
+    if (tag !== undefined) tags.push({ name: tag, ...(revision !== undefined && { version: revision }) })
+    else if (target.has('tag')) target.note(['tag'], 'write the token, and then set the tag with waiter tag set')
     target.end()
     if (isNewest) newest = (newest ?? 0) + percent
-    else if (percent > 0) {
+    else if (percent > 0 || tag !== undefined) {
       older += percent
       target.note(
         ['revisionName'],
@@ -47,5 +50,5 @@ export function convertTraffic(spec: Fields, newestName: string | undefined): Js
       )
     }
   }
-  return older === 0 ? {} : { 'traffic-split': { percent: newest ?? 0 } }
+  return { ...(older > 0 && { 'traffic-split': { percent: newest ?? 0 } }), ...(tags.length > 0 && { tags }) }
 }

@@ -1,5 +1,6 @@
 import { PassThrough } from 'node:stream'
 import { recoverStepRuns } from '@waiter/applications'
+import { WaiterError } from '@waiter/base'
 import {
   createServicesConfig,
   listVersions,
@@ -7,6 +8,7 @@ import {
   type ServicesConfig,
   type StepRun,
   type TokenRecord,
+  tagsOf,
 } from '@waiter/services'
 import { computeStanding, type ServiceStatus } from '@waiter/status'
 import { createTestLogger } from '@waiter/testkit'
@@ -52,6 +54,11 @@ export class ObjectWorld implements Disposable {
   /** True if the definition is that of an earlier release, which has no field `output`. */
   dropsOutput = false
   shortNameHolder: string | undefined
+  readonly hostHolders = new Map<string, string>()
+  /** Why no tag can be set yet. */
+  tagsWait: string | undefined
+  /** So many tags fit the quota. */
+  tagsMax = Number.POSITIVE_INFINITY
   /** Undefined without a selector of namespaces. */
   isNamespaceGone: (() => Promise<boolean>) | undefined
   #version = 0
@@ -182,7 +189,10 @@ export class ObjectWorld implements Disposable {
       write: async ({ token, uid, body }, confirm) => {
         await confirm()
         const system = { cluster: 'waiter', 'kubernetes-object': uid, 'last-update-time': clock.wallMs() }
-        tokens.set(token, { ...body, ...system } as TokenRecord)
+        const { 'version-tags': tags, previous: _, ...previous } = tokens.get(token) ?? ({} as TokenRecord)
+        // The history has room for one earlier write.
+        const kept = tokens.has(token) && { previous, ...(tags && { 'version-tags': tags }) }
+        tokens.set(token, { ...body, ...system, ...kept } as TokenRecord)
       },
       delete: async ({ token }, confirm) => {
         await confirm()
@@ -194,6 +204,19 @@ export class ObjectWorld implements Disposable {
       retryStep: async (_standing, retried) => {
         this.runs = this.runs.map(run => (run === retried ? { ...run, state: 'dismissed' } : run))
         this.retries += 1
+      },
+      tags: {
+        findRollout: () => undefined,
+        findHostHolder: host => this.hostHolders.get(host),
+        explainUpgrade: async () => this.tagsWait,
+        change: async (token, change, confirm) => {
+          const record = change(tokens.get(token)!)
+          if (record === undefined) return
+          if (tagsOf(record).length > this.tagsMax)
+            throw new WaiterError('The quota is full.', { code: 'WTR_OWNER_FULL', status: 403 })
+          await confirm()
+          tokens.set(token, record)
+        },
       },
       steps: {
         find: ({ record }) => ({ key: record['release-cmd'] && record.image, runs: this.runs }),

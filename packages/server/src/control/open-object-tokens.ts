@@ -1,3 +1,4 @@
+import { explainAddressesWait } from '@waiter/api/addresses-gate'
 import { requireGuards } from '@waiter/api/require-guards'
 import { TokenService } from '@waiter/api/token-service'
 import type { Logger } from '@waiter/base'
@@ -70,6 +71,13 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
   }
   return {
     steps,
+    tags: {
+      findRollout: token => leader.tokens.findRollout(token),
+      findHostHolder: host => replica.listHolders(host)[0],
+      explainUpgrade: async record =>
+        record['version-tags'] ? undefined : await explainAddressesWait(listMembers(), () => routersOf(leader)),
+      change: (token, change, confirm) => writer.changeTags(token, change, confirm),
+    },
     find: token => replica.find(token)?.record,
     findShortNameHolder: token => {
       const owner = replica.find(token)?.record.owner

@@ -1,4 +1,4 @@
-import { err, md5, type Result } from '@waiter/base'
+import { err, md5, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
@@ -17,6 +17,7 @@ import { editableOf, resolveVersion } from '../versions/token-versions.ts'
 import { parseTokenBody } from '../writes/token-body.ts'
 import { validateTokenBody } from '../writes/validate-token-body.ts'
 import { explainUnknown, findUnknown, listNovelties } from '../writes/version-gate.ts'
+import { type DeclaredTag, readDeclaredTags } from './declared-tags.ts'
 import { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './spec-keys.ts'
 
 const VERSION_HASH_CHARS = 8
@@ -67,8 +68,8 @@ export interface ObjectRefusal {
 
 export type ObjectPlan =
   /** The token matches the object, or neither of them concerns this platform. */
-  | { readonly kind: 'keep' }
-  | { readonly kind: 'write'; readonly body: JsonObject }
+  | { readonly kind: 'keep'; readonly tags: readonly DeclaredTag[] }
+  | { readonly kind: 'write'; readonly body: JsonObject; readonly tags: readonly DeclaredTag[] }
   /** `uid` is the object from which the token was written. */
   | { readonly kind: 'delete'; readonly uid: string }
   | ({ readonly kind: 'refuse' } & ObjectRefusal)
@@ -82,18 +83,19 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
   const live = stored?.deleted === true ? undefined : stored
   const ownUid = findOwnUid(token, live, input)
   if (ownUid !== undefined && ownUid !== object?.uid) return { kind: 'delete', uid: ownUid }
-  if (object === undefined) return { kind: 'keep' }
+  if (object === undefined) return { kind: 'keep', tags: [] }
   if (live !== undefined && ownUid === undefined) return refuse('NameTaken', describeHolder(token, live))
-  const body = readSpec(object, input)
-  if (!body.ok) return refuse('InvalidSpec', body.error)
-  const record = { ...body.value, 'kubernetes-object': object.uid } as PreviousToken
+  const spec = readSpec(object, input)
+  if (!spec.ok) return refuse('InvalidSpec', spec.error)
+  const { body, tags } = spec.value
+  const record = { ...body, 'kubernetes-object': object.uid } as PreviousToken
   const resolved = resolveVersion(record, { token, config: input.config, requester: undefined })
   if (!resolved.ok) return refuse('InvalidSpec', resolved.error.message)
   const denial = input.findDenial(resolved.value.effective)
   if (denial !== undefined) return refuse('NotAllowed', denial)
-  if (live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body.value)) return { kind: 'keep' }
-  const waiting = explainWait(body.value, live, input)
-  return waiting === undefined ? { kind: 'write', body: body.value } : refuse('WaitingForUpgrade', waiting)
+  if (live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body)) return { kind: 'keep', tags }
+  const waiting = explainWait(body, live, input)
+  return waiting === undefined ? { kind: 'write', body, tags } : refuse('WaitingForUpgrade', waiting)
 }
 
 /** Explains why the token of an object cannot be written before all members are upgraded. Returns undefined if it can. */
@@ -137,15 +139,20 @@ function describeHolder(token: string, live: TokenRecord): string {
   return `The token ${token} ${holder}, and an object never adopts a token. Delete that token, or rename the object.`
 }
 
-/** Returns the validated body of the object's token, or a message for the user. */
-function readSpec(object: TokenObject, context: ObjectPlanInput): Result<JsonObject, string> {
+/** Returns the validated body and the tags of the object's token, or a message for the user. */
+function readSpec(
+  object: TokenObject,
+  context: ObjectPlanInput,
+): Result<{ readonly body: JsonObject; readonly tags: readonly DeclaredTag[] }, string> {
   if (!OBJECT_NAME.test(object.name))
     return err('The name must begin with a letter, and have at most 63 lower-case letters, digits and dashes.')
   const name = checkTokenName(objectTokenName(object), context.config)
   if (!name.ok) return err(name.error.message)
   const parsed = parseTokenBody(object.specJson)
   if (!parsed.ok) return err(`The spec cannot be used. ${parsed.error.details.reason}`)
-  const spec = parsed.value
+  const { tags: field, ...spec } = parsed.value
+  const tags = readDeclaredTags(field)
+  if (!tags.ok) return tags
   const unknown = Object.keys(spec).filter(key => !OBJECT_SPEC_KEYS.includes(key))
   if (unknown.length > 0) return err(`The spec cannot have ${listed(unknown)}. See: kubectl explain waitertoken.spec`)
   if (spec.image === undefined) return err('The spec needs an image.')
@@ -153,7 +160,8 @@ function readSpec(object: TokenObject, context: ObjectPlanInput): Result<JsonObj
     return err('hosts cannot have a wildcard, because only an administrator may write one.')
   const body = { ...findTuning(spec, context), ...completeSpec(spec, object, context) }
   const validated = validateTokenBody(body, context.config)
-  return validated.ok ? validated : err(String(validated.error.details['friendly-error-message']))
+  if (!validated.ok) return err(String(validated.error.details['friendly-error-message']))
+  return ok({ body: validated.value, tags: tags.value })
 }
 
 /** Returns the keys that `object-auto-tune` adds. The high level is safe only where `auto-tune` can lower it. */

@@ -19,3 +19,4 @@ export {
   RETRY_ANNOTATION,
   readListedSteps,
 } from './object-steps.ts'
+export { listTags } from './object-tags.ts'

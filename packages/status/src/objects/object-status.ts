@@ -6,6 +6,7 @@ import { diagnose } from '../reports/diagnose.ts'
 import type { TokenStanding } from '../reports/token-standing.ts'
 import { troublesOfVersion } from '../reports/version-troubles.ts'
 import { awaitsStep, judgeStep, type KnownSteps, type ListedStep, listSteps } from './object-steps.ts'
+import type { ListedTag } from './object-tags.ts'
 
 const NO_STEPS: KnownSteps = { key: undefined, runs: [] }
 const MESSAGE_CHARS_MAX = 2_000
@@ -32,6 +33,7 @@ export interface ObjectStatus {
   readonly conditions?: readonly ObjectCondition[]
   /** The runs of `release-cmd`, newest first. */
   readonly releaseSteps?: readonly ListedStep[]
+  readonly tags?: readonly ListedTag[]
   /** The last output of ended pods, if the object asks for it. */
   readonly output?: string
 }
@@ -44,6 +46,7 @@ export interface ObjectStatusInput {
   /** Absent if the object has no token. Then there is a refusal. */
   readonly served: { readonly standing: TokenStanding; readonly url: string } | undefined
   readonly steps?: KnownSteps | undefined
+  readonly tags?: readonly ListedTag[] | undefined
   /** Another owner's token that answers under the object's short name. */
   readonly shortNameHolder?: string | undefined
   readonly nowMs: Millis
@@ -58,9 +61,9 @@ interface Verdict {
 
 /** Computes the status of an object. It has no times or counters that change while nothing happens. */
 export function computeObjectStatus(input: ObjectStatusInput): ObjectStatus {
-  const { generation, present, served, steps = NO_STEPS, nowMs } = input
+  const { generation, present, served, steps = NO_STEPS, tags = [], nowMs } = input
   const { type, reason, message: verdict } = judge(input)
-  const message = withShortName(verdict, input)
+  const message = withTagProblem(withShortName(verdict, input), tags)
   const conditionOf = (name: ObjectCondition['type']): ObjectCondition => {
     const status = name === type ? 'True' : 'False'
     const before = present.conditions?.find(one => one.type === name && one.status === status)
@@ -88,6 +91,7 @@ export function computeObjectStatus(input: ObjectStatusInput): ObjectStatus {
     url,
     ...(servingVersion !== undefined && { servingVersion }),
     instances: standing.chosen.service?.healthy ?? 0,
+    ...(tags.length > 0 && { tags }),
   }
 }
 
@@ -184,6 +188,11 @@ function withShortName(message: string, { served, shortNameHolder }: ObjectStatu
   const { token } = served.standing
   const shortUrl = `http://${token.split('.', 1)[0]}/`
   return `${asSentence(message)} Call it as ${token}: ${shortUrl} leads to the token ${shortNameHolder} of another owner.`
+}
+
+function withTagProblem(message: string, tags: readonly ListedTag[]): string {
+  const tag = tags.find(({ problem }) => problem !== undefined)
+  return tag === undefined ? message : `${asSentence(message)} The tag ${tag.name} has a problem. ${tag.problem}`
 }
 
 function withServing(message: string, standing: TokenStanding | undefined): string {

@@ -19,7 +19,13 @@ import {
   tokenUrls,
 } from '@waiter/services'
 import { clusterUrlOf } from '@waiter/services/cluster-names'
-import { findOwnUid, type ObjectRefusal, planObject } from '@waiter/services/objects'
+import {
+  type DeclaredTag,
+  findOwnUid,
+  type ObjectRefusal,
+  planObject,
+  type TagProblems,
+} from '@waiter/services/objects'
 import type { TokenStanding } from '@waiter/status'
 import {
   awaitsStart,
@@ -33,6 +39,7 @@ import {
   isWithdrawalOutdated,
   type KnownSteps,
   listObjectEvents,
+  listTags,
   mayShowOutput,
   type ObjectStatus,
   readListedSteps,
@@ -44,6 +51,7 @@ import { renderStepOutput } from '../output/render-output.ts'
 import { findDenial } from '../spec/access.ts'
 import type { CurrentPolicy } from '../spec/current-policy.ts'
 import type { Times } from '../times.ts'
+import { keepTags } from './keep-tags.ts'
 import { fetchObject, isDefinitionIntact, type KnownObject, writeEvent, writeStatus } from './object-api.ts'
 import { ObjectCache } from './object-cache.ts'
 import type { ObjectTokens } from './object-tokens.ts'
@@ -170,8 +178,10 @@ export class ObjectReconciler {
     }
     if (object === undefined) return this.#forget(token)
     this.#memoOf(token).goneAtMs = undefined
-    if (plan.kind === 'write') return await this.#report(object, await this.#write(object, plan.body))
-    return await this.#report(object, plan.kind === 'refuse' ? plan : undefined)
+    if (plan.kind === 'refuse') return await this.#report(object, plan)
+    const refusal = plan.kind === 'write' ? await this.#write(object, plan.body) : undefined
+    if (refusal !== undefined) return await this.#report(object, refusal)
+    return await this.#report(object, undefined, await this.#keepTags(object, plan.tags))
   }
 
   /** Deletes the token of a deleted namespace, whose objects can no longer be listed. Previews would otherwise pile up. */
@@ -235,8 +245,21 @@ export class ObjectReconciler {
     }
   }
 
+  async #keepTags(object: KnownObject, declared: readonly DeclaredTag[]): Promise<TagProblems> {
+    const { tokens, clock } = this.#options
+    const { token, uid } = object
+    const record = tokens.find(token)
+    if (record === undefined || findOwnUid(token, record, this.#context()) !== uid) throw new Unconfirmed()
+    const wanted = { token, record, declared, config: this.#context().config, nowMs: Math.round(clock.wallMs()) }
+    return await keepTags(tokens.tags, wanted, () => this.#confirmPresent(object))
+  }
+
   /** Writes the status if it has changed, and its last write is long enough ago. */
-  async #report(object: KnownObject, refusal: ObjectRefusal | undefined): Promise<number> {
+  async #report(
+    object: KnownObject,
+    refusal: ObjectRefusal | undefined,
+    tagProblems: TagProblems = new Map(),
+  ): Promise<number> {
     const { tokens, clock, times } = this.#options
     const { token, generation, status: present } = object
     const hasToken = findOwnUid(token, tokens.find(token), this.#context()) === object.uid
@@ -245,7 +268,7 @@ export class ObjectReconciler {
     const steps = standing && tokens.steps.find(standing)
     if (standing !== undefined && (await this.#advance(object, standing, steps!, refusal))) return NEXT_ROUND
     const memo = this.#memoOf(token)
-    const served = standing && { standing, url: this.#urlOf(standing) }
+    const served = standing && { standing, url: this.#urlsOf(standing)[0] }
     const output = object.showsOutput ? await this.#readOutput(standing) : undefined
     const shown = object.showsOutput ? (output !== memo.output && output) || present.output : undefined
     const shortNameHolder = tokens.findShortNameHolder(token)
@@ -255,6 +278,7 @@ export class ObjectReconciler {
       refusal,
       served,
       steps,
+      tags: standing && this.#listTags(standing, tagProblems),
       shortNameHolder,
       nowMs: clock.wallMs(),
     })
@@ -268,7 +292,7 @@ export class ObjectReconciler {
       memo.output = output
     }
     // No event tells that a host name or a quota has become free, or that the last member has been upgraded.
-    const isSettled = wanted.conditions?.length === 1 && shortNameHolder === undefined
+    const isSettled = wanted.conditions?.length === 1 && shortNameHolder === undefined && tagProblems.size === 0
     const outputMs = object.showsOutput ? STATUS_GAP_MS : NEVER
     return Math.min(isSettled ? NEVER : times.objectRetryMs, outputMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
   }
@@ -356,9 +380,20 @@ export class ObjectReconciler {
       )
   }
 
-  #urlOf({ token, record }: TokenStanding): string {
+  #listTags(standing: TokenStanding, problems: TagProblems): ObjectStatus['tags'] {
+    const { tokens } = this.#options
+    const { token } = standing
+    // A change of tags keeps the etag, so the record in `standing` may lack it.
+    const record = tokens.find(token) ?? standing.record
+    if (record['version-tags'] === undefined && problems.size === 0) return []
+    const present = { token, record, rollout: tokens.tags.findRollout(token), config: this.#context().config }
+    const isTaken = (host: string): boolean => tokens.tags.findHostHolder(host) !== undefined
+    return listTags(present, problems, { tokenUrls: this.#urlsOf(standing), isTaken })
+  }
+
+  #urlsOf({ token, record }: TokenStanding): readonly [string, ...string[]] {
     const inCluster = clusterUrlOf(token, record.owner, this.#options.policy.get().servicesConfig)
-    return tokenUrls(token, record, record['https-redirect'] ? 'https://waiter' : 'http://waiter', inCluster)[0]
+    return tokenUrls(token, record, record['https-redirect'] ? 'https://waiter' : 'http://waiter', inCluster)
   }
 
   #memoOf(token: string): Memo {

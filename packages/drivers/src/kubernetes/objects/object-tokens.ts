@@ -1,4 +1,4 @@
-import type { JsonObject, MemberRelease, StepRun, TokenRecord } from '@waiter/services'
+import type { JsonObject, MemberRelease, RolloutRecord, StepRun, TokenRecord } from '@waiter/services'
 import type { TokenStanding } from '@waiter/status'
 import type { KnownSteps } from '@waiter/status/objects'
 
@@ -19,9 +19,21 @@ interface ObjectSteps {
   readOutput(run: StepRun): Promise<Buffer>
 }
 
+/** What the tags of a token need. */
+interface ObjectTags {
+  findRollout(token: string): RolloutRecord | undefined
+  /** Returns the token that has a host as its own name or in `hosts`. */
+  findHostHolder(host: string): string | undefined
+  /** Says why a token can get no tag until all hosts are upgraded. */
+  explainUpgrade(record: TokenRecord): Promise<string | undefined>
+  /** @param change returns the token to store, or undefined to leave it */
+  change(token: string, change: (live: TokenRecord) => TokenRecord | undefined, confirm: Confirm): Promise<unknown>
+}
+
 /** The port through which the reconciler of objects reaches the leader and the store. */
 export interface ObjectTokens {
   readonly steps: ObjectSteps
+  readonly tags: ObjectTags
   /** Returns a token from the leader's copy, even if it is marked as deleted. */
   find(token: string): TokenRecord | undefined
   /** Returns another owner's token that pods reach if they leave out the namespace of this token's DNS name. */
