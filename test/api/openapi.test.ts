@@ -121,6 +121,21 @@ t.test('tokens', async t => {
   await check(t, { method: 'DELETE', path: '/token?token=short-lived' })
 })
 
+t.test('tags, and the use of their versions', async t => {
+  const [tag, first] = ['token=tagged&tag=v1', helloService('tagged')]
+  await postToken(waiter, 'tagged', first)
+  await check(t, { ...post(`/token-tags?${tag}`, { 'expires-after-hours': 1 }), method: 'PUT' })
+  await postToken(waiter, 'tagged', { ...first, version: 'next' })
+  t.equal((await waiter.request({ headers: { 'x-waiter-token': 'tagged---v1' } })).status, 200)
+  for (const path of ['/token-tags?token=tagged', '/token-versions?token=tagged', '/overview?name=tagged'])
+    t.match((await check(t, { path })).text, '"callers":[{')
+  t.match((await check(t, { path: '/apps?token=tagged' })).text, '"pinned-version"')
+  await check(t, { path: `/token-promotion?${tag}` })
+  await check(t, post('/token-tags-check?token=tagged', { description: first }))
+  await check(t, { method: 'DELETE', path: `/token-tags?${tag}` })
+  await check(t, { method: 'DELETE', path: '/token?token=tagged' })
+})
+
 t.test('a service from its start to its end', async t => {
   const token = { 'x-waiter-token': 'documented' }
   const id = (await check(t, { path: '/service-id', headers: token })).text

@@ -106,7 +106,8 @@ t.test('restart, kill, stop and delete of a token include its pinned services', 
 
   await until('wiki---v1', 'one')
   t.match(await cli('delete', 'wiki'), { code: 1, stderr: /There is one service using token wiki/ })
-  t.not((await cli('logs', 'wiki', '--list')).code, 0, 'a pinned service does not stand for its token')
+  const files = await cli('logs', 'wiki', '--file', 'stdout')
+  t.match(files.stderr, /nothing runs for wiki/, 'a pinned service does not stand for its token')
   t.equal((await cli('stop', 'wiki', 'Closed')).code, 0)
   t.strictSame(await owner.api('/apps?token=wiki'), [])
 })

@@ -89,6 +89,9 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-rollback': 'token=hers',
   '/token-retry': 'token=hers',
   '/token-restart': 'token=failing',
+  '/token-tags': 'token=hers&tag=No-Tag',
+  '/token-tags-check': 'token=hers',
+  '/token-promotion': 'token=hers&tag=none',
   '/token-unlock': 'token=hers',
   '/token-secrets': 'token=hers',
   // An error repeats the query. The name is encoded, so that this does not count as telling whose the logins are.
@@ -104,6 +107,7 @@ const TASK = `run-${'0'.repeat(32)}.no-host`
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
   '/registry-logins': { username: 'robot', password: SECRET },
+  '/token-tags-check': { description: hers },
   '/tasks': { token: 'hers' },
   '/tasks/{id}': { token: 'hers', command: 'true' },
   '/image-check': { token: 'hers', image: 'shop', description: hers },
@@ -136,7 +140,7 @@ async function call(operation: Operation, user: User | undefined): Promise<TestR
     ...(permission === 'use' ? { ...of('hers'), 'x-waiter-timeout': '1000' } : {}),
   }
   const body =
-    method === 'POST' || (pattern === '/tasks/{id}' && method === 'PUT')
+    method === 'POST' || (['/tasks/{id}', '/token-tags'].includes(pattern) && method === 'PUT')
       ? { body: JSON.stringify(BODIES[pattern] ?? {}) }
       : {}
   return await waiter.request({ method, path: query === '' ? path : `${path}?${query}`, headers, ...body })
