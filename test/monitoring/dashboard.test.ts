@@ -161,6 +161,23 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     t.equal(await versionOf('app'), 'second')
   })
 
+  await t.test('versions show their addresses and tags, also a trial that the history lacks', async t => {
+    const description = helloService('app', { 'run-as-user': 'alice', version: MARKUP })
+    for (const [tag, body] of Object.entries({ v1: {}, next: { description } })) {
+      const path = `/token-tags?token=app&tag=${tag}`
+      t.equal(
+        (await waiter.request({ method: 'PUT', path, headers: as('alice'), body: JSON.stringify(body) })).status,
+        200,
+      )
+    }
+    await write('app', { version: 'second', 'queue-timeout-ms': 60_000 })
+    const text = await sees('[aria-label=Versions]', 'app---next')
+    t.match(text, /app---[0-9a-f]{10}\s*tags: v1/)
+    t.match(text, /app---next\s*<img src=x>.*\s*closed/)
+    const links = await page.evaluate(`[...document.querySelectorAll('[aria-label=Versions] a')].map(one => one.href)`)
+    t.ok((links as string[]).includes(`http://app---v1.localhost:${waiter.port}/`))
+  })
+
   await t.test('on a phone, in dark mode', async t => {
     const background = () => page.evaluate('getComputedStyle(document.body).backgroundColor')
     const light = await background()

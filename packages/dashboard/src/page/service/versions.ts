@@ -5,6 +5,7 @@ import type { Setup } from '../../messages.ts'
 import { badge, card, clipped, moment, notice, scrolling, type Tone, table } from '../parts/elements.ts'
 import { NONE } from '../parts/format.ts'
 import { usePolled } from '../state/requests.ts'
+import { address, refusal, Tags } from './addresses.ts'
 import { type Action, Confirmation } from './confirmation.ts'
 import { describeOutcome } from './describe-outcome.ts'
 
@@ -46,6 +47,9 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
     const path = `/token-rollback?${query}&to=${encodeURIComponent(entry.etag)}`
     return entry.etag !== etag && button('Roll back', path, `The token gets the parameters of ${version} again.`)
   }
+  // Writes that differ only in metadata are one version, whose address is shown once.
+  const isNewest = (entry: HistoryEntry): boolean =>
+    versions.find(one => one.address?.id === entry.address?.id) === entry
   const outcome = describeOutcome(deployment)
   return card(
     'Versions',
@@ -71,6 +75,7 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
             clipped(entry.version ?? NONE),
             commit(entry.commit),
             release(releases[entry.etag]),
+            entry.address && isNewest(entry) && address(entry.address),
             entry.changes.length > 0 && h('small', null, clipped(`changed: ${entry.changes.join(', ')}`)),
           ],
         },
@@ -79,6 +84,7 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
           cell: entry => [
             badge(entry.state, TONES[entry.state]),
             entry.etag !== etag && h('small', null, entry.reason),
+            entry.state !== 'withdrawn' && isNewest(entry) && refusal(entry.address),
           ],
         },
         {
@@ -89,6 +95,7 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
         ...(mayChange ? [{ title: 'Action', class: 'number', cell: actionOf }] : []),
       ]),
     ),
+    versions.some(entry => entry.address) && h(Tags, { token, cause }),
     action && h(Confirmation, { action, onDone: () => setDone(action), onClose: () => setAction(undefined) }),
   )
 }
