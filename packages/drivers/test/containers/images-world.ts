@@ -138,6 +138,7 @@ export function createWorld(t: Test) {
     const write = (token: string, ...definitions: ServiceDefinition[]): Promise<void> => {
       const versions = definitions.map(({ id, effective }) => ({
         serviceId: id,
+        pinId: id,
         owner: effective['run-as-user'],
         image: effective.image!,
       }))
