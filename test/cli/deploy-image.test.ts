@@ -33,6 +33,15 @@ t.test('an image runs on Kubernetes under its own name', async t => {
   t.match(missing, { code: 1, stdout: /^$/, stderr: /gone:1/ })
 })
 
+t.test('an image is tried under a tag, and promoted', async t => {
+  const get = async (name: string) => (await waiter.request({ headers: { host: `${name}.localhost` } })).text
+  const trial = await run(['deploy', '--image', 'team/shop:1', '--env', 'COLOUR=blue', '--tag', 'next'])
+  t.strictSame([trial.code, trial.stdout], [0, `http://shop---next.localhost:${waiter.port}/\n`], trial.stderr)
+  t.strictSame([await get('shop'), await get('shop---next')], ['red', 'blue'])
+  t.match(await run(['promote', 'shop', 'next', '--watch-secs', '0']), { code: 0 })
+  t.equal(await get('shop'), 'blue')
+})
+
 t.test('without an engine, a folder is read as if it had no Dockerfile', async t => {
   writeFiles(join(directory, 'site'), { Dockerfile: 'FROM nginx', 'index.html': '' })
   t.match(await run(['deploy', 'site', '--dry-run']), {

@@ -126,6 +126,21 @@ t.test('a trial leaves the token alone, and its promotion keeps the files that w
   t.equal(await ask('blog'), 'two and a photo')
 })
 
+t.test('a promotion drops no path that the token has begun to keep since the trial', async t => {
+  for (const [token, isAutomatic] of [
+    ['album', true],
+    ['gallery', false],
+  ] as const) {
+    await deploy(token, 'one', '', { 'auto-keep': isAutomatic })
+    await deploy(token, 'two', '--tag next', { 'auto-keep': isAutomatic })
+    await ask(token, 'caller', 'PUT')
+    t.match(await run(`data keep ${token} uploads`), { code: 0 })
+    const { code, stderr } = await run(`promote ${token} next --watch-secs 0`)
+    const found = [code, /keeps uploads.*has not written/s.test(stderr), await ask(token)]
+    t.strictSame(found, isAutomatic ? [0, false, 'two and a photo'] : [1, true, 'one and a photo'], stderr)
+  }
+})
+
 t.test('a trial says what it leaves out, and why it fails', async t => {
   await deploy('news', 'one')
   const open = await deploy('news', 'two', '--tag next --public --host news.apps.test --json')
@@ -139,6 +154,9 @@ t.test('a trial says what it leaves out, and why it fails', async t => {
   })
   t.match(await deploy('news', 'sick', '--tag next'), { code: 1, stdout: /^$/, stderr: /answers \/ with 500/ })
   t.equal(await ask('news'), 'one')
+  await run('update news --permitted-user caller')
+  const untried = await deploy('news', 'three', '--tag next --json', { user: 'editor' })
+  t.match([untried.code, JSON.parse(untried.stdout).deployment], [1, { state: 'unknown', reason: /isn't allowed/ }])
 })
 
 t.test('a trial runs its release step only on request, and again after a failure', async t => {
@@ -152,7 +170,8 @@ t.test('a trial runs its release step only on request, and again after a failure
   const failed = await deploy('bank', 'two', '--tag next --release-step', step)
   t.match(failed, {
     code: 1,
-    stderr: /data that the tag v1 still uses.*\| Migrating\n.*No such file.*release step failed/s,
+    stderr:
+      /data that the tag v1 still uses.*\| Migrating\n.*No such file.*release step failed[^\n]*\n[^\n]*bank---next --release\n/s,
   })
   t.match(await run('logs bank---next --release'), { code: 0, stdout: /No such file/, stderr: /failed/ })
   writeFileSync(gate, '')

@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { quoteWord } from '@waiter/base'
 import { joinVersionName } from '@waiter/services'
-import type { TagEntry } from '@waiter/status'
+import type { StepReport, TagEntry } from '@waiter/status'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError, isNotFound } from '../errors.ts'
-import { hasTimedOut, isAnswered, renderFailure } from '../http/ping-answer.ts'
+import { explainFailure, hasTimedOut, isAnswered } from '../http/ping-answer.ts'
 import { CALL_MS_MAX, type Json, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
 import { mayPass } from '../status/status-api.ts'
 import { StepOutput } from '../status/step-output.ts'
@@ -16,6 +16,12 @@ export interface TrialOutcome {
   /** `unknown` means that Waiter has not let this user call the trial. */
   readonly state: 'serving' | 'failed' | 'timed-out' | 'unknown'
   readonly reason: string
+}
+
+interface FollowedStep {
+  readonly wasRunning?: boolean
+  /** Why the step has failed. */
+  readonly failure?: string | undefined
 }
 
 const TIMEOUT_S = 300
@@ -42,20 +48,22 @@ export async function startTrial(
   const output = new StepOutput(api, { token, version: id }, line => io.err(`  | ${line}`.trimEnd()))
   tell(`Version ${tag.version} is starting.`)
   let answer: Json
-  let hasRunStep = false
+  let step: FollowedStep = {}
   // The step has a time limit of its own.
   do {
     const pinging = withRetries(tell, ping, error => mayPass(error) || isNotFound(error))
-    hasRunStep = tag['release-step'] && (await followStep(output, pinging))
+    if (tag['release-step']) step = await followStep(output, pinging)
     answer = await pinging
-  } while (hasRunStep && hasTimedOut(answer))
+  } while (step.wasRunning && hasTimedOut(answer))
   const status = isAnswered(answer) ? await findBrokenFrontPage({ api, token: address, body }) : undefined
-  const outcome = judge(answer, status)
+  const outcome = judge(answer, status, step.failure)
   const subject = `The trial ${tag.name} of ${token}`
   if (outcome.state === 'serving') io.err(`${subject} answers.`)
   else io.err(`waiter: ${subject} ${FAILURES[outcome.state]}. ${outcome.reason}`)
   if (outcome.state === 'failed' || outcome.state === 'timed-out')
-    io.err(`To read its output: waiter logs ${quoteWord(tag.address.token)}`)
+    io.err(
+      `To read its output: waiter logs ${quoteWord(tag.address.token)}${step.failure === undefined ? '' : ' --release'}`,
+    )
   return outcome
 }
 
@@ -68,29 +76,26 @@ async function pingKnown({ api }: Target, address: string, timeoutMs: number): P
   return answer
 }
 
-/** Prints the output of a step until the ping has ended. @returns true if the step was running meanwhile */
-async function followStep(output: StepOutput, pinging: Promise<unknown>): Promise<boolean> {
-  const ended = pinging.then(
-    () => true,
-    () => true,
-  )
-  let hasRun = false
+/** Prints the output of a step until the ping has ended. */
+async function followStep(output: StepOutput, pinging: Promise<unknown>): Promise<FollowedStep> {
+  const ended = Promise.allSettled([pinging]).then(() => true)
+  let wasRunning = false
+  let last: StepReport | undefined
   for (let hasEnded = false; !hasEnded; ) {
     hasEnded = await Promise.race([ended, wait(READ_EVERY_MS, false)])
-    if ((await output.tryToRead())?.state === 'running') hasRun = true
+    last = await output.tryToRead()
+    wasRunning ||= last?.state === 'running'
   }
   output.end()
-  return hasRun
+  return { wasRunning, failure: last?.state === 'failed' ? `Its release step failed. ${last.reason}` : undefined }
 }
 
-function judge(answer: Json, frontPageStatus: number | undefined): TrialOutcome {
+function judge(answer: Json, frontPageStatus: number | undefined, stepFailure: string | undefined): TrialOutcome {
   if (frontPageStatus !== undefined)
     return { state: 'failed', reason: `It runs, but it answers / with ${frontPageStatus}.` }
   if (isAnswered(answer)) return { state: 'serving', reason: 'It has passed its health check.' }
   const response = objectOf(answer, 'ping-response')
-  const isRefused = answer['service-description'] === null
-  return {
-    state: isRefused ? 'unknown' : hasTimedOut(answer) ? 'timed-out' : 'failed',
-    reason: renderFailure(response),
-  }
+  const reason = explainFailure(response) || `Its health check got ${numberOf(response, 'status')}.`
+  if (answer['service-description'] === null) return { state: 'unknown', reason }
+  return { state: hasTimedOut(answer) ? 'timed-out' : 'failed', reason: stepFailure ?? reason }
 }

@@ -42,12 +42,15 @@ export function renderFailure(response: Json): string {
       'descriptor-error': 'there is no service to ask',
       'waiter-response': `Waiter answered ${numberOf(response, 'status')} for it`,
     }[textOf(response, 'result')] ?? 'Waiter could not do it'
+  return `Ping failed: ${what}.\n${explainFailure(response)}`.trimEnd()
+}
+
+/** Returns the message of a failed ping, with Waiter's diagnosis. */
+export function explainFailure(response: Json): string {
   const text = textOf(response, 'body')
   const body = printable(readWaiterError({ body: Buffer.from(text) })?.message ?? text).trim()
   const shown = body.length > BODY_CHARS_SHOWN ? `${body.slice(0, BODY_CHARS_SHOWN)}…` : body
-  return [`Ping failed: ${what}.`, shown, ...explain(objectOf(response, 'details'))]
-    .filter(line => line !== '')
-    .join('\n')
+  return [shown, ...explain(objectOf(response, 'details'))].filter(line => line !== '').join('\n')
 }
 
 /** Formats Waiter's diagnosis: facts, advice, and the service's last output lines. */

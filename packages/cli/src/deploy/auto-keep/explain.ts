@@ -67,7 +67,7 @@ function explainObstacle({ path, copies, obstacle }: BlockedPath, { token, confl
     .slice(0, SHOWN_MAX)
     .map(
       copy =>
-        `\n  ${command} --from ${quoteWord(copy.id)}  # ${formatBytes(copy.bytes)}, written ${copy['written-at']} on ${copy.node}`,
+        `\n  ${command} --from ${quoteWord(copy.id)}  # ${formatBytes(copy.bytes)}, written ${copy['written-at']} on ${copy.node}${copy.version ? ` by version ${copy.version}` : ''}`,
     )
   const texts: Record<KeepObstacle, string> = {
     setting: `Waiter cannot keep them while the token has ${conflict}. Remove that setting.`,
