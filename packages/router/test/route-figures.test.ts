@@ -1,4 +1,5 @@
 import { createRouteNews, type RouteOrders } from '@waiter/protocol'
+import { FAILURE_KINDS } from '@waiter/services'
 import t, { type Test } from 'tap'
 import type { FakeExchange } from './support/fake-exchange.ts'
 import { completed, unanswered, type World, world } from './support/request-world.ts'
@@ -244,4 +245,21 @@ t.test('the first requests of a named session stay in order, whatever their rout
   const fakes = ['/slow', '/slow', '/quick'].map(path => w.request({ path, client: path, session }))
   w.assign({ a: 2 }, {}, LIMITED)
   t.equal(fakes.map(({ targets }) => targets.length).join(''), '110')
+})
+
+t.test('waiting requests are counted apart once twenty have come, all from one address', async t => {
+  const countOf = (clients: readonly string[], everyMs = 1_000): number => {
+    const w = begin(t, PRESSED)
+    for (const client of clients) {
+      w.nowMs += everyMs
+      w.request({ client })
+    }
+    return w.runtime.loadRow(0).failureCounts?.[FAILURE_KINDS.indexOf('one-address')] ?? 0
+  }
+  const many = (client: string, count = 30): string[] => new Array<string>(count).fill(client)
+  t.equal(countOf(many('10.0.0.1')), 11)
+  t.equal(countOf(many('10.0.0.1', 19)), 0)
+  t.equal(countOf(['10.0.0.2', ...many('10.0.0.1')]), 0, 'clients can be told apart')
+  t.equal(countOf(many('10.0.0.1'), 100), 0, 'a burst may be the first of many clients')
+  t.equal(countOf(many('alice')), 0, 'a user is no address')
 })

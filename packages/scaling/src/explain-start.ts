@@ -5,6 +5,7 @@ import {
   type ServiceDefinition,
   type StartFindings,
   type Symptom,
+  suggestGraceSecs,
 } from '@waiter/services'
 import { hasExited, type InstanceFacts, isOverMemory, signalOf } from './instance-facts.ts'
 
@@ -299,9 +300,16 @@ function explainNothingListens(
     kind: 'grace-period-secs',
     symptom: 'closed-port',
     text: `The service was still starting when its grace period ended: nothing listened on ${where}.`,
-    advice: `If it needs longer to start, raise grace-period-secs (${definition.effective['grace-period-secs']}). Otherwise make it ${listening}.`,
+    advice: `If it needs longer to start, raise ${describeGrace(definition)}. Otherwise make it ${listening}.`,
     isCertain: false,
   }
+}
+
+/** Completes the word "raise". */
+function describeGrace({ effective: { 'grace-period-secs': secs } }: ServiceDefinition): string {
+  const suggested = suggestGraceSecs(secs)
+  // With 0, a start may already take any time.
+  return `grace-period-secs (${secs})${secs > 0 && suggested > secs ? ` to ${suggested}` : ''}`
 }
 
 /** Explains a health check that got a response, or whose connection was at least accepted. */
@@ -314,7 +322,7 @@ function explainCheck(check: HealthCheckFinding, definition: ServiceDefinition):
 function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition): Description {
   const { effective, core } = definition
   const request = `GET ${check.path.slice(0, PATH_CHARS_MAX)} on port ${check.port}`
-  const grace = `grace-period-secs (${effective['grace-period-secs']})`
+  const grace = describeGrace(definition)
   const { status, problem } = check
   const isClientError = status !== null && status >= CLIENT_ERROR && status < SERVER_ERROR
   const symptom = status === BAD_REQUEST ? 'bad-request' : isClientError ? 'client-error' : undefined

@@ -225,7 +225,7 @@ const ROWS: readonly Row[] = [
     flags: [GIVEN_UP],
     service: { 'grace-period-secs': 45 },
     text: 'The service was still starting when its grace period ended: nothing listened on $PORT0 (10169).',
-    advice: /raise grace-period-secs \(45\)\. Otherwise make it listen on the port in PORT0\./,
+    advice: /raise grace-period-secs \(45\) to 600\. Otherwise make it listen on the port in PORT0\./,
     symptom: 'closed-port',
     isCertain: false,
   },
@@ -280,7 +280,7 @@ const ROWS: readonly Row[] = [
     instance: { findings: { check: check({ status: 503 }) } },
     service: { 'health-check-url': '/status' },
     text: 'GET /status on port 10169 answered 503.',
-    advice: /raise grace-period-secs \(30\)/,
+    advice: /raise grace-period-secs \(30\) to 600\./,
     isCertain: false,
   },
   {

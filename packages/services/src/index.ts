@@ -156,7 +156,7 @@ export {
 } from './config.ts'
 export { isBypassService } from './description/bypass.ts'
 export { containerPortsOf } from './description/container-ports.ts'
-export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
+export { DEPLOYMENT_MESSAGES, suggestGraceSecs } from './description/deployment-messages.ts'
 export {
   computeEffectiveDescription,
   inferMetricGroup,

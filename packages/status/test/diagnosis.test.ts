@@ -86,7 +86,8 @@ t.test('each incident has its cause, remedy and command', async t => {
     [{ lostPlatform: 'east' }, 'platform-unreachable', /east/, /scheduler-config/, 'waiter cluster platforms'],
     [{ lostHosts: ['h1'] }, 'host-unreachable', /h1/, /bring the host back/, 'waiter cluster members'],
     [{ ...COLD, ...LATE, start: SILENT, isStartLong: true, settings: { 'grace-period-secs': 0 } }, 'slow-start', /Nothing listens.*grace-period-secs \(0\).* 51 /, /\$PORT/, LOGS],
-    [{ ...COLD, isHopeless: true, obstacle: { ...MEMORY, kind: 'grace-period-secs' } }, 'grace-period-secs', /\.$/, /\.$/, update('grace-period-secs 120')],
+    [{ ...COLD, isHopeless: true, obstacle: { ...MEMORY, kind: 'grace-period-secs' } }, 'grace-period-secs', /\.$/, /\.$/, update('grace-period-secs 600')],
+    [{ ...COLD, isHopeless: true, obstacle: { ...MEMORY, kind: 'grace-period-secs' }, settings: { 'grace-period-secs': 600 } }, 'grace-period-secs', /\.$/, /\.$/, update('grace-period-secs 1200')],
     [{ ...AT_LIMIT, ...failing({ broken: 4 }, 'instance'), crash: MEMORY, waiting: 9, isQueueStanding: true }, 'memory', /memory.* 4 requests broke off/, /mem/, update('mem 256')],
     [{ ...COLD, ...LATE, crash: { kind: 'crash', text: 'It ended.', advice: '' } }, 'crash', /^It ended.* 51 /, /wrote/, LOGS],
     [{ unhealthy: { count: 1, text: 'GET /status answered 500.' } }, 'health-check', /1 instance: GET/, /health page/, LOGS],
@@ -332,4 +333,24 @@ t.test('a withdrawal does not repeat the advice to retry', async t => {
     JSON.stringify(findings.find(({ cause }) => cause === 'withdrawn')),
     /^(?!.*as it is).*run it again.*give it up/,
   )
+})
+
+t.test('the losses of a cold start are not blamed on a short queue after it', async t => {
+  const after = { failures: { 'left-queue': 40 }, lastRefusal: { healthy: 0 } }
+  const causeOf = (changes: Changes) => findTroubles(serviceWith({ ...changes, ...after }))[0]?.cause
+  const waiting = { ...holding('level'), capacity: undefined }
+  for (const queue of [holding('level'), holding('stall'), waiting])
+    t.equal(causeOf({ ...queue, isQueueStanding: false }), 'slow-start')
+  t.equal(causeOf(holding('level')), 'auto-tune', 'a queue that stands has its own cause')
+})
+
+t.test('a queue of requests that all come from one address suggests trusted-proxies', async t => {
+  const textOf = (changes: Changes): string => JSON.stringify(findTroubles(serviceWith(changes)))
+  const failures = { 'left-queue': 40, 'one-address': 90 }
+  for (const queue of [{ ...AT_LIMIT, ...STANDING }, holding('queue'), { ...STANDING, obstacle: QUOTA }]) {
+    t.match(textOf({ ...queue, failures }), /one address.*trusted-proxies/)
+    t.notMatch(textOf({ ...queue, failures: { 'left-queue': 40 } }), /trusted-proxies/)
+  }
+  t.notMatch(textOf({ ...COLD, failures }), /trusted-proxies/, 'turns do not shorten a cold start')
+  t.equal(textOf({ failures: { 'one-address': 90 } }), '[]')
 })

@@ -69,7 +69,8 @@ export class RouterReports {
       this.#subscriptions.follow(service, session.routerId)
     const { unserved, errors } = service.traffic
     service.traffic.absorb(before, row, nowMs)
-    if (service.traffic.unserved > unserved) service.journal.lastRefusal = supplyOf(service)
+    const lost = service.traffic.unserved - unserved
+    if (lost > 0) service.journal.noteRefusals(supplyOf(service), lost, nowMs)
     this.#state.recorder?.noteReport(service, before, row)
     service.journal.updates += 1
     // Detect use from changed request counts rather than timestamps, because the router's clock may be set back.

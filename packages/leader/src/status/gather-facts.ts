@@ -29,7 +29,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     overridden: Object.keys(service.appliedOverrides ?? {}),
     failures: service.traffic.failuresSince(sinceMs),
     sessionWaiting: loads.sessionWaiting,
-    isQueueStanding: loads.waiting > 0 && clocks.nowMs() - loads.waitingSinceMs >= QUEUE_STANDING_MS,
+    isQueueStanding: isQueueStanding(service, clocks.nowMs()),
     obstacle: supplyOf(service).obstacle,
     routerLagMs: loads.lag?.findNotableMs(clocks.nowMs()),
     autoTune: describeAutoTune(service),
@@ -37,7 +37,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     hasAffinity: effective.affinity !== undefined,
     ...(effective['single-instance'] && isAutomatic(effective, 'single-instance') && { isSingleGuessed: true }),
     ...(effective.affinity === 'cookie' && isAffinityGuessed(effective) && { awaitsCookies: true }),
-    lastRefusal: service.journal.lastRefusal,
+    lastRefusal: service.journal.refusals?.supply,
     start: describeStart(service),
     symptom: starts.symptom ?? null,
     ...(starts.cause?.otherPort !== undefined && { otherPort: starts.cause.otherPort }),
@@ -54,6 +54,14 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     lostHosts: [...new Set(lost.map(({ host }) => host))].slice(0, LOST_HOSTS_MAX),
     lostPlatform: platform ? String(platform) : service.obstacles.lostPlatform,
   }
+}
+
+/** The backlog of a cold start is no standing queue until the first instance has had its time. */
+function isQueueStanding(service: ManagedService, nowMs: Millis): boolean {
+  const { loads, healthyCount } = service
+  const sinceMs = nowMs - QUEUE_STANDING_MS
+  if (loads.waiting === 0 || loads.waitingSinceMs > sinceMs) return false
+  return healthyCount === 0 || service.staying().some(({ healthyAtMs }) => (healthyAtMs ?? nowMs) <= sinceMs)
 }
 
 /** Says how many instances serve, and what keeps others from starting. */

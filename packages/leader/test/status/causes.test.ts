@@ -1,3 +1,4 @@
+import { FAILURE_KINDS } from '@waiter/services'
 import type { ServiceStatus } from '@waiter/status'
 import t, { type Test } from 'tap'
 import { troublesOf } from '../../../status/src/reports/version-troubles.ts'
@@ -96,4 +97,25 @@ t.test('an outage is named for a service at zero, also while its order to start 
   await w.pass(2_000)
   t.match(status(), { reason: /^Platform east is unreachable: no answer/, needsAttention: true })
   t.equal(router.startTroubles.get(app.id), startTrouble.message)
+})
+
+t.test('clients that leave just after a slow start do not hide it, until they are the most', async t => {
+  const { w, status } = await world(t)
+  const router = w.router('a')
+  const causeAfter = async (left: number, waiting: number): Promise<string | undefined> => {
+    const failureCounts = FAILURE_KINDS.map(kind => (kind === 'left-queue' ? left : 0))
+    const counts = { outstanding: waiting, waiting, total: left + waiting, finished: 0, failed: 0, failureCounts }
+    const row = { serviceId: APP.id, ...counts, latencyCounts: [], lastRequestMs: w.clock.wallMs(), instances: [] }
+    w.leader.report(router.session!, [row])
+    return troublesOf(await status())[0]?.cause
+  }
+  w.scheduler.isHealthyAtOnce = false
+  router.request(APP)
+  await w.pass(10_000, 1_000)
+  await causeAfter(40, 1)
+  w.scheduler.setState(w.scheduler.running(APP.id)[0]!.instanceId, 'healthy')
+  await w.quiesce()
+  t.equal(await causeAfter(43, 1), 'slow-start')
+  t.equal(await causeAfter(45, 0), 'slow-start')
+  t.equal(await causeAfter(90, 0), 'concurrency-level')
 })

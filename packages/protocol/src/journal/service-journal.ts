@@ -3,9 +3,9 @@ import { explainStart } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { EventKind, ServiceHistory, StatusState } from '@waiter/status'
-import type { Supply } from '@waiter/status/diagnosis'
 import { ColdStarts } from './cold-starts.ts'
 import { EventLog, type LoggedEvent } from './event-log.ts'
+import { RefusalSupply } from './refusal-supply.ts'
 
 /** Records the events of one service and their causes. It uses wall-clock times, because they are only displayed. */
 export class ServiceJournal {
@@ -21,8 +21,8 @@ export class ServiceJournal {
   orderCause = 'The cause is unknown: the leader has changed since.'
   /** False if the service was already running before this leader took over. */
   isComplete = false
-  /** The supply of instances when a request last ended in the queue. The cause may have passed when a user looks. */
-  lastRefusal: Supply | undefined
+  /** Set once a request has ended in the queue. The cause may have passed when a user looks. */
+  refusals: RefusalSupply | undefined
   readonly #log = new EventLog()
   #state: StatusState | undefined
   #sinceMs: Millis | null = null
@@ -49,6 +49,11 @@ export class ServiceJournal {
 
   note(kind: EventKind, cause: string, clocks: Clocks, instanceId: InstanceId | null = null): void {
     this.#add({ atMs: clocks.wallMs(), kind, instanceId, cause, gain: 0 })
+  }
+
+  noteRefusals(...refusals: Parameters<RefusalSupply['note']>): void {
+    this.refusals ??= new RefusalSupply()
+    this.refusals.note(...refusals)
   }
 
   noteState(state: StatusState, clocks: Clocks): void {

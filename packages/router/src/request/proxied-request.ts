@@ -216,6 +216,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
       const nowMs = this.environment.nowMs()
       this.load.routes.press(nowMs)
       if (this.#ticket === undefined) this.#sort(nowMs)
+      if (this.load.routes.hasOneAddress) this.load.noteFailure('one-address')
     }
     const flow = flowOf(descriptor.tokens.map(({ token }) => token))
     const refusal = runtime.machine.enqueue(this, this.#deadlineMs, priority, this.parts.exchange.arrivedAtMs, flow)

@@ -5,6 +5,7 @@ import { ClientTable } from './client-table.ts'
 import { RouteMeter } from './route-meter.ts'
 import { keyOfRoute, RouteNamer } from './route-name.ts'
 import type { Crowd } from './route-ticket.ts'
+import { SoleAddress } from './sole-address.ts'
 
 /** The limit on the routes of one service at one router. `other` and the limited routes come on top. */
 export const ROUTES_MAX = 16
@@ -23,6 +24,7 @@ export class RouteTable {
   readonly crowds: Map<string, Crowd> = new Map()
   /** The first requests of named sessions wait as one route, with each session as a client, and so stay in order. */
   readonly newSessions: ClientTable = new ClientTable(new RouteShare(0))
+  readonly soleAddress: SoleAddress = new SoleAddress()
 
   /** True if no sorted request is open, and all have been reported. */
   get isIdle(): boolean {

@@ -43,6 +43,11 @@ export class ServiceRoutes {
     return this.#table!.crowds
   }
 
+  /** True if all requests under the present pressure have come from one address, so that clients cannot take turns. */
+  get hasOneAddress(): boolean {
+    return this.#table?.soleAddress.isFound === true
+  }
+
   /** @param services the services that have requests at this router */
   noteLag(lagMs: number, services: number): void {
     this.lagMs = lagMs
@@ -64,6 +69,7 @@ export class ServiceRoutes {
   /** @param sessionKey set for a first request of a session that a header names */
   sort(head: RequestHead, clientId: string, sessionKey: string | undefined, nowMs: number): RouteTicket {
     this.#table ??= new RouteTable()
+    this.#table.soleAddress.note(clientId, nowMs)
     const meter = this.#table.sort(head, nowMs)
     const client = sessionKey === undefined ? meter.clients.open(clientId) : this.#table.newSessions.open(sessionKey)
     return new RouteTicket(meter, client, this)

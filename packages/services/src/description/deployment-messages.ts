@@ -12,3 +12,13 @@ export const DEPLOYMENT_MESSAGES = {
   'not-enough-memory': 'Not enough memory allocated',
   'tls-error': 'TLS error during health checks',
 } as const
+
+const SUGGESTED_SECS = { least: 600, most: 3_600 }
+
+/**
+ * Suggests `grace-period-secs` for a start that has outlasted the present value. Nobody knows how long the start needs, and
+ * each try takes minutes, whereas a value that is too high delays no start.
+ */
+export function suggestGraceSecs(presentSecs: number): number {
+  return Math.min(SUGGESTED_SECS.most, Math.max(SUGGESTED_SECS.least, 2 * presentSecs))
+}

@@ -22,6 +22,8 @@ export const FAILURE_KINDS = [
   'router-resources',
   /** The instance did not know the Socket.IO or MCP session that the request named. This is not counted as an error. */
   'unknown-session',
+  /** The request had to wait, and all clients seemed to be one. This is not counted as an error. */
+  'one-address',
 ] as const
 
 export type FailureKind = (typeof FAILURE_KINDS)[number]

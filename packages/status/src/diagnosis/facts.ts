@@ -73,7 +73,7 @@ export interface TroubleFacts {
   readonly awaitsCookies?: boolean | undefined
   /** True if requests do not wait for the obstacle to pass, but fail at once. */
   readonly isHopeless?: boolean | undefined
-  /** The supply when a request last ended in the queue. */
+  /** The supply when a request last ended in the queue, or that of a cold start which has lost more requests. */
   readonly lastRefusal?: Supply | undefined
   /** The state of the start that is under way while no instance is healthy, or the failure of the one before it. */
   readonly start?: Fault | undefined

@@ -1,9 +1,6 @@
-import type { Obstacle } from '@waiter/services'
+import { type Obstacle, suggestGraceSecs } from '@waiter/services'
 import type { Fault } from './facts.ts'
 import { changing, commandOn, type Finding, logsCommand, type Patient } from './trouble.ts'
-
-const GRACE_SECS_SUGGESTED_MIN = 120
-const GRACE_SECS_MAX = 3_600
 
 const SHRINK = 'Lower cpus or mem, raise concurrency-level to need fewer instances, or stop other services.'
 const ENLARGE = "An administrator can add machines, or raise the platform's quota."
@@ -65,10 +62,8 @@ export function explainFault(fault: Fault, patient: Patient): Finding {
   switch (cause) {
     case 'memory':
       return { cause, reason, ...changing(patient, 'mem', Math.ceil(settings.mem * 2), remedy) }
-    case 'grace-period-secs': {
-      const secs = Math.min(GRACE_SECS_MAX, Math.max(GRACE_SECS_SUGGESTED_MIN, settings[cause] * 2))
-      return { cause, reason, ...changing(patient, cause, secs, remedy) }
-    }
+    case 'grace-period-secs':
+      return { cause, reason, ...changing(patient, cause, suggestGraceSecs(settings[cause]), remedy) }
     case 'health-check-url':
       return { cause, reason, ...changing(patient, cause, 'PATH', remedy) }
     case 'data-unavailable':

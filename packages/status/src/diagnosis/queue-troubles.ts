@@ -26,6 +26,8 @@ const QUEUE_TIMEOUT_MS_SUGGESTED_MIN = 30_000
 const QUEUE_LENGTH_SUGGESTED_MIN = 100
 
 const RAISE_CONCURRENCY = 'If an instance can serve more requests at once, raise concurrency-level.'
+const NAME_PROXY =
+  'For a time, all requests came from one address, so clients could not take turns in the queue. If that is a proxy, an administrator must list it in trusted-proxies, and it must send x-forwarded-for.'
 
 /** The effects that a lack of instances has on requests. */
 export interface Queueing {
@@ -48,8 +50,9 @@ export function examineQueue(patient: Patient): Queueing {
   const [lost, total] = [refused + left, (recent?.requests ?? 0) + left]
   const hasErrors = areNotable(lost, total)
   const present = holdOf(patient)
-  // A limit that is still opening holds for a moment. The queue of a cold start has stood and lost requests before that.
-  const isMoment = present?.evidence === 'opening' && !(hasErrors && facts.lastRefusal?.healthy !== 0)
+  // A limit that is still opening holds for a moment. Neither it nor a short queue explains the losses of a cold start.
+  const isAfterStart = hasErrors && facts.lastRefusal?.healthy === 0 && healthy > 0
+  const isMoment = present?.evidence === 'opening' ? isAfterStart || !hasErrors : isAfterStart && !facts.isQueueStanding
   const hold = isMoment ? undefined : present
   return {
     hold,
@@ -94,9 +97,11 @@ export function explainFullInstances(patient: Patient, queueing: Queueing): Trou
   return withQueueing({ ...finding, isUrgent, weight }, patient, queueing)
 }
 
-/** Completes the reason for a queue: a hold of `auto-tune` comes first, and the effects on requests last. */
-export function withQueueing(trouble: Trouble, patient: Patient, { hold, text }: Queueing): Trouble {
-  return { ...trouble, reason: sentences(hold && describeHold(hold, patient), trouble.reason, text) }
+/** Completes the finding for a queue: a hold of `auto-tune` comes first, and the effects on requests last. */
+export function withQueueing(trouble: Trouble, patient: Patient, { hold, text, supply }: Queueing): Trouble {
+  const reason = sentences(hold && describeHold(hold, patient), trouble.reason, text)
+  const lacksTurns = supply.healthy > 0 && patient.facts.failures['one-address'] !== undefined
+  return { ...trouble, reason, remedy: lacksTurns ? sentences(NAME_PROXY, trouble.remedy) : trouble.remedy }
 }
 
 function explainWait(patient: Patient, { hold, supply }: Queueing, isAtLimit: boolean): Finding {

@@ -11,7 +11,7 @@ export function explainSplitSessions(patient: Patient): Trouble | undefined {
   const bindsAll = facts.hasAffinity && !facts.awaitsCookies
   if (healthy < 2 || bindsAll || count < UNKNOWN_SESSIONS_MIN) return undefined
   const remedy =
-    'If the instances keep sessions or rooms in memory, set max-instances to 1. If clients need not reach each other, or the instances share their rooms, set affinity instead.'
+    'If the instances keep sessions or rooms in memory, set max-instances to 1, and single-instance to keep them together during a deployment too. If clients need not reach each other, or the instances share their rooms, set affinity instead.'
   return {
     cause: 'split-sessions',
     reason: `Sessions may be split over ${healthy} instances: in the last minute, ${countOf(count, 'request')} reached one that did not know their Socket.IO or MCP session.`,

@@ -12,6 +12,7 @@ export function describeTrafficElsewhere(standing: TokenStanding, details: reado
   const nameOf = (version: string | undefined): string =>
     version === record.version ? `the earlier settings of version ${version}` : `version ${version}`
   const notes: string[] = []
+  let isSplit = false
   if (partner !== undefined)
     notes.push(
       `Only ${percent} % of the requests go to the new version. The traffic-split gives ${100 - percent} % to ` +
@@ -24,9 +25,24 @@ export function describeTrafficElsewhere(standing: TokenStanding, details: reado
     const sessions = version && version.record.affinity === record.affinity ? remains.sessions : undefined
     const lead = describeRemains(sessions, status.running, nameOf(status.version))
     const limit = `at the latest at ${formatIsoTime(remains.endsAtMs)}`
-    if (lead !== undefined) notes.push(`${lead}, ${limit}. To end that now: ${commandOn('kill', status.id)}`)
+    if (lead === undefined) continue
+    notes.push(`${lead}, ${limit}. To end that now: ${commandOn('kill', status.id)}`)
+    isSplit ||= status.running > 0
   }
-  return notes
+  return isSplit && wantsOneInstance(record) ? [...notes, describeSplit(token)] : notes
+}
+
+/** With `single-instance`, the old instance ends before the new one starts. */
+function wantsOneInstance(record: TokenStanding['record']): boolean {
+  return record['max-instances'] === 1 && record['single-instance'] !== true && record['traffic-split'] === undefined
+}
+
+function describeSplit(token: string): string {
+  return (
+    'max-instances: 1 holds for each version, so old and new clients are now on different instances. If they must ' +
+    'reach each other, as in a chat, let each deployment close the old sockets and stop the old instance first: ' +
+    commandOn('update', token, '--single-instance true')
+  )
 }
 
 function isOther({ latest }: TokenStanding, { serviceId, withdrawal }: TokenStanding['latest']): boolean {

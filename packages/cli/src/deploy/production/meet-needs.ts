@@ -199,7 +199,7 @@ function warnOfCommonState(needs: readonly Need[], affinity: string | undefined)
   const need = needs.find(({ commonState, sessions }) => commonState ?? (sessions && sessions.affinity !== affinity))
   if (need === undefined) return []
   return [
-    `${SEVERAL}, and ${need.name} keeps ${need.commonState ?? 'sessions'} in the memory of each. To keep them together, write max-instances: 1 in ${APP_FILE}.`,
+    `${SEVERAL}, and ${need.name} keeps ${need.commonState ?? 'sessions'} in the memory of each. To keep them together, write max-instances: 1 in ${APP_FILE}. During a deployment, only single-instance: true does that.`,
   ]
 }
 
