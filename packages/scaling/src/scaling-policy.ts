@@ -20,6 +20,8 @@ export interface PolicyInput<Memory> {
   readonly traffic?: Traffic | undefined
   /** The mean start time of the instances that have become healthy since the previous decision, if any have. */
   readonly startSeconds?: number | undefined
+  /** The time by which a new instance's first answer is slower than later ones, as `WarmUp` has found it. */
+  readonly warmUpSeconds?: number | undefined
   /** The state that a previous leader saved. It is used only if `memory` is undefined. */
   readonly restored?: { readonly learned: readonly number[]; readonly idleSeconds: number } | undefined
 }

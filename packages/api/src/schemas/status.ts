@@ -151,7 +151,9 @@ export const explanationSchema: z.ZodType = z.lazy(() =>
     'cold-starts': occurrences({
       'instance-id': z.string(),
       'total-ms': z.int(),
-      phases: z.array(z.strictObject({ phase: z.enum(['schedule', 'retry', 'start', 'route']), ms: z.int() })),
+      phases: z.array(
+        z.strictObject({ phase: z.enum(['schedule', 'retry', 'start', 'route', 'first-answer']), ms: z.int() }),
+      ),
     }),
     'failed-places': occurrences({ place: z.string(), reason: z.string(), failures: z.int(), avoided: z.boolean() }),
     level: z

@@ -23,6 +23,7 @@ import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { isCalm, MANY_SERVICES, nextCalmReviewMs } from './calm-services.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { feedLearner } from './feed-learner.ts'
+import { followWarmUp } from './follow-warm-up.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { Probes } from './probes.ts'
@@ -157,6 +158,7 @@ export class Autoscaler {
     this.#probes.abortStale(service)
     const probeSeconds = this.#probes.waitedSeconds(service)
     followSockets(service, this.#probes.probed(service), probeSeconds)
+    followWarmUp(service, snapshot.healthy, nowMs)
     feedLearner(service, { snapshot, traffic, probeSeconds, nowMs }, this.experience, this.#state.clock)
     this.#probes.send(service)
     this.levels.follow(service)

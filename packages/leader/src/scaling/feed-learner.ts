@@ -68,6 +68,7 @@ export function feedLearner(
     concurrencyLevel: effective['concurrency-level'],
     statedWorkers: service.statedWorkers?.count,
     isInherited: scaler.lastStartSeconds === undefined,
+    isWarmingUp: scaler.warmUp.isUnderWay,
     wasOutOfMemory,
     hasSessions: effective.affinity !== undefined,
     isTuned,

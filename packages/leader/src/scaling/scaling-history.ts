@@ -24,6 +24,8 @@ const RETRY_MS = 5_000
 
 interface HistoryRecord {
   readonly learned: readonly number[]
+  /** Absent unless a first answer was slow. Leaders before 0.6.0 ignore it. */
+  readonly 'warm-up'?: readonly number[] | undefined
   /** When the service was last used, by the wall clock. */
   readonly 'used-at': Millis
 }
@@ -73,7 +75,7 @@ export class ScalingHistory {
     // A running instance may have served requests since the last write.
     const idleMs =
       service.healthyCount > 0 && service.standby === undefined ? 0 : this.#state.clock.wallMs() - record['used-at']
-    return { learned: record.learned, idleSeconds: Math.max(0, idleMs) / 1_000 }
+    return { learned: record.learned, warmUp: record['warm-up'], idleSeconds: Math.max(0, idleMs) / 1_000 }
   }
 
   /** Schedules a save of the service's history after it has had traffic. */
@@ -88,12 +90,13 @@ export class ScalingHistory {
     this.#nextBatch = undefined
     const { id, scaler, lastModifiedMs } = service
     const { clock } = this.#state
-    const learned = scaler.learned()?.map(value => Number(value.toPrecision(4)))
+    const learned = scaler.learned()?.map(shorten)
     if (learned === undefined) return
     const [oldest] = this.#stored.keys()
     if (oldest !== undefined && this.#stored.size >= HISTORIES_MAX && !this.#stored.has(id))
       void this.#write(oldest, undefined)
-    const record: HistoryRecord = { learned, 'used-at': wallTimeOf(lastModifiedMs, clock) }
+    const warmUp = scaler.warmUp.learned?.map(shorten)
+    const record: HistoryRecord = { learned, 'warm-up': warmUp, 'used-at': wallTimeOf(lastModifiedMs, clock) }
     await this.#write(id, JSON.stringify(record))
   }
 
@@ -103,6 +106,10 @@ export class ScalingHistory {
     // If the writer gives up, it logs why. The history is then only in memory.
     await this.#writer.put(id, text).catch(() => undefined)
   }
+}
+
+function shorten(value: number): number {
+  return Number(value.toPrecision(4))
 }
 
 /** Parses a stored history. Returns undefined if it is corrupt. The policy validates the numbers. */

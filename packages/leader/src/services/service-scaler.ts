@@ -1,5 +1,6 @@
 import type { Millis } from '@waiter/base'
 import {
+  type Heads,
   POLICIES,
   type PolicyInput,
   type PolicyName,
@@ -7,11 +8,12 @@ import {
   type ScaleSnapshot,
   type ScaleSpec,
   type Traffic,
+  WarmUp,
 } from '@waiter/scaling'
 import { type ScalingChoice, WAITER_SCALING } from '@waiter/services'
 import { CLOCK_SKEW_MS, startSecondsOf, type TrackedInstance } from './tracked-instance.ts'
 
-export type Restored = PolicyInput<unknown>['restored']
+export type Restored = (NonNullable<PolicyInput<unknown>['restored']> & { readonly warmUp?: unknown }) | undefined
 
 /** Holds the scaling policy of one service and the policy's state between decisions. */
 export class ServiceScaler {
@@ -28,6 +30,7 @@ export class ServiceScaler {
   /** Why the service was created, if no request has asked for it. */
   startCause: string | undefined
   lastStartSeconds: number | undefined
+  readonly warmUp: WarmUp = new WarmUp()
   #choice: ScalingChoice | undefined
   #memory: unknown
   #restored: Restored
@@ -75,6 +78,7 @@ export class ServiceScaler {
   restart(restored: Restored, nowMs: Millis): void {
     this.#memory = undefined
     this.#restored = restored
+    this.warmUp.recall(restored?.warmUp)
     this.#decidedAtMs = nowMs
   }
 
@@ -94,6 +98,11 @@ export class ServiceScaler {
     this.#starts += 1
   }
 
+  /** Tells `warmUp` of the answers since the last decision. Call it before each `decide`. */
+  noteHeads(heads: Heads, healthy: number, nowMs: Millis): void {
+    this.warmUp.observe({ ...heads, healthy, seconds: this.secondsSinceDecision(nowMs), hasStarted: this.#starts > 0 })
+  }
+
   secondsSinceDecision(nowMs: Millis): number {
     return (nowMs - this.#decidedAtMs) / 1_000
   }
@@ -107,6 +116,7 @@ export class ServiceScaler {
       elapsedSeconds: this.secondsSinceDecision(nowMs),
       traffic,
       startSeconds: this.#starts === 0 ? undefined : this.#startSecondsSum / this.#starts,
+      warmUpSeconds: this.warmUp.seconds,
       restored: this.#restored,
     })
     this.#memory = memory

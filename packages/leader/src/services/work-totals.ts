@@ -1,5 +1,5 @@
 import { OTHER_ROUTE, type WorkRow } from '@waiter/protocol'
-import { LATENCY_OFFSET_SECONDS, type RouteWork } from '@waiter/scaling'
+import { type Heads, LATENCY_OFFSET_SECONDS, type RouteWork } from '@waiter/scaling'
 
 const NO_WORK = { answers: 0, answerMs: 0, left: 0, dropped: 0 }
 
@@ -21,6 +21,11 @@ export class WorkTotals {
     this.#answerMs += row.answerMs - known.answerMs
     this.#left += Math.max(0, row.left - known.left)
     this.#dropped += Math.max(0, row.dropped - known.dropped)
+  }
+
+  /** Returns the answers that the next `take` will have. */
+  peek(): Omit<Heads, 'pending'> {
+    return { answers: this.#answers, answerSeconds: Math.max(0, this.#answerMs) / 1_000 }
   }
 
   /** Returns the work of the last `seconds`. */

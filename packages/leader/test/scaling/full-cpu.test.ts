@@ -8,7 +8,7 @@ function observe(obstacles: object, snapshot: object) {
   const seen = []
   const service = {
     loads: new ServiceLoads(),
-    scaler: { policyName: 'adaptive', secondsSinceDecision: () => 1 },
+    scaler: { policyName: 'adaptive', secondsSinceDecision: () => 1, warmUp: { isUnderWay: false } },
     definition: { effective: { 'auto-tune': true } },
     learner: { observe: observation => seen.push(observation) },
     obstacles: { shortage: null, filledCores: 0, ...obstacles },

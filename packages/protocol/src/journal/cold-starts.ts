@@ -19,6 +19,8 @@ interface ColdStart {
   hasFailed?: boolean
   healthyMs?: Millis
   routedMs?: Millis
+  /** How long requests then waited for a slow first answer. */
+  firstAnswerMs?: number
   instanceId?: InstanceId
 }
 
@@ -65,11 +67,17 @@ export class ColdStarts {
     if (last !== undefined) last.routedMs ??= Number.POSITIVE_INFINITY
   }
 
+  noteFirstAnswer(ms: number): void {
+    const last = this.#done.at(-1)
+    if (last !== undefined) last.firstAnswerMs ??= ms
+  }
+
   list(clocks: Clocks): ServiceHistory['coldStarts'] {
     return this.#done.map(
-      ({ orderedMs, scheduledMs, retriedMs, healthyMs = 0, routedMs = Infinity, instanceId = '' }) => {
+      ({ orderedMs, scheduledMs, retriedMs, healthyMs = 0, routedMs = Infinity, firstAnswerMs, instanceId = '' }) => {
         const route = routedMs - healthyMs <= ROUTE_MS_MAX ? routedMs : undefined
-        const ends = { schedule: scheduledMs, retry: retriedMs, start: healthyMs, route }
+        const answeredMs = firstAnswerMs && (route ?? healthyMs) + firstAnswerMs
+        const ends = { schedule: scheduledMs, retry: retriedMs, start: healthyMs, route, 'first-answer': answeredMs }
         let totalMs = 0
         const phases = Object.entries(ends).flatMap(([phase, endMs]) => {
           if (endMs === undefined) return []

@@ -306,7 +306,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'useful-instances',
     summary:
-      'With `adaptive`, at most twice the running and starting instances, or 16 if that is more. No scale-up while routers or full cores are the limit. With `auto-tune`, each step must help first.',
+      'With `adaptive`, at most twice the running and starting instances, or 16 if that is more. No scale-up in a warm-up, or if routers or cores are full. With `auto-tune`, each step must help first.',
     find: ({ growthLimit }) => growthLimit && { atMost: growthLimit.atMost, reason: GROWTH_REASONS[growthLimit.cause] },
   },
 ]

@@ -77,6 +77,7 @@ function roomForLongRequests({ phase, routes }: Limited['limit']): number {
 export const GROWTH_REASONS = {
   hosts: 'Further instances are asked for when the starts that are under way have begun.',
   'first-start': 'The first instance has yet to show how many requests it can take.',
+  'warm-up': 'The first answer of an instance is slow, and that of a further one would be too.',
   step: 'The service grows in steps, and each must add answers before the next begins.',
   'more-slots': 'The instances that run may be able to take more requests at once, so that is tried first.',
   'no-gain': 'More instances were seen to add no answers. That is tried again from time to time.',
@@ -95,7 +96,7 @@ const FIRST_INSTANCES_MAX = 16
 /** While starts wait for a core, a service may ask for this multiple of those that have begun. */
 const HELD_FACTOR = 1.3
 
-type Hosts = Pick<Observation, 'requested' | 'held' | 'filledCores'>
+type Hosts = Pick<Observation, 'requested' | 'held' | 'filledCores' | 'isWarmingUp'>
 
 /** Each of these rules allows some instances, and the lowest number applies. They hold without `auto-tune` too. */
 const HOST_RULES: readonly Rule<GrowthLimit['cause'], Hosts>[] = [
@@ -112,6 +113,7 @@ const HOST_RULES: readonly Rule<GrowthLimit['cause'], Hosts>[] = [
     find: ({ requested, held, filledCores }) =>
       filledCores > 0 ? Math.max(Math.ceil(filledCores), requested - held) : undefined,
   },
+  { name: 'warm-up', find: ({ isWarmingUp, requested }) => (isWarmingUp ? Math.max(1, requested) : undefined) },
 ]
 
 /** The same with `auto-tune`. Only a limit takes back instances that are already asked for. */

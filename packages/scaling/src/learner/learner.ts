@@ -43,7 +43,7 @@ export class Learner {
   #inherited: { readonly trouble: Trouble; until?: number } | undefined
   #facts: Facts | undefined
   #now = 0
-  /** When the service last had no healthy instance. */
+  /** When the service last had no healthy instance, or was warming up. */
   #coldAt: number = -NONE
   #servedBefore = 0
   #full = { cores: 0, until: 0 }
@@ -95,16 +95,18 @@ export class Learner {
     this.#now = now
     if (this.#inherited !== undefined) this.#inherited.until ??= now + INHERITED_SECONDS
     if (now > (this.#inherited?.until ?? now)) this.#inherited = undefined
+    if (seen.isWarmingUp) this.#voidStep()
     level.assume(seen, now)
     const borne = this.#kills.observe(seen)
     if (borne < level.value) level.set(borne, 'memory', now)
-    if (healthy === 0) this.#forgetInstances()
+    const isCold = healthy === 0 || seen.isWarmingUp
+    if (isCold) this.#forgetInstances()
     else this.#routes.observe(seen, this.#limit?.hasQueued ? this.#limit.routes : [], this.#inherited?.trouble)
     const facts = this.#gatherFacts(seen)
     this.#facts = facts
     this.#offered.observe(seen)
     this.#reserve.observe(seen)
-    if (healthy > 0) this.#learn(facts, seen)
+    if (!isCold) this.#learn(facts, seen)
     const isChanging = healthy !== requested || healthy !== this.#steady.healthy || this.#growth.step !== undefined
     if (isChanging) this.#steady = { healthy, since: now }
     this.orders = resolveOrders({
@@ -116,6 +118,13 @@ export class Learner {
       servedBefore: this.#servedBefore,
       isSteady: now > this.#steady.since + STEADY_SECONDS,
     })
+  }
+
+  /** The end of a warm-up looks like the gain of a step that happened to be under way. */
+  #voidStep(): void {
+    if (!this.#growth.finding?.hasHelped) return
+    this.level.recall({}, this.#now)
+    this.#reserve.keep(0)
   }
 
   #forgetInstances(): void {

@@ -80,6 +80,8 @@ export interface Observation {
   readonly statedWorkers?: number | undefined
   /** True if no instance has started under this leader, so that those which run have served under an earlier one. */
   readonly isInherited?: boolean
+  /** True if what the instances have shown since the cold start comes from a warm-up (`WarmUp.isUnderWay`). */
+  readonly isWarmingUp?: boolean
   /** True if an instance has been killed for its memory since the last decision. */
   readonly wasOutOfMemory?: boolean
   /** True if requests belong to sessions, which can use only their own instance. No request is then held back. */

@@ -63,6 +63,7 @@ export interface PauseFacts {
   readonly hadCredit: boolean
   readonly idleSeconds: number
   readonly coldStartCost: number
+  readonly warmUpSeconds: number
   readonly warm: WarmPeriod
 }
 
@@ -73,8 +74,9 @@ export function explainPause(facts: PauseFacts, decision: ScaleDecision): string
   return conclude(`${pause}; ${surplus}${describePlan(facts)}`, facts.wanted, decision)
 }
 
-function describePlan({ warm: { from, to, share }, coldStartCost, wanted }: PauseFacts): string {
-  const coldStart = `a cold start costs ${Math.round(coldStartCost)} instance-seconds`
+function describePlan({ warm: { from, to, share }, coldStartCost, warmUpSeconds, wanted }: PauseFacts): string {
+  const warmUp = warmUpSeconds > 0 ? ` with ${describeSeconds(warmUpSeconds)} for the first answer` : ''
+  const coldStart = `a cold start${warmUp} costs ${Math.round(coldStartCost)} instance-seconds`
   if (from === Number.POSITIVE_INFINITY)
     return `${coldStart}, and idling until the next request would probably cost more`
   if (share === undefined) return `${coldStart}, so one instance stays for ${describeSeconds(to)}`

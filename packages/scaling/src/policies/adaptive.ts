@@ -1,5 +1,5 @@
 /**
- * The adaptive policy weighs waiting time against running time (rules A1 to A18). The next instance starts when its
+ * The adaptive policy weighs waiting time against running time (rules A1 to A19). The next instance starts when its
  * account has earned the cost of a start, and the last one stops when its account is empty. Past idle periods decide
  * when a single idle instance runs.
  */
@@ -99,8 +99,13 @@ export const adaptivePolicy: ScalingPolicy<AdaptiveMemory> = {
   learned: (memory: AdaptiveMemory) => saveEstimates(memory.estimates),
 }
 
-function costsFor(spec: ScaleSpec, estimates: Estimates): Costs {
-  return costsOf(spec.price ?? DEFAULT_PRICE, spec.wear ?? DEFAULT_WEAR, startSecondsOf(estimates))
+/** A request waits for a warm-up even if the instance has started ahead of it, so a warm-up counts like `wear`. */
+function costsFor(
+  { price = DEFAULT_PRICE, wear = DEFAULT_WEAR }: ScaleSpec,
+  estimates: Estimates,
+  warmUpSeconds = 0,
+): Costs {
+  return costsOf(price, wear + (1 + price) * warmUpSeconds, startSecondsOf(estimates))
 }
 
 /** Returns how many instances will be needed once the queue is gone, or 1 before the first response shows the load. */
@@ -225,8 +230,10 @@ function foreseeWaiting(estimates: Estimates, capacity: number): number {
 }
 
 function decidePause(input: Input, situation: Situation): Outcome {
-  const { spec, snapshot } = input
-  const { before, accounts, estimates, costs } = situation
+  const { spec, snapshot, warmUpSeconds = 0 } = input
+  const { before, accounts, estimates } = situation
+  // Only this plan counts the warm-up, so that a wrong guess makes no further instance dearer.
+  const costs = costsFor(spec, estimates, warmUpSeconds)
   const wantedBefore = before.wanted
   const { idleSeconds } = estimates
   const age = idleSeconds + TIME_TOLERANCE
@@ -242,7 +249,7 @@ function decidePause(input: Input, situation: Situation): Outcome {
     const { decision, memory, nextSeconds } = decideLoad(input, situation)
     return { decision, memory, nextSeconds: Math.min(nextSeconds, planSeconds) }
   }
-  const facts = { wanted, wantedBefore, hadCredit, idleSeconds, coldStartCost: costs.coldStart, warm }
+  const facts = { wanted, wantedBefore, hadCredit, idleSeconds, coldStartCost: costs.coldStart, warmUpSeconds, warm }
   return {
     decision: decideWithinBounds(spec, snapshot, facts, explainPause),
     memory: { wanted, accounts, estimates },

@@ -1,6 +1,7 @@
 import type { Prng } from '@waiter/base'
 import { limitByHosts, narrowSpec } from '../learner/bound-rules.ts'
 import type { ScaleDecision, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
+import { WarmUp } from '../warm-up.ts'
 import type { Series } from './series.ts'
 import type { StandbyPool, StandbySetup } from './standby-pool.ts'
 import { TimeHeap } from './time-heap.ts'
@@ -58,6 +59,9 @@ export class ServiceRun {
   readonly #standby: StandbyPool | undefined
   /** The instances that become ready or end a request. */
   readonly #events = new TimeHeap<Instance>()
+  /** The duration of each request in flight, by its end. */
+  readonly #durations = new TimeHeap<number>()
+  readonly #warmUp = new WarmUp()
   #instances: Instance[] = []
   #healthy = 0
   /** No instance before this index has a free slot. */
@@ -73,6 +77,7 @@ export class ServiceRun {
   #deleteAt = NEVER
   /** The traffic since the last decision. */
   #traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
+  #answerSeconds = 0
   #startCount = 0
   #startSecondsSum = 0
 
@@ -146,6 +151,7 @@ export class ServiceRun {
       instance.inUse -= 1
       this.#answered += 1
       this.#traffic.answers += 1
+      this.#answerSeconds += this.#durations.pop()
       if (this.#answered === this.#arrived) this.#deleteAt = this.#now + this.#setup.idleTimeoutSeconds
     }
     this.#firstFree = Math.min(this.#firstFree, instance.index)
@@ -162,6 +168,7 @@ export class ServiceRun {
       const seconds = this.#requests.durations[request]!
       instance.inUse += 1
       this.#events.push(this.#now + seconds, instance)
+      this.#durations.push(this.#now + seconds, seconds)
       if (arrivedAt === this.#now) continue
       this.#waits[request] = this.#now - arrivedAt
       this.#totals.longestWait.raise(arrivedAt, this.#now - arrivedAt)
@@ -181,7 +188,8 @@ export class ServiceRun {
   /** Returns the parameters for the policy. Here, every start begins at once. */
   #narrow(requested: number): ScaleSpec {
     const { policy, spec } = this.#setup
-    return policy.name === 'adaptive' ? narrowSpec(spec, limitByHosts({ requested, held: 0, filledCores: 0 })) : spec
+    const hosts = { requested, held: 0, filledCores: 0, isWarmingUp: this.#warmUp.isUnderWay }
+    return policy.name === 'adaptive' ? narrowSpec(spec, limitByHosts(hosts)) : spec
   }
 
   #decide(): void {
@@ -189,6 +197,14 @@ export class ServiceRun {
     const elapsedSeconds = this.#memory === undefined ? undefined : this.#now - this.#decidedAt
     const requested = this.#instances.length
     const outstanding = this.#arrived - this.#answered
+    this.#warmUp.observe({
+      seconds: elapsedSeconds ?? 0,
+      healthy: this.#healthy,
+      hasStarted: this.#startCount > 0,
+      pending: this.#assigned - this.#answered,
+      answers: this.#traffic.answers,
+      answerSeconds: this.#answerSeconds,
+    })
     const { decision, memory, nextSeconds } = policy.decide({
       spec: this.#narrow(requested),
       snapshot: {
@@ -203,9 +219,11 @@ export class ServiceRun {
       elapsedSeconds,
       traffic: this.#traffic,
       startSeconds: this.#startCount > 0 ? this.#startSecondsSum / this.#startCount : undefined,
+      warmUpSeconds: this.#warmUp.seconds,
     })
     this.#memory = memory
     this.#traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
+    this.#answerSeconds = 0
     this.#startCount = 0
     this.#startSecondsSum = 0
     this.#decidedAt = this.#now

@@ -101,8 +101,9 @@ export interface ExplainedDecision extends Occurrence {
  * - `retry`: failed instances, and the backoff after them.
  * - `start`: until the instance passes a health check.
  * - `route`: until a router confirms that it uses the instance.
+ * - `first-answer`: the wait for the instance's first answer, if that was slow.
  */
-export type ColdStartPhase = 'schedule' | 'retry' | 'start' | 'route'
+export type ColdStartPhase = 'schedule' | 'retry' | 'start' | 'route' | 'first-answer'
 
 export interface ExplainedColdStart extends Occurrence {
   readonly 'instance-id': string

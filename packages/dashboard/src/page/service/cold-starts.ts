@@ -3,7 +3,13 @@ import { type ComponentChild, h } from 'preact'
 import { badge, empty, moment, scrolling, type Tone } from '../parts/elements.ts'
 import { duration } from '../parts/format.ts'
 
-const TONES: Record<ColdStartPhase, Tone> = { schedule: 'warn', retry: 'bad', start: 'busy', route: 'good' }
+const TONES: Record<ColdStartPhase, Tone> = {
+  schedule: 'warn',
+  retry: 'bad',
+  start: 'busy',
+  route: 'good',
+  'first-answer': 'warn',
+}
 
 /** One bar for each cold start, divided into its phases. All bars have the same scale. */
 export function coldStarts(starts: readonly ExplainedColdStart[]): ComponentChild {

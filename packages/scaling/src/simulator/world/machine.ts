@@ -43,6 +43,8 @@ export interface Instance<Request> {
   /** Its requests in their order of arrival. The first ones have a worker. */
   jobs: Job<Request>[]
   served: number
+  /** The time until its model is loaded. It passes from the first request on. */
+  loadLeft: number
   /** The requests that hold its slots, and the answered streams among them. Routers count these. */
   inUse: number
   streams: number
@@ -93,7 +95,7 @@ export class Machine<Request> {
   }
 
   start(): void {
-    const { startCpuSeconds, startWaitSeconds = 0 } = this.#application
+    const { startCpuSeconds, startWaitSeconds = 0, loadSeconds = 0 } = this.#application
     const startCpuLeft = startCpuSeconds + (this.#hasPods ? POD_START.cpuSeconds : 0)
     const startWaitLeft = startWaitSeconds + (this.#hasPods ? POD_START.waitSeconds : 0)
     this.instances.push({
@@ -103,6 +105,7 @@ export class Machine<Request> {
       startWaitLeft,
       jobs: [],
       served: 0,
+      loadLeft: loadSeconds,
       inUse: 0,
       streams: 0,
       isDraining: false,
@@ -140,7 +143,8 @@ export class Machine<Request> {
     const query = seconds * dependencySpeed * (noise?.dependency ?? 1) * this.#shareOf(queries)
     for (const instance of this.instances) {
       if (instance.state === 'starting') this.#advanceStart(instance, cpu, seconds)
-      if (instance.sickness !== 'hangs') this.#advanceJobs(instance, cpu, seconds, query)
+      if (instance.loadLeft > 0 && instance.served > 0) instance.loadLeft -= seconds
+      else if (instance.sickness !== 'hangs') this.#advanceJobs(instance, cpu, seconds, query)
     }
     if (this.instances.some(isDrained)) this.instances = this.instances.filter(one => !isDrained(one))
   }

@@ -74,6 +74,8 @@ export interface Application {
   readonly startWaitSeconds?: number
   /** An instance's first requests take `factor` times as long to compute and to wait. */
   readonly warmUp?: { readonly requests: number; readonly factor: number }
+  /** An instance's first request loads a model for this time, and all its requests wait for that. */
+  readonly loadSeconds?: number
   /** At this time, the oldest instance begins to fail or to hang on every request. Its health check still passes. */
   readonly sickness?: { readonly atSeconds: number; readonly kind: 'fails' | 'hangs' }
 }

@@ -47,7 +47,7 @@ export const NO_ORDERS: Orders = {
 /** What the router tells the leader: its requests now, and what has happened since its last report. */
 export interface Report {
   readonly traffic: { requestSeconds: number; arrivals: number; answers: number }
-  readonly news: { left: number; dropped: number; answers: number }
+  readonly news: { left: number; dropped: number; answers: number; answerSeconds: number }
   readonly routes: readonly RouteWork[]
   readonly inFlight: number
   readonly waiting: number
@@ -80,7 +80,7 @@ export class WorldRouter implements Door {
   now = 0
   /** The figures since the last report, for the policy and for the order of the queue. */
   traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
-  news = { left: 0, dropped: 0, answers: 0 }
+  news = { left: 0, dropped: 0, answers: 0, answerSeconds: 0 }
   readonly counters: RouteCounter[] = []
   readonly #setup: RouterSetup
   readonly #machine: Machine<Ticket>
@@ -116,7 +116,7 @@ export class WorldRouter implements Door {
     const atInstances = new Map<Instance<Ticket>, number>()
     for (const instance of this.#machine.instances) atInstances.set(instance, this.#countedAt(this.#usageOf(instance)))
     this.traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
-    this.news = { left: 0, dropped: 0, answers: 0 }
+    this.news = { left: 0, dropped: 0, answers: 0, answerSeconds: 0 }
     return {
       traffic,
       news,
@@ -370,6 +370,7 @@ export class WorldRouter implements Door {
     respond(visit, isAnswered ? 'good' : 'bad')
     if (!isAnswered || visit.isFailing) return
     this.news.answers += 1
+    this.news.answerSeconds += this.now - grantedAt
     counter?.answer(this.now - grantedAt)
     this.#slowStart?.noteAnswer(visit.route.path, this.now - grantedAt, this.now)
   }

@@ -98,7 +98,7 @@ export class WorldRouters implements Door {
     if (this.#attached.length > this.#alive.length)
       this.#attached = this.#attached.filter(({ deadAt }) => this.now < deadAt)
     const traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
-    const news = { left: 0, dropped: 0, answers: 0 }
+    const news = { left: 0, dropped: 0, answers: 0, answerSeconds: 0 }
     for (const link of this.#attached)
       for (let report = link.reports.receive(this.now); report !== undefined; report = link.reports.receive(this.now)) {
         link.last = report
@@ -108,6 +108,7 @@ export class WorldRouters implements Door {
         news.left += report.news.left
         news.dropped += report.news.dropped
         news.answers += report.news.answers
+        news.answerSeconds += report.news.answerSeconds
         for (const work of report.routes) this.#counterOf(work.route).add(work)
       }
     return this.#survey(traffic, news)

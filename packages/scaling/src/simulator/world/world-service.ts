@@ -4,6 +4,7 @@ import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
 import { type Handover, isAsGood, nextWriteAt } from '../../learner/handover.ts'
 import { ServiceLearner } from '../../learner/service-learner.ts'
 import type { ScaleSpec, ScalingPolicy } from '../../scaling-policy.ts'
+import { WarmUp } from '../../warm-up.ts'
 import type { Fleet } from './fleet.ts'
 import { type Host, type Instance, type Job, Machine } from './machine.ts'
 import type { Application, Dependency } from './scenario.ts'
@@ -46,6 +47,9 @@ export class WorldService {
   readonly #statedWorkers: number | undefined
   readonly #probe: WorldProbe<Ticket>
   #startSeconds: number | undefined
+  #warmUp = new WarmUp()
+  /** True until the first decision about a new version, whose instances have had no request. */
+  #hasTakenOver = false
   #memory: unknown
   #learner: ServiceLearner | undefined
   #order = IN_ORDER
@@ -118,6 +122,16 @@ export class WorldService {
     const idle = this.#freesStreams ? Math.floor((1 - this.#learner!.level / concurrencyLevel) * streams) : 0
     const outstanding = inFlight + waiting - idle
 
+    const warmUp = this.#warmUp
+    warmUp.observe({
+      seconds,
+      healthy,
+      hasStarted: this.#startSeconds !== undefined || this.#hasTakenOver,
+      pending: inFlight - streams,
+      answers: news.answers,
+      answerSeconds: news.answerSeconds,
+    })
+    this.#hasTakenOver = false
     if (policy.name === 'adaptive' && !isPolicyAlone) this.#learner ??= new ServiceLearner()
     const learner = this.#learner
     learner?.observe({
@@ -132,6 +146,7 @@ export class WorldService {
       isTuned,
       statedWorkers: this.#statedWorkers,
       isInherited: this.#isInherited,
+      isWarmingUp: warmUp.isUnderWay,
       fullest,
       held: requested - begun,
       probeSeconds: this.#probe.read(now),
@@ -146,6 +161,7 @@ export class WorldService {
       elapsedSeconds: this.#memory === undefined ? undefined : seconds,
       traffic,
       startSeconds: this.#startSeconds,
+      warmUpSeconds: warmUp.seconds,
     })
     this.#memory = memory
     this.#startSeconds = undefined
@@ -185,6 +201,8 @@ export class WorldService {
   #takeOver(): void {
     for (const instance of this.#outdated) instance.isDraining = true
     this.#outdated = []
+    this.#warmUp = new WarmUp()
+    this.#hasTakenOver = true
     this.#memory = undefined
     this.#recall(this.#learner?.learned)
   }
