@@ -101,7 +101,7 @@ export class WarmUp {
       this.#formerSeconds = this.#firstSeconds
       this.#hadPending = false
     }
-    const waitedSeconds = this.#hadPending ? seconds : 0
+    const waitedSeconds = Number(this.#hadPending) * seconds
     this.#hadPending = pending > 0
     this.#hadHealthy = healthy > 0
     if (this.#phase !== 'silent') {
