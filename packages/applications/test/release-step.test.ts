@@ -1,4 +1,3 @@
-import t from 'tap'
 import { decideStep, explainStep, TASK_ENDS } from '@waiter/applications'
 import {
   computeEffectiveDescription,
@@ -9,11 +8,12 @@ import {
   type RolloutRecord,
   type StepRun,
 } from '@waiter/services'
+import t from 'tap'
 import {
   addStepRun,
   adoptStepRun,
-  changeStepRun,
   bindToDirectories,
+  changeStepRun,
   embedReleaseLine,
   putStepFirst,
   releaseStepOf,
@@ -221,4 +221,11 @@ t.test('an adopted run in a pod is bound to its claim again, and one on a host k
 t.test('the advice for a step that did not start is a retry, because it has no output', async t => {
   const run = { state: 'failed', serviceId: 's', reason: TASK_ENDS.notStarted('No room.').message } as StepRun
   t.equal(explainStep({ kind: 'refuse', run }, 'shop', 's')?.advice, 'To run it again: waiter retry shop')
+  const ofTrial = explainStep(
+    { kind: 'refuse', run: { ...run, reason: 'It exited.' } },
+    'shop',
+    run.serviceId,
+    'shop---try',
+  )
+  t.equal(ofTrial?.advice, 'To read its output: waiter logs shop---try --release')
 })

@@ -11,6 +11,7 @@ import {
   keptWritesOf,
   pinnedVersionOf,
   planPromotion,
+  refuseAddress,
   refuseVersion,
   setTag,
   splitVersionName,
@@ -319,4 +320,17 @@ t.test('whatever is written and tagged, an address leads to its own version or t
     }
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 94, numRuns: 100 }))
+})
+
+t.test('a version that relies on the login is refused once the token is public', async t => {
+  const open = code(2, { authentication: 'disabled', 'permitted-user': '*' })
+  for (const key of ['health-check-authentication', 'liveness-check-authentication']) {
+    const before = tag(write(undefined, code(1, { [key]: 'standard' })), { name: 'v1' })
+    t.match(warnOfTags(open, presentOf(before)).join(), `v1 no longer answers. The version has ${key}`)
+    const shop = write(before, open)
+    t.match(
+      refuseAddress(resolved(ask(shop, 'v1')), () => undefined, config),
+      { status: 409, message: /login/ },
+    )
+  }
 })

@@ -78,7 +78,12 @@ function findFailure({ record, serviceId, secretsRevision }: StepInput, { key }:
 export type StepObstacle = Obstacle<'release-step' | 'release-step-unreachable' | 'release-step-failed'>
 
 /** Explains a decision to users. Returns undefined if instances may start. */
-export function explainStep(decision: StepDecision, token: string, serviceId: ServiceId): StepObstacle | undefined {
+export function explainStep(
+  decision: StepDecision,
+  token: string,
+  serviceId: ServiceId,
+  address = token,
+): StepObstacle | undefined {
   if (decision.kind === 'pass') return undefined
   if (decision.kind === 'run') return { cause: 'release-step', message: 'Its release step comes first.' }
   if (decision.kind === 'skip')
@@ -102,7 +107,7 @@ export function explainStep(decision: StepDecision, token: string, serviceId: Se
       message: `${subject} failed. ${reason}`,
       advice:
         isOwn && !reason?.startsWith(NOT_STARTED)
-          ? `To read its output: waiter logs ${quoteWord(token)} --release`
+          ? `To read its output: waiter logs ${quoteWord(address)} --release`
           : `To run it again: ${retry}`,
     }
   if (unkeptFiles !== undefined)

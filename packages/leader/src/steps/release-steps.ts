@@ -20,6 +20,7 @@ import type { StepHistory } from '@waiter/schedulers'
 import {
   type Descriptor,
   isSingleInstance,
+  joinVersionName,
   pinnedVersionOf,
   platformOfPlace,
   type RolloutRecord,
@@ -239,7 +240,10 @@ export class ReleaseSteps implements StartGate, Migrations {
       return BEGINNING
     if (step === undefined && record === undefined) return undefined
     const decision = this.#decide(service, token, record)
-    if (decision.kind !== 'run') return explainStep(decision, token, service.id)
+    if (decision.kind !== 'run') {
+      const pinned = pinnedVersionOf(service.definition.core)
+      return explainStep(decision, token, service.id, pinned && joinVersionName(token, pinned.id))
+    }
     if (!this.#isSurveyed) return NOT_SURVEYED
     if (this.#leavesLineToInstances(service)) return undefined
     const unplaced = this.#unplaced.get(service)

@@ -21,6 +21,8 @@ const PINNED_STEP_VARIABLE = 'WAITER_PINNED_RELEASE_STEP'
 const PINNED_FROM_VARIABLE = 'WAITER_PINNED_FROM'
 /** The idle timeout of a version that has switched its own off. */
 const IDLE_MINS = 30
+/** The keys by which a version says that its server asks for Waiter's credentials. */
+export const CHECK_LOGINS = ['health-check-authentication', 'liveness-check-authentication'] as const
 const VERSION_KEYS: ReadonlySet<string> = new Set(
   PARAMETERS.map(({ name }) => name).filter(name => !ACCESS_PARAMETERS.includes(name)),
 )
@@ -50,6 +52,8 @@ export function pinToken(record: TokenRecord, write: PreviousToken, config: Serv
     'service-mapping': 'exclusive',
     'scaling-policy': merged['scaling-policy'] === 'kpa' ? 'kpa' : 'adaptive',
     'min-instances': 0,
+    // These keys would make the description invalid, and `refuseVersion` has a clearer reason.
+    ...(record.authentication === 'disabled' && Object.fromEntries(CHECK_LOGINS.map(key => [key, 'disabled']))),
     ...(merged['idle-timeout-mins'] === 0 && { 'idle-timeout-mins': IDLE_MINS }),
     ...(isBypassService(merged) && {
       'routing-mode': 'default',

@@ -1,14 +1,14 @@
 import { md5, quoteWord } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import { RELEASE_LINE_FILES } from '../description/effective-description.ts'
-import { pinnedVersionOf } from '../description/pinned-version.ts'
+import { mergeDefaults, RELEASE_LINE_FILES } from '../description/effective-description.ts'
+import { CHECK_LOGINS, pinnedVersionOf } from '../description/pinned-version.ts'
 import { SECRETS_ID_VARIABLE } from '../description/private-service.ts'
 import { isSingleInstance, stopsBeforeStart } from '../description/single-instance.ts'
 import { listKeptPaths } from '../keys/checks/automatic-keys.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import { type PreviousToken, type TokenRecord, tagsOf } from '../model/token.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
-import { findVersion, type KnownVersion, listOwnWrites } from '../tokens/addressed-version.ts'
+import { findVersion, type KnownVersion, listOwnWrites, pickOwnParameters } from '../tokens/addressed-version.ts'
 import { canonicalJson } from '../values/json.ts'
 import { descriptionKey, type FindRollout, type RolloutRecord, usesFallback } from './rollout-record.ts'
 
@@ -23,7 +23,13 @@ export interface PresentToken {
 type Rule = (version: KnownVersion, present: PresentToken) => string | undefined
 
 /** The reasons why a version cannot run beside the token's latest one. */
-const BESIDE_LATEST: readonly Rule[] = [refuseSecondInstance, refuseOtherFiles, refuseReleaseLine, refuseUnmigrated]
+const BESIDE_LATEST: readonly Rule[] = [
+  refuseSecondInstance,
+  refuseOtherFiles,
+  refuseLostLogin,
+  refuseReleaseLine,
+  refuseUnmigrated,
+]
 
 /** Returns the reason why a version does not answer at its address, as sentences. Returns undefined if it does. */
 export function refuseVersion(version: KnownVersion, present: PresentToken): string | undefined {
@@ -126,6 +132,14 @@ function refuseOtherFiles({ write }: KnownVersion, present: PresentToken): strin
   return write['data-directory'] === true && record['data-directory'] !== true
     ? 'The version needs a data directory, which the token no longer has.'
     : undefined
+}
+
+/** Such a server, as JupyterLab, lets in whomever Waiter forwards. */
+function refuseLostLogin({ write }: KnownVersion, { record, config }: PresentToken): string | undefined {
+  if (record.authentication !== 'disabled') return undefined
+  const merged = mergeDefaults(pickOwnParameters(write), config)
+  const key = CHECK_LOGINS.find(one => merged[one] === 'standard')
+  return key && `The version has ${key}, so it relies on Waiter's login, which the token no longer has.`
 }
 
 function refuseReleaseLine({ write }: KnownVersion): string | undefined {
