@@ -1,5 +1,5 @@
 // `waiter tag`, `waiter deploy --tag` and `waiter promote`. test/routing/version-addresses.test.ts has the rules of addresses.
-import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
@@ -8,13 +8,15 @@ import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { configureLogins, keyOf } from '../support/logins.ts'
 
 const USERS = ['owner', 'editor', 'caller']
-/** Answers with the text of its release. `PUT` writes a file beside the code, whose content then follows the text. */
+/** Answers with the text of its release. `PUT` and `POST` write a file, whose content then follows the text. `DELETE` gets its pid. */
 const SERVER = `const fs = require('fs')
 const text = fs.readFileSync('text.txt', 'utf8')
 console.log('runs ' + text)
 if (text === 'broken') throw new Error('It cannot start')
 require('http').createServer(({ method, url }, response) => {
   if (method === 'PUT') { fs.mkdirSync('uploads', { recursive: true }); fs.writeFileSync('uploads/photo.jpg', ' and a photo') }
+  if (method === 'POST') { fs.mkdirSync('uploads', { recursive: true }); fs.writeFileSync('uploads/photo.jpg', ' and a test') }
+  if (method === 'DELETE') return response.end(String(process.pid))
   if (text === 'sick') response.statusCode = url === '/' ? 500 : 200
   response.end(text + (fs.existsSync('uploads/photo.jpg') ? fs.readFileSync('uploads/photo.jpg') : ''))
 }).listen(process.env.PORT)`
@@ -126,6 +128,31 @@ t.test('a trial leaves the token alone, and its promotion keeps the files that w
   t.equal(await ask('blog'), 'two and a photo')
 })
 
+t.test("what a trial or an old tag writes does not become the token's data", async t => {
+  for (const [token, hasPhoto] of [
+    ['empty', false],
+    ['filled', true],
+  ] as const) {
+    const suffix = hasPhoto ? ' and a photo' : ''
+    await deploy(token, 'one')
+    const pid = await ask(token, 'caller', 'DELETE')
+    await run(`tag set ${token} v1`)
+    await deploy(token, 'two')
+    // While a version drains, its files are still the token's.
+    await run(`kill ${token} --force`)
+    await eventually(() => !existsSync(`/proc/${pid}`) || undefined, 'the end of the first version')
+    t.equal(await ask(`${token}---v1`, 'caller', 'POST'), 'one and a test')
+    await deploy(token, 'three', '--tag next')
+    t.equal(await ask(`${token}---next`, 'owner', 'POST'), 'three and a test')
+    if (hasPhoto) await ask(token, 'caller', 'PUT')
+    const promoted = await run(`promote ${token} next --watch-secs 0`)
+    t.strictSame([promoted.code, await ask(token)], [0, `three${suffix}`], promoted.stderr)
+    const next = await deploy(token, 'four')
+    t.strictSame([next.code, await ask(token)], [0, `four${suffix}`], next.stderr)
+    t.match((await run(`data recover ${token}`)).stdout, /uploads/, 'the files are not lost')
+  }
+})
+
 t.test('a promotion drops no path that the token has begun to keep since the trial', async t => {
   for (const [token, isAutomatic] of [
     ['album', true],
@@ -134,7 +161,7 @@ t.test('a promotion drops no path that the token has begun to keep since the tri
     await deploy(token, 'one', '', { 'auto-keep': isAutomatic })
     await deploy(token, 'two', '--tag next', { 'auto-keep': isAutomatic })
     await ask(token, 'caller', 'PUT')
-    t.match(await run(`data keep ${token} uploads`), { code: 0 })
+    t.match(await run(`data keep ${token} uploads`), { code: 0, stderr: /the tag next no longer answers/ })
     const { code, stderr } = await run(`promote ${token} next --watch-secs 0`)
     const found = [code, /keeps uploads.*has not written/s.test(stderr), await ask(token)]
     t.strictSame(found, isAutomatic ? [0, false, 'two and a photo'] : [1, true, 'one and a photo'], stderr)

@@ -26,6 +26,7 @@ const entrySchema = z.strictObject({
   'expires-at': z.string().nullable(),
   superseded: z.array(z.string()),
   'of-earlier-token': z.literal(true).optional(),
+  'of-pinned-service': z.literal(true).optional(),
   files: z.int(),
   bytes: z.number(),
   examples: z.array(z.string()),

@@ -55,6 +55,7 @@ export async function listEntries(
     (await disk.listAside(token, [...users], scope)).map(entry => ({
       ...render(entry, host, findOwner(entry, record), taken),
       keep: suggestKeep(entry),
+      ...(entry.isPinned && { 'of-pinned-service': true as const }),
       ...(isEarlier(entry) && { 'of-earlier-token': true as const }),
     })),
   )

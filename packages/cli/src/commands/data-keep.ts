@@ -68,8 +68,10 @@ export async function addKeptPaths(
     const wish = before[AUTO_KEEP] === true ? findWishForInstances(before) : undefined
     const shared = { 'single-instance': false, [AUTOMATIC]: { ...Object(before[AUTOMATIC]), 'single-instance': false } }
     const body = withOwnersKeys({ ...wanted, ...(wish !== undefined && shared) }, [{ keep: added }])
-    etag = (await api.writeToken(token, body, stored.etag)).etag
+    const written = await api.writeToken(token, body, stored.etag)
+    etag = written.etag
     tell(`Updated the token in ${api.cluster.name}.`)
+    for (const warning of written.warnings) tell(printable(warning))
     for (const change of computeChanges(before, body)) io.err(`  ${renderChange(change)}`)
     if (wish !== undefined) tell(warnOfSharedFiles(wish))
     tell('The data directory is on one host and is not replicated. Back it up yourself.')

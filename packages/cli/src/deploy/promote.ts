@@ -32,7 +32,7 @@ export async function promote(
     const version: NewVersion = { compose, listHints: () => [] }
     const exitCode = await serve(target, { description, commit, prepare: async () => version }, options, report)
     if (exitCode === EXIT.ok)
-      target.tell(`The tag ${tag} stays on this version. To remove it: waiter tag remove ${quoteWord(token)} ${tag}`)
+      target.tell(`The tag ${tag} is still set. To remove it: waiter tag remove ${quoteWord(token)} ${tag}`)
     return exitCode
   })
 }

@@ -63,7 +63,9 @@ async function findPresentCopies(
   })
   if (list === undefined || list.problems.length > 0) return []
   const isMeant = (kept: string): boolean => places.some(({ path }) => path !== null && overlaps(path, kept))
-  const copies = list.entries.filter(({ state, keep }) => state === 'in-place' && keep.some(isMeant))
+  const copies = list.entries.filter(
+    one => one.state === 'in-place' && !one['of-pinned-service'] && one.keep.some(isMeant),
+  )
   return copies.filter(copy => !copies.some(other => other !== copy && other.place === copy.place)).map(({ id }) => id)
 }
 

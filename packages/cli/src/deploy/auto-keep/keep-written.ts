@@ -65,7 +65,9 @@ export async function keepWrittenFiles(
   const { added, blocked } = planAutoKeep({
     ...circumstances,
     places: look.notice?.places ?? [],
-    entries: entries.filter(entry => entry.owner === stored['owner'] && !entry['of-earlier-token']),
+    entries: entries.filter(
+      entry => entry.owner === stored['owner'] && !entry['of-earlier-token'] && !entry['of-pinned-service'],
+    ),
     isComplete: problems.length === 0,
     taken: (look.taken ?? []).map(({ path }) => path),
     dropped: look.unkept ?? [],

@@ -17,6 +17,8 @@ export interface AsideWriter {
   readonly startedAtMs?: Millis | undefined
   /** When an instance last became healthy there. */
   readonly healthyAtMs?: Millis | undefined
+  /** True if only pinned services have written data there, so that no kept path begins with it. */
+  readonly isPinned?: boolean | undefined
 }
 
 export interface AsideContent {
@@ -57,6 +59,8 @@ export interface AsideRow
   readonly 'expires-at': string | null
   /** The kept paths that have begun with a copy of this entry. Later writes went to the data directory. */
   readonly superseded: readonly string[]
+  /** Present if the files were written at the address of a trial or an old version. */
+  readonly 'of-pinned-service'?: true
   /** Set if a deleted token of the same name has written the files. No deployment keeps them. */
   readonly 'of-earlier-token'?: true
 }

@@ -5,8 +5,8 @@ import { pipeline } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Copy, placeInImage, type Tenant } from '@waiter/applications'
 import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
-import { nameKept, withoutSlash, type WrittenPlace } from '@waiter/services/data'
+import { pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
+import { nameKept, type WrittenPlace, withoutSlash } from '@waiter/services/data'
 import type { EngineClient } from '../../../containers/api/engine-client.ts'
 import { unlessGone } from '../../../containers/api/engine-error.ts'
 import type { ContainerFileHooks, NamedContainer } from '../../../containers/run/container-workload.ts'
@@ -69,7 +69,7 @@ export class ContainerFiles implements ContainerFileHooks {
   async beforeRemoval(container: NamedContainer): Promise<readonly WrittenPlace[]> {
     const { definition } = container
     const token = this.#notes.tokenOf(definition)
-    if (token === undefined) return []
+    if (token === undefined || pinnedVersionOf(definition.core) !== undefined) return []
     const tenant = { token, user: definition.effective['run-as-user'] }
     for (const path of (await this.#readKeep(token)) ?? [])
       if (path.startsWith('/') && !keeps(definition, path)) await this.#save(container, tenant, path)

@@ -16,7 +16,9 @@ export class AsideNews {
   }
 
   async publish(records: readonly AsideRecord[]): Promise<void> {
-    const news = records.filter(({ isNews, token, owner }) => isNews && token !== undefined && owner !== undefined)
+    const news = records.filter(
+      ({ isNews, isPinned, token, owner }) => isNews && !isPinned && token !== undefined && owner !== undefined,
+    )
     news.sort((a, b) => b.setAsideAtMs - a.setAsideAtMs)
     const byTenant = Map.groupBy(news, ({ token, user }) => JSON.stringify({ token, user }))
     for (const tenant of new Set([...byTenant.keys(), ...this.#published.keys()])) {

@@ -128,8 +128,19 @@ export class HostAside implements HostAsideCalls {
 }
 
 function describe(origin: Origin & { readonly id: string }): Omit<AsideEntry, 'state' | 'content'> {
-  const { id, place, token, owner, user, service, version, release, startedAtMs, own } = origin
-  return { id, place, token, owner, user, service, version, release, startedAtMs: startedAtMs || own?.toMs }
+  const { id, place, token, owner, user, service, version, release, startedAtMs, own, isPinned } = origin
+  return {
+    id,
+    place,
+    token,
+    owner,
+    user,
+    service,
+    version,
+    release,
+    startedAtMs: startedAtMs || own?.toMs,
+    ...(isPinned && { isPinned }),
+  }
 }
 
 function noFiles(message: string): WaiterError {

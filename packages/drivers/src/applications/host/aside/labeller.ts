@@ -1,23 +1,26 @@
 import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
 import type { InstanceRecord } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import { pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import { OUTPUT_FILES } from '../../../process/ended/sandbox-content.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import type { FileNotes } from '../kept/file-notes.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { tenantOf } from '../releases/release-place.ts'
 import { type Origin, writerOf } from './aside-records.ts'
+import { PinnedWriters } from './pinned-writers.ts'
 
 /**
  * Notes who writes in a release or a HOME while that is known, because the token may have another owner by the time that
  * the directory is removed. As a start step, it follows the one that provides the release.
  */
 export class Labeller implements StartStep {
+  readonly pinned: PinnedWriters
   readonly #host: ReleaseHost
   readonly #notes: FileNotes
 
   constructor(host: ReleaseHost, notes: FileNotes) {
+    this.pinned = new PinnedWriters(host)
     this.#host = host
     this.#notes = notes
   }
@@ -39,6 +42,7 @@ export class Labeller implements StartStep {
       // Several versions may share a release, and one that wants its files decides.
       isUnwanted: writer.isUnwanted === true && before?.isUnwanted !== false,
     })
+    await this.pinned.offer(definition)
     return {}
   }
 
@@ -76,7 +80,13 @@ export class Labeller implements StartStep {
   }
 
   describeHome(definition: ServiceDefinition, { startedAtMs }: InstanceRecord): Origin {
-    return { ...this.#describe(definition, startedAtMs), place: 'home', except: OUTPUT_FILES }
+    const isPinned = pinnedVersionOf(definition.core) && true
+    return {
+      ...this.#describe(definition, startedAtMs),
+      place: 'home',
+      except: OUTPUT_FILES,
+      ...(isPinned && { isPinned }),
+    }
   }
 
   #describe(definition: ServiceDefinition, startedAtMs: number): Omit<Origin, 'place'> {

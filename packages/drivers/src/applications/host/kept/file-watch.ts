@@ -8,7 +8,7 @@ import {
   type Tenant,
 } from '@waiter/applications'
 import type { InstanceId } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
+import { pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, listAutomaticPaths, usesFixedDirectory, type WrittenPlace } from '@waiter/services/data'
 import { findDatabases, listFiles } from '../../../process/ended/list-files.ts'
 import type { InstanceObserver, KnownInstance, ObservedInstance } from '../../../process/instance-observer.ts'
@@ -59,6 +59,7 @@ export class FileWatch implements InstanceObserver {
   follow(instance: ObservedInstance): void {
     this.#running.set(instance.record.instanceId, instance)
     this.#parts.releaseFiles?.follow(instance)
+    this.#parts.labeller.pinned.follow(instance.record.instanceId, instance.setup.definition)
     this.#parts.labeller.labelInstance(instance.setup.sandbox, instance.setup.definition, instance.record)
   }
 
@@ -81,6 +82,7 @@ export class FileWatch implements InstanceObserver {
   forget(instance: ObservedInstance): void {
     this.#running.delete(instance.record.instanceId)
     this.#parts.releaseFiles?.forget(instance)
+    this.#parts.labeller.pinned.forget(instance.record.instanceId)
   }
 
   async finish(instance: ObservedInstance): Promise<string | undefined> {
@@ -88,6 +90,7 @@ export class FileWatch implements InstanceObserver {
     const { definition } = instance.setup
     this.#noteSharing(instance, (definition.effective['termination-grace-period-secs'] ?? 0) * 1_000)
     this.forget(instance)
+    void this.#parts.labeller.pinned.noteEnd(definition)
     const tenant = this.#tenantOf(instance)
     if (tenant === undefined) return undefined
     try {
@@ -196,11 +199,15 @@ export class FileWatch implements InstanceObserver {
     return places.map(place => ({ ...place, holds: judgeFiles(place.files, databases) }))
   }
 
-  /** Returns undefined for an instance that has never served, and for a service that no single token names. */
+  /**
+   * Returns undefined for an instance that has never served, for a service that no single token names, and for a
+   * pinned one that shares no kept paths with its token.
+   */
   #tenantOf({ setup: { definition, sandbox }, record }: Writer): Tenant | undefined {
     // The label still knows the token when the record of the service has gone.
     const token = this.#parts.labeller.labelInstance(sandbox, definition, record)
-    return token === undefined || record.healthyAtMs === null
+    const isApart = pinnedVersionOf(definition.core) !== undefined && !definition.effective.keep?.length
+    return token === undefined || record.healthyAtMs === null || isApart
       ? undefined
       : { token, user: definition.effective['run-as-user'] }
   }

@@ -2,12 +2,13 @@ import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { Copy, Tenant } from '@waiter/applications'
 import { shortReleaseId } from '@waiter/releases'
-import type { ServiceDefinition } from '@waiter/services'
+import { pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, withoutSlash } from '@waiter/services/data'
 import { isOwnFile, type ListedFile, listFiles } from '../../../process/ended/list-files.ts'
 import { isAlive, readBootId } from '../../../process/process-table.ts'
 import { parseJson, type StoredInstance } from '../../../process/state-files.ts'
 import type { Origin } from '../aside/aside-records.ts'
+import { isLeftToPinned } from '../aside/pinned-files.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { nameTenant } from '../releases/release-place.ts'
 
@@ -41,7 +42,9 @@ export async function findCopies(
   chosen: readonly string[] = [],
   counts: (file: string) => boolean = () => true,
 ): Promise<readonly FoundCopy[]> {
-  const instances = (await readInstances(sources, tenant)).filter(({ container }) => container === undefined)
+  const instances = (await readInstances(sources, tenant)).filter(
+    ({ container, definition }) => container === undefined && !pinnedVersionOf(definition.core),
+  )
   const copies: FoundCopy[] = []
   const add = (
     directory: string,
@@ -63,6 +66,7 @@ export async function findCopies(
     }
   else
     for (const name of sources.directories.listOf(nameTenant(tenant.token, tenant.user))) {
+      if (isLeftToPinned(sources.directories, name)) continue
       const directory = sources.directories.pathOf(name)
       const sinceMs = sources.directories.findCompletionMs(name) ?? 0
       const files = (await listFiles(directory, withoutSlash(path))).filter(file => counts(file.path))

@@ -20,6 +20,7 @@ export interface LeftCopy extends FoundCopy {
 
 /** Waiter 0.4.0 has noted no owner, and of a release only the tenant. */
 export function isWrittenBy({ definition, tenant }: Keeping, origin: Origin): boolean {
+  if (origin.isPinned) return false
   if (origin.owner !== undefined && origin.owner !== privateIdentityOf(definition.core)?.owner) return false
   if (origin.token === undefined) return origin.tenant === nameTenant(tenant.token, tenant.user)
   return origin.token === tenant.token && origin.user === tenant.user

@@ -3,6 +3,7 @@ import { basename } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { KEPT_HOME, liesIn, overlaps, withoutSlash } from '@waiter/services/data'
 import { listFiles } from '../../../process/ended/list-files.ts'
+import { isLeftToPinned } from '../aside/pinned-files.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { nameTenant } from '../releases/release-place.ts'
 import type { KeepOrder } from './keep-orders.ts'
@@ -65,6 +66,7 @@ export async function findUnlinkedWrites(
   const { tenant, paths, dataDirectory, isAlone } = keeping
   const found: WrittenIn[] = []
   for (const name of isAlone ? directories.listOf(nameTenant(tenant.token, tenant.user)) : []) {
+    if (isLeftToPinned(directories, name)) continue
     const [release, sinceMs] = [directories.pathOf(name), directories.findCompletionMs(name) ?? 0]
     for (const path of listBesideCode(paths)) {
       const files = isLinked(release, dataDirectory, path) ? [] : await listFiles(release, path)

@@ -1,0 +1,72 @@
+import type { InstanceId } from '@waiter/base'
+import { pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
+import type { ReleaseHost } from '../releases/release-host.ts'
+import { tenantOf } from '../releases/release-place.ts'
+import { hasWrittenData, isLeftToPinned, setLeftToPinned } from './pinned-files.ts'
+
+/** Decides which release directories are left to pinned services. In doubt, the files count as the token's data. */
+export class PinnedWriters {
+  readonly #host: ReleaseHost
+  readonly #ordinary = new Map<InstanceId, ServiceDefinition>()
+  readonly #pinned = new Map<InstanceId, ServiceDefinition>()
+  /** Spares the starts of a host without pinned services a look at the disk. */
+  #hasLeftAny = false
+
+  constructor(host: ReleaseHost) {
+    this.#host = host
+  }
+
+  /** Leaves its directory to a pinned service, unless the token has data there, or may still write some. */
+  async offer(definition: ServiceDefinition): Promise<void> {
+    const [{ directories, listServing }, pinned] = [this.#host, pinnedVersionOf(definition.core)]
+    if (pinned === undefined || definition.effective.keep?.length) return
+    try {
+      const name = directories.findUsedBy(tenantOf(definition), definition.id)
+      if (name === undefined || isLeftToPinned(directories, name) || this.#hasOrdinaryIn(name)) return
+      const [latest] = (await listServing?.(pinned.token)) ?? []
+      if (latest === undefined || latest === definition.effective.release) return
+      if ((await hasWrittenData(directories, name)) || this.#hasOrdinaryIn(name)) return
+      this.#hasLeftAny = true
+      setLeftToPinned(directories, name, true)
+    } catch (error) {
+      this.#warn(error)
+    }
+  }
+
+  follow(instance: InstanceId, definition: ServiceDefinition): void {
+    if (definition.effective.release === undefined) return
+    const isPinned = pinnedVersionOf(definition.core) !== undefined
+    const running = isPinned ? this.#pinned : this.#ordinary
+    running.set(instance, definition)
+    if (isPinned || !this.#hasLeftAny) return
+    try {
+      // A pinned service may have got the directory while this instance was on its way.
+      const name = this.#host.directories.findUsedBy(tenantOf(definition), definition.id)
+      if (name !== undefined) setLeftToPinned(this.#host.directories, name, false)
+    } catch (error) {
+      this.#warn(error)
+    }
+  }
+
+  forget(instance: InstanceId): void {
+    this.#ordinary.delete(instance)
+    this.#pinned.delete(instance)
+  }
+
+  /** A pinned service often starts while its version still drains as the token's ordinary service. */
+  async noteEnd(definition: ServiceDefinition): Promise<void> {
+    const beside = this.#pinned
+      .values()
+      .find(one => one.effective.release === definition.effective.release && tenantOf(one) === tenantOf(definition))
+    if (beside !== undefined) await this.offer(beside)
+  }
+
+  #hasOrdinaryIn(name: string): boolean {
+    const services = this.#host.directories.findMarker(name)?.services ?? []
+    return this.#ordinary.values().some(({ id }) => services.includes(id))
+  }
+
+  #warn(error: unknown): void {
+    this.#host.log.warn({ cause: String(error) }, 'cannot note whether only pinned services write in a release')
+  }
+}
