@@ -55,15 +55,15 @@ export class PinnedWriters {
 
   /** A pinned service often starts while its version still drains as the token's ordinary service. */
   async noteEnd(definition: ServiceDefinition): Promise<void> {
-    const beside = this.#pinned
-      .values()
-      .find(one => one.effective.release === definition.effective.release && tenantOf(one) === tenantOf(definition))
+    const beside = [...this.#pinned.values()].find(
+      one => one.effective.release === definition.effective.release && tenantOf(one) === tenantOf(definition),
+    )
     if (beside !== undefined) await this.offer(beside)
   }
 
   #hasOrdinaryIn(name: string): boolean {
     const services = this.#host.directories.findMarker(name)?.services ?? []
-    return this.#ordinary.values().some(({ id }) => services.includes(id))
+    return [...this.#ordinary.values()].some(({ id }) => services.includes(id))
   }
 
   #warn(error: unknown): void {

@@ -1,0 +1,82 @@
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { eventually } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import { Labeller } from '../../src/applications/host/aside/labeller.ts'
+import { hasWrittenData, isLeftToPinned } from '../../src/applications/host/aside/pinned-files.ts'
+import { runStartSteps } from '../../src/process/start-steps.ts'
+import { defineService, FakeReleases, openHost } from '../support/release-host.ts'
+
+async function begin(t: Test, latest: 'own' | 'other' | 'unknown' = 'other') {
+  const releases = new FakeReleases(t)
+  const release = await releases.upload({ 'server.js': '' })
+  const serving = { own: [release], other: ['another'], unknown: undefined }[latest]
+  const { runner, dataDir } = openHost(t, releases, {
+    findIdentity: async () => null,
+    listServing: async () => serving,
+  })
+  const { directories } = runner.host
+  const labeller = new Labeller(runner.host, { tokenOf: () => 'shop', peekOwner: () => 'ann' } as never)
+  const ordinary = defineService(release)
+  const env = { WAITER_CONFIG_TOKEN: 'shop', ...ordinary.core.env, WAITER_PINNED_VERSION: '0123456789' }
+  const pinned = { ...ordinary, id: 'pinned', core: { ...ordinary.core, env } }
+  let cwd = ''
+  const start = async (definition: typeof ordinary) => {
+    mkdirSync(join(dataDir, 'instances', definition.id), { recursive: true })
+    const pending = { definition, identity: null, isInstance: true }
+    cwd = (await runStartSteps([runner.startStep, labeller], pending)).workingDirectory!
+    labeller.pinned.follow(definition.id, definition)
+  }
+  return {
+    ordinary,
+    pinned,
+    start,
+    end: (definition: typeof ordinary) => {
+      labeller.pinned.forget(definition.id)
+      return labeller.pinned.noteEnd(definition)
+    },
+    write: () =>
+      eventually(async () => {
+        writeFileSync(join(cwd, 'orders.db'), 'an order')
+        return (await hasWrittenData(directories, basename(cwd))) || undefined
+      }, 'a file that is newer than the release'),
+    isLeft: () => isLeftToPinned(directories, basename(cwd)),
+    hasOrders: () => readdirSync(cwd).includes('orders.db'),
+  }
+}
+
+t.test(
+  'a pinned service gets the directory when its version has drained, and the token gets it back clean',
+  async t => {
+    const { ordinary, pinned, start, end, write, isLeft, hasOrders } = await begin(t)
+    await start(ordinary)
+    await start(pinned)
+    t.notOk(isLeft())
+    await end(ordinary)
+    t.ok(isLeft())
+    await write()
+    await start(pinned)
+    t.ok(hasOrders(), 'it finds its own files again')
+    await start(ordinary)
+    t.strictSame([isLeft(), hasOrders()], [false, false])
+  },
+)
+
+t.test("a pinned service does not take away the token's data", async t => {
+  const { ordinary, pinned, start, end, write, isLeft, hasOrders } = await begin(t)
+  await start(ordinary)
+  await write()
+  await end(ordinary)
+  await start(pinned)
+  t.notOk(isLeft())
+  await start(ordinary)
+  t.ok(hasOrders())
+})
+
+t.test('the directory of the latest release stays with the token, also in doubt', async t => {
+  for (const latest of ['own', 'unknown'] as const) {
+    const { pinned, start, isLeft } = await begin(t, latest)
+    await start(pinned)
+    t.notOk(isLeft(), latest)
+  }
+})
