@@ -10,10 +10,10 @@ import { defineService, FakeReleases, openHost } from '../support/release-host.t
 async function begin(t: Test, latest: 'own' | 'other' | 'unknown' = 'other') {
   const releases = new FakeReleases(t)
   const release = await releases.upload({ 'server.js': '' })
-  const serving = { own: [release], other: ['another'], unknown: undefined }[latest]
+  const token = { serving: { own: [release], other: ['another'], unknown: undefined }[latest] }
   const { runner, dataDir } = openHost(t, releases, {
     findIdentity: async () => null,
-    listServing: async () => serving,
+    listServing: async () => token.serving,
   })
   const { directories } = runner.host
   const labeller = new Labeller(runner.host, { tokenOf: () => 'shop', peekOwner: () => 'ann' } as never)
@@ -21,9 +21,9 @@ async function begin(t: Test, latest: 'own' | 'other' | 'unknown' = 'other') {
   const env = { WAITER_CONFIG_TOKEN: 'shop', ...ordinary.core.env, WAITER_PINNED_VERSION: '0123456789' }
   const pinned = { ...ordinary, id: 'pinned', core: { ...ordinary.core, env } }
   let cwd = ''
-  const start = async (definition: typeof ordinary) => {
+  const start = async (definition: typeof ordinary, kind: object = { isInstance: true }) => {
     mkdirSync(join(dataDir, 'instances', definition.id), { recursive: true })
-    const pending = { definition, identity: null, isInstance: true }
+    const pending = { definition, identity: null, ...kind }
     cwd = (await runStartSteps([runner.startStep, labeller], pending)).workingDirectory!
     labeller.pinned.follow(definition.id, definition)
   }
@@ -31,6 +31,8 @@ async function begin(t: Test, latest: 'own' | 'other' | 'unknown' = 'other') {
     ordinary,
     pinned,
     start,
+    promote: () => Object.assign(token, { serving: [release] }),
+    runTask: () => labeller.labelTask(join(dataDir, 'task-homes', 'export'), ordinary),
     end: (definition: typeof ordinary) => {
       labeller.pinned.forget(definition.id)
       return labeller.pinned.noteEnd(definition)
@@ -48,7 +50,7 @@ async function begin(t: Test, latest: 'own' | 'other' | 'unknown' = 'other') {
 t.test(
   'a pinned service gets the directory when its version has drained, and the token gets it back clean',
   async t => {
-    const { ordinary, pinned, start, end, write, isLeft, hasOrders } = await begin(t)
+    const { ordinary, pinned, start, end, write, isLeft, hasOrders, promote } = await begin(t)
     await start(ordinary)
     await start(pinned)
     t.notOk(isLeft())
@@ -57,6 +59,7 @@ t.test(
     await write()
     await start(pinned)
     t.ok(hasOrders(), 'it finds its own files again')
+    promote()
     await start(ordinary)
     t.strictSame([isLeft(), hasOrders()], [false, false])
   },
@@ -79,4 +82,27 @@ t.test('the directory of the latest release stays with the token, also in doubt'
     await start(pinned)
     t.notOk(isLeft(), latest)
   }
+})
+
+t.test('a running task keeps the directory with the token', async t => {
+  const { pinned, start, runTask, isLeft } = await begin(t)
+  runTask()
+  await start(pinned)
+  t.notOk(isLeft())
+})
+
+t.test("a trial's release step begins without the trial's files", async t => {
+  const { pinned, start, write, isLeft, hasOrders } = await begin(t)
+  await start(pinned)
+  await write()
+  await start(pinned, { isReleaseStep: true })
+  t.strictSame([isLeft(), hasOrders()], [true, false])
+})
+
+t.test('a fallback leaves a pinned service its directory', async t => {
+  const { ordinary, pinned, start, write, isLeft, hasOrders } = await begin(t)
+  await start(pinned)
+  await write()
+  await start(ordinary)
+  t.strictSame([isLeft(), hasOrders()], [false, true])
 })

@@ -1,16 +1,16 @@
 // What a pinned service writes beside its code is not its token's data. A build may depend on its path, so such a service
 // cannot get a copy of its release. Instead, the label of a release says when only pinned services have written there.
+import { CONFIG_TOKEN_VARIABLE, pinnedVersionOf } from '@waiter/services'
+import type { PendingStart } from '../../../process/start-steps.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
-import { arrivalOf } from '../releases/release-markers.ts'
+import type { ReleaseHost } from '../releases/release-host.ts'
 import { isData, survey } from './survey.ts'
 
-/** Returns true if an application may have written data in a release directory. */
+/** Returns true if a process may have written data in a release directory. */
 export async function hasWrittenData(directories: ReleaseDirectories, name: string): Promise<boolean> {
-  const [path, marker, origin] = [directories.pathOf(name), directories.findMarker(name), directories.originOf(name)]
-  if (marker === undefined || origin.own === undefined) return true
-  // The files of a release step are stored, so they are a part of the release.
-  const own = { ...origin.own, toMs: arrivalOf(marker) }
-  const found = await survey(path, { ...directories.aside.findLabel(path), ...origin, own }, { skipsTools: true })
+  const [path, origin] = [directories.pathOf(name), directories.originOf(name)]
+  if (origin.own === undefined) return true
+  const found = await survey(path, { ...directories.aside.findLabel(path), ...origin }, { skipsTools: true })
   return !found.isComplete || found.written.some(isData)
 }
 
@@ -25,13 +25,21 @@ export function setLeftToPinned(directories: ReleaseDirectories, name: string, i
 }
 
 /**
- * Takes a directory back for the token's own services.
+ * Takes a directory back for an ordinary service, or for a release step, whose files the token gets in a promotion.
  *
  * @returns false if it has a pinned service's data, so that the caller must set it aside
  */
-export async function takeFromPinned(directories: ReleaseDirectories, name: string): Promise<boolean> {
-  if (!isLeftToPinned(directories, name)) return true
-  if (await hasWrittenData(directories, name)) return false
+export async function takeFromPinned(
+  { directories, listServing }: ReleaseHost,
+  name: string,
+  { definition: { core, effective }, isReleaseStep }: Pick<PendingStart, 'definition' | 'isReleaseStep'>,
+): Promise<boolean> {
+  if ((pinnedVersionOf(core) !== undefined && !isReleaseStep) || !isLeftToPinned(directories, name)) return true
+  if (await hasWrittenData(directories, name)) {
+    // Beside a fallback, the pinned service of the same version goes on running, and needs its directory.
+    const [latest = effective.release] = (await listServing?.(core.env?.[CONFIG_TOKEN_VARIABLE] ?? '')) ?? []
+    if (isReleaseStep || latest === effective.release) return false
+  }
   setLeftToPinned(directories, name, false)
   return true
 }

@@ -25,7 +25,8 @@ export class PinnedWriters {
       if (name === undefined || isLeftToPinned(directories, name) || this.#hasOrdinaryIn(name)) return
       const [latest] = (await listServing?.(pinned.token)) ?? []
       if (latest === undefined || latest === definition.effective.release) return
-      if ((await hasWrittenData(directories, name)) || this.#hasOrdinaryIn(name)) return
+      if ((await this.#mayRunTask(definition, pinned.token)) || (await hasWrittenData(directories, name))) return
+      if (this.#hasOrdinaryIn(name)) return
       this.#hasLeftAny = true
       setLeftToPinned(directories, name, true)
     } catch (error) {
@@ -59,6 +60,13 @@ export class PinnedWriters {
       one => one.effective.release === definition.effective.release && tenantOf(one) === tenantOf(definition),
     )
     if (beside !== undefined) await this.offer(beside)
+  }
+
+  /** A task's HOME keeps its label until the task has ended. Unlike that of an instance, it has no output to leave in place. */
+  async #mayRunTask({ id, effective }: ServiceDefinition, token: string): Promise<boolean> {
+    const labels = await this.#host.directories.aside.labels.all()
+    const homes = labels.filter(({ place, except }) => place === 'home' && except === undefined)
+    return homes.some(home => home.token === token && home.release === effective.release && home.service !== id)
   }
 
   #hasOrdinaryIn(name: string): boolean {

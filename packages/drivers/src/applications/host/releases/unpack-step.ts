@@ -4,7 +4,7 @@ import { RELEASE_LINE_MARK, releaseStepOf } from '@waiter/applications'
 import { type ServiceId, WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { BUILT_IMAGE, pinnedVersionOf, RELEASE_LINE_FILES, type ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, RELEASE_LINE_FILES, type ServiceDefinition } from '@waiter/services'
 import { overlaps } from '@waiter/services/data'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import { takeFromPinned } from '../aside/pinned-files.ts'
@@ -70,7 +70,7 @@ export class UnpackStep implements StartStep {
     const name = directories.find(tenant, id) ?? this.#place(tenant, id, await this.#host.findRecord(id))
     await directories.claims.hold(name, signal, async claim => {
       const held = { name, identity, claim }
-      const isFree = pinnedVersionOf(definition.core) !== undefined || (await takeFromPinned(directories, name))
+      const isFree = await takeFromPinned(this.#host, name, { definition, isReleaseStep })
       const marker =
         !isFree || (isReleaseStep && this.#hasOnlyInterruptedStep(name)) || this.#leadsToFormerData(name, definition)
           ? undefined
