@@ -1,7 +1,6 @@
 // What a pinned service writes beside its code is not its token's data. A build may depend on its path, so such a service
 // cannot get a copy of its release. Instead, the label of a release says when only pinned services have written there.
-import { CONFIG_TOKEN_VARIABLE, pinnedVersionOf } from '@waiter/services'
-import type { PendingStart } from '../../../process/start-steps.ts'
+import { CONFIG_TOKEN_VARIABLE, pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { isData, survey } from './survey.ts'
@@ -32,7 +31,8 @@ export function setLeftToPinned(directories: ReleaseDirectories, name: string, i
 export async function takeFromPinned(
   { directories, listServing }: ReleaseHost,
   name: string,
-  { definition: { core, effective }, isReleaseStep }: Pick<PendingStart, 'definition' | 'isReleaseStep'>,
+  { core, effective }: ServiceDefinition,
+  isReleaseStep = false,
 ): Promise<boolean> {
   if ((pinnedVersionOf(core) !== undefined && !isReleaseStep) || !isLeftToPinned(directories, name)) return true
   if (await hasWrittenData(directories, name)) {

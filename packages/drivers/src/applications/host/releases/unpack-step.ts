@@ -70,7 +70,7 @@ export class UnpackStep implements StartStep {
     const name = directories.find(tenant, id) ?? this.#place(tenant, id, await this.#host.findRecord(id))
     await directories.claims.hold(name, signal, async claim => {
       const held = { name, identity, claim }
-      const isFree = await takeFromPinned(this.#host, name, { definition, isReleaseStep })
+      const isFree = await takeFromPinned(this.#host, name, definition, isReleaseStep)
       const marker =
         !isFree || (isReleaseStep && this.#hasOnlyInterruptedStep(name)) || this.#leadsToFormerData(name, definition)
           ? undefined
