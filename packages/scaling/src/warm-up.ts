@@ -20,7 +20,7 @@ const LATER_ANSWERS = 50
 const PATIENCE_FACTOR = 2
 /** After a warm-up, its backlog gets this time to go. A further instance would be too late for it. */
 const BACKLOG_SECONDS = 2
-/** So many quick answers may come before the first real one, as for the front page that `waiter deploy` asks for. */
+/** The number of quick answers that may precede the first real one. `waiter deploy` asks for the front page, for example. */
 const EARLY_ANSWERS = 3
 
 /** The response heads with a status below 500 since the last observation. The length of a body or a stream does not count. */

@@ -29,7 +29,7 @@ import { explainUpgrade } from './upgrade-gate.ts'
 const NO_EXPIRY =
   'The tag does not expire, because the tokens are in Redis, where other clusters may serve its requests.'
 
-/** What one user can do with the tags of one token. */
+/** Reads and changes the tags of one token, with the rights of the user who calls. */
 export class TokenTags {
   readonly #call: ApiCall
   readonly #parts: ApiParts
@@ -65,7 +65,7 @@ export class TokenTags {
       if (!tagged.ok) throw tokenFailure(tagged.error)
       return tagged.value
     })
-    // Whoever asks for a step that has failed may have repaired the database since.
+    // A failed release step runs again, because the user may have repaired the database since.
     if (trial && wish.runsReleaseStep && (await readStepRun(parts, token, trial))?.state === 'failed')
       await allowStepAgain(parts, token, trial, false, {})
     const tag = (await this.#render(record)).find(({ name }) => name === wish.name)!

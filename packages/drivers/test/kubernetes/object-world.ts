@@ -57,7 +57,7 @@ export class ObjectWorld implements Disposable {
   readonly hostHolders = new Map<string, string>()
   /** Why no tag can be set yet. */
   tagsWait: string | undefined
-  /** So many tags fit the quota. */
+  /** The number of tags that fit the quota. */
   tagsMax = Number.POSITIVE_INFINITY
   /** Undefined without a selector of namespaces. */
   isNamespaceGone: (() => Promise<boolean>) | undefined

@@ -17,7 +17,7 @@ const SMALL_LIMITS = {
 const BYTES = pattern(500_000)
 const ACK = frame(FrameType.SETTINGS, Flag.ACK, 0)
 
-/** What a call gets when its turn comes. The backend of a `stuck` call has given it a slot, but reads nothing. */
+/** The outcome of a queued call. The backend of a `stuck` call has given it a slot, but reads nothing. */
 type Fate = 'served' | 'stuck' | 'answered' | 'cancelled'
 
 type Step =

@@ -28,7 +28,7 @@ export interface KnownVersion {
   readonly tags: readonly Tag[]
 }
 
-/** What a request has asked for by an address, and what that names. */
+/** The address in a request, and the version that it names. */
 export interface AddressedVersion {
   /** The tag, id or label, as the request gave it. */
   readonly selector: string

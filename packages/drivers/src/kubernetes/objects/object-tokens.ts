@@ -19,7 +19,7 @@ interface ObjectSteps {
   readOutput(run: StepRun): Promise<Buffer>
 }
 
-/** What the tags of a token need. */
+/** The dependencies for setting the tags that an object declares. */
 interface ObjectTags {
   findRollout(token: string): RolloutRecord | undefined
   /** Returns the token that has a host as its own name or in `hosts`. */

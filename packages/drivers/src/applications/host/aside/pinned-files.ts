@@ -1,4 +1,4 @@
-// What a pinned service writes beside its code is not its token's data. A build may depend on its path, so such a service
+// The files that a pinned service writes are not its token's data. A build may depend on its path, so such a service
 // cannot get a copy of its release. Instead, the label of a release says when only pinned services have written there.
 import { CONFIG_TOKEN_VARIABLE, pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
