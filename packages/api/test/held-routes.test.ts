@@ -74,9 +74,10 @@ t.test('an explanation has the level and the deciding rule of auto-tune', async 
     return JSON.parse((await call({ path: `/explain?name=${status.id}` })).text)
   }
   const reason = 'auto-tune gives an instance 8 requests at once, because further ones only queued inside it.'
-  t.hasStrict(await explain({ level: { value: 8, source: 'measured' }, rule }), {
+  t.hasStrict(await explain({ level: { value: 8, source: 'measured' }, rule, newestFirst: 'queue-grows' }), {
     level: { requests: 8, source: 'measured', reason },
     rule,
+    order: { cause: 'queue-grows' },
   })
   const { level, rule: absent } = await explain({})
   t.strictSame([level, absent], [undefined, undefined], 'a leader of 0.5.0 reports neither')

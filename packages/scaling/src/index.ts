@@ -58,6 +58,7 @@ export {
   type ServiceUsage,
 } from './decide-garbage.ts'
 export { decideJobWait, type JobWait } from './decide-job-wait.ts'
+export { decideOvertaking, type Overtaking, type OvertakingInput } from './decide-overtaking.ts'
 export { decideQueueOrder, IN_ORDER, type QueueOrder, type QueueOrderInput } from './decide-queue-order.ts'
 export {
   BUSY_CHECK_MS,

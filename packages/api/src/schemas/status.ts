@@ -171,6 +171,10 @@ export const explanationSchema: z.ZodType = z.lazy(() =>
       .strictObject({ name: z.string(), reason: z.string() })
       .optional()
       .meta({ description: 'The rule of `auto-tune` that decides now. Names may change between releases.' }),
+    order: z
+      .strictObject({ cause: z.enum(['clients-leave', 'queue-grows']), reason: z.string() })
+      .optional()
+      .meta({ description: 'Why `auto-tune` lets new requests overtake in the queue, if it does.' }),
     warnings: texts(),
   }),
 )

@@ -62,7 +62,7 @@ export async function explain(
 
 function renderSummary(
   io: Io,
-  { status, deployment, advice, output, findings = [], level, rule }: ShownExplanation,
+  { status, deployment, advice, output, findings = [], level, rule, order }: ShownExplanation,
 ): readonly string[] {
   const { since, requests, 'median-latency-ms': medianMs, 'last-request': last } = status
   const nowMs = Date.now()
@@ -99,6 +99,7 @@ function renderSummary(
     ['Instances', `${status.instances} healthy, ${status['wanted-instances']} wanted`],
     ['Level', io.columns === undefined ? null : (level?.reason ?? null)],
     ['Auto-tune', io.columns === undefined || rule === undefined ? null : `${rule.reason} (rule ${rule.name})`],
+    ['Queue', io.columns === undefined ? null : (order?.reason ?? null)],
     ['Standby', status.standby === undefined ? null : describeStandby(status.standby, nowMs)],
     [
       'Requests',

@@ -137,10 +137,10 @@ export class ServiceReviewer {
     return Math.min(nextMs, nextStartMs, this.#stays.endReview(service), this.#reviewQueueOrder(service, nowMs))
   }
 
-  /** Ends newest-first even if no further report comes. @returns when to check again */
+  /** Follows the scaling decision, and ends newest-first even if no further report comes. @returns when to check again */
   #reviewQueueOrder(service: ManagedService, nowMs: number): number {
     if (updateQueueOrder(service, NO_NEWS, nowMs)) this.#state.publish(service)
-    return service.queueOrder.isNewestFirst ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
+    return service.isNewestFirst ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
   }
 
   #reconcile(service: ManagedService, nowMs: number): number {

@@ -1,5 +1,5 @@
 import type { Clock, Millis } from '@waiter/base'
-import { type Experience, type ScaleSnapshot, ServiceLearner, type Traffic } from '@waiter/scaling'
+import { decideOvertaking, type Experience, type ScaleSnapshot, ServiceLearner, type Traffic } from '@waiter/scaling'
 import { findFreeSockets } from '../services/free-sockets.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { fromStored } from '../services/stored-handover.ts'
@@ -20,7 +20,7 @@ export function isAutoTuned({ definition: { effective } }: ManagedService): bool
 
 /**
  * Tells a service's `learner` what its instances have achieved since the last decision. Only `adaptive` has one, and
- * only while all requests pass routers that measure them.
+ * only while all requests pass routers that measure them. The same figures show whether the queue only grows.
  */
 export function feedLearner(
   service: ManagedService,
@@ -48,6 +48,7 @@ export function feedLearner(
     const handover = succession.takeHandover()
     if (isTuned && handover !== undefined) service.learner.recall(handover)
   }
+  const isWarmingUp = scaler.warmUp.isUnderWay
   let fullest = 0
   const sockets = findFreeSockets(service)
   if (isTuned)
@@ -68,11 +69,14 @@ export function feedLearner(
     concurrencyLevel: effective['concurrency-level'],
     statedWorkers: service.statedWorkers?.count,
     isInherited: scaler.lastStartSeconds === undefined,
-    isWarmingUp: scaler.warmUp.isUnderWay,
+    isWarmingUp,
     wasOutOfMemory,
     hasSessions: effective.affinity !== undefined,
     isTuned,
   })
+  // Routers that know no routes would starve the oldest requests while the newest go first.
+  const routes = isTuned && loads.areRoutesKnown ? sorted : []
+  service.overtaking = decideOvertaking(service.overtaking, { routes, healthy, requested, isWarmingUp, nowMs })
 }
 
 /** A level that is stored for the service wins over its token's experience. */

@@ -22,6 +22,7 @@ import {
   IN_ORDER,
   isAskedFor,
   isOverMemory,
+  type Overtaking,
   type QueueOrder,
   type ServiceLearner,
   SickInstances,
@@ -30,10 +31,10 @@ import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
   isBypassService,
-  type StatedWorkers,
   type ServiceDefinition,
   type ServiceOverrides,
   type Staleness,
+  type StatedWorkers,
   type StatusPage,
 } from '@waiter/services'
 import { type ExpectedRouters, hashText, SlotLedger } from '@waiter/slots'
@@ -129,8 +130,11 @@ export class ManagedService {
   /** The rollouts in which this service replaces an older version. Only `SuccessionController` changes it. */
   successions: ReadonlyMap<string, SuccessionView> = NO_ENTRIES
   #requested = 0
-  /** Only `updateQueueOrder` changes it. */
+  /** Only `updateQueueOrder` changes these two. Routers get the second, which includes `overtaking`. */
   queueOrder: QueueOrder = IN_ORDER
+  isNewestFirst = false
+  /** Each scaling decision renews it. */
+  overtaking: Overtaking | undefined = undefined
   /** True while routers are told to spread the requests. Only `updateSpread` changes it. */
   isSpread = false
   readonly needs: ServiceNeeds = new ServiceNeeds()

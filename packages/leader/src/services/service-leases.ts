@@ -37,8 +37,7 @@ export function leasesOf(
     : 0
   const closingInstanceIds = findClosing(service)
   const summary = awaitsVerdict(service) ? { ...summarizeService(service), problem: null } : summarizeService(service)
-  const { definition } = service
-  const { isNewestFirst } = service.queueOrder
+  const { definition, isNewestFirst } = service
   const common = {
     definition,
     leases,

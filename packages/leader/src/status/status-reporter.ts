@@ -4,6 +4,7 @@ import { describeHeld, type Superseded } from '@waiter/scaling'
 import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/status'
 import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import { findNewestFirstCause } from '../services/queue-order.ts'
 import { describeStandby, viewOf } from '../services/service-view.ts'
 import { summarizeService } from '../services/summarize-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -186,10 +187,15 @@ export class StatusReporter {
   }
 }
 
-function describeTuning({ learner, definition }: ManagedService): Pick<ServiceDetails, 'level' | 'rule'> {
-  const { level, rule } = learner?.finding ?? {}
-  const hasAffinity = definition.effective.affinity !== undefined
-  return { ...(level && { level: { ...level, ...(hasAffinity && { hasAffinity }) } }), ...(rule && { rule }) }
+function describeTuning(service: ManagedService): Pick<ServiceDetails, 'level' | 'rule' | 'newestFirst'> {
+  const { level, rule } = service.learner?.finding ?? {}
+  const hasAffinity = service.definition.effective.affinity !== undefined
+  const newestFirst = findNewestFirstCause(service)
+  return {
+    ...(level && { level: { ...level, ...(hasAffinity && { hasAffinity }) } }),
+    ...(rule && { rule }),
+    ...(newestFirst && { newestFirst }),
+  }
 }
 
 /** The policy `waiter` always wants an instance, so its decisions do not show that only a hold keeps the service. */

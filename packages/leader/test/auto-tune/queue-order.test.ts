@@ -1,5 +1,7 @@
 import type { ServiceDefinition, ServiceDescription } from '@waiter/services'
+import { explainLevel } from '@waiter/status'
 import t, { type Test } from 'tap'
+import { BottleneckWorld, Clients } from '../support/bottleneck-world.ts'
 import { service } from '../support/leader-world.ts'
 import type { ModelRouter } from '../support/model-router.ts'
 import { begin } from '../support/scaling-world.ts'
@@ -33,6 +35,7 @@ async function overload(t: Test, changes: ServiceDescription, isHealthy = true) 
 t.test('the leader adds up the clients that give up, tells all routers, and ends that without a report', async t => {
   const { w, tuned, routers, afterOne, afterBoth } = await overload(t, {})
   t.strictSame([afterOne, afterBoth].flat(), [false, false, true, true])
+  t.equal(explainLevel(w.leader.status.explain([tuned.id])[0]).order?.cause, 'clients-leave')
   await w.pass(30_000)
   t.equal(w.front.isNewestFirst.get(tuned.id), true, 'the queue has not emptied')
   await w.pass(32_000)
@@ -59,4 +62,37 @@ t.test('a new leader counts only the clients that give up under it', async t => 
   await w.changeLeader()
   t.equal((await report(6, [w.front]))[0], false)
   t.equal((await report(12, [w.front]))[0], true)
+})
+
+/** Gives a service with four slots twice as many requests as it answers, at two routers. No client leaves. */
+async function grow(t: Test, changes: ServiceDescription) {
+  const w = await begin(t, {}, undefined, new BottleneckWorld())
+  const tuned = service('tuned', { 'auto-tune': true, 'max-instances': 1, 'concurrency-level': 4, ...changes })
+  const routers = [w.front, w.router('b')]
+  routers[1]!.sourceTokens = w.front.sourceTokens
+  const all = routers.map(router => Object.assign(new Clients(router, tuned, 1), { answersPerStep: 1 }))
+  Object.assign(w, { clients: all[0], others: all.slice(1) })
+  const seen = new Set<unknown>()
+  w.afterStep = () => {
+    for (const clients of all) clients.count += 2
+    seen.add(routers.every(router => router.isNewestFirst.get(tuned.id)))
+  }
+  await w.load(15_000)
+  const cause = () => explainLevel(w.leader.status.explain([tuned.id])[0]).order?.cause
+  return { w, tuned, cause, wasNewestFirst: seen.has(true) }
+}
+
+t.test('a queue that only grows lets new requests overtake at all routers, until it stops growing', async t => {
+  const { w, tuned, cause, wasNewestFirst } = await grow(t, {})
+  t.strictSame([wasNewestFirst, cause()], [true, 'queue-grows'])
+  w.afterStep = () => undefined
+  await w.load(4_000)
+  t.equal(w.front.isNewestFirst.get(tuned.id), false)
+})
+
+t.test('a growing queue keeps its order without auto-tune, and where a header names sessions', async t => {
+  for (const changes of [{ 'auto-tune': false }, { affinity: 'header:x-session' }]) {
+    const { cause, wasNewestFirst } = await grow(t, changes)
+    t.strictSame([wasNewestFirst, cause()], [false, undefined], JSON.stringify(changes))
+  }
 })

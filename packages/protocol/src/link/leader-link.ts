@@ -129,7 +129,7 @@ export interface ServiceLeases {
    * service's `max-queue-length` is reached.
    */
   readonly waitingElsewhere?: number
-  /** True while clients are giving up, so that the newest requests are served first. */
+  /** True while clients are giving up or the queue only grows, so that the newest requests are served first. */
   readonly isNewestFirst?: boolean
   /** True while each request goes to the instance with the fewest in flight, and not to the oldest. */
   readonly isSpread?: boolean

@@ -4,6 +4,9 @@ import type { Finding } from '../diagnosis/trouble.ts'
 
 export type StatusState = 'idle' | 'starting' | 'running' | 'failing'
 
+/** Why `auto-tune` lets the newest requests go first: routers see clients leave, or the queue only grows. */
+export type NewestFirstCause = 'clients-leave' | 'queue-grows'
+
 /**
  * The status of one token, or of one service without a token. Every user may read it, because it contains no variables
  * and no instance output.
@@ -167,6 +170,8 @@ export interface Explanation {
   readonly level?: { readonly requests: number; readonly source: LevelSource; readonly reason: string }
   /** The rule of `auto-tune` that decides now, if any does. Releases before 0.6.0 omit it. */
   readonly rule?: { readonly name: string; readonly reason: string }
+  /** Why new requests overtake in the queue, if they do. Releases before 0.6.0 omit it. */
+  readonly order?: { readonly cause: NewestFirstCause; readonly reason: string }
   /** The reasons why the explanation is incomplete. */
   readonly warnings: readonly string[]
 }

@@ -1,14 +1,21 @@
 import { countOf } from '@waiter/base'
 import { LEVEL_REASONS } from '../diagnosis/hold-troubles.ts'
-import type { Explanation } from './answers.ts'
+import type { Explanation, NewestFirstCause } from './answers.ts'
 import type { ServiceDetails } from './service-status.ts'
 
+const ORDER_REASONS: Record<NewestFirstCause, string> = {
+  'clients-leave': 'The newest requests go first, because clients give up while they wait.',
+  'queue-grows':
+    'Some new requests go first, because the queue keeps growing. A load balancer may be hiding that the clients of the older ones have left.',
+}
+
 /** Says which level `auto-tune` has for the service, where that number comes from, and which rule decides now. */
-export function explainLevel(service: ServiceDetails | undefined): Pick<Explanation, 'level' | 'rule'> {
-  const { level, rule } = service ?? {}
+export function explainLevel(service: ServiceDetails | undefined): Pick<Explanation, 'level' | 'rule' | 'order'> {
+  const { level, rule, newestFirst } = service ?? {}
   return {
     ...(level && { level: { requests: level.value, source: level.source, reason: describeLevel(level) } }),
     ...(rule && { rule: { name: rule.name, reason: rule.reason } }),
+    ...(newestFirst && { order: { cause: newestFirst, reason: ORDER_REASONS[newestFirst] } }),
   }
 }
 

@@ -7,6 +7,7 @@ import type {
   ExplainedEvent,
   ExplainedFailedPlace,
   ExplainedInstance,
+  NewestFirstCause,
   Occurrence,
   StatusState,
 } from './answers.ts'
@@ -108,6 +109,8 @@ export interface ServiceDetails extends ServiceHistory {
   readonly level?: NonNullable<CapacityFinding['level']> & { readonly hasAffinity?: boolean }
   /** Present while a rule of `auto-tune` decides. Releases before 0.6.0 omit it. */
   readonly rule?: CapacityFinding['rule']
+  /** Present while new requests may overtake in the queue. Releases before 0.6.0 omit it. */
+  readonly newestFirst?: NewestFirstCause
   /** Present for a superseded version. Whatever runs on it ends at `endsAtMs`. Releases before 0.4.0 omit it. */
   readonly remains?:
     | { readonly endsAtMs: Millis; readonly sessions?: { readonly instances: number; readonly idleSecs: number } }

@@ -9,6 +9,8 @@ export interface Scenario {
   readonly patienceSeconds: number
   /** How often a client that has left sends its request again. */
   readonly retries?: number
+  /** True if a load balancer keeps the requests of clients that have left open, so that routers never see one leave. */
+  readonly hidesDepartures?: boolean
   /** Several kinds of requests. They replace the one that `application` and `dependency` describe. */
   readonly routes?: readonly Route[]
   /** A second service with the same settings, which routes may call. */

@@ -44,6 +44,7 @@ export class Visitors {
   /** The clients that may still wait, in their order of arrival. */
   #clients: Client[] = []
   readonly #retries: number
+  readonly #hidesDepartures: boolean
   readonly #patienceSeconds: number
   /** The time that a request of size 1 needs by nature, if its client allows for that. */
   readonly #ownSeconds: number
@@ -60,6 +61,7 @@ export class Visitors {
 
   constructor(scenario: Scenario, route: Route, prng: Prng, door: Door) {
     this.#retries = scenario.retries ?? 0
+    this.#hidesDepartures = scenario.hidesDepartures === true
     this.#patienceSeconds = route.patienceSeconds ?? scenario.patienceSeconds
     this.#ownSeconds = scenario.routes ? ownSecondsOf(route, 1) : 0
     this.#route = route
@@ -83,7 +85,8 @@ export class Visitors {
     while (this.#expired < deadlines.length && deadlines[this.#expired]!.at <= now) {
       const { ticket, client } = deadlines[this.#expired++]!
       if (!ticket.visit.isAwaited) continue
-      this.#door.leave(ticket)
+      if (this.#hidesDepartures) ticket.visit.isAwaited = false
+      else this.#door.leave(ticket)
       if (client.retriesLeft-- > 0) this.#send(client)
       else this.#finish(client, 'bad')
     }

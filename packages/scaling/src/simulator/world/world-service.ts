@@ -1,5 +1,6 @@
 /** One simulated service with its routers, its machine and its leader. The leader's decisions are those of the product. */
 
+import { decideOvertaking, type Overtaking } from '../../decide-overtaking.ts'
 import { decideQueueOrder, IN_ORDER } from '../../decide-queue-order.ts'
 import { type Handover, isAsGood, nextWriteAt } from '../../learner/handover.ts'
 import { ServiceLearner } from '../../learner/service-learner.ts'
@@ -53,6 +54,7 @@ export class WorldService {
   #memory: unknown
   #learner: ServiceLearner | undefined
   #order = IN_ORDER
+  #overtaking: Overtaking | undefined
   #planned = { orders: NO_ORDERS, instances: 1 }
   #leaderAt = 0
   #isInherited = false
@@ -100,6 +102,7 @@ export class WorldService {
     this.#recall(this.#stored.learned)
     this.#memory = undefined
     this.#order = IN_ORDER
+    this.#overtaking = undefined
   }
 
   /** Starts as many instances of a new version as run now. */
@@ -167,9 +170,11 @@ export class WorldService {
     this.#startSeconds = undefined
     const isLosing = learner?.isLosingClients
     const { left, dropped, answers } = news
-    if (isTuned)
-      this.#order = decideQueueOrder(this.#order, { left, dropped, answers, waiting, isLosing, nowMs: now * 1_000 })
-    const { isNewestFirst } = this.#order
+    const [nowMs, isWarmingUp] = [now * 1_000, warmUp.isUnderWay]
+    if (isTuned) this.#order = decideQueueOrder(this.#order, { left, dropped, answers, waiting, isLosing, nowMs })
+    if (isTuned && learner !== undefined)
+      this.#overtaking = decideOvertaking(this.#overtaking, { routes, healthy, requested, isWarmingUp, nowMs })
+    const isNewestFirst = this.#order.isNewestFirst || this.#overtaking?.isOn === true
     const { slots, slotsEach, routeLimit, isSpread, slowStart } = learner ?? NO_ORDERS
     const orders = {
       slots,
