@@ -50,6 +50,8 @@ class Cluster {
   left = 0
   readonly routers = new Map<string, ModelRouter>()
   readonly unheard = new Set<string>()
+  /** Routers that go on serving without a connection to this leader. */
+  readonly silent = new Set<string>()
   readonly instances = new Map<string, LedgerInstance>()
   readonly everSlots = new Map<string, number>()
   lastRouter = 0
@@ -70,7 +72,8 @@ class Cluster {
   step(): void {
     const { prng, ledger, routers } = this
     const [id, router] = this.any(routers) ?? []
-    const choice = prng.below(43)
+    const choice = prng.below(45)
+    if (id !== undefined && this.silent.has(id)) for (const box of [router!.inbox, router!.outbox]) box.length = 0
     if (choice < 8) router?.receive()
     else if (choice < 14 && id !== undefined) this.deliverAck(id, router!)
     else if (choice < 20) router?.start(prng)
@@ -85,17 +88,39 @@ class Cluster {
     else if (choice === 40 && id !== undefined) this.leave(id)
     else if (choice === 41 && id !== undefined) this.follow(id)
     else if (choice === 42 && prng.below(2) === 0) this.adopt()
+    else if (choice === 43 && id !== undefined && prng.below(2) === 0) this.cutOff(id)
+    else if (choice === 44) this.tune()
+  }
+
+  cutOff(id: string): void {
+    if (this.unheard.has(id)) this.ledger.routerJoined(id)
+    this.silent.add(id)
+    this.ledger.routerSilent(id)
+  }
+
+  isAbsent(id: string): boolean {
+    return this.unheard.has(id) || this.silent.has(id)
+  }
+
+  /** `auto-tune` chooses another number of slots, or a user raises the level. */
+  tune(): void {
+    const [instanceId, instance] = this.any(this.instances) ?? []
+    if (instanceId === undefined || instance === undefined) return
+    const level = this.everSlots.get(instanceId)! + (this.prng.below(4) === 0 ? 1 : 0)
+    this.everSlots.set(instanceId, level)
+    this.instances.set(instanceId, { ...instance, level, slots: 1 + this.prng.below(level) })
+    this.ledger.setInstances([...this.instances.values()])
   }
 
   leave(id: string): void {
-    if (this.unheard.has(id)) return
+    if (this.isAbsent(id)) return
     this.leaving.add(id)
     this.ledger.routerLeaving(id)
   }
 
   /** It is asked for the service (again). */
   follow(id: string): void {
-    if (this.unheard.has(id)) return
+    if (this.isAbsent(id)) return
     this.leaving.delete(id)
     if (this.ledger.has(id)) this.ledger.routerStays(id)
     else this.ledger.routerJoined(id)
@@ -106,9 +131,9 @@ class Cluster {
    * own and says so before the lender counts as dead (P10), with whatever version it works from.
    */
   adopt(): void {
-    const lenders = [...this.routers].filter(([id, { inUse }]) => !this.unheard.has(id) && inUse.size > 0)
+    const lenders = [...this.routers].filter(([id, { inUse }]) => !this.isAbsent(id) && inUse.size > 0)
     const [lenderId, lender] = lenders[this.prng.below(lenders.length || 1)] ?? []
-    const heirs = [...this.routers].filter(([id]) => id !== lenderId && !this.unheard.has(id))
+    const heirs = [...this.routers].filter(([id]) => id !== lenderId && !this.isAbsent(id))
     const [heirId, heir] = heirs[this.prng.below(heirs.length || 1)] ?? []
     if (lender === undefined || lenderId === undefined || heir === undefined || heirId === undefined) return
     const [instanceId, count] = this.any(lender.inUse)!
@@ -123,7 +148,7 @@ class Cluster {
 
   deliverAck(id: string, router: ModelRouter): void {
     const ack = router.outbox.shift()
-    if (ack === undefined) return
+    if (ack === undefined || this.isAbsent(id)) return
     // The session knows which version a router works from; a router that was sent none works from nothing.
     if (ack.version === 0 || !this.ledger.has(id)) this.ledger.noteUse(id, ack.inUse)
     else this.ledger.ack(id, ack.version, ack.inUse)
@@ -133,7 +158,7 @@ class Cluster {
     if (isTurnOver) this.turn++
     for (const assignment of this.ledger.rebalance(this.turn)) {
       this.sent++
-      this.routers.get(assignment.routerId)!.inbox.push(assignment)
+      if (!this.isAbsent(assignment.routerId)) this.routers.get(assignment.routerId)!.inbox.push(assignment)
     }
     for (const id of this.ledger.takeUnsubscribed()) {
       this.left++
@@ -153,6 +178,7 @@ class Cluster {
 
   die(id: string): void {
     this.routers.delete(id)
+    this.silent.delete(id)
     this.unheard.delete(id)
     this.leaving.delete(id)
     this.ledger.routerDead(id)
@@ -176,6 +202,7 @@ class Cluster {
     this.expected = new ExpectedRouters()
     this.ledger = new SlotLedger(this.expected)
     this.leaving.clear()
+    this.silent.clear()
     for (const [id, router] of this.routers) {
       router.inbox.length = 0
       router.outbox.length = 0
@@ -186,13 +213,14 @@ class Cluster {
   }
 
   reattach(): void {
-    const id = this.unheard.size > 0 ? [...this.unheard][0]! : this.any(this.routers)?.[0]
+    const id = [...this.unheard, ...this.silent][0] ?? this.any(this.routers)?.[0]
     if (id === undefined) return
     const router = this.routers.get(id)!
     router.inbox.length = 0
     router.outbox.length = 0
     router.version = 0
     this.unheard.delete(id)
+    this.silent.delete(id)
     this.leaving.delete(id)
     this.ledger.routerJoined(id, { slotsByInstance: new Map(router.shares), inUseByInstance: new Map(router.inUse) })
     this.expected.settle(id)
@@ -216,10 +244,14 @@ class Cluster {
 
   /** Delivers everything until nothing moves any more. */
   settle(finishRequests: boolean): void {
-    while (this.unheard.size > 0) this.reattach()
+    while (this.unheard.size + this.silent.size > 0) this.reattach()
     // Somebody takes part, so that everything can be leased.
     for (const id of this.routers.keys()) if (!this.leaving.has(id)) this.follow(id)
     if (this.leaving.size === this.routers.size) for (const id of this.routers.keys()) this.follow(id)
+    this.deliverAll(finishRequests)
+  }
+
+  deliverAll(finishRequests: boolean): void {
     for (let round = 0; round < 100; round++) {
       this.rebalance(false)
       for (const [id, router] of this.routers) {
@@ -271,8 +303,9 @@ t.test(
           for (let step = 0; step < 200; step++) cluster.step()
           if (cluster.routers.size === 0) cluster.join()
           cluster.settle(true)
-          for (const [instanceId, slots] of cluster.everSlots) {
+          for (const instanceId of cluster.everSlots.keys()) {
             const isAlive = cluster.instances.has(instanceId)
+            const slots = cluster.instances.get(instanceId)?.slots
             const held = [...cluster.routers.values()].reduce(
               (sum, { shares }) => sum + (shares.get(instanceId) ?? 0),
               0,
@@ -287,6 +320,42 @@ t.test(
     )
   },
 )
+
+t.test('L5 L17 while routers are absent, the others keep their slots, and get all slots of a new instance', async t => {
+  let absences = 0
+  fc.assert(
+    fc.property(fc.integer(), seed => {
+      const cluster = new Cluster(seed)
+      for (let step = 0; step < 200; step++) cluster.step()
+      for (let count = 0; count < 2; count++) cluster.join()
+      cluster.settle(true)
+      const [absent, ...others] = [...cluster.routers.keys()].filter(id => !cluster.leaving.has(id))
+      if (absent === undefined || others.length === 0) return
+      absences++
+      const sumOf = (instanceId: string): number =>
+        [...cluster.routers].reduce(
+          (sum, [id, { shares }]) => sum + (id === absent ? 0 : (shares.get(instanceId) ?? 0)),
+          0,
+        )
+      const before = [...cluster.instances.keys()].map(instanceId => ({ instanceId, slots: sumOf(instanceId) }))
+      if (seed % 2 === 0) {
+        cluster.changeLeader()
+        cluster.unheard.delete(absent)
+        while (cluster.unheard.size > 0) cluster.reattach()
+        cluster.unheard.add(absent)
+      }
+      cluster.cutOff(absent)
+      cluster.ledger.setDemand(absent, 50)
+      const fresh = { instanceId: 'new', host: 'h', port: 1, slots: 3, startedAtMs: 0, isFresh: true }
+      cluster.ledger.setInstances([...cluster.instances.values(), fresh])
+      cluster.deliverAll(true)
+      for (const { instanceId, slots } of [...before, fresh])
+        if (sumOf(instanceId) < slots) throw new Error(`${instanceId}: ${sumOf(instanceId)} of ${slots} slots are left`)
+    }),
+    { seed: 26, numRuns: 100 },
+  )
+  t.ok(absences > 50, `${absences} absences were checked`)
+})
 
 t.test('L3 sends no assignments while demand is constant', async t => {
   t.doesNotThrow(() =>

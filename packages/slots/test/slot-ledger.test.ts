@@ -102,6 +102,49 @@ t.test('L5 assigns the slots of new instances while routers are missing', async 
   t.strictSame(brief(ledger.rebalance(0)), ['r1 v2: a=2 b=2'])
 })
 
+t.test(
+  'L5 while a router is missing, the others share what they have reported, and what a higher level adds',
+  async t => {
+    const expected = new ExpectedRouters()
+    for (const routerId of ['r1', 'missing']) expected.expect(routerId)
+    const ledger = new SlotLedger(expected)
+    const settle = (slots: number, level: number): readonly number[] => {
+      ledger.setInstances([{ ...instances({ a: slots })[0]!, level }])
+      for (let round = 0; round < 3; round++)
+        for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
+      return ledger.routerStates().map(({ held }) => held['a'] ?? 0)
+    }
+    ledger.routerJoined('r1', { slotsByInstance: new Map([['a', 6]]), inUseByInstance: NONE })
+    expected.settle('r1')
+    t.strictSame(settle(10, 10), [6])
+    t.strictSame(settle(2, 10), [2], 'a cut')
+    t.strictSame(settle(10, 10), [6], 'can be taken back')
+    t.strictSame(settle(13, 13), [9], 'the missing one has at most 4')
+    ledger.routerJoined('r2')
+    ledger.setDemand('r2', 9)
+    t.strictSame(settle(13, 13), [0, 9], 'slots follow the demand')
+  },
+)
+
+t.test('L17 a silent router keeps its slots and lends them, and the others get all further ones', async t => {
+  const ledger = ledgerOf(['r1', 'r2'], { a: 4 })
+  const settle = (...list: readonly LedgerInstance[]) => {
+    ledger.setInstances(list)
+    for (let round = 0; round < 3; round++)
+      for (const { routerId, version } of ledger.rebalance(0))
+        if (routerId === 'r1') ledger.ack(routerId, version, NONE)
+    return ledger.routerStates().map(({ held }) => held)
+  }
+  for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
+  ledger.setDemand('r2', 50)
+  ledger.routerSilent('r2')
+  const [a, b] = instances({ a: 4, b: 2 })
+  t.strictSame(settle(a!, b!), [{ a: 2, b: 2 }, { a: 2 }], 'a new instance')
+  t.strictSame(settle({ ...a!, slots: 7 }), [{ a: 5 }, { a: 2 }], 'a higher level')
+  t.strictSame(settle({ ...a!, slots: 2, level: 7 }), [{ a: 2 }, { a: 2 }], 'a learned limit counts only the others')
+  t.strictSame(ledger.holderIds, ['r1', 'r2'])
+})
+
 t.test('L5 keeps the slots that expected routers report', async t => {
   const expected = new ExpectedRouters()
   for (const routerId of ['r1', 'r2']) expected.expect(routerId)

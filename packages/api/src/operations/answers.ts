@@ -1,3 +1,4 @@
+import { hasProcessEnded } from '@waiter/base/node'
 import type { AnswerQuestion } from '@waiter/protocol'
 import {
   type AsyncRequests,
@@ -84,6 +85,10 @@ export function createAnswers({
     'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),
     'hears-router': async ({ routerId }) => gossip?.reaches(routerId) ?? false,
+    'lost-routers': async ({ processMarks }) => ({
+      endedMarks: processMarks.filter(hasProcessEnded),
+      lenderIds: [...new Set(table.exchangeCounts()?.borrowedNow.map(({ routerId }) => routerId))],
+    }),
     'acme-challenge': async ({ name, token }) => (await acme?.confirmChallenge(name, token)) ?? false,
     'scheduled-call': async order => (await scheduledCalls?.begin(order)) ?? false,
     callers: async ({ serviceId, suspects }) => await findCallers(table.get(serviceId), suspects),

@@ -5,6 +5,7 @@ import { leasesOf } from '../services/service-leases.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
 import { checkEarlierInstances } from './earlier-instances.ts'
+import { LostInquiry } from './lost-inquiry.ts'
 import { LostRouters } from './lost-routers.ts'
 import { PendingDeaths } from './pending-deaths.ts'
 import { isReachableByOthers } from './reachability.ts'
@@ -18,6 +19,7 @@ export class RouterLifecycle implements SessionSource {
   readonly #subscriptions: Subscriptions
   readonly #questions: RouterQuestions
   readonly #lost: LostRouters
+  readonly #inquiry: LostInquiry
   readonly #deaths = new PendingDeaths()
   readonly #registry: RouterRegistry
   /**
@@ -40,7 +42,13 @@ export class RouterLifecycle implements SessionSource {
       isReachable: routerId => isReachableByOthers(routerId, questions, sessions.values()),
       // Only the current leader may declare a router dead, and a successful store write proves leadership. The router
       // can still reconnect until the write succeeds.
-      onDead: routerId => this.#registry.markDead(routerId, () => this.#declareDead(routerId)),
+      onDead: routerId => this.#registry.markDead(routerId, () => this.#timeOut(routerId)),
+    })
+    this.#inquiry = new LostInquiry({
+      clock,
+      hasProcessEnded: options.hasProcessEnded ?? (() => false),
+      askRouters: (question, timeoutMs) => questions.ask(sessions.values(), question, timeoutMs),
+      onEnded: routerId => this.ended(routerId),
     })
     this.#registry = new RouterRegistry({ store, own: host ?? { hostId: '', startId: '' }, term, clock, log })
   }
@@ -104,6 +112,7 @@ export class RouterLifecycle implements SessionSource {
       const isHere = [...this.#state.sessions.values()].some(session => isSameWorker(session, router))
       if (isHere || this.#lost.has(router.routerId) || signal.aborted) continue
       this.#lost.add(router.routerId, router)
+      this.#inquiry.open(router.routerId, router.processMark ?? '')
     }
   }
 
@@ -139,6 +148,7 @@ export class RouterLifecycle implements SessionSource {
     const former = this.#state.sessions.get(routerId)
     if (former !== undefined) this.#close(former)
     this.#lost.remove(routerId)
+    this.#inquiry.close(routerId)
     this.#departed.delete(routerId)
     this.#endPredecessors(router)
     const { term, leaderId, clock } = this.#state.options
@@ -183,9 +193,12 @@ export class RouterLifecycle implements SessionSource {
         'lost a router; its slots stay reserved until it is declared dead',
       )
     this.#lost.add(routerId, session, true)
+    this.#inquiry.open(routerId, session.processMark)
+    this.#subscriptions.lost(routerId)
+    for (const deadId of this.#deaths.excuse(routerId)) this.#freeSlots(deadId)
   }
 
-  /** Handles a report that the router has ended, from its host or from the router itself. */
+  /** Handles a report that the router has ended, from the router itself or from a process on its machine. */
   ended(routerId: RouterId): void {
     const session = this.#state.sessions.get(routerId)
     if (session === undefined && !this.#lost.has(routerId)) return
@@ -214,6 +227,7 @@ export class RouterLifecycle implements SessionSource {
 
   stop(): void {
     this.#lost.stop()
+    this.#inquiry.stop()
     this.#registry.stop()
     for (const session of this.#state.sessions.values()) session.close()
   }
@@ -248,12 +262,21 @@ export class RouterLifecycle implements SessionSource {
       if (session.isDraining) this.#departed.add(routerId)
       this.#state.sessions.delete(routerId)
       this.#close(session)
+      this.#subscriptions.lost(routerId)
     }
     this.#declareDead(routerId)
   }
 
-  #declareDead(routerId: RouterId): void {
+  /** Declares a silent router dead. Other silent routers delay that only if they may be using its slots. */
+  #timeOut(routerId: RouterId): void {
+    if (!this.#lost.has(routerId)) return
+    this.#declareDead(routerId, this.#inquiry.nonBorrowersOf(routerId))
+    for (const lostId of this.#lost.ids) for (const deadId of this.#deaths.excuse(lostId)) this.#freeSlots(deadId)
+  }
+
+  #declareDead(routerId: RouterId, nonBorrowers?: ReadonlySet<RouterId>): void {
     this.#lost.remove(routerId)
+    this.#inquiry.close(routerId)
     const isExpected = this.#departed.delete(routerId)
     this.#state.log[isExpected ? 'info' : 'warn'](
       { routerId, event: 'router-dead' },
@@ -270,7 +293,7 @@ export class RouterLifecycle implements SessionSource {
       this.#state.touch(service)
     }
     const survivors = [...this.#state.sessions.keys(), ...this.#lost.ids].filter(id => id !== routerId)
-    for (const deadId of this.#deaths.begin(routerId, survivors)) this.#freeSlots(deadId)
+    for (const deadId of this.#deaths.begin(routerId, survivors, nonBorrowers)) this.#freeSlots(deadId)
   }
 
   /**

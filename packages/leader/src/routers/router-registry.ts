@@ -11,6 +11,8 @@ export interface RegisteredRouter {
   readonly routerId: RouterId
   readonly nodeId: string
   readonly worker: number
+  /** Identifies the router's process on its machine. Absent or empty if the router cannot say. */
+  readonly processMark?: string
 }
 
 /** The data in a router's hello. A node starts a worker only after the previous worker with that number has exited. */
@@ -51,6 +53,8 @@ interface RouterRecord {
   /** `host` identifies the router's host, and `start` is an id that changes whenever that host restarts. */
   readonly host?: string
   readonly start: string
+  /** The router's `processMark`; absent in older records. */
+  readonly process?: string
   /**
    * The term of the leader that wrote the record; absent in older records. No leader overwrites a later term's record.
    */
@@ -125,12 +129,13 @@ export class RouterRegistry {
    * @param onRegistered called as soon as the record is stored, unless the router is declared dead or replaced first
    */
   register(router: RegisteredRouter & Partial<HostStart>, onRegistered: () => void): void {
-    const { routerId, nodeId, worker, hostId, startId } = router
+    const { routerId, nodeId, worker, hostId, startId, processMark } = router
     const { own, term } = this.#options
     const { hostId: host, startId: start } = { ...own, ...(hostId && startId ? { hostId, startId } : {}) }
     const key = keyOf({ nodeId, worker })
     this.#keys.set(routerId, key)
-    this.#want(key, { 'router-id': routerId, node: nodeId, worker, host, start, term }, onRegistered)
+    const record = { 'router-id': routerId, node: nodeId, worker, host, start, term }
+    this.#want(key, processMark ? { ...record, process: processMark } : record, onRegistered)
   }
 
   /** Returns true if the router may hold slots: it is registered, and is not being removed. */
@@ -220,7 +225,7 @@ export class RouterRegistry {
     return found.map(record => {
       const router = { routerId: record['router-id'], nodeId: record.node, worker: record.worker }
       this.#keys.set(router.routerId, keyOf(router))
-      return router
+      return record.process === undefined ? router : { ...router, processMark: record.process }
     })
   }
 }

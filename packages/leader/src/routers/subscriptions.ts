@@ -65,6 +65,15 @@ export class Subscriptions {
     this.#stopExpecting(routerId)
   }
 
+  /** Handles a router whose connection has ended. It keeps its slots, and gets no further ones (rule L17). */
+  lost(routerId: RouterId): void {
+    for (const service of this.#state.services.values()) {
+      if (!service.ledger.has(routerId)) continue
+      service.ledger.routerSilent(routerId)
+      if (service.loads.outstanding > 0) this.#state.touch(service)
+    }
+  }
+
   /**
    * Replaces a dead router as a home router (a permanent subscriber) of its services. Its slots stay reserved until
    * `slotsFree` is called.
@@ -159,6 +168,7 @@ export class Subscriptions {
     // A newly subscribed router gets its first assignment from the next review (rule L6).
     if (service.ledger.has(routerId)) this.#state.sessions.get(routerId)?.markDirty(service.id)
     else service.ledger.routerJoined(routerId)
+    if (!this.#state.sessions.has(routerId)) service.ledger.routerSilent(routerId)
     this.#leaveOutIfDraining(service, routerId)
     this.#state.touch(service)
   }

@@ -7,6 +7,7 @@ export function ledgerInstanceOf(
   { reported: { instanceId, host, port, startedAtMs } }: TrackedInstance,
   facts: {
     readonly slots: number
+    readonly level: number
     readonly expired: boolean
     readonly isFresh: boolean
     readonly isSessionsOnly?: boolean
@@ -14,17 +15,18 @@ export function ledgerInstanceOf(
     readonly known: LedgerInstance | undefined
   },
 ): LedgerInstance {
-  const { slots, expired, isFresh, isSessionsOnly = false, isTested = false, known } = facts
+  const { slots, level, expired, isFresh, isSessionsOnly = false, isTested = false, known } = facts
   const isKnown =
     known?.host === host &&
     known.port === port &&
     known.slots === slots &&
+    known.level === level &&
     known.startedAtMs === startedAtMs &&
     known.expired === expired &&
     known.isFresh === isFresh &&
     known.isSessionsOnly === isSessionsOnly &&
     (known.isTested === true) === isTested
   if (isKnown) return known
-  const instance = { instanceId, host, port, slots, startedAtMs, expired, isFresh, isSessionsOnly }
+  const instance = { instanceId, host, port, slots, level, startedAtMs, expired, isFresh, isSessionsOnly }
   return isTested ? { ...instance, isTested } : instance
 }

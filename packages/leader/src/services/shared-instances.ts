@@ -15,7 +15,8 @@ export function shareInstances(service: ManagedService, expired: Expired, nowMs:
   const slotsInAll = enforcedLimitOf(service).slots
   const sockets = findFreeSockets(service)
   const full = findFullInstances(service, expired.ids, sockets)
-  const key = `${full.join()} ${sick.key} ${slotsInAll} ${slotsEach} ${[...sockets].join()}`
+  const level = definition.effective['concurrency-level']
+  const key = `${full.join()} ${sick.key} ${level} ${slotsInAll} ${slotsEach} ${[...sockets].join()}`
   const { sharedFrom } = service
   // Each change of an instance gives a new `Expired`.
   if (sharedFrom?.expired === expired && sharedFrom.key === key && lost.isEmpty) return
@@ -26,7 +27,8 @@ export function shareInstances(service: ManagedService, expired: Expired, nowMs:
     const treatment = sick.treatmentOf(instanceId)
     const slots = slotsOfInstance(slotsInAll, index, shared.length, slotsEach) + (sockets.get(instanceId) ?? 0)
     return ledgerInstanceOf(record, {
-      slots: Math.min(slots, definition.effective['concurrency-level']),
+      slots: Math.min(slots, level),
+      level,
       // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
       expired: expired.ids.has(instanceId) || hostContact !== undefined || treatment === 'last-choice',
       isTested: treatment === 'test',

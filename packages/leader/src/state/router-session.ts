@@ -91,6 +91,7 @@ export class RouterSession {
   /** The address at which the router lends slots. Empty if it lends none. */
   readonly peerAddress: string
   readonly gossipAddress: string
+  readonly processMark: string
   /** A draining router gets no slots. */
   isDraining = false
   /**
@@ -132,6 +133,7 @@ export class RouterSession {
     readonly httpUrl: string
     readonly peerAddress: string
     readonly gossipAddress: string
+    readonly processMark?: string
     /** True if the router accepts assignments that are split into several messages. */
     readonly joinsPieces?: boolean
     readonly keepsDeferred?: boolean
@@ -152,6 +154,7 @@ export class RouterSession {
     this.httpUrl = options.httpUrl
     this.peerAddress = options.peerAddress
     this.gossipAddress = options.gossipAddress
+    this.processMark = options.processMark ?? ''
     this.#stream = options.stream
     this.#source = options.source
     this.#term = options.term

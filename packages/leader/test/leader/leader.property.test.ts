@@ -108,6 +108,8 @@ class Run {
       this.lost += router.waiting
       for (const { inUse } of router.services.values()) for (const count of inUse.values()) this.lost += count
       router.crash()
+      // The leader or another router may run on its machine.
+      this.#pick([this.world, ...this.living, undefined])?.seesEnded.add(router.id)
       this.#addRouter()
     } else if (dice < 98) router.isSlow = !router.isSlow
     else {

@@ -41,6 +41,8 @@ export class LeaderWorld {
   history: HistoryHosts | undefined
   /** Runs before each fenced write of a leader. It may delay the write, or make it fail. */
   beforeWrite: ((key: string) => unknown) | undefined
+  /** The routers whose ended processes the leader can see. */
+  readonly seesEnded = new Set<string>()
   leader!: Leader
   #running: Promise<void> = Promise.resolve()
   #term = 0
@@ -54,6 +56,7 @@ export class LeaderWorld {
       term,
       scheduler: this.scheduler,
       callInstance: (call, signal) => this.callInstance(call, signal),
+      hasProcessEnded: mark => this.seesEnded.has(mark),
       store: this.store,
       ownStore: {
         get: key => this.store.get(key),

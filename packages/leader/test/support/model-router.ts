@@ -77,6 +77,10 @@ export class ModelRouter {
   /** Routers that it hears by gossip. */
   readonly hears = new Set<string>()
   relatedRouterIds: readonly string[] = []
+  /** The routers whose ended processes it can see. A router's id is also the mark of its process. */
+  readonly seesEnded = new Set<string>()
+  /** The routers whose slots it says it uses. Null for a router of 0.5.0 or earlier, which cannot say. */
+  lenderIds: readonly string[] | null = []
   /** False for a router of 0.3.0 or earlier. */
   keepsDeferred = true
   /** False for a router of 0.5.0 or earlier. */
@@ -144,6 +148,7 @@ export class ModelRouter {
     session = this.#leader.attach(
       {
         ...introduction,
+        processMark: this.id,
         keepsDeferred: this.keepsDeferred,
         obeysPermits: this.obeysPermits,
         relatedRouterIds: this.relatedRouterIds,
@@ -257,6 +262,13 @@ export class ModelRouter {
       const { session } = this
       const answer = this.hears.has(JSON.parse(argumentJson).routerId)
       this.outbox.push(() => session && this.#leader.answered(session, questionId, String(answer)))
+    }
+    if (message?.$case === 'question' && message.value.topic === 'lost-routers') {
+      const { questionId, argumentJson } = message.value
+      const { session, lenderIds } = this
+      const endedMarks = JSON.parse(argumentJson).processMarks.filter((mark: string) => this.seesEnded.has(mark))
+      const answer = JSON.stringify(lenderIds && { endedMarks, lenderIds })
+      this.outbox.push(() => session && this.#leader.answered(session, questionId, answer))
     }
     if (message?.$case === 'assignment') {
       const { upserts, removals, full, version } = message.value

@@ -15,6 +15,14 @@ export interface CallSuspect {
 export interface LeaderQuestions {
   /** Returns true if this router can reach another one by gossip. The leader asks before it declares that one dead. */
   'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
+  /**
+   * Returns which of the lost routers' processes this router can see to have ended, and all routers whose slots it uses.
+   * Routers before 0.6.0 return null.
+   */
+  'lost-routers': {
+    readonly argument: { readonly processMarks: readonly string[] }
+    readonly answer: { readonly endedMarks: readonly string[]; readonly lenderIds: readonly string[] }
+  }
   /** Returns true once this router answers an HTTP-01 challenge. Routers of 0.2.0 return null. */
   'acme-challenge': { readonly argument: { readonly name: string; readonly token: string }; readonly answer: boolean }
   /** Returns true if this router has begun the scheduled call. Routers of 0.2.0 return null. */

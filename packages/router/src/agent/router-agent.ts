@@ -38,6 +38,8 @@ export interface RouterAgentOptions extends LeaderCallsOptions {
   /** The ids of the router's host and of the host's current run. */
   readonly hostId?: string
   readonly startId?: string
+  /** The result of `markOwnProcess`. */
+  readonly processMark?: string
   /** The worker's number within its node, starting at 1. */
   readonly worker: number
   readonly httpUrl: string
@@ -232,6 +234,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     const value = {
       routerId,
       ...where,
+      processMark: this.#options.processMark ?? '',
       relatedRouterIds,
       joinsPieces: true,
       keepsDeferred: true,

@@ -1,7 +1,7 @@
 /** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
 import { dirname, join } from 'node:path'
 import { type LeaderStore, type Logger, type Term, WaiterError } from '@waiter/base'
-import { epochClock, openReserve } from '@waiter/base/node'
+import { epochClock, hasProcessEnded, openReserve } from '@waiter/base/node'
 import {
   ClusterFleet,
   createHostSchedulerHandlers,
@@ -432,6 +432,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     host: message.host,
     scheduler,
     callInstance,
+    hasProcessEnded,
     store: parts.store,
     ownStore,
     history: parts.history,

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { devNull } from 'node:os'
 import { type Logger, silentLogger } from '@waiter/base'
+import { markOwnProcess } from '@waiter/base/node'
 import {
   type BuildCall,
   ControlDirectory,
@@ -173,6 +174,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     httpUrl,
     hostId: message.host.hostId,
     startId: message.host.startId,
+    processMark: markOwnProcess(),
     peerAddress: peers.address,
     gossipAddress: () => gossip?.address() ?? '',
     host: router.table,

@@ -1,8 +1,10 @@
 import type { InstanceId, RouterId } from '@waiter/base'
 import type { AssignedInstance } from '../slot.ts'
 
-/** A healthy, non-draining instance whose slots are distributed among routers. `slots` is its concurrency level. */
+/** A healthy, non-draining instance whose slots are distributed among routers. */
 export interface LedgerInstance extends AssignedInstance {
+  /** Its `concurrency-level`, which is never exceeded. `auto-tune` may choose fewer `slots`. Defaults to `slots`. */
+  readonly level?: number
   /** True if the instance started under this leader, so no earlier leader can have assigned it. */
   readonly isFresh?: boolean
 }

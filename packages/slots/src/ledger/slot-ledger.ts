@@ -10,10 +10,11 @@ import {
   withoutMember,
 } from '@waiter/base'
 import type { AssignedInstance } from '../slot.ts'
+import { AbsentRouters } from './absent-routers.ts'
 import { EVERYBODY_MAX } from './choose-homes.ts'
 import { dealOut } from './deal-out.ts'
 import { distribute, followDemand } from './distribute.ts'
-import { ExpectedRouters } from './expected-routers.ts'
+import type { ExpectedRouters } from './expected-routers.ts'
 import { HeldSlots } from './held-slots.ts'
 import { isMoveDue, LARGE_CROWD } from './is-move-due.ts'
 import type { LedgerInstance, LedgerRouterState, ReportedSlots, RouterAssignment } from './ledger-types.ts'
@@ -28,7 +29,6 @@ import { covers, NOTHING, only, type Shares } from './shares.ts'
 const TURNS_PER_ROUND = 10
 
 const NO_INSTANCES: readonly LedgerInstance[] = []
-const NONE_EXPECTED = new ExpectedRouters()
 const NOBODY: readonly RouterId[] = []
 const NO_ASSIGNMENTS: readonly RouterAssignment[] = []
 
@@ -76,16 +76,15 @@ export class SlotLedger {
   #isSendDue = true
   /** True if a router was newly added to those with a pending assignment (`#lacking`). */
   #isAnyNew = false
-  #wasWaiting = false
   #holdersRevision = 0
   /** The leases sorted by router id. Undefined after the set of routers has changed. */
   #sorted: readonly RouterLease[] | undefined
   #isAnybodyLeaving = false
-  readonly #expected: ExpectedRouters
+  readonly #absent: AbsentRouters
 
   /** @param expected the routers that have not attached yet; omit it if none of them can know this service */
-  constructor(expected: ExpectedRouters = NONE_EXPECTED) {
-    this.#expected = expected
+  constructor(expected?: ExpectedRouters) {
+    this.#absent = new AbsentRouters(expected)
   }
 
   /**
@@ -102,6 +101,7 @@ export class SlotLedger {
       if (former === instance) continue
       this.#instances = withEntry(this.#instances, instance.instanceId, instance)
       if (former === undefined) {
+        this.#absent.noteInstance(instance)
         added.push(instance)
         addedSlots += instance.slots
       } else if (!isSameInstance(former, instance)) others.push(instance)
@@ -111,6 +111,7 @@ export class SlotLedger {
       gone.length === 0 || (this.#leases.size > LARGE_CROWD && gone.length <= countBefore * FEW_GONE_SHARE)
     if (others.length === 0 && isFewGone && countBefore > 0 && addedSlots <= DEALT_SLOTS_MAX) this.#adjust(added, gone)
     else this.#isTargetStale = true
+    this.#isTargetStale ||= !this.#absent.isEmpty
     if (others.length === 0) return
     for (const lease of this.#leases.values())
       if (others.some(({ instanceId }) => lease.target.has(instanceId))) this.#want(lease)
@@ -160,10 +161,12 @@ export class SlotLedger {
   routerJoined(routerId: RouterId, reported?: ReportedSlots): void {
     const known = this.#leases.get(routerId)
     const lease = known ?? new RouterLease(routerId)
-    const isTrusted = this.#expected.has(routerId)
+    const isTrusted = this.#absent.isMissing(routerId)
     this.#leases.set(routerId, lease)
     const { held } = lease
     lease.applyReportedSlots(reported, isTrusted)
+    if (isTrusted && reported !== undefined) this.#absent.noteReport(routerId, lease.lastShares)
+    this.#absent.setSilent(lease, false)
     this.#held.recount(held, lease.held)
     this.#want(lease)
     this.#sorted = undefined
@@ -228,6 +231,15 @@ export class SlotLedger {
     this.#isTargetStale = true
   }
 
+  /** Notes that a router has no connection to the leader. Until it joins again, its slots do not change (rule L17). */
+  routerSilent(routerId: RouterId): void {
+    const lease = this.#leases.get(routerId)
+    if (lease === undefined || this.#absent.isSilent(lease)) return
+    this.#absent.setSilent(lease, true)
+    this.#isTargetStale = true
+    this.#isSendDue = true
+  }
+
   /** Removes a dead router and frees its slots. */
   routerDead(routerId: RouterId): void {
     if (this.#forget(routerId)) this.#isTargetStale = true
@@ -281,9 +293,10 @@ export class SlotLedger {
    */
   rebalance(turn: number): readonly RouterAssignment[] {
     const isAnyShort = turn !== this.#turn && this.#endTurn(turn)
-    const { isWaiting } = this.#expected
-    if (isWaiting !== this.#wasWaiting) this.#isSendDue = true
-    this.#wasWaiting = isWaiting
+    if (this.#absent.endWait()) {
+      this.#isTargetStale = true
+      this.#isSendDue = true
+    }
     if (this.#isTargetStale || isAnyShort) this.#computeTargets()
     else if (this.#added.length > 0) this.#dealOutAdded()
     if (!this.#isSendDue && !this.#isAnyNew && this.#held.freed.size === 0) return NO_ASSIGNMENTS
@@ -325,10 +338,11 @@ export class SlotLedger {
     return this.#holdersRevision
   }
 
-  /** The possible lenders, sorted: routers that have slots or are about to. */
+  /** The possible lenders, sorted: routers that have slots, are about to, or have yet to report theirs. */
   get holderIds(): readonly RouterId[] {
     const holders: RouterId[] = []
-    for (const lease of this.#sortedLeases()) if (lease.isHolder) holders.push(lease.routerId)
+    for (const lease of this.#sortedLeases())
+      if (lease.isHolder || this.#absent.isMissing(lease.routerId)) holders.push(lease.routerId)
     return holders.length === 0 ? NOBODY : holders.slice()
   }
 
@@ -345,12 +359,12 @@ export class SlotLedger {
 
   /** Returns true if the instance may be stopped: it is no longer assigned, and no live router can still send to it. */
   isReleased(instanceId: InstanceId): boolean {
-    return !this.#instances.has(instanceId) && !this.#expected.isWaiting && this.heldSlots(instanceId) === 0
+    return !this.#instances.has(instanceId) && !this.#absent.isAnyMissing && this.heldSlots(instanceId) === 0
   }
 
   /** True if every router has acknowledged its latest assignment. */
   get isAcknowledged(): boolean {
-    return !this.#expected.isWaiting && [...this.#leases.values()].every(({ unackedCount }) => unackedCount === 0)
+    return !this.#absent.isAnyMissing && [...this.#leases.values()].every(({ unackedCount }) => unackedCount === 0)
   }
 
   /** Returns the slots of an instance that live routers may still consider theirs or are using. */
@@ -398,6 +412,8 @@ export class SlotLedger {
     const staying = this.#staying()
     const isAllShared =
       !this.#isTargetStale && staying.reduce((sum, lease) => sum + lease.targetTotal, 0) === this.#slots
+    // Slots may have become available without being freed, for example by a higher level.
+    this.#isSendDue ||= !this.#absent.isEmpty
     const targets = isAllShared ? followDemand(staying, this.#round) : this.#distribute(staying)
     this.#isTargetStale = false
     this.#added = NO_INSTANCES
@@ -405,14 +421,21 @@ export class SlotLedger {
     let at = 0
     for (const lease of this.#sortedLeases()) {
       lease.sharedByDemand = lease.lastingDemand
-      this.#aim(lease, lease === staying[at] ? targets[at++]! : NOTHING)
+      this.#aim(lease, lease === staying[at] ? targets[at++]! : this.#keptBy(lease))
     }
+  }
+
+  /** Returns the slots of a router that takes no part in the distribution. Only a silent one has any. */
+  #keptBy(lease: RouterLease): Shares {
+    if (!this.#absent.isSilent(lease) || lease.isLeaving) return NOTHING
+    return only(lease.lastShares, instanceId => this.#instances.has(instanceId))
   }
 
   #distribute(staying: readonly RouterLease[]): readonly Shares[] {
     if (this.#instances.size === 0) return staying.map(() => NOTHING)
+    const all = [...this.#instances.values()]
     const targets = distribute({
-      instances: [...this.#instances.values()],
+      instances: this.#absent.isEmpty ? all : all.map(one => ({ ...one, slots: this.#absent.leftOf(one) })),
       routers: staying.map(({ routerId, lastingDemand, target, inUse, isStarved }) => ({
         routerId,
         demand: lastingDemand,
@@ -433,8 +456,8 @@ export class SlotLedger {
   /** Returns the routers among which slots are distributed. */
   #staying(): readonly RouterLease[] {
     const all = this.#sortedLeases()
-    if (!all.some(lease => lease.isLeaving || lease.isDraining)) return all
-    const present = all.filter(lease => !lease.isLeaving)
+    if (this.#absent.isEmpty && !all.some(lease => lease.isLeaving || lease.isDraining)) return all
+    const present = all.filter(lease => !lease.isLeaving && !this.#absent.isSilent(lease))
     const serving = present.filter(lease => !lease.isDraining)
     return serving.length > 0 ? serving : present
   }
@@ -467,20 +490,17 @@ export class SlotLedger {
     const lease = this.#leases.get(routerId)
     if (lease === undefined) return false
     this.#lacking = withoutMember(this.#lacking, lease)
+    this.#absent.setSilent(lease, false)
     this.#sorted = undefined
     this.#held.recount(lease.held, NOTHING)
     this.#holdersRevision += 1
     return this.#leases.delete(routerId)
   }
 
-  /**
-   * Returns the slots of an instance that no router may consider its own. Until every live router has attached to this
-   * leader, none are spare, because others may be using slots that a missing router lent. Instances started under this
-   * leader are exempt.
-   */
-  #spareOf({ instanceId, slots, isFresh = false }: LedgerInstance): number {
-    if (this.#expected.isWaiting && !isFresh) return Number.NEGATIVE_INFINITY
-    return slots - this.heldSlots(instanceId)
+  /** Returns the slots of an instance that no router may consider its own. */
+  #spareOf(instance: LedgerInstance): number {
+    const { instanceId } = instance
+    return this.#absent.leftOf(instance) - (this.heldSlots(instanceId) - this.#absent.heldOf(instanceId))
   }
 
   /** Sends the router its next assignment, if it differs from the last. */

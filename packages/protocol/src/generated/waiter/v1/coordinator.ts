@@ -153,6 +153,8 @@ export interface RouterHello {
   keepsDeferred: boolean;
   /** It obeys a `RouteOrders.in_flight` of 0. Earlier routers take that for 1. */
   obeysPermits: boolean;
+  /** Lets other processes on its machine find out that it has ended. Empty from routers of releases before 0.6.0. */
+  processMark: string;
 }
 
 export interface ServiceBelief {
@@ -1697,6 +1699,7 @@ function createBaseRouterHello(): RouterHello {
     joinsPieces: false,
     keepsDeferred: false,
     obeysPermits: false,
+    processMark: "",
   };
 }
 
@@ -1740,6 +1743,9 @@ export const RouterHello: MessageFns<RouterHello> = {
     }
     if (message.obeysPermits !== false) {
       writer.uint32(264).bool(message.obeysPermits);
+    }
+    if (message.processMark !== "") {
+      writer.uint32(274).string(message.processMark);
     }
     return writer;
   },
@@ -1859,6 +1865,14 @@ export const RouterHello: MessageFns<RouterHello> = {
             }
 
             message.obeysPermits = reader.bool();
+            continue;
+          }
+          case 34: {
+            if (tag !== 274) {
+              break;
+            }
+
+            message.processMark = reader.string();
             continue;
           }
         }
