@@ -50,7 +50,7 @@ export function createHosts(count: number): Hosts {
     ip('link', 'add', outside, 'type', 'veth', 'peer', 'name', inside, 'netns', name)
     ip('link', 'set', outside, 'master', bridge, 'up')
     // The same card after a power loss.
-    ip('-n', name, 'link', 'set', inside, 'address', `02:00:00:00:00:0${host + 1}`)
+    ip('-n', name, 'link', 'set', inside, 'address', `02:00:00:00:00:${String(host + 1).padStart(2, '0')}`)
     ip('-n', name, 'address', 'add', `${addressOf(host)}/24`, 'dev', inside)
     ip('-n', name, 'link', 'set', inside, 'up')
     ip('-n', name, 'link', 'set', 'lo', 'up')

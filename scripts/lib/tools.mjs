@@ -61,6 +61,10 @@ export const TOOLS = {
       'test/data-safety/chaos-main.ts',
       'checks that no write is lost in random deployments, reboots and restores',
     ],
+    fleet: [
+      'benchmarks/fleet/main.ts',
+      'grows, restarts, kills, freezes and cuts off routers and leaders behind HAProxy',
+    ],
     kubernetes: ['test/platforms/kubernetes/chaos-main.ts', 'kills Waiter after each call to the Kubernetes API'],
     marathon: ['test/platforms/marathon/chaos-main.ts', 'kills Waiter after each call to Marathon'],
     mesos: ['test/platforms/mesos/chaos-main.ts', 'kills Waiter after each call to Mesos'],

@@ -1,0 +1,133 @@
+// Waiter's processes on the machines of a run.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { openSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { listProcesses, request, waitForLine, within } from '@waiter/testkit'
+import { parse } from 'yaml'
+import { EXAMPLES } from './balancer.ts'
+import { INSTANCE_PORTS, MACHINES, type Machines, ROUTER_PORT } from './machines.ts'
+import { HOSTS } from './plan.ts'
+
+/** The example has 20 s, which suits any load balancer. This HAProxy needs two failed checks, a second apart. */
+const NOTICE_MS = 3_500
+const CLUSTER_PORT = 9190
+const STOP_MS_MAX = 90_000
+const QUESTION_MS_MAX = 3_000
+/** The routers of these hosts are children of the host's launcher. All others are lone processes, as in the chart. */
+export const BUILT_IN_ROUTERS = HOSTS.slice(0, 2)
+
+interface Members {
+  readonly leader: string | null
+  readonly members: readonly { readonly role: string; readonly 'active?': boolean }[]
+  readonly routers: readonly unknown[]
+}
+
+export class Fleet {
+  readonly #machines: Machines
+  readonly #directory: string
+  readonly #program: string
+  readonly #hosts = new Map<string, ChildProcess>()
+  readonly #loneRouters = new Map<string, ChildProcess>()
+
+  /** @param program the file of the command `waiter` */
+  constructor(machines: Machines, directory: string, program: string) {
+    this.#machines = machines
+    this.#directory = directory
+    this.#program = program
+    const settings = {
+      ...parse(readFileSync(join(EXAMPLES, 'waiter.yaml'), 'utf8')),
+      'trusted-proxies': [`${machines.address('east')}/24`.replace(/\d+\//, '0/')],
+      'shutdown-notice-ms': NOTICE_MS,
+      // Only the namespaces of this run reach these addresses.
+      'authenticator-config': { 'one-user': { 'allow-remote-access': true } },
+      'scheduler-config': { process: { 'port-range': INSTANCE_PORTS } },
+    }
+    writeFileSync(join(directory, 'waiter.yaml'), JSON.stringify(settings))
+  }
+
+  /** The machines whose routers should be running. */
+  get routers(): string[] {
+    return MACHINES.filter(name => BUILT_IN_ROUTERS.includes(name) || this.#loneRouters.has(name))
+  }
+
+  startHost(host: string): Promise<void> {
+    const roles = BUILT_IN_ROUTERS.includes(host) ? [] : ['--roles', 'control', '--port', String(ROUTER_PORT + 1)]
+    const isFounder = this.#hosts.size === 0
+    return this.#start(this.#hosts, host, host, [...roles, ...(isFounder ? [] : this.#joining(host))])
+  }
+
+  startRouter(machine: string): Promise<void> {
+    const flags = ['--roles', 'router', '--no-launcher', '--cluster-port', String(CLUSTER_PORT + 100)]
+    return this.#start(this.#loneRouters, machine, `${machine}-router`, [...flags, ...this.#joining()])
+  }
+
+  stopHost(host: string): Promise<void> {
+    return stop(this.#hosts.get(host), host)
+  }
+
+  async stopRouter(machine: string): Promise<void> {
+    await stop(this.#loneRouters.get(machine), `the router of ${machine}`)
+    this.#loneRouters.delete(machine)
+  }
+
+  findRouterPid(machine: string): number {
+    return this.#loneRouters.get(machine)?.pid ?? this.#findChild(machine, 'router')
+  }
+
+  findControlPid(host: string): number {
+    return this.#findChild(host, 'control')
+  }
+
+  /** Returns the leader's host, if three nodes vote, and the leader lists as many routers as should run. */
+  async findLeaderIfWhole(): Promise<string | undefined> {
+    const { leader, members, routers } = await this.ask<Members>('east', '/cluster/members')
+    const voters = members.filter(member => member.role === 'voter' && member['active?'])
+    const isWhole = voters.length === HOSTS.length && routers.length === this.routers.length
+    return isWhole ? HOSTS.find(host => leader?.startsWith(`${host}-`)) : undefined
+  }
+
+  /** Calls the API of one router, past HAProxy. */
+  async ask<T>(machine: string, path: string): Promise<T> {
+    const target = { host: this.#machines.address(machine), port: ROUTER_PORT, path }
+    const { status, text } = await request({ ...target, signal: AbortSignal.timeout(QUESTION_MS_MAX) })
+    if (status !== 200) throw new Error(`${machine} answered ${path} with ${status}: ${text}`)
+    return JSON.parse(text)
+  }
+
+  #joining(except?: string): string[] {
+    const others = HOSTS.filter(host => host !== except)
+    const addresses = others.flatMap(host => ['--join', `${this.#machines.address(host)}:${CLUSTER_PORT}`])
+    return [...addresses, '--secret-file', join(this.#directory, 'east/cluster-secret')]
+  }
+
+  async #start(group: Map<string, ChildProcess>, machine: string, name: string, flags: string[]): Promise<void> {
+    const address = this.#machines.address(machine)
+    const words = [
+      ...[process.execPath, this.#program, 'up', '--json', '--nodes', '1', '--workers', '1', '--name', name],
+      ...['--host', address, '--advertise', address, '--data-dir', join(this.#directory, name)],
+      ...['--config', join(this.#directory, 'waiter.yaml'), ...flags],
+    ]
+    const log = openSync(join(this.#directory, `${name}.log`), 'a')
+    const child = spawn(...this.#machines.command(machine, words), { detached: true, stdio: ['ignore', 'pipe', log] })
+    group.set(machine, child)
+    await waitForLine(child.stdout!, /"ready":true/).catch(cause => {
+      throw new Error(`${name} did not start`, { cause })
+    })
+  }
+
+  #findChild(host: string, role: 'router' | 'control'): number {
+    const launcher = this.#hosts.get(host)?.pid
+    const isWanted = (word: string): boolean => word.includes(`${role}-main`)
+    const child = listProcesses().find(({ parentPid, words }) => parentPid === launcher && words.some(isWanted))
+    if (child === undefined) throw new Error(`${host} has no ${role} process`)
+    return child.pid
+  }
+}
+
+async function stop(child: ChildProcess | undefined, name: string): Promise<void> {
+  if (child === undefined || child.exitCode !== null || child.signalCode !== null)
+    throw new Error(`${name} has ended by itself`)
+  child.kill('SIGTERM')
+  await within(once(child, 'exit'), `${name} to stop`, { timeoutMs: STOP_MS_MAX })
+}
