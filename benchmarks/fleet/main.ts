@@ -13,6 +13,8 @@ import { describeRun, type SeedResult } from './report.ts'
 
 /** A run that takes longer hangs. */
 const SEED_MS_MAX = 600_000
+/** The cache that the command `waiter` uses in a checkout. */
+const NODE_COMPILE_CACHE = join(import.meta.dirname, '../../node_modules/.cache/node-compile')
 
 const { values } = parseArgs({
   options: {
@@ -40,7 +42,7 @@ function readNumber(name: 'seed' | 'seeds' | 'jobs', least: number): number {
 async function runSeed(seed: number, program: string): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), `waiter-fleet-${seed}-`))
   chmodSync(directory, 0o755)
-  const env = { PATH: `${process.env.PATH}:/usr/sbin`, HOME: directory, NODE_COMPILE_CACHE: join(directory, 'cache') }
+  const env = { PATH: `${process.env.PATH}:/usr/sbin`, HOME: directory, NODE_COMPILE_CACHE }
   const main = [process.execPath, join(import.meta.dirname, 'seed-main.ts'), program, directory, String(seed)]
   const options = { env, stdio: 'inherit', timeout: SEED_MS_MAX } as const
   const [code] = await once(spawn('bash', [KEEPER, join(directory, 'pid'), ...main], options), 'exit')

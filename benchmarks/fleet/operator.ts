@@ -9,8 +9,9 @@ import { MACHINES, type Machines } from './machines.ts'
 import type { Hit, Step } from './plan.ts'
 import { HOSTS } from './plan.ts'
 
-/** All machines share this one's cores, so routers do not start at the same moment. */
+/** All machines share this one's cores, so routers do not start or exit at the same moment. */
 const START_GAP_MS = 700
+const STOP_GAP_MS = 200
 /** The cluster is whole only when no open request is older than this. */
 const BACKLOG_MS_MAX = 700
 /** The traffic that follows each step, and belongs to it. */
@@ -70,10 +71,8 @@ export class Operator {
     const { fleet } = this.#rig
     const running = fleet.routers
     const start = (machine: string, index: number) => delay(index * START_GAP_MS).then(() => fleet.startRouter(machine))
-    await Promise.all([
-      ...MACHINES.slice(running.length, count).map(start),
-      ...running.slice(count).map(machine => fleet.stopRouter(machine)),
-    ])
+    const stop = (machine: string, index: number) => delay(index * STOP_GAP_MS).then(() => fleet.stopRouter(machine))
+    await Promise.all([...MACHINES.slice(running.length, count).map(start), ...running.slice(count).map(stop)])
   }
 
   async #restartRouters(count: number): Promise<void> {
