@@ -1,7 +1,8 @@
 // Waiter's processes on the machines of a run.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { openSync, readFileSync, writeFileSync } from 'node:fs'
+import { openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { setPriority } from 'node:os'
 import { join } from 'node:path'
 import { listProcesses, request, waitForLine, within } from '@waiter/testkit'
 import { parse } from 'yaml'
@@ -12,6 +13,7 @@ import { HOSTS } from './plan.ts'
 /** The example has 20 s, which suits any load balancer. This HAProxy needs two failed checks, a second apart. */
 const NOTICE_MS = 3_500
 const CLUSTER_PORT = 9190
+const STARTING_NICENESS = 10
 const STOP_MS_MAX = 90_000
 const QUESTION_MS_MAX = 3_000
 /** The routers of these hosts are children of the host's launcher. All others are lone processes, as in the chart. */
@@ -57,9 +59,14 @@ export class Fleet {
     return this.#start(this.#hosts, host, host, [...roles, ...(isFounder ? [] : this.#joining(host))])
   }
 
-  startRouter(machine: string): Promise<void> {
+  /** A real machine would have cores of its own. So until the router is ready, it leaves these to the others. */
+  async startRouter(machine: string): Promise<void> {
     const flags = ['--roles', 'router', '--no-launcher', '--cluster-port', String(CLUSTER_PORT + 100)]
-    return this.#start(this.#loneRouters, machine, `${machine}-router`, [...flags, ...this.#joining()])
+    const started = this.#start(this.#loneRouters, machine, `${machine}-router`, [...flags, ...this.#joining()])
+    const pid = this.findRouterPid(machine)
+    setPriority(pid, STARTING_NICENESS)
+    await started
+    for (const thread of readdirSync(`/proc/${pid}/task`)) setPriority(Number(thread), 0)
   }
 
   stopHost(host: string): Promise<void> {
