@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
-import { type Logger, silentLogger } from '@waiter/base'
+import { createPrng, type Logger, silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
+import { chooseHomes, DEFAULT_EJECTION, hashText, QueuedRequest, ReservationMachine, type Slot } from '@waiter/slots'
 import t from 'tap'
 import type { BorrowRequest } from '../../protocol/src/generated/waiter/v1/router.ts'
 import { LenderLine } from '../src/peers/lender-line.ts'
@@ -142,4 +143,78 @@ t.test('news wait for the message that is being sent, and a need replaces an uns
   send('b', 5)
   line.sayGoodbye()
   t.strictSame(takeSent(), [{ needs: ['b5'], returns: [5] }], 'the goodbye takes the rest along')
+})
+
+class Waiting extends QueuedRequest {
+  slot: Slot | undefined
+  granted(slot: Slot): void {
+    this.slot = slot
+  }
+  failed(): void {}
+}
+
+/** Ten routers without a leader, whose streams deliver when `settle` is called. Only `holder` has a slot. */
+function createFleet() {
+  const ids = Array.from({ length: 10 }, (_, index) => `r${index}`)
+  const homes = chooseHomes(
+    hashText('s'),
+    ids.map(routerId => ({ routerId, hash: hashText(routerId) })),
+  )
+  const [holder, newcomer] = ids.filter(id => !homes.includes(id)) as [string, string]
+  const tasks: (() => void)[] = []
+  const asked = new Set<string>()
+  const connect = (address: string) => {
+    const [near, far] = [new FakeStream(), new FakeStream()]
+    const wire = (from: FakeStream, to: FakeStream): void => {
+      from.write = (message, onSent) => void tasks.push(() => void (to.emit('data', message) && onSent?.()))
+    }
+    wire(near, far)
+    wire(far, near)
+    asked.add(address)
+    routers.get(address)?.exchange.handlers.borrow(far as never)
+    return near
+  }
+  const createRouter = (routerId: string) => {
+    const options = { concurrencyLevel: 1, ejection: DEFAULT_EJECTION, maxQueueLength: 9, prng: createPrng(1) }
+    const machine = new ReservationMachine({ ...options, loadBalancing: 'oldest' })
+    const instance = { instanceId: 'i', host: 'h', port: 1, startedAtMs: 1, extraPorts: [], logDirectory: null }
+    if (routerId === holder) machine.update([{ ...instance, slots: 1 }], 0)
+    const exchange: SlotExchange = new SlotExchange({
+      routerId,
+      clients: { router: (address: string) => ({ borrow: () => connect(address), close: () => undefined }) } as never,
+      find: () => ({ machine, isAskedFor: routerId === newcomer, lend: () => instance }) as never,
+      clock: { ...systemClock, nowMs: () => 0, soon: task => void tasks.push(task), schedule: () => () => undefined },
+      log: silentLogger,
+    })
+    const peers = ids.filter(id => id !== routerId).map(id => ({ routerId: id, address: id }))
+    exchange.applyPeers({ isFull: true, peers, dead: [] })
+    if (homes.includes(routerId)) exchange.setLenders('s', [holder])
+    return { machine, exchange }
+  }
+  const routers = new Map(ids.map(id => [id, createRouter(id)]))
+  const { machine, exchange } = routers.get(newcomer)!
+  const request = new Waiting()
+  exchange.serviceOpened('s', false)
+  machine.enqueue(request, Number.POSITIVE_INFINITY, 0, 0, 0)
+  const step = (): void => tasks.shift()?.()
+  const settle = (): void => {
+    for (let count = 0; count < 1_000; count++) step()
+  }
+  return { homes, holder, exchange, request, asked, step, settle }
+}
+
+t.test('P18 without a leader, the homes refer a first request to the router that has the only slot', async t => {
+  const { homes, holder, request, asked, settle } = createFleet()
+  settle()
+  t.equal(request.slot?.instanceId, 'i')
+  t.strictSame(asked, new Set([...homes, holder]))
+})
+
+t.test("P18 a referral does not replace the leader's list", async t => {
+  const { homes, exchange, request, asked, step, settle } = createFleet()
+  while (asked.size === 0) step()
+  exchange.setLenders('s', homes.slice(0, 1))
+  settle()
+  t.equal(request.slot, undefined)
+  t.strictSame(asked, new Set(homes))
 })

@@ -480,3 +480,12 @@ t.test('P12 limits the requests sent and the lenders asked, and spreads borrower
   const three = ['a', 'c']
   t.equal(chooseLenders(['a', 'b', 'c'], 'b', three), three)
 })
+
+t.test('P18 a router passes on no guess, and takes only the first referral', async t => {
+  const { borrower } = new Router(1)
+  t.strictSame(borrower.refer(SERVICE, 'me'), ['me', 'lender'])
+  borrower.guessLenders(SERVICE, ['home'])
+  t.strictSame(borrower.refer(SERVICE, 'me'), [], 'a guess is not passed on')
+  for (const lenderIds of [[], ['first'], ['second']]) borrower.referred(SERVICE, lenderIds)
+  t.strictSame(borrower.refer(SERVICE, 'me'), ['me', 'first'])
+})

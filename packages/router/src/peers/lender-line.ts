@@ -1,5 +1,5 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js'
-import type { RouterId } from '@waiter/base'
+import type { RouterId, ServiceId } from '@waiter/base'
 import type { BorrowRequest, BorrowResponse, RouterServiceClient } from '@waiter/protocol/messages'
 import { type BorrowerNews, queueKeyOf, type SlotGrant, type SlotNeed, type SlotReturn } from '@waiter/slots'
 import { fromNeed, fromReturn, toGrant } from './peer-wire.ts'
@@ -18,6 +18,7 @@ export interface LenderLineOptions {
   /** The ids of the slots that this lender granted earlier and that are still in use. */
   readonly heldGrantIds: readonly number[]
   readonly onGrant: (grant: SlotGrant) => void
+  readonly onReferral: (serviceId: ServiceId, lenderIds: readonly RouterId[]) => void
   /** Called once when the stream breaks, but never after this side has closed it. */
   readonly onLost: (error: Error | undefined) => void
 }
@@ -47,8 +48,9 @@ export class LenderLine {
       this.#end()
       options.onLost(error)
     }
-    this.#stream.on('data', ({ grants }: BorrowResponse) => {
+    this.#stream.on('data', ({ grants, referrals }: BorrowResponse) => {
       for (const grant of grants) if (!this.#isOver) options.onGrant(toGrant(grant))
+      for (const { serviceId, lenderIds } of referrals) options.onReferral(serviceId, lenderIds)
     })
     this.#stream.on('error', this.#lost)
     this.#stream.on('end', this.#lost)

@@ -112,7 +112,8 @@ export class SlotExchange {
 
   /**
    * Registers a new service. Until the leader lists its lenders, the router borrows from the service's home routers,
-   * which every router can compute by hashing (rule H2). This saves one message and works without a leader.
+   * which every router can compute by hashing (rule H2). They refer it to the routers that have the slots (P18). This
+   * saves one message and works without a leader.
    *
    * @param isAssigned true if the leader has listed the lenders already, as for a service that was dormant
    */
@@ -122,7 +123,7 @@ export class SlotExchange {
     if (isAssigned || this.#addresses.size < EVERYBODY_MAX) return
     const routers = [routerId, ...this.#addresses.keys()].map(id => ({ routerId: id, hash: hashText(id) }))
     const homes = chooseHomes(hashText(serviceId), routers).filter(id => id !== routerId)
-    this.#borrower.setLenders(serviceId, homes)
+    this.#borrower.guessLenders(serviceId, homes)
   }
 
   release(slot: BorrowedSlot, status: ReleaseStatus, latencyMs?: number): void {
@@ -219,6 +220,11 @@ export class SlotExchange {
         this.#retries.delete(lenderId)
         this.#borrower.granted(lenderId, grant)
       },
+      onReferral: (serviceId, lenderIds) =>
+        this.#borrower.referred(
+          serviceId,
+          lenderIds.filter(id => id !== routerId),
+        ),
       onLost: error => this.#onLineLost(lenderId, error),
     })
     this.#lines.set(lenderId, line)
@@ -277,7 +283,7 @@ export class SlotExchange {
     if (this.#isClosed || call === undefined || grants === undefined || this.#sending.has(call)) return
     this.#grants.delete(borrowerId)
     this.#sending.add(call)
-    call.write({ grants: grants.map(fromGrant) }, () => {
+    call.write({ grants: grants.map(fromGrant), referrals: [] }, () => {
       this.#sending.delete(call)
       this.#flushGrants(borrowerId)
     })
@@ -295,6 +301,7 @@ export class SlotExchange {
       try {
         if (request.hello !== undefined) borrowerId = this.#greet(call, request.hello)
         if (borrowerId === undefined || this.#borrowers.get(borrowerId) !== call) return
+        this.#refer(call, request)
         this.#receive(borrowerId, request)
       } catch (error) {
         this.#explain(error, request.hello?.borrowerId ?? borrowerId)
@@ -335,6 +342,15 @@ export class SlotExchange {
     former?.end()
     this.#lender.connected(borrowerId, heldGrantIds)
     return borrowerId
+  }
+
+  #refer(call: BorrowCall, { needs }: BorrowRequest): void {
+    for (const { serviceId, isGuess } of needs) {
+      // A borrower that does not read its stream gets no further referrals.
+      if (!isGuess || call.writableNeedDrain) continue
+      const lenderIds = [...this.#borrower.refer(serviceId, this.#options.routerId)]
+      if (lenderIds.length > 0) call.write({ grants: [], referrals: [{ serviceId, lenderIds }] })
+    }
   }
 
   #receive(borrowerId: RouterId, { needs, returns, goodbye }: BorrowRequest): void {

@@ -16,6 +16,8 @@ export interface SlotNeed {
   readonly waiting: readonly NeedingRequest[]
   /** Set if the requests are pinned to this instance. They then replace only the previous list for that instance. */
   readonly pinnedTo?: InstanceId | undefined
+  /** True if the borrower only guesses who lends, and wants to be told (rule P18). */
+  readonly isGuess?: boolean | undefined
 }
 
 /** A waiting request, as its router describes it to lenders. */

@@ -7,6 +7,7 @@ import {
   type BorrowedUse,
   type FindService,
   KEEPS_MAX,
+  LENDERS_MAX,
   NEED_REQUESTS_MAX,
   type NeedingRequest,
   queueKeyOf,
@@ -85,6 +86,8 @@ export class SlotBorrower {
   readonly #options: SlotBorrowerOptions
   readonly #lenders: Map<RouterId, Lender> = new Map()
   readonly #lendersByService: Map<ServiceId, readonly RouterId[]> = new Map()
+  /** The lists of `#lendersByService` that are guesses. */
+  readonly #guesses = new WeakSet<readonly RouterId[]>()
   /** The instances for which pinned requests waited when the lenders were last updated. */
   readonly #awaited: Map<ServiceId, readonly InstanceId[]> = new Map()
   readonly #dirty: Set<ServiceId> = new Set()
@@ -105,6 +108,29 @@ export class SlotBorrower {
     if (lenderIds.length === 0) this.#lendersByService.delete(serviceId)
     else this.#lendersByService.set(serviceId, lenderIds)
     this.#mark(serviceId)
+  }
+
+  /** Sets routers that may hold slots of a service, and that know who does (rule P18). */
+  guessLenders(serviceId: ServiceId, routerIds: readonly RouterId[]): void {
+    const guess = [...routerIds]
+    this.#guesses.add(guess)
+    this.setLenders(serviceId, guess)
+  }
+
+  /** Replaces a guess by the lenders that another router has named. Any other list stays. */
+  referred(serviceId: ServiceId, lenderIds: readonly RouterId[]): void {
+    if (this.#isGuessed(serviceId) && lenderIds.length > 0) this.setLenders(serviceId, lenderIds.slice(0, LENDERS_MAX))
+  }
+
+  /** Lists the routers that hold slots of a service, with this one if it does, for a router that only guesses. */
+  refer(serviceId: ServiceId, ownId: RouterId): readonly RouterId[] {
+    if (this.#isGuessed(serviceId)) return NOBODY
+    const others = this.#lendersByService.get(serviceId) ?? NOBODY
+    return this.#options.find(serviceId)?.machine.counts().slotsAssigned ? [ownId, ...others] : others
+  }
+
+  #isGuessed(serviceId: ServiceId): boolean {
+    return this.#guesses.has(this.#lendersByService.get(serviceId) ?? NOBODY)
   }
 
   /** Marks a service whose queue may have changed, so that its lenders are updated. */
@@ -326,7 +352,12 @@ export class SlotBorrower {
     if (listed.length === 0) lender.sent.delete(key)
     else lender.sent.set(key, [...listed])
     const waiting = listed.map(({ standing }, at) => describe(requests[at]!, standing, nowMs))
-    const need = { serviceId, lastGrantId: lender.lastGrantId, waiting }
+    const need = {
+      serviceId,
+      lastGrantId: lender.lastGrantId,
+      waiting,
+      ...(this.#isGuessed(serviceId) && { isGuess: true }),
+    }
     newsFor(news, lender.id).needs.push(pinnedTo === undefined ? need : { ...need, pinnedTo })
   }
 

@@ -70,6 +70,8 @@ export interface SlotNeed {
   waiting: WaitingRequest[];
   /** The requests belong to sessions of this instance, and replace the previous need for it. Empty: any instance will do. */
   pinnedTo: string;
+  /** No leader has told the borrower who lends, so it wants a `Referral`. Routers of releases before 0.6.0 ignore it. */
+  isGuess?: boolean | undefined;
 }
 
 export interface WaitingRequest {
@@ -102,6 +104,13 @@ export interface SlotReturn {
 
 export interface BorrowResponse {
   grants: SlotGrant[];
+  referrals: Referral[];
+}
+
+/** The routers that have slots of a service, as far as the sender knows. */
+export interface Referral {
+  serviceId: string;
+  lenderIds: string[];
 }
 
 /** A slot, for one request. */
@@ -502,7 +511,7 @@ export const BorrowHello: MessageFns<BorrowHello> = {
 };
 
 function createBaseSlotNeed(): SlotNeed {
-  return { serviceId: "", lastGrantId: 0, waiting: [], pinnedTo: "" };
+  return { serviceId: "", lastGrantId: 0, waiting: [], pinnedTo: "", isGuess: undefined };
 }
 
 export const SlotNeed: MessageFns<SlotNeed> = {
@@ -518,6 +527,9 @@ export const SlotNeed: MessageFns<SlotNeed> = {
     }
     if (message.pinnedTo !== "") {
       writer.uint32(34).string(message.pinnedTo);
+    }
+    if (message.isGuess !== undefined) {
+      writer.uint32(40).bool(message.isGuess);
     }
     return writer;
   },
@@ -565,6 +577,14 @@ export const SlotNeed: MessageFns<SlotNeed> = {
             }
 
             message.pinnedTo = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.isGuess = reader.bool();
             continue;
           }
         }
@@ -818,13 +838,16 @@ export const SlotReturn: MessageFns<SlotReturn> = {
 };
 
 function createBaseBorrowResponse(): BorrowResponse {
-  return { grants: [] };
+  return { grants: [], referrals: [] };
 }
 
 export const BorrowResponse: MessageFns<BorrowResponse> = {
   encode(message: BorrowResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.grants) {
       SlotGrant.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.referrals) {
+      Referral.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -848,6 +871,71 @@ export const BorrowResponse: MessageFns<BorrowResponse> = {
             }
 
             message.grants.push(SlotGrant.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.referrals.push(Referral.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReferral(): Referral {
+  return { serviceId: "", lenderIds: [] };
+}
+
+export const Referral: MessageFns<Referral> = {
+  encode(message: Referral, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    for (const v of message.lenderIds) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Referral {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReferral();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.serviceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.lenderIds.push(reader.string());
             continue;
           }
         }
