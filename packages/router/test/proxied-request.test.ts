@@ -261,7 +261,21 @@ t.test('gRPC status 14 in headers or trailers counts as busy; the backend protoc
   }
 })
 
-t.test('the client gets an error after ten unsent attempts', async t => {
+t.test('a refused request outlasts the replacement of its instance, however many attempts that takes', async t => {
+  const w = world(t)
+  w.assign({ a: 1 })
+  const fake = w.request()
+  for (let second = 0; second < 29; second++) {
+    fake.end(notSent())
+    w.pass(1_000)
+  }
+  w.assign({ b: 1 })
+  fake.end(notSent())
+  fake.end(completed(200))
+  t.match(w.counts, { outstanding: 0, successful: 1 })
+})
+
+t.test('the client gets an error after ten unsent attempts and 30 s', async t => {
   const w = world(t)
   w.assign({ a: 1 })
   const fake = w.request()
@@ -270,7 +284,7 @@ t.test('the client gets an error after ten unsent attempts', async t => {
     if (fake.isForwarding) {
       attempts += 1
       fake.end(notSent())
-    } else w.pass(2_000)
+    } else w.pass(4_000)
   }
   t.equal(attempts, 11)
   t.match(fake.answers, [{ status: 502 }])
@@ -488,7 +502,7 @@ t.test(
       all.every(fake => fake.answers.length === 1),
       'everybody is told',
     )
-    t.ok(attempts <= 11, `${attempts} attempts`)
+    t.ok(attempts <= 35, `${attempts} attempts`)
     t.strictSame({ granted, denied }, { granted: 0, denied: 0 })
     t.equal(w.runtime.machine.slotsInUse, 0)
     t.equal(w.counts.outstanding, 0)

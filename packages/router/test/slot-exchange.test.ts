@@ -4,9 +4,9 @@ import { systemClock } from '@waiter/base/node'
 import { chooseHomes, DEFAULT_EJECTION, hashText, QueuedRequest, ReservationMachine, type Slot } from '@waiter/slots'
 import t from 'tap'
 import type { BorrowRequest } from '../../protocol/src/generated/waiter/v1/router.ts'
+import type { RpcClients } from '../../protocol/src/rpc/clients.ts'
 import { LenderLine } from '../src/peers/lender-line.ts'
 import { SlotExchange } from '../src/peers/slot-exchange.ts'
-import type { RpcClients } from '../../protocol/src/rpc/clients.ts'
 
 /** A stream to a lender that keeps what was written. */
 class FakeStream extends EventEmitter {

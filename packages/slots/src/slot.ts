@@ -79,6 +79,6 @@ export const DEFAULT_EJECTION: EjectionConfig = {
   baseMs: 10_000,
   maxMs: 300_000,
   connectBaseMs: 100,
-  connectMaxMs: 2_000,
+  connectMaxMs: 1_000,
   suspectAfterFailures: 5,
 }

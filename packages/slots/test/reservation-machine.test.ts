@@ -607,7 +607,7 @@ t.test('E4 refused connections back off, and a replacement is used at once', asy
   const machine = machineOf()
   machine.update(instances({ a: 1 }), 0)
   let nowMs = 0
-  for (const periodMs of [100, 200, 400, 800, 1600, 2000, 2000]) {
+  for (const periodMs of [100, 200, 400, 800, 1000, 1000]) {
     const slot = machine.reserve(nowMs)!
     machine.release(slot, 'connect-failed', nowMs)
     t.equal(machine.wakeAtMs, nowMs + periodMs)

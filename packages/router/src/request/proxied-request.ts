@@ -418,7 +418,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
     const { runtime, exchange } = this.parts
     const nowMs = this.environment.nowMs()
     const status = judgeUnsent(outcome, nowMs - this.grantedAtMs)
-    const past = { attempts: this.#unsentAttempts, ageMs: nowMs - exchange.arrivedAtMs }
+    const past = { attempts: this.#unsentAttempts, ageMs: nowMs - exchange.arrivedAtMs, status }
     const isAllowed = mayRetryUnsent(outcome, past, runtime.definition.effective)
     if (!this.#mayRetry(isAllowed, outcome.reason === 'unprocessed')) {
       this.backendFailure = outcome.code

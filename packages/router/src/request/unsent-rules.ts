@@ -3,8 +3,13 @@ import type { EffectiveDescription } from '@waiter/services'
 import type { ReleaseStatus } from '@waiter/slots'
 import { isOwnProblem } from '../services/request-errors.ts'
 
-/** Limits the retries of a request that was never sent. A dead instance is removed before the limit is reached. */
+/** Limits the retries of a request that was never sent, unless it is younger than `REFUSED_AGE_MS_MAX`. */
 const UNSENT_ATTEMPTS_MAX = 10
+/**
+ * Outlasts an election and the replacement of an unreachable instance. A count would not: each router with slots of the
+ * instance lends one, so ten attempts can be over in two seconds.
+ */
+const REFUSED_AGE_MS_MAX = 30_000
 /** A connection attempt that takes this long to fail indicates a host that drops packets. */
 const SILENT_CONNECT_MS = 1_000
 
@@ -28,9 +33,10 @@ export function judgeUnsent(outcome: Unsent, tookMs: number): ReleaseStatus {
  */
 export function mayRetryUnsent(
   { reason }: Unsent,
-  { attempts, ageMs }: { readonly attempts: number; readonly ageMs: number },
+  { attempts, ageMs, status }: { readonly attempts: number; readonly ageMs: number; readonly status: ReleaseStatus },
   { 'health-check-port-index': portIndex, 'grace-period-secs': graceSecs }: EffectiveDescription,
 ): boolean {
-  if (attempts <= UNSENT_ATTEMPTS_MAX) return true
+  // This status ejects even the last instance, which paces the retries.
+  if (attempts <= UNSENT_ATTEMPTS_MAX || (status === 'connect-failed' && ageMs < REFUSED_AGE_MS_MAX)) return true
   return reason === 'refused' && portIndex !== 0 && (graceSecs === 0 || ageMs < graceSecs * 1_000)
 }
