@@ -48,10 +48,9 @@ t.test('if the retry cannot connect, the owner may still retry elsewhere', async
   exchange.respond({ status: 502, headers: [] })
 })
 
-t.test('a retry by the owner avoids connections that may be dead, and is not retried again', async t => {
+t.test('a retry by the owner gets a new connection, and is not retried again', async t => {
   const harness = await createHarness(t)
   const { client } = await warmUp(harness)
-  harness.clock.advanceSync(3_000)
   client.write(get('/second'))
   const exchange = await harness.nextExchange()
   const outcome = harness.forward(exchange, { isRepeated: true })

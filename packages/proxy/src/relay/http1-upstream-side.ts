@@ -49,7 +49,9 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   }
 
   start(isRepeatable: boolean): void {
-    this.connection = this.#pool.take(this.target.host, this.target.port, isRepeatable)
+    const { host, port, isRepeated } = this.target
+    // What has broken the first connection may have broken the idle ones too, and this is the last attempt.
+    this.connection = isRepeated === true ? null : this.#pool.take(host, port, isRepeatable)
     if (this.connection === null) this.#connect()
     else this.handler.onConnected()
   }
