@@ -8,6 +8,8 @@ const FAULT_DELAY_MS_MAX = 2_000
 const SLOT_IN_TRANSIT_MS = 1_000
 /** An instance may read a request this long after the router that sent it was killed. No successor is up by then. */
 const READ_LATE_MS = 100
+/** The default of `router-dead-after-ms`. */
+const LEASE_MS = 10_000
 
 export interface Violation {
   readonly rule: 'failed' | 'delayed' | 'over the level'
@@ -18,6 +20,8 @@ export interface Violation {
   /** The delay in milliseconds, the requests in flight, or 1 for a failure. */
   readonly size: number
   readonly detail: string
+  /** True if Waiter could have avoided it only at the risk of breaking another rule. It counts all the same. */
+  readonly isDilemma: boolean
 }
 
 export interface Verdict {
@@ -54,26 +58,34 @@ export function judge(history: History): Verdict {
     const place = { service: call.service, atMs: call.fromMs, during: faults[0]?.title ?? titleAt(call.toMs, history) }
     const subject = `${call.method} ${call.id} through ${call.router ?? 'no router'}`
     if (call.failure !== undefined)
-      violations.push({ rule: 'failed', ...place, size: 1, detail: `${subject}: ${call.failure}` })
-    else if (delayMs > limitMs)
-      violations.push({ rule: 'delayed', ...place, size: delayMs, detail: `${subject}: by ${delayMs} ms` })
+      violations.push({ rule: 'failed', ...place, size: 1, detail: `${subject}: ${call.failure}`, isDilemma: false })
+    else if (delayMs > limitMs) {
+      const doubts = faults.flatMap(fault => listDoubts(call, fault, history))
+      const isDilemma = wholeMs - measureCovered(call, [...excuses, ...doubts]) <= limitMs
+      violations.push({ rule: 'delayed', ...place, size: delayMs, detail: `${subject}: by ${delayMs} ms`, isDilemma })
+    }
   }
   return { violations, counts, delayMsMax }
 }
 
 /** Lists the times in which a request may wait without limit. */
 function listExcuses(call: Call, { harms, cuts }: Episode, history: History): Excuse[] {
-  const held = harms.filter(harm => call.service === SINGLE_SLOT && holdsSingleSlot(harm, history.calls))
+  const held = harms.filter(harm => isSilence(harm) && holdsSlotFor(call, harm, history.calls))
   const unreachable = cuts.flatMap(cut => findUnreachable(call, cut, history.notes) ?? [])
   const excuse = (standing: Standing) => (span: Span) => ({ standing, ...withBacklog(span, call, history) })
   return [...held.map(excuse('silent holder')), ...unreachable.map(excuse('unreachable instance'))]
 }
 
-/** A killed router is not silent: its end can be proved. */
-function holdsSingleSlot({ router, kind, fromMs, hadSingleSlot }: Harm, calls: readonly Call[]): boolean {
+/** Lists the times in which a silent router may have borrowed the slot of a killed one, for all that others know. */
+function listDoubts(call: Call, { harms }: Episode, history: History): Span[] {
+  const isHolderKilled = harms.some(harm => !isSilence(harm) && holdsSlotFor(call, harm, history.calls))
+  return isHolderKilled ? harms.filter(isSilence).map(harm => withBacklog(harm, call, history)) : []
+}
+
+function holdsSlotFor({ service }: Call, { router, fromMs, hadSingleSlot }: Harm, calls: readonly Call[]): boolean {
   const justBefore = { fromMs: fromMs - SLOT_IN_TRANSIT_MS, toMs: fromMs }
   const isClaim = (call: Call) => call.router === router && call.service === SINGLE_SLOT && overlaps(call, justBefore)
-  return kind !== 'killed' && (hadSingleSlot || calls.some(isClaim))
+  return service === SINGLE_SLOT && (hadSingleSlot || calls.some(isClaim))
 }
 
 /** Returns the part of a cut in which the request was at an instance behind it, or no instance ran on this side. */
@@ -99,7 +111,8 @@ function withBacklog({ fromMs, toMs }: Span, call: Call, { calls, levels }: Hist
 
 /** A request stops counting when the router that sent it is killed. Frozen and cut-off routers are living. */
 function findExcesses(history: History): Violation[] {
-  const kills = history.episodes.flatMap(({ harms }) => harms.filter(({ kind }) => kind === 'killed'))
+  const harms = history.episodes.flatMap(episode => episode.harms)
+  const kills = harms.filter(harm => !isSilence(harm))
   return history.notes.flatMap((note): Violation[] => {
     if (note.kind !== 'request') return []
     const { service, atMs } = note
@@ -107,9 +120,18 @@ function findExcesses(history: History): Violation[] {
       ({ router, sinceMs }) =>
         !kills.some(kill => kill.router === router && sinceMs <= kill.fromMs + READ_LATE_MS && kill.fromMs <= atMs),
     )
-    if (living.length <= (history.levels[service] ?? 0)) return []
+    const level = history.levels[service] ?? 0
+    if (living.length <= level) return []
+    // A router learns only a moment after its silence that its lease has ended.
+    const expired = harms.filter(harm => {
+      const unaware = { fromMs: harm.fromMs + LEASE_MS, toMs: harm.toMs + FAULT_DELAY_MS_MAX }
+      return isSilence(harm) && harm.toMs >= unaware.fromMs && overlaps(unaware, { fromMs: atMs, toMs: atMs })
+    })
+    const isDilemma = living.filter(({ router }) => !expired.some(harm => harm.router === router)).length <= level
     const detail = `in flight: ${living.map(({ id, router }) => `${id} from ${router}`).join(', ')}`
-    return [{ rule: 'over the level', service, during: titleAt(atMs, history), atMs, size: living.length, detail }]
+    return [
+      { rule: 'over the level', service, during: titleAt(atMs, history), atMs, size: living.length, detail, isDilemma },
+    ]
   })
 }
 
@@ -125,6 +147,8 @@ function measureCovered(span: Span, others: readonly Span[]): number {
   return coveredMs
 }
 
+/** A killed router is not silent: its end can be proved. */
+const isSilence = ({ kind }: Harm): boolean => kind !== 'killed'
 const overlaps = (a: Span, b: Span): boolean => a.fromMs <= b.toMs && b.fromMs <= a.toMs
 const serviceOf = (call: Call): Service => SERVICES.find(({ name }) => name === call.service) as Service
 const titleAt = (atMs: number, { episodes }: History): string =>

@@ -19,7 +19,10 @@ export class Machines {
   }
 
   command(machine: string, words: readonly string[]): readonly [string, readonly string[]] {
-    return this.#hosts.command(MACHINES.indexOf(machine), words)
+    const index = MACHINES.indexOf(machine)
+    // Waiter can see that a process has ended only on its own host, and tells hosts apart by their names.
+    const onHost = ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', HOSTS[index % HOSTS.length] as string]
+    return this.#hosts.command(index, [...onHost, ...words])
   }
 
   /** Rejects all packets between a machine and the others, as a firewall does. HAProxy still reaches it. */

@@ -38,8 +38,10 @@ function readNumber(name: 'seed' | 'seeds' | 'jobs', least: number): number {
     : refuse(`--${name} must be a whole number from ${least}.`)
 }
 
-/** Returns whether the seed has passed. Its directory stays if it has not, or with `--verbose`. */
-async function runSeed(seed: number, program: string): Promise<boolean> {
+type Outcome = 'passed' | 'failed' | 'failed only in a dilemma'
+
+/** The seed's directory stays unless it has passed, or with `--verbose`. */
+async function runSeed(seed: number, program: string): Promise<Outcome> {
   const directory = mkdtempSync(join(tmpdir(), `waiter-fleet-${seed}-`))
   chmodSync(directory, 0o755)
   const env = { PATH: `${process.env.PATH}:/usr/sbin`, HOME: directory, NODE_COMPILE_CACHE }
@@ -48,17 +50,19 @@ async function runSeed(seed: number, program: string): Promise<boolean> {
   const [code] = await once(spawn('bash', [KEEPER, join(directory, 'pid'), ...main], options), 'exit')
   if (code !== 0) {
     console.log(`Seed ${seed} could not run. The logs are in ${directory}.`)
-    return false
+    return 'failed'
   }
   const result: SeedResult = JSON.parse(readFileSync(join(directory, 'result.json'), 'utf8'))
   const verdict = judge(result.history)
   const hasPassed = verdict.violations.length === 0 && result.problem === undefined
+  const isDilemma = result.problem === undefined && verdict.violations.every(violation => violation.isDilemma)
+  const outcome = hasPassed ? 'passed' : isDilemma ? 'failed only in a dilemma' : 'failed'
   const isKept = !hasPassed || values.verbose
   const lines = describeRun(result, verdict).slice(0, isKept ? undefined : 2)
-  const title = `Seed ${seed} ${hasPassed ? 'passed' : 'failed'}.${isKept ? ` The logs are in ${directory}.` : ''}`
+  const title = `Seed ${seed} ${outcome}.${isKept ? ` The logs are in ${directory}.` : ''}`
   console.log([title, ...lines].join('\n  '))
   if (!isKept) rmSync(directory, { recursive: true })
-  return hasPassed
+  return outcome
 }
 
 const [first, count, jobs] = [readNumber('seed', 0), readNumber('seeds', 1), readNumber('jobs', 1)]
@@ -69,12 +73,11 @@ const program: string = findProgram('cli')
 
 console.log(`Seeds ${first} to ${first + count - 1}`)
 const seeds = Array.from({ length: count }, (_, index) => first + index).values()
-const failed: number[] = []
+const outcomes: { readonly seed: number; readonly outcome: Outcome }[] = []
 const work = async (): Promise<void> => {
-  for (const seed of seeds) if (!(await runSeed(seed, program))) failed.push(seed)
+  for (const seed of seeds) outcomes.push({ seed, outcome: await runSeed(seed, program) })
 }
 await Promise.all(Array.from({ length: jobs }, work))
-console.log(
-  `${count - failed.length} seeds passed, ${failed.length} failed${failed.length > 0 ? `: ${failed.join(', ')}` : ''}`,
-)
-process.exitCode = failed.length === 0 ? 0 : 1
+for (const [outcome, group] of Map.groupBy(outcomes, ({ outcome }) => outcome))
+  console.log(`${group.length} of ${count} seeds ${outcome}: ${group.map(({ seed }) => seed).join(', ')}`)
+process.exitCode = outcomes.every(({ outcome }) => outcome === 'passed') ? 0 : 1

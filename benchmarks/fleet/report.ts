@@ -27,7 +27,10 @@ export function describeRun({ history, problem, pauseMsMax }: SeedResult, verdic
 }
 
 function summarise(violations: readonly Violation[]): string[] {
-  const groups = Map.groupBy(violations, ({ rule, service }) => `${service} ${rule.toUpperCase()}`)
+  const groups = Map.groupBy(
+    violations,
+    ({ rule, service, isDilemma }) => `${service} ${rule.toUpperCase()}${isDilemma ? ' (in a dilemma)' : ''}`,
+  )
   return Array.from(groups, ([name, group]) => {
     const worst = group.reduce((worst, next) => (next.size > worst.size ? next : worst))
     return `  ${name} ${group.length} times, such as at ${timeOf(worst.atMs)}: ${worst.detail}`

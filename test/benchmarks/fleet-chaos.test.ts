@@ -142,6 +142,22 @@ const CASES: [story: string, episode: Episode, calls: Call[], notes: Note[], bro
     [listening('near'), visit('far', 9_995), visit('near', 19_000)],
     [],
   ],
+  [
+    'a wait for the slot of a killed router, beside a frozen one',
+    fault({
+      harms: [...atWest('killed', true).harms, { router: 'north', kind: 'frozen', hadSingleSlot: false, ...SPAN }],
+    }),
+    [call(11_000, 5_000, ONE)],
+    [],
+    ['delayed, in a dilemma'],
+  ],
+  [
+    'two requests on one slot after a lease has ended',
+    atWest('cut off'),
+    [],
+    [together(20_100, 20_110)],
+    ['over the level, in a dilemma'],
+  ],
   ['two requests on one slot', fault(), [], [together(100, 110)], ['over the level']],
   ['one of them from a frozen router', atWest('frozen'), [], [together(9_990, 10_010)], ['over the level']],
   ['one of them from a killed router', atWest('killed'), [], [together(9_990, 10_010)], []],
@@ -152,7 +168,7 @@ t.test('the judge', async t => {
   for (const [story, episode, calls, notes, broken] of CASES) {
     const history: History = { episodes: [episode], calls, notes, levels: { [SINGLE]: 1, [SLOW]: 250 } }
     t.strictSame(
-      judge(history).violations.map(({ rule }) => rule),
+      judge(history).violations.map(({ rule, isDilemma }) => (isDilemma ? `${rule}, in a dilemma` : rule)),
       broken,
       story,
     )
