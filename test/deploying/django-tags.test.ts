@@ -131,8 +131,9 @@ t.test('a caller keeps its version through deployments, sleep, a restart and a r
   t.equal(new Set(waiter.instanceProcesses().map(({ serviceId }) => serviceId)).size, 1, 'no other version wakes')
   t.equal(await get(HOST), newest)
 
-  await run('cluster', 'snapshot', 'backup')
+  const backup = join(createFolder(t, {}), 'backup')
+  await run('cluster', 'snapshot', backup)
   waiter = await start({})
-  await run('cluster', 'restore', 'backup')
+  await run('cluster', 'restore', backup)
   t.strictSame([await get(PINNED_HOST), await get(HOST)], ['v1', newest], 'in a new cluster')
 })

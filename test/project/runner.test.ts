@@ -278,3 +278,11 @@ t.test('no helper hides a long test from --long, which reads only the test files
   t.ok(helpers.includes('test/support/python-builds.ts'))
   t.strictSame(helpers.filter(hasLongTests), [])
 })
+
+t.test('no file that a test has left in the top folder is committed', async t => {
+  const tracked = spawnSync('git', ['ls-files'], { encoding: 'utf8' }).stdout.trim().split('\n')
+  t.strictSame(
+    tracked.filter(file => !/\/|^\.|\.(json|md|yaml)$|^LICENSE$/.test(file)),
+    [],
+  )
+})
