@@ -110,6 +110,33 @@ t.test('H8 a limit is given as slots only while instances are steady and no othe
     t.strictSame([slots, routeLimit], expected, name)
 })
 
+/** A route answers a few requests at once. Then ten a second take 1 s each, and none of them queues. */
+function afterQuickFirstAnswers(): { learner: ServiceLearner; tick(answers: number, healthy: number): void } {
+  const learner = pass(pass(new ServiceLearner(), 0.2, [answered(2, 0.002)]), 5, [workOf()])
+  const tick = (answers: number, healthy: number): void => {
+    const routes = [answered(answers, 1, { arrivals: 1, sends: 1, inFlight: 10 })]
+    learner.observe(seenOf({ routes, healthy }))
+  }
+  return { learner, tick }
+}
+
+t.test('H8 a limit that was never cut takes no slots, which a new leader might be unable to give back', async t => {
+  const { learner, tick } = afterQuickFirstAnswers()
+  repeat(1, () => tick(0, 1))
+  // No instance starts, so no verdict corrects the base.
+  repeat(20, () => tick(1, 1))
+  t.match([learner.slots, learner.routeLimit], [NONE, { routes: ['/'], isExact: false }])
+})
+
+t.test('H9 a verdict corrects a base that is too low, even if answers are missing by chance at that moment', async t => {
+  for (let gapAt = 25; gapAt < 45; gapAt++) {
+    const { learner, tick } = afterQuickFirstAnswers()
+    repeat(1, () => tick(0, 1))
+    for (let at = 0; at < 80; at++) tick(at === gapAt || at === gapAt + 1 ? 0 : 1, Math.max(1, learner.scaleOut))
+    t.equal(limitOf(learner), NONE, `a gap after ${gapAt} ticks`)
+  }
+})
+
 t.test('H8 a route that is well leaves a limit that it shares with a late one', async t => {
   const page = answered(1, 0.1, { route: '/page' })
   const learner = pass(pass(new ServiceLearner(), 10, [CALM, page]), 0.5, [LATE, page], BLOCKED)

@@ -13,6 +13,7 @@ import { type Orders, resolveOrders } from './orders.ts'
 import { Probe, readProbe } from './probe.ts'
 import { Refusals } from './refusals.ts'
 import { Reserve } from './reserve.ts'
+import { keepsPace } from './route-signs.ts'
 import { RouteTable } from './route-table.ts'
 import { SLOW_START_SECONDS } from './slow-start.ts'
 import { sumOf } from './sums.ts'
@@ -201,7 +202,7 @@ export class Learner {
     if (verdict !== 'useless') this.#reserve.keep(step.to)
     if (verdict === 'proven') this.#takeLevel(step, facts)
     else if (limit === undefined || !(limit.hasQueued || limit.isHolding)) {
-      for (const route of step.routes) if (!route.signs.isBehind && !route.signs.isLosing) route.accept()
+      for (const route of step.routes) if (keepsPace(route) && !route.signs.isLosing) route.accept()
     } else if (verdict === 'useless' && limit.steering && this.level.doubt(facts.now)) {
       this.#growth.doubt(1)
       this.#reserve.keep(0)

@@ -101,13 +101,14 @@ function nameRule(applies: Readonly<Record<keyof typeof RULES_WITHOUT_LIMIT, boo
 
 /**
  * Routers lend each other slots without the leader, so slots serve as the limit while no other route has requests. They do
- * not count the requests of an instance that is stopping, and give one that is new its part on top of a flood.
+ * not count the requests of an instance that is stopping, and give one that is new its part on top of a flood. A limit that
+ * was never cut is a guess. It leaves the slots alone, because a new leader cannot give any back while a router is missing.
  */
 function enforce({ limit, facts, isSteady }: Situation, permits: number): Pick<Orders, 'slots' | 'routeLimit'> {
   if (limit === undefined) return { slots: NONE, routeLimit: undefined }
   const inFlight = permits + totalOf(limit.routes, 'streams')
   const isWhole = limit.routes.length === facts.routes.length && inFlight >= facts.healthy
-  if (isWhole && isSteady) return { slots: inFlight, routeLimit: undefined }
+  if (isWhole && isSteady && limit.hasQueued) return { slots: inFlight, routeLimit: undefined }
   const routes = limit.routes.map(({ work }) => work.route)
   return { slots: NONE, routeLimit: { routes, inFlight, isExact: limit.hasQueued } }
 }

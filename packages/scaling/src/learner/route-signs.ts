@@ -106,6 +106,11 @@ function fallsBehind({ all, arrivalsPerSecond }: RouteFigures): boolean {
   return all.rate.perSecond < PACE * arrivalsPerSecond
 }
 
+/** A few answers are missing by chance in a short time, so a route also keeps pace if it has done so over about 2 s. */
+export function keepsPace(figures: RouteFigures): boolean {
+  return !fallsBehind(figures) || figures.steady.answers >= PACE * figures.steady.arrivals
+}
+
 /**
  * More load shows as this multiple of the usual arrivals and answers. A dependency that becomes slow gives under this share. A
  * leap of the arrivals is enough, because it can swamp a database before any further answer has come.
