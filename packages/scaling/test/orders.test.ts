@@ -9,8 +9,8 @@ import {
   NONE,
   pass,
   repeat,
-  seenOf,
   STALL,
+  seenOf,
   TICK,
   warmLearner,
   workOf,
@@ -128,13 +128,25 @@ t.test('H8 a limit that was never cut takes no slots, which a new leader might b
   t.match([learner.slots, learner.routeLimit], [NONE, { routes: ['/'], isExact: false }])
 })
 
-t.test('H9 a verdict corrects a base that is too low, even if answers are missing by chance at that moment', async t => {
-  for (let gapAt = 25; gapAt < 45; gapAt++) {
-    const { learner, tick } = afterQuickFirstAnswers()
-    repeat(1, () => tick(0, 1))
-    for (let at = 0; at < 80; at++) tick(at === gapAt || at === gapAt + 1 ? 0 : 1, Math.max(1, learner.scaleOut))
-    t.equal(limitOf(learner), NONE, `a gap after ${gapAt} ticks`)
-  }
+t.test(
+  'H9 a verdict corrects a base that is too low, even if answers are missing by chance at that moment',
+  async t => {
+    for (let gapAt = 25; gapAt < 45; gapAt++) {
+      const { learner, tick } = afterQuickFirstAnswers()
+      repeat(1, () => tick(0, 1))
+      for (let at = 0; at < 80; at++) tick(at === gapAt || at === gapAt + 1 ? 0 : 1, Math.max(1, learner.scaleOut))
+      t.equal(limitOf(learner), NONE, `a gap after ${gapAt} ticks`)
+    }
+  },
+)
+
+t.test('H19 a first answer that was slow by chance does not cost the level that a step has shown', async t => {
+  const learner = pass(warmLearner(), 0.7, [LATE], BLOCKED)
+  const healthy = learner.scaleOut
+  const { level, reserve } = pass(learner, 2, [answered(30, 0.1)], { healthy })
+  t.ok(level < NONE && reserve > 0, 'the step has helped')
+  pass(learner, 2, [CALM], { healthy, isWarmingUp: true })
+  t.strictSame([learner.slotsEach, learner.reserve], [level, reserve])
 })
 
 t.test('H8 a route that is well leaves a limit that it shares with a late one', async t => {

@@ -96,7 +96,6 @@ export class Learner {
     this.#now = now
     if (this.#inherited !== undefined) this.#inherited.until ??= now + INHERITED_SECONDS
     if (now > (this.#inherited?.until ?? now)) this.#inherited = undefined
-    if (seen.isWarmingUp) this.#voidStep()
     level.assume(seen, now)
     const borne = this.#kills.observe(seen)
     if (borne < level.value) level.set(borne, 'memory', now)
@@ -119,13 +118,6 @@ export class Learner {
       servedBefore: this.#servedBefore,
       isSteady: now > this.#steady.since + STEADY_SECONDS,
     })
-  }
-
-  /** The end of a warm-up looks like the gain of a step that happened to be under way. */
-  #voidStep(): void {
-    if (!this.#growth.finding?.hasHelped) return
-    this.level.recall({}, this.#now)
-    this.#reserve.keep(0)
   }
 
   #forgetInstances(): void {
