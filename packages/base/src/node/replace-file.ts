@@ -47,11 +47,9 @@ export class FileReplacement implements Disposable {
   constructor(path: string, options: ReplaceOptions) {
     this.#path = path
     this.#options = options
-    // Include the pid, because several processes may replace the same file. Remove any leftover of an earlier process
-    // with this pid.
+    // Include the pid, because several processes may replace the same file.
     this.#temporary = `${path}.${process.pid}.tmp`
-    rmSync(this.#temporary, { force: true })
-    this.#descriptor = openSync(this.#temporary, 'wx', options.mode)
+    this.#descriptor = createAnew(this.#temporary, options.mode)
   }
 
   /**
@@ -81,6 +79,17 @@ export class FileReplacement implements Disposable {
   [Symbol.dispose](): void {
     closeSync(this.#descriptor)
     if (!this.#isCommitted) rmSync(this.#temporary, { force: true })
+  }
+}
+
+/** Creates a file, in place of any that an earlier process with the same pid has left. */
+function createAnew(path: string, mode: number): number {
+  try {
+    return openSync(path, 'wx', mode)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+    rmSync(path, { force: true })
+    return openSync(path, 'wx', mode)
   }
 }
 
