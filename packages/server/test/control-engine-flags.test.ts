@@ -15,6 +15,8 @@ t.test("the operator's limits are kept", async t => {
   t.strictSame(controlEngineFlags(['--max-semi-space-size=8 --max_old_space_size=300']), [
     '--no-allocation-site-pretenuring',
     '--expose-gc',
+    '--invocation-count-for-turbofan=30000',
   ])
+  t.notMatch(controlEngineFlags(['--invocation_count_for_turbofan=1']).join(), /turbofan/)
   t.notMatch(controlEngineFlags(['--allocation_site_pretenuring']).join(), /pretenuring/)
 })

@@ -13,6 +13,11 @@ const SEMI_SPACE_MB = 32
  * old generation and need a full collection every few seconds.
  */
 export const NO_PRETENURING = '--no-allocation-site-pretenuring'
+/**
+ * V8's most expensive compiler waits for this many calls of a function, instead of 3,000. A leader has thousands of
+ * functions that run a few times a second, and compiling them costs more than it saves, just when the cores are full.
+ */
+const TURBOFAN_CALLS = 30_000
 const BYTES_PER_MB = 2 ** 20
 
 /** Returns the V8 flags for a control process. Heap limits among the operator's flags (`given`) take precedence. */
@@ -27,5 +32,6 @@ export function controlEngineFlags(given: readonly string[]): readonly string[] 
   if (!isGiven('allocation-site-pretenuring')) flags.push(NO_PRETENURING)
   // Lets the process free the buffers of a large transfer as it goes, and its young garbage while it is idle.
   if (!isGiven('expose-gc')) flags.push('--expose-gc')
+  if (!isGiven('invocation-count-for-turbofan')) flags.push(`--invocation-count-for-turbofan=${TURBOFAN_CALLS}`)
   return flags
 }
