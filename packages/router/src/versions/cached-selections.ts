@@ -1,5 +1,7 @@
 /** When a result is added, those that no request has used for this long are dropped, up to twice as late. */
 const SWEEP_EVERY_MS = 120_000
+/** A larger cache is swept even if nothing is added, because each entry keeps about 5 KB of a service that may be deleted. */
+export const UNSWEPT_MAX = 200
 
 /** An entry has a selection, the place where requests find it, and the tokens whose change drops it. */
 export interface CacheEntry<Selection> {
@@ -25,6 +27,7 @@ export class CachedSelections<Selection> {
   readonly #nowMs: () => number
   #results = 0
   #sweptAtMs: number
+  #isSweepPlanned = false
 
   constructor(resultsMax: number, nowMs: () => number) {
     this.#nowMs = nowMs
@@ -48,6 +51,7 @@ export class CachedSelections<Selection> {
     for (const token of entry.tokens) this.#byToken.set(token, (this.#byToken.get(token) ?? new Set()).add(entry))
     if (++this.#results > this.#resultsMax) this.clear()
     else if (this.#nowMs() >= this.#sweptAtMs + SWEEP_EVERY_MS) this.#sweep()
+    this.#planSweep()
   }
 
   dropToken(token: string): void {
@@ -56,6 +60,16 @@ export class CachedSelections<Selection> {
 
   clear(): void {
     for (const entry of this.#entries) this.#drop(entry)
+  }
+
+  #planSweep(): void {
+    if (this.#isSweepPlanned || this.size <= UNSWEPT_MAX) return
+    this.#isSweepPlanned = true
+    setTimeout(() => {
+      this.#isSweepPlanned = false
+      if (this.#nowMs() >= this.#sweptAtMs + SWEEP_EVERY_MS) this.#sweep()
+      this.#planSweep()
+    }, SWEEP_EVERY_MS).unref()
   }
 
   #sweep(): void {
