@@ -45,6 +45,8 @@ interface Write extends PromiseWithResolvers<unknown> {
 interface Backlog {
   readonly writes: Write[]
   isInDoubt: boolean
+  /** True while the first attempt waits for the delay of a `put`. */
+  isDelayed: boolean
 }
 
 /** Wraps a failure of the store that may pass. */
@@ -83,9 +85,13 @@ export class LeaderWriter {
     return this.#backlogs.has(name)
   }
 
-  /** Sets or deletes a record, whatever it contains. Calls that wait in a row share the write of the last one. */
-  put(name: string, text: Text): Promise<void> {
-    return this.#add(name, isInDoubt => this.#change(name, () => text, isInDoubt), true)
+  /**
+   * Sets or deletes a record, whatever it contains. Calls that wait in a row share the write of the last one.
+   *
+   * @param delayMs how long the write may wait. A later write of the record that may not wait so long ends the delay.
+   */
+  put(name: string, text: Text, delayMs: Millis = 0): Promise<void> {
+    return this.#add(name, isInDoubt => this.#change(name, () => text, isInDoubt), true, delayMs)
   }
 
   /**
@@ -112,7 +118,12 @@ export class LeaderWriter {
     return this.#add(name, attempt, false)
   }
 
-  #add<Result>(name: string, attempt: (isInDoubt: boolean) => Promise<Result>, isPut: boolean): Promise<Result> {
+  #add<Result>(
+    name: string,
+    attempt: (isInDoubt: boolean) => Promise<Result>,
+    isPut: boolean,
+    delayMs = 0,
+  ): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
     promise.catch(ignore)
     if (this.#options.signal.aborted) reject(notLeading())
@@ -122,13 +133,11 @@ export class LeaderWriter {
       reject(error)
     } else {
       const write = { promise, resolve, reject, attempt, isPut }
-      const backlog = this.#backlogs.get(name)
+      const backlog = this.#backlogs.get(name) ?? { writes: [], isInDoubt: false, isDelayed: true }
       this.#unfinished += 1
-      if (backlog !== undefined) backlog.writes.push(write)
-      else {
-        this.#backlogs.set(name, { writes: [write], isInDoubt: false })
-        this.#queue.mark(name)
-      }
+      this.#backlogs.set(name, backlog)
+      backlog.writes.push(write)
+      if (backlog.isDelayed) this.#queue.markAfter(name, delayMs)
     }
     return promise as Promise<Result>
   }
@@ -136,6 +145,7 @@ export class LeaderWriter {
   async #writeNext(name: string): Promise<Millis | undefined> {
     const backlog = this.#backlogs.get(name)!
     const { writes } = backlog
+    backlog.isDelayed = false
     let count = 1
     while (writes[count - 1]!.isPut && writes[count]?.isPut) count += 1
     try {

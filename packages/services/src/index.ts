@@ -477,6 +477,7 @@ export {
   type FindRollout,
   isLatestWithdrawn,
   isPresumedSettled,
+  isSettled,
   mayStandIn,
   OVERTIME_MS,
   PROBATION_MS,

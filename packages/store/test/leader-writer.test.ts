@@ -157,3 +157,25 @@ t.test('the number of unfinished writes is limited', async t => {
   t.equal(await w.after(0, w.writer.put('b', '2')), 'rejected: WTR_STORE_UNAVAILABLE')
   t.equal(await w.after(0, w.writer.put('b', '2')), undefined, 'finished writes make room')
 })
+
+t.test('a put waits for its delay, unless a later write of the record may not wait', async t => {
+  const w = new World()
+  const delayed = w.writer.put('a', '1', 1_000)
+  void w.writer.put('a', '2', 5_000)
+  t.equal(await w.after(999, delayed), 'pending')
+  t.equal(await w.after(1, delayed), undefined)
+  void w.writer.put('a', '3', 1_000)
+  const urgent = w.writer.update('a', stored => `${stored}4`)
+  t.equal(await w.after(0, urgent), undefined)
+  await w.clock.advance(5_000)
+  t.strictSame(w.sent, ['2', '3', '34'])
+})
+
+t.test('a further put does not cut the back-off of its record short', async t => {
+  const w = new World()
+  w.faults.push(refuse)
+  await w.after(0, w.writer.put('a', '1'))
+  const second = w.writer.put('a', '2')
+  t.equal(await w.after(99, second), 'pending')
+  t.equal(await w.after(1, second), undefined)
+})

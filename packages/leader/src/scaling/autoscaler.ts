@@ -18,9 +18,10 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { Migrations } from '../services/migrations.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
 import type { StartGate } from '../services/start-gate.ts'
+import { MANY_SERVICES, nextBeatMs } from '../state/common-beat.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
-import { isCalm, MANY_SERVICES, nextCalmReviewMs } from './calm-services.ts'
+import { isCalm } from './calm-services.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { feedLearner } from './feed-learner.ts'
 import { followWarmUp } from './follow-warm-up.ts'
@@ -141,7 +142,7 @@ export class Autoscaler {
   /** Returns until when a report of ordinary traffic needs no decision. In a full cluster, even a short pause may end a turn. */
   calmUntilMs(service: ManagedService): Millis {
     const mayWait = this.#state.services.size >= MANY_SERVICES && !this.#shares.isAnyShort && isCalm(service)
-    return mayWait ? nextCalmReviewMs(service.lastDecision!.atMs) : Number.NEGATIVE_INFINITY
+    return mayWait ? nextBeatMs(service.lastDecision!.atMs) : Number.NEGATIVE_INFINITY
   }
 
   /** Makes and applies a scaling decision if one is due. @returns when the next decision is due */

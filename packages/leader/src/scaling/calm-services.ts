@@ -1,14 +1,10 @@
 /**
  * Each router reports a service with steady traffic one to five times a second. A leader with many services reviews the
- * calm ones once a second for all these reports, so its work does not grow with the number of routers.
+ * calm ones once a second for all these reports, so its work does not grow with the number of routers. That adds
+ * to a router's own delay of steady reports, so the last instance may stop a second later.
  */
-import type { Millis } from '@waiter/base'
 import type { ManagedService } from '../services/managed-service.ts'
 
-/** With fewer services, a review of every report costs little. */
-export const MANY_SERVICES = 50
-/** This adds to a router's own delay of steady reports, so the last instance may stop that much later. */
-const CALM_REVIEW_MS = 1_000
 /** More requests than these may be the beginning of a queue inside an instance, which the learner must see at once. */
 const CALM_REQUESTS_MAX = 3
 
@@ -20,9 +16,4 @@ export function isCalm(service: ManagedService): boolean {
   if (removals.size + successions.size > 0 || service.standby !== undefined || service.deletion !== undefined)
     return false
   return loads.waiting === 0 && loads.outstanding <= Math.min(CALM_REQUESTS_MAX, service.level / 2)
-}
-
-/** Returns the next full second after a decision, so that one timer serves all calm services. */
-export function nextCalmReviewMs(decidedAtMs: Millis): Millis {
-  return (Math.floor(decidedAtMs / CALM_REVIEW_MS) + 1) * CALM_REVIEW_MS
 }

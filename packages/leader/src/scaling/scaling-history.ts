@@ -81,11 +81,11 @@ export class ScalingHistory {
   /** Schedules a save of the service's history after it has had traffic. */
   noteChange(service: ManagedService, nowMs: Millis): void {
     if (this.#unsaved.size >= HISTORIES_MAX) return
-    this.#unsaved.markAfter(service, nowMs + SAVE_AFTER_MS - this.#state.clock.nowMs())
+    this.#unsaved.markAfter(service, this.#state.delayToBeat(nowMs + SAVE_AFTER_MS - this.#state.clock.nowMs()))
   }
 
   async #save(service: ManagedService): Promise<void> {
-    this.#nextBatch ??= new Promise(resolve => this.#state.later(BATCH.everyMs, resolve))
+    this.#nextBatch ??= new Promise(resolve => this.#state.later(this.#state.delayToBeat(BATCH.everyMs), resolve))
     await this.#nextBatch
     this.#nextBatch = undefined
     const { id, scaler, lastModifiedMs } = service

@@ -82,8 +82,9 @@ export class TokenExperience {
   #put(token: string, record: RememberedExperience | undefined, isNew: boolean): void {
     if (record === undefined) this.#records.delete(token)
     const evicted = record && this.#records.setNewest(token, record)
-    if (evicted !== undefined) this.#unsaved.markAfter(evicted, SAVE_AFTER_MS)
-    if (isNew || record === undefined) this.#unsaved.markAfter(token, SAVE_AFTER_MS)
+    const delayMs = this.#state.delayToBeat(SAVE_AFTER_MS)
+    if (evicted !== undefined) this.#unsaved.markAfter(evicted, delayMs)
+    if (isNew || record === undefined) this.#unsaved.markAfter(token, delayMs)
   }
 
   async #save(token: string): Promise<undefined> {

@@ -17,6 +17,7 @@ import type { HistoryRecorder } from '../history/history-recorder.ts'
 import { isDormant } from '../services/is-dormant.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { hasOwnRequests } from '../services/router-load.ts'
+import { MANY_SERVICES, nextBeatMs } from './common-beat.ts'
 import { InstanceWatchers } from './instance-watchers.ts'
 import type { LeaderOptions } from './leader-options.ts'
 import type { LeaderSettings } from './leader-settings.ts'
@@ -120,14 +121,17 @@ export class LeaderState {
   }
 
   /**
-   * Sends a change that matters only for routing requests. In a large cluster, an overloaded leader postpones it for
-   * routers that have no requests for the service.
+   * Sends a change that matters only for routing requests. A leader with many services postpones it for routers that
+   * have never had a request for the service. In a large cluster, an overloaded leader does so for all that have none now.
    */
   publishIfUsed(service: ManagedService, routerIds: Iterable<RouterId>): void {
-    const mayPostpone = this.sessions.size > EVERYBODY_MAX && service.successions.size === 0 && this.reviews.isStrained
+    const isStrained = this.sessions.size > EVERYBODY_MAX && this.reviews.isStrained
+    const hasMany = this.services.size >= MANY_SERVICES
     for (const routerId of routerIds) {
       const session = this.sessions.get(routerId)
-      if (mayPostpone && isIdleAt(service, routerId)) session?.postpone(service.id, 'routing')
+      const mayPostpone = isStrained || (hasMany && service.loads.of(routerId) === undefined)
+      if (mayPostpone && service.successions.size === 0 && isIdleAt(service, routerId))
+        session?.postpone(service.id, 'routing')
       else session?.markDirty(service.id)
     }
   }
@@ -154,6 +158,12 @@ export class LeaderState {
     const { store, ownStore = store, clock, log } = this.options
     const logFieldsOf = (name: string) => ({ [namedBy]: name })
     return new LeaderWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log, logFieldsOf })
+  }
+
+  /** Returns the delay of a write that is due in `leastMs`, and that may wait for the common beat after that. */
+  delayToBeat(leastMs: Millis = 0): Millis {
+    const nowMs = this.clock.nowMs()
+    return this.services.size < MANY_SERVICES ? leastMs : nextBeatMs(nowMs + leastMs) - nowMs
   }
 
   /** Opens a work queue that ends with the term. */

@@ -26,7 +26,7 @@ export class DeletedServices {
 
   /** Handles a service that the scheduler has deleted on all reachable hosts. Resolves when the store knows that. */
   add(service: ManagedService): Promise<void> {
-    if (!mayRunUnseen(this.#state.scheduler, service.id)) return this.#archive.remove(service.id)
+    if (!mayRunUnseen(this.#state.scheduler, service.id)) return this.#archive.removeEnded(service)
     this.removeLater(service.id)
     return this.#archive.put(service.id, { ...archivedOf(service), 'is-replaced': true, 'is-deleted': true })
   }

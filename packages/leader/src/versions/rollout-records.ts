@@ -1,6 +1,7 @@
 import type { LeaderWriter, WorkQueue } from '@waiter/base'
 import {
   isPresumedSettled,
+  isSettled,
   nextRollout,
   projectWithdrawals,
   type RolloutObservation,
@@ -169,7 +170,9 @@ export class RolloutRecords {
     const before = this.find(name)
     if (before === undefined) return false
     const { record, actions } = this.#step(name, this.#options.findToken(name), observation)
-    this.#unsaved.mark(name)
+    // A version that has long served alone only notes a further service, for which no router waits.
+    const mayWait = observation.kind === 'serving' && isSettled(before, this.#state.clock.wallMs())
+    this.#unsaved.markAfter(name, mayWait ? this.#state.delayToBeat() : 0)
     if (record !== before) this.#options.onChange(name)
     return actions.includes('go-back')
   }

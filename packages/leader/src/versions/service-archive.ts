@@ -1,6 +1,6 @@
-import type { LeaderWriter, ServiceId } from '@waiter/base'
+import type { LeaderWriter, Millis, ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
-import { type ServiceDescription, STORE_PREFIXES, type TokenSets } from '@waiter/services'
+import { keepsRunning, type ServiceDescription, STORE_PREFIXES, type TokenSets } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -41,7 +41,7 @@ export class ServiceArchive {
   }
 
   save(service: ManagedService): void {
-    void this.put(service.id, archivedOf(service))
+    void this.#writer.put(service.id, JSON.stringify(archivedOf(service)), this.#delayOf(service))
   }
 
   /** Resolves when the record is stored. The promise may be ignored. */
@@ -52,6 +52,20 @@ export class ServiceArchive {
   /** Removes the record of a deleted service, so that the store does not grow without limit. */
   remove(serviceId: ServiceId): Promise<void> {
     return this.#writer.put(serviceId, undefined)
+  }
+
+  /** Like `remove`, for a service that this leader has deleted. */
+  removeEnded(service: ManagedService): Promise<void> {
+    // Somebody may be waiting for a deletion that is not revocable, such as `waiter kill`.
+    return this.#writer.put(service.id, undefined, service.deletion?.isRevocable ? this.#delayOf(service) : 0)
+  }
+
+  /**
+   * A write may wait, because its loss does no harm: routers send their references to the next leader, and a record
+   * alone starts nothing. But only its record brings back a service that keeps running by itself.
+   */
+  #delayOf({ definition, needs }: ManagedService): Millis {
+    return needs.hasAlwaysOnToken || keepsRunning(definition.effective) ? 0 : this.#state.delayToBeat()
   }
 
   /**
@@ -90,6 +104,6 @@ export class ServiceArchive {
     if (archived['on-the-fly'] === true) service.references.add([])
     service.references.addOthers(archived['other-references'] ?? [])
     // The service runs after all, so clear the marks that would keep it stopped after a reboot.
-    if (archived['killed-at'] !== undefined || archived['is-replaced']) this.save(service)
+    if (archived['killed-at'] !== undefined || archived['is-replaced']) void this.put(service.id, archivedOf(service))
   }
 }

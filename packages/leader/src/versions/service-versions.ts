@@ -254,7 +254,7 @@ export class ServiceVersions {
       service => this.#follow(service),
       isFirst ? (serviceId, record) => this.#addAbsent(serviceId, record) : undefined,
     )
-    if (isRead) this.#unlinked.collect()
+    if (isRead) this.#linkUnrecorded()
     if (!isRead) this.#state.later(RESTORE_RETRY_MS, () => void this.restore(isFirst))
     else if (isFirst) {
       this.#killedEarly = undefined
@@ -324,6 +324,14 @@ export class ServiceVersions {
   }
 
   /** Takes the stored record of a service that the scheduler does not list. */
+  /** A service has no record if the last leader ended before it wrote one. Routers may have named its tokens already. */
+  #linkUnrecorded(): void {
+    for (const service of this.#state.services.values())
+      if (service.references.all().length === 0)
+        for (const sources of this.history.take(service.id)) this.addReference(service, sources, false)
+    this.#unlinked.collect()
+  }
+
   #addAbsent(id: ServiceId, record: ArchivedService): void {
     const tokens = record['source-tokens'].flat().map(({ token }) => token)
     this.onAbsent(id, [...new Set(tokens)])

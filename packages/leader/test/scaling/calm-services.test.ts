@@ -1,7 +1,7 @@
 import { RECORDS_AT_ONCE } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import t, { type Test } from 'tap'
-import { MANY_SERVICES } from '../../src/scaling/calm-services.ts'
+import { MANY_SERVICES } from '../../src/state/common-beat.ts'
 import { service } from '../support/leader-world.ts'
 import { begin, type World } from '../support/scaling-world.ts'
 
