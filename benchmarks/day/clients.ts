@@ -17,6 +17,8 @@ const buffer = Buffer.alloc(16_384)
 export interface Outcome extends Arrival {
   readonly isAwake: boolean
   readonly router: number
+  /** True if the request was on a connection to the process that the benchmark kills. */
+  readonly isOnVictim: boolean
   /** The time from the planned arrival to the outcome, which includes any delay of the generator. */
   readonly waitMs: number
   /** Undefined after the status 200. */
@@ -32,6 +34,7 @@ interface Sent {
 interface Connection {
   readonly socket: Socket
   readonly router: number
+  readonly isOnVictim: boolean
   received: string
   answeredAtMs?: number
   current?: Sent | undefined
@@ -41,6 +44,7 @@ interface Connection {
 export class Clients {
   readonly #ports: readonly number[]
   readonly #onOutcome: (outcome: Outcome) => void
+  readonly #reachesVictim: (router: number) => boolean
   readonly #idle: Connection[][]
   readonly #downUntilMs: number[]
   readonly #connections = new Set<Connection>()
@@ -49,7 +53,13 @@ export class Clients {
   #turn = 0
   #open = 0
 
-  constructor(ports: readonly number[], onOutcome: (outcome: Outcome) => void) {
+  /** @param reachesVictim returns true if a connection that is opened now leads to the process that is killed */
+  constructor(
+    ports: readonly number[],
+    onOutcome: (outcome: Outcome) => void,
+    reachesVictim: (router: number) => boolean = () => false,
+  ) {
+    this.#reachesVictim = reachesVictim
     this.#ports = ports
     this.#onOutcome = onOutcome
     this.#idle = ports.map(() => [])
@@ -86,7 +96,7 @@ export class Clients {
     let router = this.#turn++ % this.#ports.length
     if (this.#downUntilMs[router]! > this.nowMs()) router = this.#turn++ % this.#ports.length
     const connection = this.#idle[router]!.pop() ?? this.#connect(router)
-    if (connection === undefined) this.#end(sent, router, 'too many connections')
+    if (connection === undefined) this.#end(sent, { router, isOnVictim: false }, 'too many connections')
     else {
       connection.current = sent
       connection.socket.write(`GET / HTTP/1.1\r\nhost: ${nameOf(sent.arrival.token)}\r\n\r\n`)
@@ -99,8 +109,9 @@ export class Clients {
       this.#receive(connection, buffer.toString('latin1', 0, bytes))
       return true
     }
+    const isOnVictim = this.#reachesVictim(router)
     const socket = connect({ host: '127.0.0.1', port: this.#ports[router]!, onread: { buffer, callback } })
-    const connection: Connection = { socket, router, received: '' }
+    const connection: Connection = { socket, router, isOnVictim, received: '' }
     let isRefused = false
     this.#connections.add(connection)
     socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -114,7 +125,7 @@ export class Clients {
       if (current === undefined) return
       const idleMs = current.arrival.atMs - (connection.answeredAtMs ?? Infinity)
       if (isRefused && current.refusals < this.#ports.length) this.#send({ ...current, refusals: current.refusals + 1 })
-      else this.#end(current, router, idleMs > EXPIRING_MS ? 'closed at the idle timeout' : 'closed')
+      else this.#end(current, connection, idleMs > EXPIRING_MS ? 'closed at the idle timeout' : 'closed')
     })
     return connection
   }
@@ -135,14 +146,18 @@ export class Clients {
     connection.received = ''
     connection.answeredAtMs = this.nowMs()
     if (response.status === 200) this.#answeredAtMs.set(current.arrival.token, this.nowMs())
-    this.#end(current, router, response.status === 200 ? undefined : `status ${response.status}`)
+    this.#end(current, connection, response.status === 200 ? undefined : `status ${response.status}`)
     if (response.closes) connection.socket.destroy()
     else this.#idle[router]!.push(connection)
   }
 
-  #end({ arrival, isAwake }: Sent, router: number, failure: string | undefined): void {
+  #end(
+    { arrival, isAwake }: Sent,
+    { router, isOnVictim }: Pick<Connection, 'router' | 'isOnVictim'>,
+    failure: string | undefined,
+  ): void {
     const { atMs, token, kind } = arrival
     this.#open -= 1
-    this.#onOutcome({ atMs, token, kind, isAwake, router, failure, waitMs: this.nowMs() - atMs })
+    this.#onOutcome({ atMs, token, kind, isAwake, router, isOnVictim, failure, waitMs: this.nowMs() - atMs })
   }
 }

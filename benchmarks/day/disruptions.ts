@@ -1,11 +1,10 @@
+import { existsSync } from 'node:fs'
 import type { StartedWaiter } from '@waiter/testkit'
 import { controlPidOf, seeLeader } from '../../test/support/control-nodes.ts'
 import type { Outcome } from './clients.ts'
 
 /** The last node's router is killed, and the first one takes the deployments. */
 const KILLED_ROUTER = 2
-/** A request may still be written to a dead router's connection for this long, until the client sees it close. */
-const NOTICE_MS = 100
 
 export class Disruptions {
   /** The deployments that were refused. */
@@ -41,7 +40,15 @@ export class Disruptions {
     process.kill(this.#routerPid, 'SIGKILL')
   }
 
-  wasOpenOnKilledRouter({ router, atMs, waitMs }: Outcome): boolean {
-    return router === KILLED_ROUTER && atMs <= this.#killedAtMs + NOTICE_MS && atMs + waitMs >= this.#killedAtMs
+  /**
+   * A killed process keeps its sockets until the kernel has freed its memory, which takes long on full cores. Its
+   * successor starts only when it has left `/proc`.
+   */
+  reachesVictim(router: number): boolean {
+    return router === KILLED_ROUTER && existsSync(`/proc/${this.#routerPid}`)
+  }
+
+  wasOpenOnKilledRouter({ isOnVictim, atMs, waitMs }: Outcome): boolean {
+    return isOnVictim && atMs + waitMs >= this.#killedAtMs
   }
 }

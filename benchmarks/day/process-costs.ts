@@ -37,7 +37,7 @@ export class ProcessCosts {
       }
       const total = this.#totals[role]
       this.#totals[role] = { cpuMs: total.cpuMs + usedMs, peakMib: Math.max(total.peakMib, largestMib) }
-      figures[`${role}Cores`] = Number((usedMs / elapsedMs).toFixed(2))
+      figures[`${role}Cores`] = Number((usedMs / elapsedMs).toFixed(3))
       figures[`${role}Mib`] = largestMib
     }
     return figures

@@ -25,8 +25,11 @@ const PERIOD_P99_MS_MAX = 500
 /** In the first periods of 10 s, all busy services start at once. */
 const STARTING_PERIODS = 2
 const SUDDEN_P99_MS_MAX = 1_000
-const GROWTH_MAX = 1.05
-const SETTLED_MS = 600_000
+const GROWTH_MAX = 1.02
+/** Memory is compared at the end and 20 minutes before, each time as the median of five minutes. The units are periods. */
+const MEMORY = { apart: 120, median: 30 }
+/** The number of known services grows for the idle timeout of 30 minutes, so a shorter run says nothing about memory. */
+const MEMORY_SECONDS_MIN = 3_600
 
 const { values } = parseArgs({
   allowNegative: true,
@@ -81,27 +84,37 @@ const tallies = {
 let recent = new Tally()
 let firstFailure: Outcome | undefined
 let busyToken = 0
-const clients = new Clients(waiter.ports, outcome => {
+const count = (outcome: Outcome): void => {
   const isExcused = outcome.failure === 'closed' && disruptions.wasOpenOnKilledRouter(outcome)
   const state = outcome.isAwake ? 'awake' : 'asleep'
   tallies[isExcused ? 'open on the killed router' : outcome.kind === 'sudden' ? 'sudden' : state].add(outcome)
   if (outcome.failure !== undefined && !isExcused) firstFailure ??= outcome
   if (outcome.isAwake) recent.add(outcome)
   if (outcome.kind === 'traced') busyToken = outcome.token
-})
+}
+const clients: Clients = new Clients(waiter.ports, count, router => disruptions.reachesVictim(router))
 const disruptions = new Disruptions(waiter, () => clients.nowMs())
 const costs = new ProcessCosts(waiter)
-let settledMib: number | undefined
 let deployments = 0
-const periods: { readonly p99Ms: number; readonly cores: number }[] = []
+const periods: {
+  readonly p99Ms: number
+  readonly cores: number
+  readonly controlCores: number
+  readonly mib: number
+}[] = []
 const ticker = setInterval(() => {
   const used = costs.sample()
   const now = { second: Math.round(clients.nowMs() / 1_000), instances: census.countRunning(), ...used }
-  periods.push({ p99Ms: recent.summarize().p99Ms, cores: used['routerCores']! + used['controlCores']! })
+  const controlCores = used['controlCores']!
+  periods.push({
+    p99Ms: recent.summarize().p99Ms,
+    cores: used['routerCores']! + controlCores,
+    controlCores,
+    mib: costs.totalMib,
+  })
   console.error(JSON.stringify({ ...now, allMib: costs.totalMib, ...recent.summarize(), firstFailure }))
   firstFailure = undefined
   recent = new Tally()
-  if (clients.nowMs() >= SETTLED_MS) settledMib ??= costs.totalMib
   void disruptions.deploy(nameOf(busyToken), describeWrite(busyToken, ++deployments, population))
 }, DEPLOY_EVERY_MS)
 await Promise.all([
@@ -116,7 +129,9 @@ const rows = Object.fromEntries(Object.entries(tallies).map(([name, tally]) => [
 console.table(rows)
 const endSeconds = performance.now() / 1_000
 const instanceSeconds = census.lives.reduce((sum, life) => sum + (life.endedAt ?? endSeconds) - life.startedAt, 0)
-const growth = settledMib && costs.totalMib / settledMib
+const mibBefore = (end: number): number => medianOf(periods.slice(end - MEMORY.median, end).map(({ mib }) => mib))
+const growth =
+  seconds >= MEMORY_SECONDS_MIN ? mibBefore(periods.length) / mibBefore(periods.length - MEMORY.apart) : undefined
 const started = periods.slice(STARTING_PERIODS)
 const worstPeriodP99Ms = Math.max(0, ...started.map(({ p99Ms }) => p99Ms))
 const goals = {
@@ -131,6 +146,7 @@ console.log(
   JSON.stringify({
     ...costs.summarize(),
     medianCores: Number(medianOf(started.map(({ cores }) => cores)).toFixed(2)),
+    medianControlCores: Number(medianOf(started.map(({ controlCores }) => controlCores)).toFixed(3)),
     ...(nginx && { nginx, cpuRatio: Number((costs.cores / nginx.cores).toFixed(2)) }),
     worstPeriodP99Ms,
     growth,
