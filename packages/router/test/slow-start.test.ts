@@ -43,7 +43,7 @@ t.test("a slow answer opens nothing, unless the router's lag explains it", async
   t.strictSame([after(0), after(40)], [4, 6])
 })
 
-t.test('a router that lags far behind with many services ends the slow start for good', async t => {
+t.test('a router that lags behind with many services ends the slow start for good', async t => {
   const after = (lagMs: number, services: number): number => {
     const [w, fakes] = wake(t, 20, 2)
     w.runtime.loadRow(lagMs, services)
@@ -51,7 +51,7 @@ t.test('a router that lags far behind with many services ends the slow start for
     fakes[0]!.end(completed(200))
     return inFlight(w)
   }
-  t.strictSame([after(80, 100), after(80, 2), after(10, 100)], [19, 4, 4])
+  t.strictSame([after(80, 100), after(80, 2), after(15, 100), after(5, 100)], [19, 4, 19, 4])
 })
 
 t.test('the window opens with time from the first request on, and ends by itself', async t => {

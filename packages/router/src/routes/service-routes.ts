@@ -11,10 +11,11 @@ const PRESSURE_MS = 60_000
 /** So many open requests are such a sign. */
 const PRESSURE_REQUESTS = 3
 /**
- * A router passes one request through each slot in a turn of its event loop. At this lag, a slow start would hold a backlog
- * for seconds, so it ends. With fewer services, the lag may come from the very overload that the slow start prevents.
+ * A router passes one request through each slot in a turn of its event loop. A slow start would hold the backlog of a busy
+ * router for seconds, so it ends. The lag is an average that rises slowly, so its bound is low. With fewer services, the lag may
+ * come from the very overload that the slow start prevents.
  */
-const BUSY = { lagMs: 50, services: 20 }
+const BUSY = { lagMs: 10, services: 20 }
 
 /**
  * Returns true for a service with `auto-tune` and the policy `adaptive`. Only the leader knows the policy of a service
