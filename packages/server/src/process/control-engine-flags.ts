@@ -14,8 +14,8 @@ const SEMI_SPACE_MB = 32
  */
 export const NO_PRETENURING = '--no-allocation-site-pretenuring'
 /**
- * V8's most expensive compiler waits for this many calls of a function, instead of 3,000. A leader has thousands of
- * functions that run a few times a second, and compiling them costs more than it saves, just when the cores are full.
+ * V8's most expensive compiler waits for this many calls of a function, instead of 3,000. A new leader would
+ * otherwise compile hundreds of functions in its first minute, when the cores are most likely to be full.
  */
 const TURBOFAN_CALLS = 30_000
 const BYTES_PER_MB = 2 ** 20
