@@ -275,6 +275,21 @@ t.test('a refused request outlasts the replacement of its instance, however many
   t.match(w.counts, { outstanding: 0, successful: 1 })
 })
 
+t.test('an instance that was called unreachable, but stays assigned, serves again after a second', async t => {
+  const w = world(t)
+  w.assign({ a: 1 })
+  w.table.applyAssignment({
+    isFull: false,
+    upserts: [],
+    removals: [],
+    unreachable: [{ serviceId: ID, instanceId: `${ID}.a` }],
+  })
+  const fake = w.request()
+  t.equal(fake.isForwarding, false)
+  w.pass(1_000)
+  t.equal(fake.isForwarding, true)
+})
+
 t.test('the client gets an error after ten unsent attempts and 30 s', async t => {
   const w = world(t)
   w.assign({ a: 1 })

@@ -32,8 +32,11 @@ const NEED_REPEAT_MS = 1_000
 /** Limits the cache of recently announced services. */
 const ANNOUNCED_MAX = 10_000
 
-/** An unreachable instance is ejected for this long, in case the assignment that removes it has not arrived yet. */
-const UNREACHABLE_EJECTION_MS = 3_000
+/**
+ * An unreachable instance is ejected for this long, in case the assignment that removes it has not arrived yet. The time
+ * is short, because the instance's host may be just about to return.
+ */
+const UNREACHABLE_EJECTION_MS = 1_000
 
 /** Limits the API calls and pings that wait for a service to appear or disappear. */
 const ASSIGNMENT_LISTENERS_MAX = 10_000

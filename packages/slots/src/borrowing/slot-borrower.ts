@@ -74,7 +74,7 @@ const KNOWN_ENOUGH = 2
  * How long this router rejects borrowed slots of an instance that has become unreachable. Other routers may keep
  * lending such slots until they also learn that the instance is unreachable.
  */
-const REFUSED_MS = 3_000
+const REFUSED_MS = 1_000
 /** While routes and clients take turns, a slot is reused only for this long, because a lighter one may wait elsewhere. */
 const SORTED_KEEP_MS = 100
 
