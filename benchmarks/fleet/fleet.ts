@@ -16,8 +16,10 @@ const CLUSTER_PORT = 9190
 const STARTING_NICENESS = 10
 const STOP_MS_MAX = 90_000
 const QUESTION_MS_MAX = 3_000
-/** The routers of these hosts are children of the host's launcher. All others are lone processes, as in the chart. */
+/** The routers of these hosts always run. Each other router has a `waiter up --roles router` of its own. */
 export const BUILT_IN_ROUTERS = HOSTS.slice(0, 2)
+/** A launcher restarts its router. The others are lone processes, as in the chart. */
+export const hasLauncher = (machine: string): boolean => HOSTS.includes(machine)
 
 interface Members {
   readonly leader: string | null
@@ -30,7 +32,7 @@ export class Fleet {
   readonly #directory: string
   readonly #program: string
   readonly #hosts = new Map<string, ChildProcess>()
-  readonly #loneRouters = new Map<string, ChildProcess>()
+  readonly #addedRouters = new Map<string, ChildProcess>()
 
   /** @param program the file of the command `waiter` */
   constructor(machines: Machines, directory: string, program: string) {
@@ -50,7 +52,7 @@ export class Fleet {
 
   /** The machines whose routers should be running. */
   get routers(): string[] {
-    return MACHINES.filter(name => BUILT_IN_ROUTERS.includes(name) || this.#loneRouters.has(name))
+    return MACHINES.filter(name => BUILT_IN_ROUTERS.includes(name) || this.#addedRouters.has(name))
   }
 
   startHost(host: string): Promise<void> {
@@ -59,10 +61,11 @@ export class Fleet {
     return this.#start(this.#hosts, host, host, [...roles, ...(isFounder ? [] : this.#joining(host))])
   }
 
-  /** A real machine would have cores of its own. So until the router is ready, it leaves these to the others. */
   async startRouter(machine: string): Promise<void> {
-    const flags = ['--roles', 'router', '--no-launcher', '--cluster-port', String(CLUSTER_PORT + 100)]
-    const started = this.#start(this.#loneRouters, machine, `${machine}-router`, [...flags, ...this.#joining()])
+    const flags = ['--roles', 'router', '--cluster-port', String(CLUSTER_PORT + 100), ...this.#joining()]
+    if (hasLauncher(machine)) return this.#start(this.#addedRouters, machine, `${machine}-router`, flags)
+    const started = this.#start(this.#addedRouters, machine, `${machine}-router`, [...flags, '--no-launcher'])
+    // A real machine would have cores of its own. So until the router is ready, it leaves these to the others.
     const pid = this.findRouterPid(machine)
     setPriority(pid, STARTING_NICENESS)
     await started
@@ -74,16 +77,17 @@ export class Fleet {
   }
 
   async stopRouter(machine: string): Promise<void> {
-    await stop(this.#loneRouters.get(machine), `the router of ${machine}`)
-    this.#loneRouters.delete(machine)
+    await stop(this.#addedRouters.get(machine), `the router of ${machine}`)
+    this.#addedRouters.delete(machine)
   }
 
   findRouterPid(machine: string): number {
-    return this.#loneRouters.get(machine)?.pid ?? this.#findChild(machine, 'router')
+    const parent = this.#addedRouters.get(machine) ?? this.#hosts.get(machine)
+    return hasLauncher(machine) ? findChild(parent, machine, 'router') : (parent?.pid as number)
   }
 
   findControlPid(host: string): number {
-    return this.#findChild(host, 'control')
+    return findChild(this.#hosts.get(host), host, 'control')
   }
 
   /** Returns the leader's host, if three nodes vote, and the leader lists as many routers as should run. */
@@ -122,14 +126,13 @@ export class Fleet {
       throw new Error(`${name} did not start`, { cause })
     })
   }
+}
 
-  #findChild(host: string, role: 'router' | 'control'): number {
-    const launcher = this.#hosts.get(host)?.pid
-    const isWanted = (word: string): boolean => word.includes(`${role}-main`)
-    const child = listProcesses().find(({ parentPid, words }) => parentPid === launcher && words.some(isWanted))
-    if (child === undefined) throw new Error(`${host} has no ${role} process`)
-    return child.pid
-  }
+function findChild(launcher: ChildProcess | undefined, host: string, role: 'router' | 'control'): number {
+  const isWanted = (word: string): boolean => word.includes(`${role}-main`)
+  const child = listProcesses().find(({ parentPid, words }) => parentPid === launcher?.pid && words.some(isWanted))
+  if (child === undefined) throw new Error(`${host} has no ${role} process`)
+  return child.pid
 }
 
 async function stop(child: ChildProcess | undefined, name: string): Promise<void> {

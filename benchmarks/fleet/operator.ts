@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { eventually } from '@waiter/testkit'
 import type { Balancer } from './balancer.ts'
 import type { Clients } from './clients.ts'
-import { BUILT_IN_ROUTERS, type Fleet } from './fleet.ts'
+import { BUILT_IN_ROUTERS, type Fleet, hasLauncher } from './fleet.ts'
 import type { Cut, Episode, Harm } from './history.ts'
 import { MACHINES, type Machines } from './machines.ts'
 import type { Hit, Step } from './plan.ts'
@@ -87,9 +87,9 @@ export class Operator {
   async #restartHosts(first: number): Promise<void> {
     const { fleet } = this.#rig
     for (const host of [...HOSTS.slice(first), ...HOSTS.slice(0, first)]) {
-      const hasLoneRouter = fleet.routers.includes(host) && !BUILT_IN_ROUTERS.includes(host)
-      await Promise.all([fleet.stopHost(host), hasLoneRouter && fleet.stopRouter(host)])
-      await Promise.all([fleet.startHost(host), hasLoneRouter && fleet.startRouter(host)])
+      const hasAddedRouter = fleet.routers.includes(host) && !BUILT_IN_ROUTERS.includes(host)
+      await Promise.all([fleet.stopHost(host), hasAddedRouter && fleet.stopRouter(host)])
+      await Promise.all([fleet.startHost(host), hasAddedRouter && fleet.startRouter(host)])
       await this.#untilWhole()
     }
   }
@@ -141,7 +141,7 @@ export class Operator {
     const pid = fleet.findRouterPid(machine)
     if (hit.kind === 'freeze router') return { harm: harm('frozen'), mend: signal(pid, 'SIGSTOP') }
     signal(pid, 'SIGKILL')
-    const mend = BUILT_IN_ROUTERS.includes(machine) ? undefined : () => fleet.startRouter(machine)
+    const mend = hasLauncher(machine) ? undefined : () => fleet.startRouter(machine)
     return { harm: harm('killed'), mend }
   }
 
