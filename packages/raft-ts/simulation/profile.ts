@@ -105,6 +105,7 @@ export function drawProfile(seed: number, without: ReadonlySet<FaultKind> = new 
           extraTicks: EXTRA_TICKS[seed % EXTRA_TICKS.length]!,
         },
       }),
+      ...(forkPrng(seed, 'profile silence').next() < 0.25 && { silenceTicks: 15 }),
       heartbeatTicks: pick([1, 2, 3]),
       preVote: guard < 0.88,
       checkQuorum: guard < 0.8 || (guard > 0.88 && guard < 0.94),

@@ -16,6 +16,11 @@ export class ElectionTimeout {
     return this.#ticks
   }
 
+  /** For how long a leader or its majority may be silent (rule E16). */
+  get silenceTicks(): number {
+    return Math.max(this.#ticks, this.#settings.silenceTicks ?? 0)
+  }
+
   /** Counts a tick with a leader. Returns true if that has changed the timeout. */
   tickWithLeader(): boolean {
     this.#ledTicks++

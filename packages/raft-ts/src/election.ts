@@ -149,7 +149,9 @@ export function tickElection(machine: Machine, startCampaign: () => void): void 
   machine.electionElapsed++
   const isHastened = machine.hastenedTicks > 0 && --machine.hastenedTicks === 0
   if (!machine.isPromotable) return
-  if (machine.electionElapsed < machine.randomizedElectionTicks && !isHastened) return
+  // Only a leader gets the longer wait, so that a split vote is repeated soon (rule E16).
+  const graceTicks = machine.leader === NONE ? 0 : machine.timeout.silenceTicks - machine.timeout.ticks
+  if (machine.electionElapsed < machine.randomizedElectionTicks + graceTicks && !isHastened) return
   machine.electionElapsed = 0
   startCampaign()
 }

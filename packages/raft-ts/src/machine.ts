@@ -100,9 +100,9 @@ export class Machine {
     return progress !== undefined && !progress.isLearner && this.log.unstable.snapshot === undefined
   }
 
-  /** Whether this node has heard from the current leader within the minimum election timeout. */
+  /** Whether this node has heard from the current leader within the silence that it tolerates. */
   get hearsLeader(): boolean {
-    return this.leader !== NONE && this.electionElapsed < this.timeout.ticks
+    return this.leader !== NONE && this.electionElapsed < this.timeout.silenceTicks
   }
 
   /** Whether this node refuses votes because of its leader (rule E6). */

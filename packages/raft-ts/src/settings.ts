@@ -23,6 +23,11 @@ export interface RaftOptions {
     /** Returns how many ticks longer a leader may be silent at present, because replacing it would cost much (rule E13). */
     readonly extraTicks?: () => number
   }
+  /**
+   * For how many ticks a leader, or a leader's majority, may be silent at least (rule E16). Unlike a larger
+   * `electionTicks`, it slows no election down once it has begun. By default only the election timeout applies.
+   */
+  readonly silenceTicks?: number
   /** Ticks between heartbeats. */
   readonly heartbeatTicks?: number
   /** Runs a pre-vote before each election, so that a rejoining node does not disrupt the leader (rule E4). */
@@ -84,8 +89,8 @@ export interface RaftOptions {
 }
 
 /** Options with every default filled in. */
-export type Settings = Required<Omit<RaftOptions, 'rules' | 'trace' | 'applied' | 'electionBackoff'>> &
-  Pick<RaftOptions, 'electionBackoff'>
+export type Settings = Required<Omit<RaftOptions, 'rules' | 'trace' | 'applied' | 'electionBackoff' | 'silenceTicks'>> &
+  Pick<RaftOptions, 'electionBackoff' | 'silenceTicks'>
 
 const MEBIBYTE = 1024 * 1024
 
@@ -147,12 +152,7 @@ export function resolveSettings(options: RaftOptions): Settings {
   if (settings.readOnly === 'leaseBased' && !settings.checkQuorum) {
     complain('readOnly leaseBased needs checkQuorum: without it a leader that is cut off would answer for ever')
   }
-  if (settings.electionBackoff !== undefined) {
-    const { electionTicksMax, longTermTicks } = settings.electionBackoff
-    if (!(electionTicksMax >= settings.electionTicks)) complain('electionTicksMax must be at least electionTicks')
-    if (!Number.isSafeInteger(longTermTicks) || longTermTicks < 1) complain('longTermTicks must be a positive integer')
-    if (settings.readOnly === 'leaseBased') complain('readOnly leaseBased needs the same timeout on all nodes')
-  }
+  checkLongerTimeouts(settings, complain)
   for (const name of ['maxMessageBytes', 'maxUncommittedBytes', 'maxInflightBytes', 'maxPendingReads'] as const) {
     if (!(settings[name] >= 0)) complain(`${name} must not be negative`)
   }
@@ -160,4 +160,18 @@ export function resolveSettings(options: RaftOptions): Settings {
     if (!(settings[name] >= 1)) complain(`${name} must be at least 1`)
   }
   return settings
+}
+
+function checkLongerTimeouts(settings: Settings, complain: (message: string) => never): void {
+  if (settings.silenceTicks !== undefined) {
+    if (!Number.isSafeInteger(settings.silenceTicks) || settings.silenceTicks < 0)
+      complain('silenceTicks must be a whole number')
+    if (settings.readOnly === 'leaseBased') complain('readOnly leaseBased cannot be combined with silenceTicks')
+  }
+  if (settings.electionBackoff !== undefined) {
+    const { electionTicksMax, longTermTicks } = settings.electionBackoff
+    if (!(electionTicksMax >= settings.electionTicks)) complain('electionTicksMax must be at least electionTicks')
+    if (!Number.isSafeInteger(longTermTicks) || longTermTicks < 1) complain('longTermTicks must be a positive integer')
+    if (settings.readOnly === 'leaseBased') complain('readOnly leaseBased needs the same timeout on all nodes')
+  }
 }

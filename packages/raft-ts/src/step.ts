@@ -67,7 +67,7 @@ export function tick(machine: Machine): void {
 function tickLeader(machine: Machine): void {
   machine.heartbeatElapsed++
   machine.electionElapsed++
-  if (machine.electionElapsed >= machine.timeout.ticks) {
+  if (machine.electionElapsed >= machine.timeout.silenceTicks) {
     machine.electionElapsed = 0
     if (machine.settings.checkQuorum) onCheckQuorum(machine)
     // Abort a leadership transfer that has timed out (rule T3). Then propose to leave joint consensus if that is due,

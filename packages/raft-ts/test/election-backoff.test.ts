@@ -124,3 +124,45 @@ t.test('E12 a back-off below the normal timeout, or together with leases, is ref
   ])
     t.throws(() => open({ ...BACKING_OFF, ...wrong }), { code: 'RAFT_BAD_OPTIONS' })
 })
+
+const SILENCE_TICKS = 8
+const PATIENT = { ...PLAIN, silenceTicks: SILENCE_TICKS }
+
+t.test('E16 a pause of the leader, or of all followers, that is shorter than silenceTicks changes nothing', async t => {
+  for (let seed = 1; seed <= 20; seed++)
+    for (const paused of [[1], [2, 3]]) {
+      const cluster = open(PATIENT, seed)
+      for (let round = 0; round < 10; round++) {
+        run(cluster, 2)
+        run(cluster, SILENCE_TICKS - 2, ...paused)
+      }
+      t.strictSame([termOf(cluster), leaderOf(cluster)], [1, 1])
+    }
+})
+
+t.test('E16 the random part of the wait does not grow, and a leader without a majority steps down', async t => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const cluster = open(PATIENT, seed)
+    const ticks = replaceLeader(cluster)
+    t.ok(ticks >= SILENCE_TICKS - 1 && ticks < SILENCE_TICKS + PLAIN.electionTicks, `replaced after ${ticks} ticks`)
+    const leader = leaderOf(cluster)
+    run(cluster, 2 * SILENCE_TICKS, ...IDS.filter(id => id !== leader))
+    t.strictSame(cluster.leaders, [])
+  }
+})
+
+t.test('E16 a leader that has exited is replaced without a tick, and a node without one campaigns after T', async t => {
+  const cluster = open(PATIENT)
+  cluster.isolate(1)
+  for (const id of [2, 3]) cluster.node(id).raw.reportGone(1)
+  cluster.settle()
+  t.equal(leaderOf(cluster), 2)
+  const leaderless = new TestCluster(IDS.length, { ...PATIENT, random: createPrng(1) })
+  run(leaderless, 2 * PLAIN.electionTicks - 1)
+  t.not(leaderOf(leaderless), 0)
+})
+
+t.test('E16 a silence that is no whole number, or together with leases, is refused', async t => {
+  for (const wrong of [{ silenceTicks: -1 }, { silenceTicks: Number.NaN }, { readOnly: 'leaseBased' as const }])
+    t.throws(() => open({ ...PATIENT, ...wrong }), { code: 'RAFT_BAD_OPTIONS' })
+})

@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
       committedIndex: (conf, acked) => majorityCommitted(voterIds(conf), acked),
       voteResult: (conf, votes) => majorityVote(voterIds(conf), votes),
     },
-    knownSeed: 4,
+    knownSeed: 12,
   },
   {
     name: 'learner-counted',
