@@ -27,15 +27,15 @@ import { reserveFileSystem } from './reserve-file-system.ts'
 import { TimedDisk } from './timed-disk.ts'
 
 /**
- * The leader sends a heartbeat on every tick (200 ms), and is replaced after 400 to 1,000 ms without one. So a process
- * can pause for about 400 ms without losing leadership. Each tick wakes three processes for about 100 µs, which is half
- * the CPU time of an idle node. If the leader's process exits, the election starts at once (raft-ts, E10).
+ * The leader sends a heartbeat on every tick (200 ms). An election starts within 600 ms after `leaderSilenceMs` have
+ * passed without one (raft-ts, E16), or at once if the leader's process exits (E10). Each tick wakes three processes for
+ * about 100 µs, which is half the CPU time of an idle node.
  */
 const TICK_MS = 200
 /**
  * On a host that is short of CPU, a new leader pauses like the one before, and each takeover adds work. So after terms
  * of less than 30 s, the pause that is tolerated grows to 2.2 s (raft-ts, E12). A leader without a majority then steps
- * down within 4.8 s, well before it would declare other hosts dead.
+ * down within 4.8 s, or 8.4 s with the longest `leaderSilenceMs`. That is before it would declare other hosts dead.
  */
 const ELECTION_BACKOFF = { electionTicksMax: 12, longTermTicks: 150 }
 /**
@@ -49,11 +49,11 @@ const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
 const KEY_BYTES = 32
 /** How often this node looks whether its wall clock was set. */
 const CLOCK_LOOK_MS = 2_000
-/** The timeout of a leadership transfer. An election takes no longer than this. */
+/** The timeout of a leadership transfer. Waiting for an election takes about as long. */
 const HAND_OVER_MS = 1_000
 /**
- * For how many ticks the leader watches to see which members respond. Raft clears its activity flags at each election
- * timeout, so the watch lasts longer than an election timeout plus a heartbeat interval.
+ * For how many ticks the leader watches to see which members respond. Raft clears its activity flags from time to time,
+ * so the watch lasts for several heartbeats.
  */
 const LISTEN_LOOKS = RAFT.electionTicks + RAFT.heartbeatTicks + 1
 
@@ -82,6 +82,8 @@ export interface RaftMemberOptions {
   readonly release: string
   readonly raft: RaftStart
   readonly bind: Bind & { readonly advertise: string }
+  /** For how long a leader may be silent before it is replaced. */
+  readonly leaderSilenceMs: number
   readonly secret: string
   readonly calls: ClusterCalls
   readonly log: Logger
@@ -156,6 +158,8 @@ export class RaftMember implements MemberNode {
     // A leader adds nothing, because it notices silent members by this timeout.
     const extraTicks = (): number =>
       store?.node.role === 'follower' ? Math.min(EXTRA_TICKS_MAX, store.size / RECORDS_PER_TICK) : 0
+    // The first tick may come right after a heartbeat.
+    const silenceTicks = Math.ceil(options.leaderSilenceMs / TICK_MS) + 1
     store = await openRaftStore({
       id: raft.id,
       storage,
@@ -163,7 +167,7 @@ export class RaftMember implements MemberNode {
       summarize: summarizeToken,
       checkpoint: { path: join(raft.directory, 'checkpoint'), writer: `${raft.group} ${options.release}` },
       ...(isFounding ? { bootstrap: raft.firstMembers, bootstrapTerm: raft.firstTerm } : {}),
-      raft: { ...RAFT, electionBackoff: { ...ELECTION_BACKOFF, extraTicks } },
+      raft: { ...RAFT, silenceTicks, electionBackoff: { ...ELECTION_BACKOFF, extraTicks } },
       ticker: createIntervalTicker(TICK_MS),
       forward: async (leader, command, timeoutMs) => {
         const address = book.get(leader)?.grpc

@@ -68,6 +68,15 @@ const cluster = section('The cluster, and how its nodes reach each other.', {
         'TCP, and the second port of a router process also uses UDP. 0 means any free ports. The default is ' +
         '9190 if other hosts can reach this one, and any free ports otherwise.',
     ),
+  'leader-silence-ms': z
+    .int()
+    .min(400)
+    .max(4_000)
+    .default(1_000)
+    .describe(
+      'A leader that hangs or is cut off is replaced after at least this time. Raise it on all control nodes if ' +
+        'busy hosts cause elections. A leader whose process has ended is replaced at once.',
+    ),
   'replace-voter-after-ms': ms(
     300_000,
     'A voting control node that is unreachable for this long loses its vote, and another control node ' +

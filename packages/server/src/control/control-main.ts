@@ -108,6 +108,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     release: VERSION,
     raft: message.raft,
     bind: raftBind,
+    leaderSilenceMs: message.settings['cluster-config']['leader-silence-ms'],
     secret,
     calls,
     log,
