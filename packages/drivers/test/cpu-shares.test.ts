@@ -55,11 +55,13 @@ t.test(
 function createInstance(answer: () => Promise<boolean> = async () => true) {
   const divisors: number[] = []
   const record = { instanceId: 's.1', healthyAtMs: 1 as number | null, endedAtMs: null as number | null }
-  const shareCpu = (divisor: number): Promise<boolean> => {
+  const crowds: number[] = []
+  const shareCpu = (divisor: number, crowd: number): Promise<boolean> => {
+    crowds.push(crowd)
     divisors.push(divisor)
     return answer()
   }
-  return { record, workload: { shareCpu }, divisors }
+  return { record, workload: { shareCpu }, divisors, crowds }
 }
 
 t.test('the weight of a service is divided among the instances that serve', async t => {
@@ -69,16 +71,37 @@ t.test('the weight of a service is divided among the instances that serve', asyn
   starting.record.healthyAtMs = null
   const others = Array.from({ length: 8 }, () => createInstance())
   for (const count of [0, 3, 4, 8, 0]) {
-    shares.divide([first, starting, ...others.slice(0, count)])
+    shares.divide('s', [first, starting, ...others.slice(0, count)])
     await clock.advance(2_000)
   }
   t.strictSame([first.divisors, starting.divisors], [[1, 4, 8, 1], []])
 })
 
+t.test('many services lower the weight of all, until they have ended', async t => {
+  const clock = new VirtualClock()
+  const shares = new CpuShares(clock, silentLogger)
+  const first = createInstance()
+  shares.divide('first', [first])
+  const others = Array.from({ length: 99 }, () => createInstance())
+  for (const [services, crowd] of [
+    [5, 1],
+    [6, 2],
+    [11, 2],
+    [12, 4],
+    [100, 4],
+    [1, 1],
+  ] as const) {
+    for (const [at, other] of others.entries()) shares.divide(`s${at}`, at < services - 1 ? [other] : [])
+    await clock.advance(60_000)
+    t.equal(first.crowds.at(-1), crowd, `${services} services`)
+  }
+  t.strictSame(first.divisors, [1, 1, 1, 1])
+})
+
 t.test('a change that is put off is repeated ten times at most, and one that fails is not', async t => {
   const clock = new VirtualClock()
   const instances = [createInstance(async () => false), createInstance(() => Promise.reject(new Error('no')))]
-  new CpuShares(clock, silentLogger).divide(instances)
+  new CpuShares(clock, silentLogger).divide('s', instances)
   await clock.advance(60_000)
   t.strictSame(
     instances.map(({ divisors }) => divisors.length),

@@ -141,7 +141,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     for (const [place, instance] of adopted.entries()) instance.start(place)
     for (const instance of adopted) this.#standby.follow(instance)
     for (const instance of adopted) this.#options.observer?.follow(instance)
-    for (const { running } of services.values()) this.#cpuShares.divide(running.values())
+    for (const [id, { running }] of services) this.#cpuShares.divide(id, running.values())
     this.#containers?.open()
     for (const service of doomed)
       void this.#discard(service, 'Service deleted', computeStopGraceMs(service.definition.effective))
@@ -540,7 +540,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     }
     this.#hub.publish({ kind: 'instance', instance: record })
     this.#launcher.noteChange(instance)
-    if (instance.workload.shareCpu !== undefined) this.#cpuShares.divide(service.running.values())
+    if (instance.workload.shareCpu !== undefined) this.#cpuShares.divide(record.serviceId, service.running.values())
   }
 
   #onFailure(instance: Instance): void {

@@ -67,7 +67,7 @@ export class ProcessWorkload implements Workload {
     this.stored = { pid, startTicks, ...(cgroup === null ? {} : { cgroup: cgroup.path }) }
     if (cgroup !== null && context.cgroups?.services) return
     const niceness = new Niceness()
-    this.shareCpu = async divisor => niceness.set(await this.#listProcesses(), divisor)
+    this.shareCpu = async (divisor, crowd) => niceness.set(await this.#listProcesses(), divisor, crowd)
   }
 
   watch(observer: WorkloadObserver): void {

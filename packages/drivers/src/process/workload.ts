@@ -67,8 +67,10 @@ export interface Workload {
   /**
    * Gives the workload this fraction (1 / `divisor`) of its service's CPU weight. Resolves with false if that should be
    * tried again. Absent if the cgroup of the service divides the weight.
+   *
+   * @param crowd grows with the number of services on the host. It further divides a weight that competes with Waiter's.
    */
-  readonly shareCpu?: ((divisor: number) => Promise<boolean>) | undefined
+  readonly shareCpu?: ((divisor: number, crowd: number) => Promise<boolean>) | undefined
   /** Measures memory, its peak and CPU time at once. This is cheap enough to do for all instances. */
   readUsage(): PendingReading
   /**

@@ -6,11 +6,11 @@ import { eventually } from '@waiter/testkit'
 import { createExampleDefinition, followTask } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import type { InstanceRecord } from '../../../schedulers/src/scheduler.ts'
+import { HostTaskRunner } from '../../src/applications/host/tasks/host-task-runner.ts'
+import { ProcessTasks } from '../../src/applications/host/tasks/process-tasks.ts'
 import { locateCgroup, readCgroupFacts } from '../../src/process/cgroup-place.ts'
 import { listThreads } from '../../src/process/cpu/cpu-activity.ts'
 import { findCpuPlace, findFolder } from '../../src/process/cpu/service-cgroups.ts'
-import { HostTaskRunner } from '../../src/applications/host/tasks/host-task-runner.ts'
-import { ProcessTasks } from '../../src/applications/host/tasks/process-tasks.ts'
 import { CGROUP_PLACE } from '../support/cgroup-modes.ts'
 import { healthyCommand } from '../support/commands.ts'
 import { FENCE, openScheduler } from '../support/open.ts'
@@ -36,6 +36,10 @@ t.test('without cgroups, instances become nicer as their number grows, and Waite
   await eventually(() => both.every(one => hasNice(pidOf(one), 6)) || undefined, 'a quarter of the weight each')
   await scheduler.kill({ ...both.find(one => pidOf(one) !== first)!, graceMs: 0, reason: 'Test' }, FENCE)
   await eventually(() => hasGroupNice(first, 3) || undefined, 'half the weight again')
+  const threadNice = getPriority(first)
+  for (const id of 'abcde') await scheduler.create(createExampleDefinition(id, healthyCommand()), 1, FENCE)
+  await eventually(() => hasGroupNice(first, 6) || undefined, 'a quarter of the weight among six services')
+  t.equal(getPriority(first), threadNice)
   t.strictSame(readOwn(), own)
 })
 

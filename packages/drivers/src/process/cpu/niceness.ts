@@ -26,8 +26,12 @@ export class Niceness {
   /** The value that the threads have from Waiter. A thread with a higher one has chosen it, and keeps it. */
   #given = getPriority()
 
-  /** @returns false if Linux asks to try again, because it lets a user change only ten autogroups a second */
-  set(processes: readonly ProcessStat[], divisor: number): boolean {
+  /**
+   * @param crowd further divides the session's weight. All of Waiter's processes are one session, which many busy
+   *   services would leave so little time that the leader is lost. As threads, these processes have a weight each.
+   * @returns false if Linux asks to try again, because it lets a user change only ten autogroups a second
+   */
+  set(processes: readonly ProcessStat[], divisor: number, crowd: number): boolean {
     const steps = computeNiceSteps(divisor)
     const nice = Math.min(NICE_MAX, getPriority() + (mayLowerNice() ? steps : Math.min(steps, LASTING_STEPS_MAX)))
     for (const thread of processes.flatMap(({ pid }) => listThreads(pid))) {
@@ -40,7 +44,8 @@ export class Niceness {
     }
     this.#given = nice
     const bySession = new Map(processes.map(({ session, pid }) => [session, pid]))
-    return [...bySession.values()].every(pid => setAutogroup(pid, Math.min(NICE_MAX, steps)))
+    const sessionNice = Math.min(NICE_MAX, computeNiceSteps(divisor * crowd))
+    return [...bySession.values()].every(pid => setAutogroup(pid, sessionNice))
   }
 }
 
