@@ -33,6 +33,12 @@ tests:
       # Prometheus has just begun to scrape this node, so its failures may be old.
       - { series: 'waiter_control_up{job="j",instance="b"}', values: "_x20 1x20" }
       - { series: 'waiter_instance_failures_total{job="j",instance="b",service="old"}', values: "_x20 9x20" }
+      # The autoscaler tolerates 0.55 cores. Router b is full for five minutes.
+      - { series: 'waiter_process_cpu_seconds_total{job="j",instance="a"}', values: "0+33x40" }
+      - { series: 'waiter_process_cpu_seconds_total{job="j",instance="b"}', values: "0+33x10 390+60x4 663+33x25" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="j",instance="b",le="0.1"}', values: "0+99x10 990x4 1089+99x25" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="j",instance="b",le="0.5"}', values: "0+100x40" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="j",instance="b",le="+Inf"}', values: "0+100x40" }
       # A tenth of this disk is 100 GB.
       - { series: 'waiter_disk_size_bytes{job="j",instance="a"}', values: "1e12x40" }
       - { series: 'waiter_disk_free_bytes{job="j",instance="a"}', values: "1e11x40" }
@@ -70,6 +76,26 @@ tests:
           - { labels: '{alertname="WaiterDown",job="down"}', value: 1 }
           - { labels: '{alertname="WaiterDown",job="gone"}', value: 1 }
           - { labels: '{alertname="WaiterNodeDown",job="j",instance="d"}', value: 1 }
+
+  - name: the routers of one cluster are too few, and in another only one router process is full
+    interval: 1m
+    input_series:
+      - { series: 'waiter_info{job="few",instance="a"}', values: "1x30" }
+      - { series: 'waiter_process_cpu_seconds_total{job="few",instance="a",worker="1"}', values: "0+39x30" }
+      - { series: 'waiter_process_cpu_seconds_total{job="few",instance="a",worker="2"}', values: "0+36x30" }
+      - { series: 'waiter_process_cpu_seconds_total{job="uneven",instance="b",worker="1"}', values: "0+60x30" }
+      - { series: 'waiter_process_cpu_seconds_total{job="uneven",instance="b",worker="2"}', values: "0+6x30" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="0.1"}', values: "0+5x30" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="0.5"}', values: "0+10x30" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="+Inf"}', values: "0+10x30" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="2",le="0.1"}', values: "0+600x30" }
+      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="2",le="+Inf"}', values: "0+600x30" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="WaiterRoutersBusy",job="few"}', value: 1 }
+          - { labels: '{alertname="WaiterRouterLags",job="uneven",instance="b"}', value: 1 }
 
   - name: disks are slow, hang, or run out of inodes, and certificates run out
     interval: 1m

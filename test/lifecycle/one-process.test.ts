@@ -20,6 +20,8 @@ t.test('a control node and a router run in one process each', async t => {
   t.strictSame([childrenOf(control), childrenOf(router)], [[], []])
   t.match(readFileSync(`/proc/${router.pid}/cmdline`, 'utf8'), '--max-semi-space-size=8', 'a router keeps its V8 flags')
 
+  t.equal((await router.request({ path: '/ready?unless-all=true' })).status, 200, 'it is ready without any token')
+
   await postToken(router, 'greeter', helloService('greeter', { 'run-as-user': 'admin', 'min-instances': 1 }))
   t.equal((await router.request({ headers: { 'x-waiter-token': 'greeter' } })).status, 200)
 

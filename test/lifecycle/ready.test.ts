@@ -10,7 +10,8 @@ t.test('/ready fails while the leader and the other node are silent', async t =>
     eventually(async () => (await statusOf('/ready')) === status || undefined, `/ready to answer ${status}`, {
       everyMs: 500,
     })
-  t.equal(await statusOf('/ready'), 200)
+  for (const path of ['/ready', '/ready?unless-all=true'])
+    t.equal(await statusOf(path), 200, 'a cluster without tokens is ready')
   const control = controlPidOf(waiter, 'node-1')
   const otherRouter = Number(/"pid":(\d+),"hostname":"[^"]*","name":"node-2-router/.exec(waiter.log())?.[1])
   try {

@@ -26,7 +26,7 @@ const SHORT_RULES = RULES.replaceAll(/(?<=\[|offset )(\d+)m\b/g, (_, minutes) =>
 )
 /** A start, an election or a busy machine meets the conditions of these alerts for a moment. */
 const PASSING =
-  /Waiter(Down|NodeDown|NoLeader|ControlNodeDown|RouterCutOff|SlowDisk|RedisDown|PlatformDown|RequestsWait)/
+  /Waiter(Down|NodeDown|NoLeader|ControlNodeDown|RouterCutOff|RoutersBusy|RouterLags|SlowDisk|RedisDown|PlatformDown|RequestsWait)/
 const PATIENT = { timeoutMs: 120_000, everyMs: 1_000 }
 const DISK_MIB = 64
 /** Mounts a small disk over the data directory, in a mount namespace that ends with Waiter. */
@@ -217,8 +217,8 @@ t.test('Prometheus watches a cluster', { skip }, async t => {
 
   t.strictSame(
     ALERTS.map(({ alert }) => alert).filter(alert => !fired.has(alert)),
-    ['WaiterSlowDisk', 'WaiterMoreInstancesDoNotHelp'],
-    'only the rule tests have a slow disk and a lasting overload',
+    ['WaiterRoutersBusy', 'WaiterRouterLags', 'WaiterSlowDisk', 'WaiterMoreInstancesDoNotHelp'],
+    'only the rule tests have full routers, a slow disk and a lasting overload',
   )
 })
 

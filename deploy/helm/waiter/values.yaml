@@ -77,7 +77,7 @@ control:
   nodeSelector: {}
   tolerations: []
   affinity: {}
-  # Empty means that the pods spread over nodes where they can.
+  # Empty means that the pods spread over nodes where they can, and over zones unless `affinity` has a podAntiAffinity.
   topologySpreadConstraints: []
   priorityClassName: ""
   podAnnotations: {}
@@ -85,7 +85,7 @@ control:
 router:
   minReplicas: 2
   maxReplicas: 20
-  # The CPU use for each pod at which routers are added. A router process can use one core.
+  # The CPU use for each pod at which routers are added (docs/operations/sizing.md). A router process can use one core.
   targetCpu: 500m
   # The volume for the request log, and for a backup that is being restored. Empty means an emptyDir of 5 GiB.
   volume: {}

@@ -53,6 +53,15 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - podAffinityTerm:
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/component: control
+                topologyKey: topology.kubernetes.io/zone
+              weight: 100
       terminationGracePeriodSeconds: 130
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
@@ -108,11 +117,10 @@ spec:
             requests:
               cpu: 250m
               memory: 512Mi
-          # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
+          # There is no liveness probe: a failed process ends its container, and a restart cures neither overload nor a lost quorum.
           readinessProbe:
             httpGet: { port: http, path: "/status" }
             periodSeconds: 5
-            # Removing a slow router would overload the others. A terminating pod is removed without this probe.
             timeoutSeconds: 17
           volumeMounts:
             - { name: data, mountPath: /var/lib/waiter }

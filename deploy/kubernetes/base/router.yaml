@@ -61,6 +61,15 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - podAffinityTerm:
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/component: router
+                topologyKey: topology.kubernetes.io/zone
+              weight: 100
       terminationGracePeriodSeconds: 130
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
@@ -124,12 +133,14 @@ spec:
             tcpSocket: { port: http }
             periodSeconds: 2
             failureThreshold: 90
-          # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
+          # There is no liveness probe: a failed process ends its container, and a restart cures neither overload nor a lost quorum.
           readinessProbe:
             httpGet: { port: http, path: "/ready?unless-all=true" }
             periodSeconds: 5
-            # Removing a slow router would overload the others. A terminating pod is removed without this probe.
-            timeoutSeconds: 17
+            # A frozen router leaves the Service within 18 s. Removing a slow one would overload the others, so one probe
+            # gets all of that time. A terminating pod is removed without this probe.
+            timeoutSeconds: 13
+            failureThreshold: 1
           volumeMounts:
             - { name: data, mountPath: /var/lib/waiter }
             - { name: config, mountPath: /etc/waiter/config, readOnly: true }

@@ -73,6 +73,25 @@ spec:
             summary: A router process at {{ $labels.instance }} does not answer, but still gets connections. Kill it if it hangs.
             runbook_url: docs/operations/alerts.md#waiterrouterhangs
 
+        # The chart's autoscaler keeps this average at 0.5, and tolerates a tenth more. See docs/operations/sizing.md.
+        - alert: WaiterRoutersBusy
+          expr: |
+            avg by (job) (rate(waiter_process_cpu_seconds_total[5m])) > 0.6
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: The average router process uses {{ $value | humanizePercentage }} of a core. Add routers.
+            runbook_url: docs/operations/alerts.md#waiterroutersbusy
+
+        - alert: WaiterRouterLags
+          expr: |
+            max by (job, instance) (histogram_quantile(0.9, rate(waiter_event_loop_delay_seconds_bucket[5m]))) > 0.1
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: A router process at {{ $labels.instance }} delays its requests, because it is saturated or gets too little CPU.
+            runbook_url: docs/operations/alerts.md#waiterrouterlags
+
         - alert: WaiterPlatformDown
           expr: |
             max by (job, platform) (waiter_platform_up) == 0

@@ -185,6 +185,67 @@ t.test('a router that never listens is restarted while Helm still waits', { skip
   t.equal(probeOf('StatefulSet'), undefined, 'a control node may take any time to read its log')
 })
 
+t.test('a frozen router leaves the Service within 20 s, a busy one stays, and no probe restarts either', async t => {
+  for (const name of ['router', 'control']) {
+    const [pod] = podsOf(parseManifests(readFileSync(`deploy/kubernetes/base/${name}.yaml`, 'utf8')))
+    const { readinessProbe, livenessProbe } = pod.spec.containers[0]
+    t.equal(livenessProbe, undefined)
+    if (name === 'control') continue
+    const { periodSeconds, timeoutSeconds, failureThreshold } = readinessProbe
+    t.ok(periodSeconds + failureThreshold * Math.max(periodSeconds, timeoutSeconds) < 20)
+    t.ok(timeoutSeconds >= 10, 'a slow answer is enough')
+  }
+})
+
+t.test('pods prefer different zones and nodes, unless the values place them', { skip }, async t => {
+  const nodeAffinity = { preferredDuringSchedulingIgnoredDuringExecution: [] }
+  const podAntiAffinity = { requiredDuringSchedulingIgnoredDuringExecution: [] }
+  const apart = (component: string) => {
+    const labelSelector = { matchLabels: { 'app.kubernetes.io/component': component } }
+    const podAffinityTerm = { topologyKey: 'topology.kubernetes.io/zone', labelSelector }
+    return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } }
+  }
+  const placementOf = async (values: object) => {
+    const objects = await render(values)
+    return ['StatefulSet', 'Deployment'].map(kind => {
+      const { affinity, topologySpreadConstraints } = find(objects, kind, '').spec.template.spec
+      return [affinity, topologySpreadConstraints.map(({ topologyKey }: Manifest) => topologyKey)]
+    })
+  }
+  const byNode = ['kubernetes.io/hostname']
+  t.strictSame(await placementOf({ router: { affinity: { nodeAffinity } } }), [
+    [apart('control'), byNode],
+    [{ nodeAffinity, ...apart('router') }, byNode],
+  ])
+  const control = { topologySpreadConstraints: [{ topologyKey: 'rack' }] }
+  t.strictSame(await placementOf({ control, router: { affinity: { podAntiAffinity } } }), [
+    [undefined, ['rack']],
+    [{ podAntiAffinity }, byNode],
+  ])
+})
+
+t.test('the manual, the autoscaler and the alert agree on when to add routers', async t => {
+  const page = readFileSync('docs/operations/sizing.md', 'utf8')
+  const [, query, cores] = /```promql\n(.+) > ([\d.]+)\n/.exec(page) ?? []
+  const routers = parseManifests(readFileSync('deploy/kubernetes/base/router.yaml', 'utf8'))
+  t.strictSame(find(routers, 'HorizontalPodAutoscaler', '').spec.metrics, [
+    {
+      type: 'Resource',
+      resource: { name: 'cpu', target: { type: 'AverageValue', averageValue: `${Number(cores) * 1_000}m` } },
+    },
+  ])
+  t.equal(parse(readFileSync('deploy/kubernetes/waiter.yaml', 'utf8')).workers, 1, 'a pod is one router process')
+  const { expr } = parse(readFileSync('deploy/grafana/alerts.yaml', 'utf8'))
+    .groups.flatMap(({ rules }: Manifest) => rules)
+    .find(({ alert }: Manifest) => alert === 'WaiterRoutersBusy')
+  const [alertQuery, alertCores] = expr.trim().split(' > ')
+  t.equal(alertQuery, query)
+  const AUTOSCALER_TOLERANCE = 1.1
+  t.ok(Number(alertCores) > Number(cores) * AUTOSCALER_TOLERANCE, 'the alert is quiet while the autoscaler keeps up')
+  for (const text of [page, readFileSync('docs/operations/alerts.md', 'utf8')])
+    t.match(text, `more than ${alertCores} of a core`)
+})
+
 t.test('every way from outside leads to the public port, and DNS names to the first one', { skip }, async t => {
   const objects = await render({
     hosts: { api: ['waiter.example.com'] },

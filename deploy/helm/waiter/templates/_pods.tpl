@@ -36,6 +36,12 @@ securityContext:
 {{- $text := include "waiter.config" $root }}
 {{- $config := fromYaml $text }}
 {{- $noticeMs := max (get $config "shutdown-notice-ms") (dig "scheduler-config" "hosts" "move-timeout-ms" 30000 $config) }}
+{{- /* A spread constraint for zones would turn off the one for nodes wherever nodes have no zone. An affinity does not. */}}
+{{- $affinity := deepCopy ($own.affinity | default dict) }}
+{{- if not (or $own.topologySpreadConstraints (hasKey $affinity "podAntiAffinity")) }}
+{{- $term := dict "topologyKey" "topology.kubernetes.io/zone" "labelSelector" (dict "matchLabels" (dict "app.kubernetes.io/component" $component)) }}
+{{- $_ := set $affinity "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term))) }}
+{{- end }}
 metadata:
   labels: { app.kubernetes.io/name: waiter, app.kubernetes.io/component: {{ $component }} }
   annotations:
@@ -46,7 +52,7 @@ spec:
   {{- else }}
   automountServiceAccountToken: false
   {{- end }}
-  {{- include "waiter.pod" (list $root $own) | nindent 2 }}
+  {{- include "waiter.pod" (list $root (merge (dict "affinity" $affinity) (omit $own "affinity"))) | nindent 2 }}
   terminationGracePeriodSeconds: {{ div (add $noticeMs (get $config "shutdown-grace-ms") 10000) 1000 }}
   topologySpreadConstraints:
     {{- with $own.topologySpreadConstraints }}
@@ -137,12 +143,18 @@ spec:
         periodSeconds: 2
         failureThreshold: 90
       {{- end }}
-      # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
+      # There is no liveness probe: a failed process ends its container, and a restart cures neither overload nor a lost quorum.
       readinessProbe:
         httpGet: { port: http, path: {{ ternary "/status" "/ready?unless-all=true" $isControl | quote }} }
         periodSeconds: 5
-        # Removing a slow router would overload the others. A terminating pod is removed without this probe.
+        {{- if $isControl }}
         timeoutSeconds: 17
+        {{- else }}
+        # A frozen router leaves the Service within 18 s. Removing a slow one would overload the others, so one probe
+        # gets all of that time. A terminating pod is removed without this probe.
+        timeoutSeconds: 13
+        failureThreshold: 1
+        {{- end }}
       volumeMounts:
         - { name: data, mountPath: /var/lib/waiter }
         - { name: config, mountPath: /etc/waiter/config, readOnly: true }
