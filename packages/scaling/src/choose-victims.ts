@@ -74,8 +74,8 @@ function isQuiet(instance: VictimCandidate, input: ChooseVictimsInput): boolean 
 }
 
 /**
- * Orders idle instances first, then expired, unhealthy and ejected ones, then those whose sessions have been idle
- * longest, then those that load balancing prefers least.
+ * Orders idle instances first, then expired, unhealthy, ejected and starting ones, then those whose sessions have been
+ * idle longest, then those that load balancing prefers least.
  */
 function compareVictims(loadBalancing: LoadBalancing, a: VictimCandidate, b: VictimCandidate): number {
   return (
@@ -83,6 +83,7 @@ function compareVictims(loadBalancing: LoadBalancing, a: VictimCandidate, b: Vic
     first(a.isExpired, b.isExpired) ||
     first(a.health === 'unhealthy', b.health === 'unhealthy') ||
     first(a.isEjected, b.isEjected) ||
+    first(a.health === 'starting', b.health === 'starting') ||
     first(a.lastSessionMs === undefined, b.lastSessionMs === undefined) ||
     (a.lastSessionMs ?? 0) - (b.lastSessionMs ?? 0) ||
     compareAge(a.isExpired || loadBalancing === 'youngest', a, b)

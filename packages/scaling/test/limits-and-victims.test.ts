@@ -152,6 +152,11 @@ for (const [sentence, instances, expected] of [
     'x u e',
   ],
   [
+    'V4 starting before healthy, even if it seems older',
+    [candidate('h', { startedAtMs: 2 }), candidate('s', { startedAtMs: 1, health: 'starting' })],
+    's h',
+  ],
+  [
     'V4 the youngest of equals',
     [candidate('a', { startedAtMs: 1 }), candidate('b', { startedAtMs: 3 }), candidate('c', { startedAtMs: 2 })],
     'b c a',

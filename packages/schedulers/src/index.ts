@@ -47,6 +47,7 @@ export type {
   Scheduler,
   SchedulerEvent,
   ServiceRecord,
+  ServiceInUse,
   SilentHost,
 } from './scheduler.ts'
 export type { StandbyNote, StandbyRecord } from './standby.ts'

@@ -97,6 +97,11 @@ export interface Scheduler {
    */
   findSilentHosts?(matches: (definition: ServiceDefinition) => boolean): readonly SilentHost[]
   /**
+   * Lists these instances from now on, as `isHearsay`, if they may run on a host that has never answered this leader.
+   * That ends when a host lists them, or when all hosts have answered.
+   */
+  keepInUse?(services: readonly ServiceInUse[]): void
+  /**
    * Lists the places at which the service has lately failed to start, oldest failure first. Absent if the platform
    * chooses the places itself.
    */
@@ -304,6 +309,15 @@ export type InstanceFlag =
   | 'ssl-exception'
   | 'expired'
 
+/** What a router knows of the instances to which it sends a service's requests. */
+export interface ServiceInUse {
+  readonly definition: ServiceDefinition
+  readonly instances: readonly Pick<
+    InstanceRecord,
+    'instanceId' | 'host' | 'port' | 'extraPorts' | 'startedAtMs' | 'logDirectory'
+  >[]
+}
+
 export interface InstanceRecord extends InstanceRef {
   readonly state: InstanceState
   /** The address that responded, or that will be tried, such as `127.0.0.4` or `::1`. */
@@ -338,6 +352,8 @@ export interface InstanceRecord extends InstanceRef {
    * the host is reported as unreachable.
    */
   readonly isStillChecked?: true
+  /** Set if only routers have reported the instance. It counts as `given-up`, although it may have just answered. */
+  readonly isHearsay?: true
   /** Set if the platform can remove the instance even though its host is unreachable. */
   readonly isRemovable?: true
   /** Set if the platform is unreachable, so the instance cannot be stopped. Its health is still checked. */

@@ -89,6 +89,13 @@ export function createAnswers({
       endedMarks: processMarks.filter(hasProcessEnded),
       lenderIds: [...new Set(table.exchangeCounts()?.borrowedNow.map(({ routerId }) => routerId))],
     }),
+    'instances-in-use': async ({ serviceIds }) =>
+      serviceIds
+        .flatMap(id => table.getActive(id) ?? [])
+        .map(({ definition, leases }) => ({
+          definitionJson: JSON.stringify(definition),
+          instances: [...leases.values()],
+        })),
     'acme-challenge': async ({ name, token }) => (await acme?.confirmChallenge(name, token)) ?? false,
     'scheduled-call': async order => (await scheduledCalls?.begin(order)) ?? false,
     callers: async ({ serviceId, suspects }) => await findCallers(table.get(serviceId), suspects),

@@ -8,7 +8,6 @@ import {
   type ServiceDefinition,
   STORE_PREFIXES,
 } from '@waiter/services'
-import type { ExpectedRouters } from '@waiter/slots'
 import { StoreMirror } from '@waiter/store/port'
 import { InstanceLocks } from '../locks/instance-locks.ts'
 import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
@@ -19,6 +18,7 @@ import { StandbyKeeper } from '../scaling/standby-keeper.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
 import { isDormant } from '../services/is-dormant.ts'
 import { ManagedService } from '../services/managed-service.ts'
+import { isAnyHostUnheard } from '../services/may-run-unseen.ts'
 import type { Migrations } from '../services/migrations.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
@@ -248,13 +248,16 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   /**
-   * @param expected routers that may still use the service; absent for a new service
    * @param sourceTokens the tokens that refer to the service, if known; its definition depends on them
    */
   #adopt(
     definition: ServiceDefinition,
-    { expected, sourceTokens }: { expected?: ExpectedRouters; sourceTokens?: readonly SourceToken[] },
+    { isRunning = false, sourceTokens }: { isRunning?: boolean; sourceTokens?: readonly SourceToken[] },
   ): ManagedService {
+    // Routers that have not attached yet may have slots, also of instances that a host has yet to report.
+    const mayBeInUse = isRunning || isAnyHostUnheard(this.#state.scheduler)
+    if (mayBeInUse) for (const routerId of this.#routers.lostIds) this.#subscriptions.expect(routerId)
+    const expected = mayBeInUse ? this.#subscriptions.expected : undefined
     const service = new ManagedService(definition, this.#state.clock.nowMs(), expected)
     service.startWatch.startingSinceMs = this.#state.clock.wallMs()
     this.#state.services.set(service.id, service)
@@ -303,10 +306,9 @@ export class ServiceLifecycle implements ServiceCommands {
     if (scaler.choice !== before || service.requested === 0) this.#state.touch(service)
   }
 
-  /** Adopts a service that already runs. Routers that have not attached yet may still be using it. */
+  /** Adopts a service that already runs. */
   adoptRunning(definition: ServiceDefinition): ManagedService {
-    for (const routerId of this.#routers.lostIds) this.#subscriptions.expect(routerId)
-    return this.#adopt(definition, { expected: this.#subscriptions.expected })
+    return this.#adopt(definition, { isRunning: true })
   }
 
   /** Sends the current definition to the scheduler. */

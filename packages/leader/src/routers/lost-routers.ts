@@ -42,6 +42,11 @@ export class LostRouters {
     return this.#lost.has(routerId)
   }
 
+  /** Returns true if the router has never been attached to this leader. */
+  isMissing(routerId: RouterId): boolean {
+    return this.#lost.get(routerId)?.wasAttached === false
+  }
+
   /**
    * Starts the timeout of a lost router.
    *

@@ -1,6 +1,6 @@
 import { type RouterId, type ServiceId, WaiterError } from '@waiter/base'
 import { notLeader } from '@waiter/protocol'
-import type { PlatformStatus } from '@waiter/schedulers'
+import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import { leasesOf } from '../services/service-leases.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { RouterSession, type SessionSource, type SessionStream } from '../state/router-session.ts'
@@ -12,6 +12,7 @@ import { isReachableByOthers } from './reachability.ts'
 import type { RouterQuestions } from './router-questions.ts'
 import { isSameWorker, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
 import type { Subscriptions } from './subscriptions.ts'
+import { adoptUnknownInstances, findUnknownInstances } from './unknown-instances.ts'
 
 /** Tracks routers as they attach, drain, get lost, return, and are declared dead. */
 export class RouterLifecycle implements SessionSource {
@@ -27,6 +28,8 @@ export class RouterLifecycle implements SessionSource {
    * declared dead.
    */
   readonly #departed = new Set<RouterId>()
+  /** The sessions that are welcomed once the leader knows their routers' instances. */
+  readonly #entering = new Map<RouterId, RouterSession>()
   #platforms: readonly PlatformStatus[] = []
 
   constructor(state: LeaderState, subscriptions: Subscriptions, questions: RouterQuestions) {
@@ -141,17 +144,11 @@ export class RouterLifecycle implements SessionSource {
   attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
     // This leader has stepped down, so nothing would ever close a new session.
     if (this.#state.isStopped) throw notLeader('')
-    const { routerId, httpUrl, peerAddress = '', gossipAddress = '', relatedRouterIds = [], beliefs: slotRows } = router
+    const { routerId, peerAddress = '', gossipAddress = '' } = router
     // Until all routers have acknowledged this router's death, they disagree about which of the slots lent to it are
     // free. No assignment would be safe, so the router keeps its current slots and retries.
     if (this.#deaths.isPending(routerId)) throw deathIsPending(routerId)
-    const former = this.#state.sessions.get(routerId)
-    if (former !== undefined) this.#close(former)
-    this.#lost.remove(routerId)
-    this.#inquiry.close(routerId)
-    this.#departed.delete(routerId)
-    this.#endPredecessors(router)
-    const { term, leaderId, clock } = this.#state.options
+    const { term, clock } = this.#state.options
     const isUnregistered = !this.#registry.has(routerId)
     const session = new RouterSession({
       ...router,
@@ -163,18 +160,54 @@ export class RouterLifecycle implements SessionSource {
       isUnregistered,
       turns: clock,
     })
-    if (!isUnregistered) this.#introduceToOthers(session)
+    const former = this.#entering.get(routerId)
+    this.#entering.delete(routerId)
+    if (former !== undefined) this.#close(former)
+    // Only a router that was never declared dead has slots that no leader has taken back.
+    const isTrusted = !isUnregistered && this.#lost.isMissing(routerId)
+    const unknown = isTrusted ? findUnknownInstances(this.#state, router.beliefs) : []
+    if (unknown.length === 0) this.#admit(session, router)
+    else void this.#admitAfterAdopting(session, router, unknown)
+    return session
+  }
+
+  /** The router's first assignment would take away the instances that this leader does not know. */
+  async #admitAfterAdopting(
+    session: RouterSession,
+    router: RouterIntroduction,
+    unknown: readonly InstanceRef[],
+  ): Promise<void> {
+    const { routerId } = router
+    this.#entering.set(routerId, session)
+    await adoptUnknownInstances(this.#state, session, unknown).catch(error =>
+      this.#state.log.warn({ err: error, routerId }, 'could not adopt the instances that a router uses'),
+    )
+    if (this.#entering.get(routerId) === session) this.#entering.delete(routerId)
+    if (session.isClosed) return
+    const isStillAwaited = this.#lost.has(routerId) && this.#registry.has(routerId) && !this.#state.isStopped
+    if (isStillAwaited) this.#admit(session, router)
+    else session.close()
+  }
+
+  #admit(session: RouterSession, router: RouterIntroduction): void {
+    const { routerId, httpUrl, relatedRouterIds = [], beliefs: slotRows } = router
+    const former = this.#state.sessions.get(routerId)
+    if (former !== undefined) this.#close(former)
+    this.#lost.remove(routerId)
+    this.#inquiry.close(routerId)
+    this.#departed.delete(routerId)
+    this.#endPredecessors(router)
+    if (session.isIntroduced) this.#introduceToOthers(session)
     this.#state.sessions.set(routerId, session)
     for (const deadId of this.#deaths.unacknowledgedBy(routerId)) session.markDead(deadId)
     for (const relatedId of relatedRouterIds) if (!this.#isKnown(relatedId)) this.#lost.add(relatedId)
     this.#subscriptions.attached(session, slotRows)
     checkEarlierInstances(this.#state, slotRows)
-    session.begin(leaderId)
+    session.begin(this.#state.options.leaderId)
     session.reportPlatforms(this.#platforms)
     // The router may hold slots only after the store has recorded it, so that a later leader waits for it.
     this.#registry.register(router, () => session.allow())
     this.#state.log.info({ routerId, httpUrl }, 'a router attached')
-    return session
   }
 
   detach(session: RouterSession): void {

@@ -153,6 +153,7 @@ export class Autoscaler {
     if (service.isScaling || !service.isCreated || last === undefined) return NEVER
     const notBeforeMs = this.earliestDecisionMs(service, last, nowMs)
     if (nowMs < notBeforeMs) return notBeforeMs
+    if (this.#awaitsHost(service, nowMs)) return nowMs + decisionIntervalMs
 
     const traffic = this.#policies.measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
@@ -204,6 +205,12 @@ export class Autoscaler {
       this.#limit.stopExpired(service, expired, lacking, nowMs)
     const retryMs = decision.amount !== 0 || isReplacingAtLimit ? nowMs + decisionIntervalMs : NEVER
     return Math.max(nowMs + decisionFloorMs, Math.min(nextMs, retryMs))
+  }
+
+  /** Without this wait, a short pause of a leader would start all idle services of its host a second time. */
+  #awaitsHost(service: ManagedService, nowMs: Millis): boolean {
+    if (service.requested > 0 || !service.lost.hasHearsay || service.isAskedFor(nowMs)) return false
+    return this.#state.scheduler.hasGivenUpHost?.() !== true
   }
 
   /** Returns true if a service that is unused or superseded may not be deleted yet. It may send busy checks. */

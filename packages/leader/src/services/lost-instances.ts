@@ -36,6 +36,11 @@ export class LostInstances {
     return this.#lost.size === 0
   }
 
+  /** True if only routers have reported one of the instances. */
+  get hasHearsay(): boolean {
+    return !this.isEmpty && [...this.#lost.values()].some(({ record }) => record.isHearsay)
+  }
+
   /** Handles an update of an instance's record from the scheduler. */
   observe(record: InstanceRecord): void {
     const { instanceId, hostContact } = record
@@ -56,13 +61,15 @@ export class LostInstances {
 
   /**
    * Chooses the healthy instances that get requests. An instance on a lost host is used only while the reachable ones
-   * have too few slots. An instance on a host that was declared dead is used only while none is reachable.
+   * have too few slots. An instance on a host that was declared dead is used only while none is reachable. One that
+   * only routers have reported counts as lost, and also stays for its sessions.
    */
   choose(
     healthy: readonly TrackedInstance[],
     slotsEach: number,
     loads: ServiceLoads,
     nowMs: Millis,
+    hasSessions = false,
   ): readonly TrackedInstance[] {
     if (this.isEmpty) return healthy
     const reachableSlots = slotsEach * healthy.filter(({ reported }) => reported.hostContact === undefined).length
@@ -75,7 +82,7 @@ export class LostInstances {
       const isGivenUp = hostContact === 'given-up' && !isStillChecked
       const isSilent = isGivenUp && (loads.unansweredMs(instanceId, nowMs) ?? 0) >= patienceMs
       lost.isFailing ||= isSilent || (!isStillChecked && hasFailed(instanceId, loads))
-      const isNeeded = reachableSlots === 0 || (hostContact === 'lost' && loads.outstanding > reachableSlots)
+      const isNeeded = reachableSlots === 0 || helps(lost.record, loads.outstanding > reachableSlots, hasSessions)
       const isShared = candidates.has(instanceId) && isNeeded && !lost.isFailing
       lost.withdrawnAtMs = isShared ? undefined : (lost.withdrawnAtMs ?? nowMs)
       const isUnreachable = isStillChecked
@@ -109,6 +116,11 @@ export class LostInstances {
     this.#unannounced = NO_MEMBERS
     return ids
   }
+}
+
+/** Returns true if an unreachable instance gets requests beside the reachable ones. */
+function helps({ hostContact, isHearsay }: InstanceRecord, areOthersFull: boolean, hasSessions: boolean): boolean {
+  return isHearsay ? areOthersFull || hasSessions : areOthersFull && hostContact === 'lost'
 }
 
 /** Returns true if the instance ended while it was unreachable. Nothing closes the connections to such an instance. */

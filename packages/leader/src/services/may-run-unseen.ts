@@ -6,3 +6,8 @@ export function mayRunUnseen(scheduler: Scheduler, serviceId: ServiceId): boolea
   const hosts = scheduler.findSilentHosts?.(({ id }) => id === serviceId) ?? []
   return hosts.some(({ instances }) => instances !== 'none')
 }
+
+/** Returns true if a host has never told this leader what it runs. */
+export function isAnyHostUnheard(scheduler: Scheduler): boolean {
+  return scheduler.findSilentHosts?.(() => false).some(({ instances }) => instances === 'unknown') === true
+}

@@ -21,7 +21,7 @@ export function shareInstances(service: ManagedService, expired: Expired, nowMs:
   // Each change of an instance gives a new `Expired`.
   if (sharedFrom?.expired === expired && sharedFrom.key === key && lost.isEmpty) return
   service.sharedFrom = { expired, key }
-  const shared = lost.choose(listServing(service), slotsEach, loads, nowMs)
+  const shared = lost.choose(listServing(service), slotsEach, loads, nowMs, definition.effective.affinity !== undefined)
   const rowOf = (record: TrackedInstance, index: number): LedgerInstance => {
     const { instanceId, hostContact } = record.reported
     const treatment = sick.treatmentOf(instanceId)

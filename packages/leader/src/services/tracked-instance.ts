@@ -21,7 +21,8 @@ export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: Tr
   if (known?.reported === record) return known
   const { instanceId, state, startedAtMs, healthyAtMs, endedAtMs } = record
   const moment = (reportedMs: Millis, key: keyof Times): Millis => {
-    if (known === undefined) return momentOf(reportedMs, clocks)
+    // Routers know an instance's times only roughly, so the host's first record shows no change.
+    if (known === undefined || known.reported.isHearsay) return momentOf(reportedMs, clocks)
     return known.reported[key] === reportedMs ? (known[key] ?? clocks.nowMs()) : clocks.nowMs()
   }
   return {

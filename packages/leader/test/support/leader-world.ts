@@ -1,7 +1,7 @@
 import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { HistoryHosts } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
-import type { CallInstance } from '@waiter/schedulers'
+import type { CallInstance, Scheduler } from '@waiter/schedulers'
 import { createServicesConfig, type ServiceDefinition, type ServiceDescription, summarizeToken } from '@waiter/services'
 import { createMemoryStore, storeUnavailable } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
@@ -43,6 +43,8 @@ export class LeaderWorld {
   beforeWrite: ((key: string) => unknown) | undefined
   /** The routers whose ended processes the leader can see. */
   readonly seesEnded = new Set<string>()
+  /** Gives each leader another scheduler than `scheduler`. */
+  openScheduler: (() => Scheduler) | undefined
   leader!: Leader
   #running: Promise<void> = Promise.resolve()
   #term = 0
@@ -54,7 +56,7 @@ export class LeaderWorld {
       applications: LEADER_APPLICATIONS,
       leaderId: 'node-1',
       term,
-      scheduler: this.scheduler,
+      scheduler: this.openScheduler?.() ?? this.scheduler,
       callInstance: (call, signal) => this.callInstance(call, signal),
       hasProcessEnded: mark => this.seesEnded.has(mark),
       store: this.store,

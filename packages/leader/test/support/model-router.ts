@@ -22,6 +22,7 @@ export const TOKEN_VERSION: string = tokenEtag(TOKEN_RECORD)
 interface ModelService {
   readonly definition: ServiceDefinition
   readonly leases: Map<InstanceId, number>
+  assigned?: readonly AssignedInstance[]
   readonly inUse: Map<InstanceId, number>
   /** The instances that take only requests of their own sessions. */
   readonly sessionsOnly: Set<InstanceId>
@@ -87,6 +88,8 @@ export class ModelRouter {
   obeysPermits = true
   /** False for a router of 0.4.0 or earlier, which neither reports routes nor obeys a limit on them. */
   knowsRoutes = true
+  /** False for a router of 0.5.0 or earlier. */
+  describesInstances = true
   isAlive = true
   session: RouterSession | undefined
   /** Tells the leader that it must wait before it writes again. */
@@ -270,6 +273,15 @@ export class ModelRouter {
       const answer = JSON.stringify(lenderIds && { endedMarks, lenderIds })
       this.outbox.push(() => session && this.#leader.answered(session, questionId, answer))
     }
+    if (message?.$case === 'question' && message.value.topic === 'instances-in-use') {
+      const { questionId, argumentJson } = message.value
+      const described = JSON.parse(argumentJson).serviceIds.map((id: ServiceId) => {
+        const { definition, assigned } = this.services.get(id)!
+        return { definitionJson: JSON.stringify(definition), instances: assigned }
+      })
+      const answer = JSON.stringify(this.describesInstances ? described : null)
+      this.#post(session => this.#leader.answered(session, questionId, answer))
+    }
     if (message?.$case === 'assignment') {
       const { upserts, removals, full, version } = message.value
       this.#version = version
@@ -353,6 +365,7 @@ export class ModelRouter {
   }
 
   #apply(service: ModelService, instances: readonly AssignedInstance[]): void {
+    service.assigned = instances
     service.sessionsOnly.clear()
     for (const { instanceId, isSessionsOnly } of instances) if (isSessionsOnly) service.sessionsOnly.add(instanceId)
     const hadLeases = service.leases.size > 0

@@ -1,4 +1,5 @@
 import type { CallOrder } from '@waiter/services'
+import type { InstanceLease } from './leader-link.ts'
 
 /** A service that has running requests, and may therefore be waiting for a response of another service. */
 export interface CallSuspect {
@@ -22,6 +23,11 @@ export interface LeaderQuestions {
   'lost-routers': {
     readonly argument: { readonly processMarks: readonly string[] }
     readonly answer: { readonly endedMarks: readonly string[]; readonly lenderIds: readonly string[] }
+  }
+  /** Describes the instances of these services of which this router has slots. Routers before 0.6.0 return null. */
+  'instances-in-use': {
+    readonly argument: { readonly serviceIds: readonly string[] }
+    readonly answer: readonly { readonly definitionJson: string; readonly instances: readonly InstanceLease[] }[]
   }
   /** Returns true once this router answers an HTTP-01 challenge. Routers of 0.2.0 return null. */
   'acme-challenge': { readonly argument: { readonly name: string; readonly token: string }; readonly answer: boolean }

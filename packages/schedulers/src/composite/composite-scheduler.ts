@@ -15,6 +15,7 @@ import type {
   PlatformStatus,
   Scheduler,
   SchedulerEvent,
+  ServiceInUse,
   SilentHost,
 } from '../scheduler.ts'
 import type { StandbyNote } from '../standby.ts'
@@ -182,6 +183,11 @@ export class CompositeScheduler implements Scheduler {
 
   findSilentHosts(matches: (definition: ServiceDefinition) => boolean): readonly SilentHost[] {
     return [...this.#links.values()].flatMap(({ supervisor }) => supervisor?.findSilentHosts?.(matches) ?? [])
+  }
+
+  keepInUse(services: readonly ServiceInUse[]): void {
+    const linkOf = ({ definition }: ServiceInUse) => this.#view.ownerOf(definition.id) ?? this.#choose(definition)
+    for (const [link, own] of Map.groupBy(services, linkOf)) link.supervisor?.keepInUse?.(own)
   }
 
   async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {

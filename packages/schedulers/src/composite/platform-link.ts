@@ -143,6 +143,7 @@ export class PlatformLink {
         | 'hasGivenUpHost'
         | 'countFitting'
         | 'findSilentHosts'
+        | 'keepInUse'
         | 'listFailedPlaces'
       >
     | undefined {

@@ -16,6 +16,7 @@ import type {
   PlatformStatus,
   Scheduler,
   SchedulerEvent,
+  ServiceInUse,
   SilentHost,
 } from '../scheduler.ts'
 import { serviceIdOf } from '../scheduler-mirror.ts'
@@ -279,6 +280,12 @@ export class FleetScheduler implements Scheduler {
 
   findSilentHosts(matches: (definition: ServiceDefinition) => boolean): readonly SilentHost[] {
     return [...this.#followers.values()].flatMap(follower => follower.describeSilence(matches) ?? [])
+  }
+
+  keepInUse(services: readonly ServiceInUse[]): void {
+    const isDeleted = (id: ServiceId): boolean => [...this.#forgotten.values()].some(ids => ids.has(id))
+    const added = services.filter(one => !isDeleted(one.definition.id) && this.#view.hearsay.add(one))
+    if (added.length > 0) this.#view.publishListing()
   }
 
   noteUse(id: ServiceId): void {

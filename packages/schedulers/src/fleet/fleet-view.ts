@@ -4,10 +4,12 @@ import type { StartError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
 import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
 import { type DataPlacement, hasData } from './data-placement.ts'
+import { Hearsay } from './hearsay.ts'
 import type { HostFollower } from './host-follower.ts'
 
 /** Merges the state of all hosts into the single view that watchers get. */
 export class FleetView {
+  readonly hearsay: Hearsay
   readonly #followers: ReadonlyMap<string, HostFollower>
   readonly #data: DataPlacement
   readonly #hub = new EventHub(() => this.#list())
@@ -32,6 +34,7 @@ export class FleetView {
   constructor(followers: ReadonlyMap<string, HostFollower>, data: DataPlacement) {
     this.#followers = followers
     this.#data = data
+    this.hearsay = new Hearsay(followers)
   }
 
   watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
@@ -96,6 +99,7 @@ export class FleetView {
     this.#postponed.delete(id)
     this.#orphans.delete(id)
     this.#definitions.delete(id)
+    this.hearsay.forget(id)
     this.publishService(id)
   }
 
@@ -124,7 +128,11 @@ export class FleetView {
       noRoom ??= part.noRoom
       waitsForCpu ||= part.waitsForCpu === true && follower.isReachable
     }
-    if (!isKnown || definition === undefined) return undefined
+    const heard = this.hearsay.find(id)
+    definition ??= heard?.definition
+    if (heard !== undefined) instances.push(...heard.instances.values())
+    else if (!isKnown) return undefined
+    if (definition === undefined) return undefined
     return {
       definition,
       requested: this.#counts.get(id) ?? requested,
@@ -175,6 +183,7 @@ export class FleetView {
   }
 
   publishListing(): void {
+    this.hearsay.review()
     this.#hub.publish({ kind: 'listing', services: this.#list() })
   }
 
@@ -225,6 +234,7 @@ export class FleetView {
         })
       this.publishService(id)
     }
+    if (this.hearsay.review()) this.publishListing()
   }
 
   /** Whether the service stays listed even if no host has it. */
@@ -237,7 +247,7 @@ export class FleetView {
   }
 
   #list(): readonly ServiceRecord[] {
-    const ids = new Set([...this.#orphans.keys(), ...this.#postponed.keys()])
+    const ids = new Set([...this.#orphans.keys(), ...this.#postponed.keys(), ...this.hearsay.serviceIds])
     for (const { mirror } of this.#followers.values()) for (const id of mirror.serviceIds) ids.add(id)
     return [...ids].flatMap(id => this.describe(id) ?? [])
   }

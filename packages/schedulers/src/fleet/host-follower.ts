@@ -76,6 +76,11 @@ export class HostFollower {
     return this.#silentSinceMs === undefined
   }
 
+  /** Whether the host has ever told this leader what it runs. */
+  get hasListed(): boolean {
+    return this.#hasListed
+  }
+
   get contact(): HostContact {
     return this.#contact
   }

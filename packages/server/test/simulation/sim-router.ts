@@ -1,5 +1,5 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
-import { ControlDirectory } from '@waiter/protocol'
+import { ControlDirectory, type LeaderQuestions } from '@waiter/protocol'
 import type { AttachRequest, BorrowRequest, BorrowResponse, WatchLeaderResponse } from '@waiter/protocol/messages'
 import { RouterAgent, SlotExchange } from '@waiter/router'
 import { ReferenceRecorder, type ServiceRuntime, ServiceTable } from '@waiter/router/services'
@@ -10,6 +10,13 @@ import type { SimStream } from './sim-network.ts'
 import type { RunningRequest, SimInstance } from './sim-scheduler.ts'
 import { SimProcess } from './sim-time.ts'
 import type { World } from './world.ts'
+
+type Inquiry = LeaderQuestions['lost-routers']
+
+/** Routers on nodes with odd numbers can see each other's processes. */
+function isOnSharedMachine(nodeId: string): boolean {
+  return /[13579]$/.test(nodeId)
+}
 
 /** Requests never time out in the queue, so every accepted request must be served. */
 const QUEUE_TIMEOUT_MS = 3_600_000
@@ -91,6 +98,9 @@ export class SimRouter {
       worker: 1,
       httpUrl: `http://${id}`,
       peerAddress: id,
+      processMark: isOnSharedMachine(nodeId) ? id : '',
+      answer: async (topic, argument) =>
+        topic === 'lost-routers' ? this.#tellOfLost(argument as Inquiry['argument']) : null,
       host: world.checks.watchHost(this),
       clock,
       random,
@@ -101,6 +111,15 @@ export class SimRouter {
 
   get isAlive(): boolean {
     return this.process.isAlive
+  }
+
+  #tellOfLost({ processMarks }: Inquiry['argument']): Inquiry['answer'] {
+    const hasEnded = (mark: string): boolean =>
+      mark !== '' && !this.#world.livingRouters().some(({ id }) => id === mark)
+    return {
+      endedMarks: isOnSharedMachine(this.nodeId) ? processMarks.filter(hasEnded) : [],
+      lenderIds: this.exchange.counts().borrowedNow.map(({ routerId }) => routerId),
+    }
   }
 
   /** @param patienceMs the client leaves after this time */
