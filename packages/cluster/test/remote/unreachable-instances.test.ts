@@ -45,7 +45,7 @@ t.test('requests on a host that is declared dead get a few seconds, then all rou
   test.strictSame([router.unreachable, borrower.unreachable], [[away], [away]])
   router.disconnect()
   router.attach()
-  await w.quiesce()
+  await w.pass(1_000)
   test.strictSame(router.unreachable, [away, away], 'a router that attaches again may have missed the news')
 })
 

@@ -17,7 +17,8 @@ export function checkEarlierInstances(state: LeaderState, slotRows: readonly Ser
   const instances = slotRows.flatMap(({ serviceId, instances }) =>
     instances.map(({ instanceId }) => ({ serviceId, instanceId })),
   )
-  check(state, instances, CHECKS_MAX)
+  // A router that returns from a partition may be a moment ahead of its host, whose instances are then healthy.
+  if (instances.length > 0) state.later(CHECK_MS, () => check(state, instances, CHECKS_MAX))
 }
 
 function check(state: LeaderState, instances: readonly InstanceRef[], checksLeft: number): void {

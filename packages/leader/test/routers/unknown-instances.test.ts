@@ -133,6 +133,20 @@ t.test('a router that attaches late does not bring back a service that a user ha
   t.strictSame([slots(), world.view(shop.id)], [0, undefined])
 })
 
+t.test('a router that returns just before its host is not told that the instance is unreachable', async t => {
+  const { world, east, routers, elect } = await openWorld(t, {})
+  await elect(routers.slice(1))
+  await world.pass(14_000)
+  routers[0].attachTo(world.leader)
+  await world.pass(300)
+  east.restore()
+  await world.pass(3_000)
+  t.strictSame(
+    routers.flatMap(({ unreachable }) => unreachable),
+    [],
+  )
+})
+
 t.test('a router of an earlier release attaches, and loses the instance', async t => {
   const { world, routers, slots, elect } = await openWorld(t, {})
   for (const router of routers) router.describesInstances = false

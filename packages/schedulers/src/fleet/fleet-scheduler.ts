@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, type Logger, type ServiceId, silentLogger } from '@waiter/base'
+import { type Clock, type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerClock } from '../clock.ts'
 import { schedulerError } from '../errors.ts'
@@ -27,6 +27,7 @@ import { AwaitedReports } from './awaited-reports.ts'
 import { DataPlacement, type DataRecordSource } from './data-placement.ts'
 import { DataReconciler } from './data-reconciler.ts'
 import { EngineReport } from './engine-hosts.ts'
+import { FirstWord } from './first-word.ts'
 import { FleetLimit, type FleetLimitOptions } from './fleet-limit.ts'
 import { createFleetTasks } from './fleet-tasks.ts'
 import { FleetView } from './fleet-view.ts'
@@ -70,7 +71,7 @@ export class FleetScheduler implements Scheduler {
   readonly tasks: TaskRunner | undefined
   readonly #clock: Clock
   readonly #limits: ContactLimits
-  readonly #firstWordMsMax: number
+  readonly #firstWord: FirstWord
   readonly #log: Logger
   readonly #followers = new Map<string, HostFollower>()
   readonly #engines = new EngineReport(this.#followers)
@@ -86,10 +87,7 @@ export class FleetScheduler implements Scheduler {
   readonly #turns = new Map<ServiceId, Promise<void>>()
   /** Services that were deleted while their host was unreachable. They are deleted there when it reconnects. */
   readonly #forgotten = new Map<string, Set<ServiceId>>()
-  readonly #ready = Promise.withResolvers<void>()
-  #isReady = false
   #draining: ReadonlySet<string> = new Set()
-  #cancelFirstWordTimer: CancelTimer | undefined
   #fence: Fence | undefined
   #isStopped = false
 
@@ -97,7 +95,7 @@ export class FleetScheduler implements Scheduler {
     this.name = options.name ?? 'fleet'
     this.#clock = options.clock ?? schedulerClock
     this.#limits = options.limits ?? DEFAULT_CONTACT_LIMITS
-    this.#firstWordMsMax = options.firstWordMsMax ?? FIRST_WORD_MS_MAX
+    this.#firstWord = new FirstWord(this.#clock, options.firstWordMsMax ?? FIRST_WORD_MS_MAX)
     this.#log = options.log ?? silentLogger
     const data = new DataPlacement(options.dataRecords, this.#followers, this.#log)
     this.#view = new FleetView(this.#followers, data)
@@ -114,7 +112,8 @@ export class FleetScheduler implements Scheduler {
     this.#placement = new Placement(shared)
     const { hostTasks } = options
     this.#survey = hostTasks && new TaskSurvey(hostTasks, shared)
-    this.tasks = hostTasks && createFleetTasks(hostTasks, this.#placement, data, this.#survey!, this.#ready.promise)
+    this.tasks =
+      hostTasks && createFleetTasks(hostTasks, this.#placement, data, this.#survey!, this.#firstWord.forOrders)
     const parts: FleetLimitOptions = {
       ...shared,
       view: this.#view,
@@ -142,8 +141,7 @@ export class FleetScheduler implements Scheduler {
     for (const [hostId, follower] of this.#followers) if (wanted.get(hostId) !== follower.host) this.#remove(follower)
     for (const host of hosts) if (!this.#followers.has(host.hostId)) this.#add(host)
     this.#judgeDraining()
-    this.#cancelFirstWordTimer ??= this.#clock.schedule(this.#firstWordMsMax, () => this.#begin())
-    this.#beginIfComplete()
+    this.#firstWord.review([...this.#followers.values()])
   }
 
   /**
@@ -162,7 +160,7 @@ export class FleetScheduler implements Scheduler {
 
   async *watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
     const aborted = new Promise<void>(resolve => signal.addEventListener('abort', () => resolve(), { once: true }))
-    if (!signal.aborted) await Promise.race([this.#ready.promise, aborted])
+    if (!signal.aborted) await Promise.race([this.#firstWord.forWatchers, aborted])
     yield* this.#view.watch(signal)
   }
 
@@ -319,7 +317,6 @@ export class FleetScheduler implements Scheduler {
   /** Ends all watches. Instances keep running. */
   stop(): void {
     this.#isStopped = true
-    this.#cancelFirstWordTimer?.()
     this.#limit.stop()
     this.#mover.stop()
     this.#dataReconciler?.stop()
@@ -327,7 +324,7 @@ export class FleetScheduler implements Scheduler {
     for (const follower of this.#followers.values()) follower.stop()
     this.#reports.close()
     this.#view.close()
-    this.#ready.resolve()
+    this.#firstWord.end()
   }
 
   // -- hosts --------------------------------------------------------------------------------------------------------
@@ -352,7 +349,7 @@ export class FleetScheduler implements Scheduler {
     this.#followers.delete(hostId)
     this.#forgotten.delete(hostId)
     this.#engines.review()
-    if (this.#isReady) this.#view.hostLeft(follower, this.#clock.wallMs())
+    if (this.#firstWord.mayPublish) this.#view.hostLeft(follower, this.#clock.wallMs())
     this.#dataReconciler?.republish()
     this.#reviewLimits()
     this.#reports.wake()
@@ -405,8 +402,8 @@ export class FleetScheduler implements Scheduler {
     this.#survey?.ask(host.hostId)
     this.#dataReconciler?.noteListing(follower)
     this.#engines.review()
-    if (this.#isReady) this.#view.publishListing()
-    else this.#beginIfComplete()
+    if (this.#firstWord.mayPublish) this.#view.publishListing()
+    this.#firstWord.review([...this.#followers.values()])
     this.#judgeDraining()
   }
 
@@ -431,7 +428,7 @@ export class FleetScheduler implements Scheduler {
 
   #judgeDraining(): void {
     const changed = judgeDraining([...this.#followers.values()], this.#draining, this.#log)
-    if (this.#isReady) for (const follower of changed) this.#view.publishHost(follower)
+    if (this.#firstWord.mayPublish) for (const follower of changed) this.#view.publishHost(follower)
   }
 
   #settle(follower: HostFollower, what: string, work: (fence: Fence) => Promise<void>): void {
@@ -445,7 +442,7 @@ export class FleetScheduler implements Scheduler {
   }
 
   #onContact(follower: HostFollower): void {
-    if (this.#isReady && follower.contact !== 'up') this.#view.publishHost(follower)
+    if (this.#firstWord.mayPublish && follower.contact !== 'up') this.#view.publishHost(follower)
     this.#dataReconciler?.republish()
     this.#judgeDraining()
     this.#reviewLimits()
@@ -454,17 +451,6 @@ export class FleetScheduler implements Scheduler {
 
   #reviewLimits(): void {
     for (const id of this.#view.postponedIds) this.#limit.noteChange(id)
-  }
-
-  #beginIfComplete(): void {
-    const hosts = [...this.#followers.values()]
-    if (hosts.length > 0 && hosts.every(follower => follower.isReachable)) this.#begin()
-  }
-
-  #begin(): void {
-    this.#cancelFirstWordTimer?.()
-    this.#isReady = true
-    this.#ready.resolve()
   }
 
   // -- services -----------------------------------------------------------------------------------------------------
@@ -536,7 +522,7 @@ export class FleetScheduler implements Scheduler {
   async #inTurn(id: ServiceId, fence: Fence, work: () => Promise<void>): Promise<void> {
     this.#note(fence)
     const former = this.#turns.get(id)
-    const mine = (former ?? this.#ready.promise).then(work)
+    const mine = (former ?? this.#firstWord.forOrders).then(work)
     const settled = mine.catch(() => undefined)
     this.#turns.set(id, settled)
     try {
