@@ -248,6 +248,15 @@ t.test('a router goes to the new leader while the old one only hangs', async t =
   await eventually(() => old.leader.view().routers.length === 0 || undefined, 'the old one to be left')
 })
 
+t.test('a control node names the processes that it can see to have ended', async t => {
+  const { control, server } = await serve(t)
+  const calls = createClusterCalls(auth)
+  t.teardown(() => calls.close())
+  t.strictSame(await calls.findEndedProcesses(server.address, ['a', 'b']), [])
+  Object.assign(control, { hasProcessEnded: (mark: string) => mark === 'b' })
+  t.strictSame(await calls.findEndedProcesses(server.address, ['a', 'b']), ['b'])
+})
+
 t.test('returns the outcome of a proposal, and treats it as unknown if the member is unreachable', async t => {
   const { control, server } = await serve(t)
   const calls = createClusterCalls(auth)

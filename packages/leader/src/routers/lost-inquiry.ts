@@ -12,8 +12,8 @@ type Question = LeaderQuestions['lost-routers']
 
 export interface LostInquiryOptions {
   readonly clock: Clock
-  /** Returns true if this process can see that the marked one has ended. */
-  readonly hasProcessEnded: (mark: string) => boolean
+  /** Asks each control node which of the marked processes have ended. */
+  readonly askControls: (marks: readonly string[]) => readonly Promise<readonly string[]>[]
   readonly askRouters: (question: { topic: string; argumentJson: string }, ms: number) => Promise<GatheredAnswers>
   readonly onEnded: (routerId: RouterId) => void
 }
@@ -64,17 +64,26 @@ export class LostInquiry {
     this.#next?.cancel()
     const cancel = this.#options.clock.schedule(pauseMs, () => {
       this.#inquireAfter(Math.min(2 * pauseMs, PAUSE_MS_MAX))
-      const { hasProcessEnded, onEnded } = this.#options
-      for (const { routerId, processMark } of [...this.#cases.values()])
-        if (hasProcessEnded(processMark)) onEnded(routerId)
+      const cases = [...this.#cases.values()]
+      const marks = cases.map(({ processMark }) => processMark)
       // Without an answer, the next round asks again, and the router's time-out still runs.
-      if (this.#cases.size > 0) this.#ask([...this.#cases.values()]).catch(() => undefined)
+      for (const answer of this.#options.askControls(marks))
+        void answer.then(
+          ended => this.#noteEnded(ended),
+          () => undefined,
+        )
+      this.#askRouters(cases, marks).catch(() => undefined)
     })
     this.#next = { pauseMs, cancel }
   }
 
-  async #ask(cases: readonly Case[]): Promise<void> {
-    const argument: Question['argument'] = { processMarks: cases.map(({ processMark }) => processMark) }
+  #noteEnded(marks: readonly string[]): void {
+    for (const { routerId, processMark } of [...this.#cases.values()])
+      if (marks.includes(processMark)) this.#options.onEnded(routerId)
+  }
+
+  async #askRouters(cases: readonly Case[], processMarks: readonly string[]): Promise<void> {
+    const argument: Question['argument'] = { processMarks }
     const question = { topic: 'lost-routers' satisfies keyof LeaderQuestions, argumentJson: JSON.stringify(argument) }
     const { answers } = await this.#options.askRouters(question, ANSWER_MS_MAX)
     for (const { routerId: witnessId, answerJson } of answers) {
@@ -84,8 +93,8 @@ export class LostInquiry {
         if (this.#cases.get(one.routerId) !== one) continue
         if (answer.lenderIds.includes(one.routerId)) one.nonBorrowers.delete(witnessId)
         else one.nonBorrowers.add(witnessId)
-        if (answer.endedMarks.includes(one.processMark)) this.#options.onEnded(one.routerId)
       }
+      this.#noteEnded(answer.endedMarks)
     }
   }
 }

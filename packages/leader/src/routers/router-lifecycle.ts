@@ -49,7 +49,7 @@ export class RouterLifecycle implements SessionSource {
     })
     this.#inquiry = new LostInquiry({
       clock,
-      hasProcessEnded: options.hasProcessEnded ?? (() => false),
+      askControls: options.findEndedProcesses ?? (() => []),
       askRouters: (question, timeoutMs) => questions.ask(sessions.values(), question, timeoutMs),
       onEnded: routerId => this.ended(routerId),
     })

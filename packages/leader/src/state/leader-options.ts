@@ -20,8 +20,11 @@ export interface LeaderOptions {
   readonly scheduler: Scheduler
   /** Sends Waiter's own requests, such as busy checks, to instances. */
   readonly callInstance: CallInstance
-  /** Returns true if the kernel confirms that a router's process has ended. Without it, only routers are asked. */
-  readonly hasProcessEnded?: (processMark: string) => boolean
+  /**
+   * Asks the control nodes which of these routers' processes have ended, and returns the answer of each. Without it, only
+   * routers are asked.
+   */
+  readonly findEndedProcesses?: (processMarks: readonly string[]) => readonly Promise<readonly string[]>[]
   readonly store: KeyValueStore
   /**
    * A view of the store whose writes fail once this leader's Raft term has ended, so that a deposed leader cannot

@@ -22,7 +22,7 @@ async function openWorld(t: Test) {
 }
 
 for (const witness of ['world', 'third'] as const) {
-  const who = witness === 'world' ? 'the leader' : 'another router'
+  const who = witness === 'world' ? 'a control node' : 'another router'
 
   t.test(`the slots of a crashed router are free as soon as ${who} sees that its process has ended`, async t => {
     const parts = await openWorld(t)

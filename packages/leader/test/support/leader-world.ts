@@ -41,7 +41,7 @@ export class LeaderWorld {
   history: HistoryHosts | undefined
   /** Runs before each fenced write of a leader. It may delay the write, or make it fail. */
   beforeWrite: ((key: string) => unknown) | undefined
-  /** The routers whose ended processes the leader can see. */
+  /** The routers whose ended processes a control node can see. */
   readonly seesEnded = new Set<string>()
   /** Gives each leader another scheduler than `scheduler`. */
   openScheduler: (() => Scheduler) | undefined
@@ -58,7 +58,10 @@ export class LeaderWorld {
       term,
       scheduler: this.openScheduler?.() ?? this.scheduler,
       callInstance: (call, signal) => this.callInstance(call, signal),
-      hasProcessEnded: mark => this.seesEnded.has(mark),
+      findEndedProcesses: marks => [
+        Promise.reject(new Error('a control node of an earlier release')),
+        Promise.resolve(marks.filter(mark => this.seesEnded.has(mark))),
+      ],
       store: this.store,
       ownStore: {
         get: key => this.store.get(key),

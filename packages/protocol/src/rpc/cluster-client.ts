@@ -3,6 +3,7 @@ import type { ProposeOutcome } from '@waiter/store'
 import type {
   AnnounceRequest,
   AnnounceResponse,
+  FindEndedProcessesResponse,
   JoinRequest,
   JoinResponse,
   LeaveRequest,
@@ -33,6 +34,9 @@ const ANNOUNCE_MS = 1_000
  */
 const MEASURE_MS = 3_000
 
+/** The leader repeats its question about lost routers every second. */
+const FIND_ENDED_MS = 1_000
+
 /** Calls to the group of control nodes. */
 export interface ClusterCalls {
   /** Proposes a command to the member at this address. A failure of that member is returned, not thrown. */
@@ -40,6 +44,8 @@ export interface ClusterCalls {
   /** Returns the leader's view of the group, or another member's view if there is no leader. */
   members(locator: ControlLocator): Promise<MembersView>
   measure(address: string): Promise<ControlReport>
+  /** Returns the marks of those processes that the member at this address can see to have ended. */
+  findEndedProcesses(address: string, marks: readonly string[]): Promise<readonly string[]>
   transferLeader(locator: ControlLocator, nodeId: string): Promise<void>
   leave(locator: ControlLocator, request: LeaveRequest): Promise<void>
   /** Asks the member at this address to add this node to the group. */
@@ -75,6 +81,13 @@ export function createClusterCalls(auth: NodeAuth): ClusterCalls {
         MEASURE_MS,
       )
       return JSON.parse(reportJson) as ControlReport
+    },
+    findEndedProcesses: async (address, marks) => {
+      const response = await callUnary<FindEndedProcessesResponse>(
+        (...rest) => clients.get(address).findEndedProcesses({ marks: [...marks] }, ...rest),
+        FIND_ENDED_MS,
+      )
+      return response.marks
     },
     transferLeader: async (locator, nodeId) => {
       const leader = await leaderOf(locator)

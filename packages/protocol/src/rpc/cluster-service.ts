@@ -64,6 +64,8 @@ export interface ClusterNode {
   wallMs?(): number
   members(): Promise<MembersView>
   measure?(): ControlMeasures
+  /** Returns true if this node can see that a router's process has ended. */
+  hasProcessEnded?(mark: string): boolean
   /** Transfers the leadership. @throws WaiterError if this node is not the leader, or the target is not a voter */
   transferLeader(nodeId: string): Promise<void>
   /** Adds a node. @throws WaiterError if it belongs to another cluster, uses another protocol, or its name is taken */
@@ -122,6 +124,8 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
         const view = await node.members()
         return { ...view, members: [...view.members], hosts: [...view.hosts], routers: [...view.routers] }
       }),
+    findEndedProcesses: ({ request }, callback) =>
+      void unary(callback, async () => ({ marks: request.marks.filter(mark => node.hasProcessEnded?.(mark)) })),
     measureControl: (_call, callback) =>
       void unary(callback, async () => ({
         reportJson: JSON.stringify({ ...(await node.members()), ...node.measure?.() }),

@@ -1,7 +1,7 @@
 /** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
 import { dirname, join } from 'node:path'
 import { type LeaderStore, type Logger, type Term, WaiterError } from '@waiter/base'
-import { epochClock, hasProcessEnded, openReserve } from '@waiter/base/node'
+import { epochClock, openReserve } from '@waiter/base/node'
 import {
   ClusterFleet,
   createHostSchedulerHandlers,
@@ -65,7 +65,7 @@ import { runChild } from '../process/run-child.ts'
 import { openSecretSealer } from '../secret-sealer.ts'
 import { openOutputForwarder } from '../telemetry/output-forwarder.ts'
 import { VERSION } from '../version.ts'
-import { asClusterNode, followMembers, selfOf } from './group-node.ts'
+import { asClusterNode, askForEndedProcesses, followMembers, selfOf } from './group-node.ts'
 import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import type { AcmeSession } from './open-acme.ts'
 import { openHistory } from './open-history.ts'
@@ -193,6 +193,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
         {
           message,
           member,
+          calls,
           store,
           releases,
           history,
@@ -338,6 +339,7 @@ async function askLeader(member: RaftMember, calls: ClusterCalls): Promise<reado
 interface SessionParts {
   readonly message: ControlStart
   readonly member: RaftMember
+  readonly calls: ClusterCalls
   readonly store: KeyValueStore
   readonly releases: Releases
   readonly history: HistoryHosts
@@ -433,7 +435,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     host: message.host,
     scheduler,
     callInstance,
-    hasProcessEnded,
+    findEndedProcesses: marks => askForEndedProcesses(parts, marks),
     store: parts.store,
     ownStore,
     history: parts.history,

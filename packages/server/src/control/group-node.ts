@@ -1,4 +1,5 @@
 import type { Logger } from '@waiter/base'
+import { hasProcessEnded } from '@waiter/base/node'
 import { Announcer, MembershipRequests, type RaftMember, stampAddress } from '@waiter/cluster'
 import type { ClusterCalls, ClusterNode, ControlReport, MemberAddress, MembersView } from '@waiter/protocol'
 import { callerOf } from '../cluster-access.ts'
@@ -12,6 +13,22 @@ export function selfOf(
   where: { readonly grpc: string; readonly raft: string },
 ): MemberAddress {
   return stampAddress({ id: raft.id, nodeId, hostId: host.hostId, ...where }, known, Date.now())
+}
+
+/** Asks this process and the control nodes of other hosts which of the marked processes have ended. */
+export function askForEndedProcesses(
+  {
+    message,
+    member,
+    calls,
+  }: { readonly message: ControlStart; readonly member: RaftMember; readonly calls: ClusterCalls },
+  marks: readonly string[],
+): readonly Promise<readonly string[]>[] {
+  const others = member.places().filter(({ hostId, address }) => hostId !== message.host.hostId && address !== '')
+  return [
+    Promise.resolve(marks.filter(hasProcessEnded)),
+    ...others.map(({ address }) => calls.findEndedProcesses(address, marks)),
+  ]
 }
 
 /** Exposes the calls that other nodes may make to this member. */
@@ -35,6 +52,7 @@ export function asClusterNode(
     leaderNews: () => member.leaderNews(),
     onLeaderNews: listener => member.onLeaderNews(listener),
     wallMs: () => Date.now(),
+    hasProcessEnded,
     members: async () => ({ ...(await member.members()), ...view() }),
     measure: () => ({
       eventLoopDelay: readEventLoopDelay(),

@@ -195,6 +195,15 @@ export interface LeaveRequest {
 export interface LeaveResponse {
 }
 
+export interface FindEndedProcessesRequest {
+  /** See `RouterHello.process_mark`. */
+  marks: string[];
+}
+
+export interface FindEndedProcessesResponse {
+  marks: string[];
+}
+
 export interface MeasureControlRequest {
 }
 
@@ -1703,6 +1712,98 @@ export const LeaveResponse: MessageFns<LeaveResponse> = {
   },
 };
 
+function createBaseFindEndedProcessesRequest(): FindEndedProcessesRequest {
+  return { marks: [] };
+}
+
+export const FindEndedProcessesRequest: MessageFns<FindEndedProcessesRequest> = {
+  encode(message: FindEndedProcessesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.marks) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FindEndedProcessesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFindEndedProcessesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.marks.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFindEndedProcessesResponse(): FindEndedProcessesResponse {
+  return { marks: [] };
+}
+
+export const FindEndedProcessesResponse: MessageFns<FindEndedProcessesResponse> = {
+  encode(message: FindEndedProcessesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.marks) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FindEndedProcessesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFindEndedProcessesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.marks.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseMeasureControlRequest(): MeasureControlRequest {
   return {};
 }
@@ -1871,6 +1972,18 @@ export const ClusterServiceService = {
       Buffer.from(MeasureControlResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): MeasureControlResponse => MeasureControlResponse.decode(value),
   },
+  /** Which of these routers' processes have ended, as far as this node can see. Releases before 0.6.0 lack this call. */
+  findEndedProcesses: {
+    path: "/waiter.v1.ClusterService/FindEndedProcesses" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: FindEndedProcessesRequest): Buffer =>
+      Buffer.from(FindEndedProcessesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): FindEndedProcessesRequest => FindEndedProcessesRequest.decode(value),
+    responseSerialize: (value: FindEndedProcessesResponse): Buffer =>
+      Buffer.from(FindEndedProcessesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): FindEndedProcessesResponse => FindEndedProcessesResponse.decode(value),
+  },
 } as const;
 
 export interface ClusterServiceServer extends UntypedServiceImplementation {
@@ -1890,6 +2003,8 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   leave: handleUnaryCall<LeaveRequest, LeaveResponse>;
   /** What this control process has measured, for Prometheus. Earlier releases do not know it. */
   measureControl: handleUnaryCall<MeasureControlRequest, MeasureControlResponse>;
+  /** Which of these routers' processes have ended, as far as this node can see. Releases before 0.6.0 lack this call. */
+  findEndedProcesses: handleUnaryCall<FindEndedProcessesRequest, FindEndedProcessesResponse>;
 }
 
 export interface ClusterServiceClient extends Client {
@@ -2008,6 +2123,22 @@ export interface ClusterServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: MeasureControlResponse) => void,
+  ): ClientUnaryCall;
+  /** Which of these routers' processes have ended, as far as this node can see. Releases before 0.6.0 lack this call. */
+  findEndedProcesses(
+    request: FindEndedProcessesRequest,
+    callback: (error: ServiceError | null, response: FindEndedProcessesResponse) => void,
+  ): ClientUnaryCall;
+  findEndedProcesses(
+    request: FindEndedProcessesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: FindEndedProcessesResponse) => void,
+  ): ClientUnaryCall;
+  findEndedProcesses(
+    request: FindEndedProcessesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: FindEndedProcessesResponse) => void,
   ): ClientUnaryCall;
 }
 
