@@ -30,11 +30,9 @@ import {
   createKeyValueHandlers,
   type HistoryHosts,
   HostSchedulerServiceService,
-  type HostState,
   KeyValueServiceService,
   type NodeAuth,
   notLeader,
-  onlyControl,
   type RpcServer,
   type RpcService,
   serveBuilds,
@@ -65,7 +63,7 @@ import { runChild } from '../process/run-child.ts'
 import { openSecretSealer } from '../secret-sealer.ts'
 import { openOutputForwarder } from '../telemetry/output-forwarder.ts'
 import { VERSION } from '../version.ts'
-import { asClusterNode, askForEndedProcesses, followMembers, selfOf } from './group-node.ts'
+import { asClusterNode, askForEndedProcesses, askLeader, followMembers, selfOf } from './group-node.ts'
 import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import type { AcmeSession } from './open-acme.ts'
 import { openHistory } from './open-history.ts'
@@ -328,12 +326,6 @@ function followRaft(member: RaftMember, leadership: Leadership<ControlSession>, 
     const LOG_MS = 100
     setTimeout(() => process.exit(1), LOG_MS)
   })
-}
-
-/** Asks the leader, on whichever host it runs, for the states of the hosts. */
-async function askLeader(member: RaftMember, calls: ClusterCalls): Promise<readonly HostState[]> {
-  const { address } = member.leaderNews()
-  return address === '' ? [] : (await calls.members(onlyControl(address))).hosts
 }
 
 interface SessionParts {

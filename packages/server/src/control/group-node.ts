@@ -1,7 +1,15 @@
 import type { Logger } from '@waiter/base'
 import { hasProcessEnded } from '@waiter/base/node'
 import { Announcer, MembershipRequests, type RaftMember, stampAddress } from '@waiter/cluster'
-import type { ClusterCalls, ClusterNode, ControlReport, MemberAddress, MembersView } from '@waiter/protocol'
+import {
+  type ClusterCalls,
+  type ClusterNode,
+  type ControlReport,
+  type HostState,
+  type MemberAddress,
+  type MembersView,
+  onlyControl,
+} from '@waiter/protocol'
 import { callerOf } from '../cluster-access.ts'
 import type { ControlStart } from '../process/messages.ts'
 import type { ParentLink } from '../process/run-child.ts'
@@ -13,6 +21,12 @@ export function selfOf(
   where: { readonly grpc: string; readonly raft: string },
 ): MemberAddress {
   return stampAddress({ id: raft.id, nodeId, hostId: host.hostId, ...where }, known, Date.now())
+}
+
+/** Asks the leader, on whichever host it runs, for the states of the hosts. */
+export async function askLeader(member: RaftMember, calls: ClusterCalls): Promise<readonly HostState[]> {
+  const { address } = member.leaderNews()
+  return address === '' ? [] : (await calls.members(onlyControl(address))).hosts
 }
 
 /** Asks this process and the control nodes of other hosts which of the marked processes have ended. */
