@@ -235,7 +235,7 @@ export class RouterLifecycle implements SessionSource {
   ended(routerId: RouterId): void {
     const session = this.#state.sessions.get(routerId)
     if (session === undefined && !this.#lost.has(routerId)) return
-    this.#state.log.info({ routerId }, 'host reported that a router exited')
+    this.#state.log.info({ routerId }, 'a router has exited')
     this.#end(routerId, session)
   }
 

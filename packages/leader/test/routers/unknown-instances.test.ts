@@ -39,12 +39,12 @@ async function openWorld(t: Test, keys: ServiceDescription) {
     routers,
     instanceId,
     slots: (id = instanceId) => routers.reduce((sum, router) => sum + router.slots(shop.id, id), 0),
-    elect: async (attaching: readonly ModelRouter[] = routers) => {
+    elect: async (attaching: readonly ModelRouter[] = routers, waitMs = 1_000) => {
       world.leader.stop()
       for (const router of routers) router.disconnect()
       await east.cutOff()
       const started = world.start()
-      await world.clock.advance(1_000)
+      await world.clock.advance(waitMs)
       await started
       for (const router of attaching) router.attachTo(world.leader)
       await world.quiesce()
@@ -152,6 +152,16 @@ t.test('a router of an earlier release attaches, and loses the instance', async 
   for (const router of routers) router.describesInstances = false
   await elect()
   t.strictSame([slots(), world.leader.view().routers.length], [0, 3])
+})
+
+t.test('a router of an earlier release keeps the instance of a host that is only slow', async t => {
+  const { world, east, routers, slots, elect } = await openWorld(t, {})
+  for (const router of routers) router.describesInstances = false
+  await elect(routers, 200)
+  t.equal(slots(), 1)
+  east.restore()
+  await world.pass(600)
+  t.strictSame([slots(), world.leader.view().routers.length], [1, 3])
 })
 
 t.test('a router that was declared dead is not believed', async t => {
