@@ -36,7 +36,10 @@ tests:
       # The autoscaler tolerates 0.55 cores. Router b is full for five minutes.
       - { series: 'waiter_process_cpu_seconds_total{job="j",instance="a"}', values: "0+33x40" }
       - { series: 'waiter_process_cpu_seconds_total{job="j",instance="b"}', values: "0+33x10 390+60x4 663+33x25" }
-      - { series: 'waiter_event_loop_delay_seconds_bucket{job="j",instance="b",le="0.1"}', values: "0+99x10 990x4 1089+99x25" }
+      - {
+          series: 'waiter_event_loop_delay_seconds_bucket{job="j",instance="b",le="0.1"}',
+          values: "0+99x10 990x4 1089+99x25",
+        }
       - { series: 'waiter_event_loop_delay_seconds_bucket{job="j",instance="b",le="0.5"}', values: "0+100x40" }
       - { series: 'waiter_event_loop_delay_seconds_bucket{job="j",instance="b",le="+Inf"}', values: "0+100x40" }
       # A tenth of this disk is 100 GB.
@@ -85,11 +88,26 @@ tests:
       - { series: 'waiter_process_cpu_seconds_total{job="few",instance="a",worker="2"}', values: "0+36x30" }
       - { series: 'waiter_process_cpu_seconds_total{job="uneven",instance="b",worker="1"}', values: "0+60x30" }
       - { series: 'waiter_process_cpu_seconds_total{job="uneven",instance="b",worker="2"}', values: "0+6x30" }
-      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="0.1"}', values: "0+5x30" }
-      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="0.5"}', values: "0+10x30" }
-      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="+Inf"}', values: "0+10x30" }
-      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="2",le="0.1"}', values: "0+600x30" }
-      - { series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="2",le="+Inf"}', values: "0+600x30" }
+      - {
+          series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="0.1"}',
+          values: "0+5x30",
+        }
+      - {
+          series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="0.5"}',
+          values: "0+10x30",
+        }
+      - {
+          series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="1",le="+Inf"}',
+          values: "0+10x30",
+        }
+      - {
+          series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="2",le="0.1"}',
+          values: "0+600x30",
+        }
+      - {
+          series: 'waiter_event_loop_delay_seconds_bucket{job="uneven",instance="b",worker="2",le="+Inf"}',
+          values: "0+600x30",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 30m
