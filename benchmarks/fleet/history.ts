@@ -1,4 +1,4 @@
-// What a run records, and the judge reads. All times are those of the machine's wall clock.
+// A run records this history, and the judge reads it. All times are those of the machine's wall clock.
 
 export interface Span {
   readonly fromMs: number
@@ -32,7 +32,7 @@ export type Note = {
     }
 )
 
-/** What a fault did to a router. */
+/** A router was killed, frozen or cut off during this span. */
 export interface Harm extends Span {
   readonly router: string
   readonly kind: 'killed' | 'frozen' | 'cut off'

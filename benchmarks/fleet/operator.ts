@@ -30,7 +30,7 @@ interface Blow {
   readonly machine: string
 }
 
-/** What a hit has done, and how to end it. */
+/** A hit returns its damage, so that the operator can record it and end it. */
 interface Damage {
   readonly harm?: Omit<Harm, 'toMs'> | undefined
   readonly cut?: Omit<Cut, 'toMs'> | undefined

@@ -8,7 +8,7 @@ export const ROUTERS_MAX = 10
 const FAULT_MS = [3_000, 6_000, 9_000, 14_000]
 const HIT_AFTER_MS = [0, 0, 300, 1_500]
 
-/** Who leads is only known during the run. `pick` chooses among the candidates of that moment. */
+/** The plan cannot name the leader or a router. `pick` chooses among the candidates of that moment. */
 export type Hit = { readonly afterMs: number; readonly pick: number } & (
   | { readonly kind: 'kill leader' | 'freeze leader' | 'kill router' | 'freeze router' }
   | {

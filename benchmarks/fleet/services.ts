@@ -7,7 +7,7 @@ export interface Service {
   /** How many requests an instance works on at once. Further ones wait inside it. */
   readonly workers: number
   readonly startMs: number
-  /** What its `waiter-app.yaml` sets. `waiter deploy` chooses the rest. */
+  /** The service's `waiter-app.yaml` sets these keys. `waiter deploy` chooses the rest. */
   readonly keys: Readonly<Record<string, number>>
 }
 

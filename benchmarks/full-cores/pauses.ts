@@ -8,7 +8,7 @@ interface Pause {
   readonly pauseMs: number
   /** The main thread ran for this long. */
   readonly ranMs: number
-  /** It could have run for this long, but had no core. */
+  /** The thread could have run for this long, but had no core. */
   readonly waitedMs: number
 }
 
@@ -27,7 +27,7 @@ export function readPauses(file: string, pids: readonly number[], sinceMs: numbe
     .sort((a, b) => b.pauseMs - a.pauseMs)
 }
 
-/** What is left of a pause, the thread has slept: it waited for the disk, or for another thread. */
+/** The thread has slept for the rest of a pause: it waited for the disk, or for another thread. */
 export function describePause({ pid, pauseMs, ranMs, waitedMs }: Pause): Record<string, number> {
   const parts = { pauseMs, ranMs, waitedForCoreMs: waitedMs, sleptMs: Math.max(0, pauseMs - ranMs - waitedMs) }
   return { pid, ...Object.fromEntries(Object.entries(parts).map(([name, ms]) => [name, Math.round(ms)])) }

@@ -50,7 +50,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
 
   start(isRepeatable: boolean): void {
     const { host, port, isRepeated } = this.target
-    // What has broken the first connection may have broken the idle ones too, and this is the last attempt.
+    // A repeated request has no further attempt, and the fault that broke its connection may have broken the idle ones too.
     this.connection = isRepeated === true ? null : this.#pool.take(host, port, isRepeatable)
     if (this.connection === null) this.#connect()
     else this.handler.onConnected()
