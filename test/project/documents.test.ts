@@ -19,6 +19,8 @@ const EXAMPLE_TIMEOUT_MS = 90_000
 const IS_RUN = /^(?:curl|waiter) /
 /** `waiter` as it is after `npm link`. */
 const BIN = resolve('packages/cli/bin/waiter.mjs')
+/** The relative target of `[text](target)`, or of a definition `[name]: target`. */
+const LINK_TARGET = /(?<=\]\()(?!\w+:)[^)\s]+(?=\))|(?<=^\[[^\]\n]+\]: )(?!\w+:)\S+/gm
 
 for (const file of ['docs/reference/api.md', 'docs/reference/cli.md']) {
   t.test(`the examples of ${file} work as documented`, long(), async t => {
@@ -72,7 +74,7 @@ t.test('all links in the documents resolve', t => {
   const broken: string[] = []
   for (const page of pages) {
     const text = readFileSync(page, 'utf8').replaceAll(/^```.*?^```|`[^`\n]*`/gms, '')
-    for (const [, target = ''] of text.matchAll(/\]\((?!\w+:)([^)\s]+)\)/g)) {
+    for (const [target] of text.matchAll(LINK_TARGET)) {
       const [path = '', anchor] = target.split('#')
       const file = path === '' ? page : join(dirname(page), path)
       const place = anchor !== undefined && file.endsWith('.md') ? `${file}#${anchor}` : file

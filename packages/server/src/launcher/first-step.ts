@@ -14,7 +14,7 @@ export function suggestFirstStep(
   if (!isTerminal) return suggestApiCalls(url)
   const flags = url === DEFAULT_URL ? '' : ` --url ${url}`
   return isCheckout
-    ? `In another terminal, deploy the example:\n\n  npx waiter${flags} deploy ${EXAMPLE}\n`
+    ? `In another terminal, deploy the example:\n\n  node_modules/.bin/waiter${flags} deploy ${EXAMPLE}\n`
     : `In another terminal, go to the folder of your application and deploy it:\n\n  waiter${flags} deploy\n`
 }
 
