@@ -1,4 +1,4 @@
-import type { Server, Socket } from 'node:net'
+import type { Server } from 'node:net'
 
 /**
  * The interval between TCP keep-alive probes. The eight probes span 35 s, so a silent client survives a network gap of
@@ -7,8 +7,6 @@ import type { Server, Socket } from 'node:net'
  */
 const PROBE_INTERVAL_SECS = 5
 const PROBES_MAX = 8
-/** The silence after which a connection to a backend is probed. */
-const UPSTREAM_IDLE_MS = 15_000
 
 interface ListeningHandle {
   /** Returns 0, or a negative system error. */
@@ -29,15 +27,5 @@ export function enableKeepAlive(server: Server, idleMs: number): void {
   if (isInherited) return
   server.prependListener('connection', socket =>
     socket.setKeepAlive(true, idleSecs * 1_000, PROBE_INTERVAL_SECS * 1_000, PROBES_MAX),
-  )
-}
-
-/**
- * Enables TCP keep-alive on a connection to a backend, once it is open. If a firewall has reset only the backend's side,
- * nothing else tells a request that its response will never come.
- */
-export function probeWhenSilent(socket: Socket): Socket {
-  return socket.once('connect', () =>
-    socket.setKeepAlive(true, UPSTREAM_IDLE_MS, PROBE_INTERVAL_SECS * 1_000, PROBES_MAX),
   )
 }

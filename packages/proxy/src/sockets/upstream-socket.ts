@@ -1,6 +1,5 @@
 import { connect, isIP, type OnReadOpts, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
-import { probeWhenSilent } from './keep-alive.ts'
 
 /** The TLS settings for connections to backends. */
 export interface UpstreamTls {
@@ -30,12 +29,6 @@ export interface UpstreamSocketOptions {
 
 /** Opens a socket to a backend. It is ready after the event that `connectEventOf` names. */
 export function openUpstreamSocket(options: UpstreamSocketOptions): Socket {
-  const socket = connectTo(options)
-  // Keep-alive costs four system calls for each connection, and the loopback interface loses nothing.
-  return options.host === '127.0.0.1' ? socket : probeWhenSilent(socket)
-}
-
-function connectTo(options: UpstreamSocketOptions): Socket {
   const { host, port, tls, onread } = options
   // Allow half-open sockets, because a half-closed tunnel must still carry the other direction. Outside tunnels, the
   // code that uses the socket closes it on 'end'.

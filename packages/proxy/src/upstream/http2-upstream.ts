@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { Http2Connection, type Http2ConnectionEnd, type Http2StreamHandler, SocketIo } from '../h2/index.ts'
+import { needsProbes, probeEachSecond } from '../sockets/backend-probes.ts'
 import { connectEventOf, openUpstreamSocket, UNREACHABLE, type UpstreamTls } from '../sockets/upstream-socket.ts'
 
 /** The owner of an upstream connection: the pool's entry for its backend. */
@@ -51,6 +52,7 @@ export class Http2Upstream {
         },
       },
     })
+    if (needsProbes(backend.host)) probeEachSecond(this.#socket)
     this.connection = new Http2Connection({
       role: 'client',
       io: new SocketIo(this.#socket),

@@ -3,6 +3,7 @@ import type { EngineContext } from '../engine/engine-context.ts'
 import { BodyDecoder, Framing } from '../h1/body-decoder.ts'
 import { Scan } from '../h1/head-scanner.ts'
 import type { ResponseHead } from '../h1/response-head.ts'
+import { needsProbes, ResponseProbes } from '../sockets/backend-probes.ts'
 import { InputBuffer } from '../sockets/input-buffer.ts'
 import { TextWriter } from '../sockets/text-writer.ts'
 import { connectEventOf, openUpstreamSocket, UNREACHABLE, type UpstreamTls } from '../sockets/upstream-socket.ts'
@@ -76,6 +77,7 @@ export class UpstreamConnection {
   readonly #owner: UpstreamConnectionOwner
   readonly #socket: Socket
   readonly #writer: TextWriter
+  readonly #probes: ResponseProbes | null
   readonly #input = new InputBuffer()
   #head: ResponseHead | null = null
   #state: number = State.CONNECTING
@@ -120,6 +122,9 @@ export class UpstreamConnection {
       () => this.handler?.onDrain(),
       error => this.#onWriteFailed(error),
     )
+    this.#probes = needsProbes(host)
+      ? new ResponseProbes(this.#socket, context.wheel, () => this.#state === State.HEAD)
+      : null
     this.#listen()
   }
 
@@ -170,6 +175,7 @@ export class UpstreamConnection {
     this.#payloadOnly = options.payloadOnly
     this.#interimCount = 0
     this.responseBytes = 0
+    this.#probes?.expectResponse()
   }
 
   /** Sets the timeout for the next event. */
@@ -428,6 +434,7 @@ export class UpstreamConnection {
     if (this.#state === State.CLOSED) return
     this.#state = State.CLOSED
     this.timer.release()
+    this.#probes?.stop()
     this.#input.clear()
     this.#writer.dropDeferred()
     this.#socket.destroy()

@@ -1,7 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
-import { type AddressInfo, Server } from 'node:net'
+import { Server } from 'node:net'
 import { promisify } from 'node:util'
 import { silentLogger } from '@waiter/base'
 import { VirtualClock } from '@waiter/testkit/clock'
@@ -11,7 +9,6 @@ import { VanishedClients, type WatchedClient } from '../../src/engine/vanished-c
 import type { Http1Exchange } from '../../src/exchanges/http1-exchange.ts'
 import { enableKeepAlive } from '../../src/sockets/keep-alive.ts'
 import { parseTcpTable, type UnacknowledgedSockets } from '../../src/sockets/tcp-table.ts'
-import { openUpstreamSocket } from '../../src/sockets/upstream-socket.ts'
 import { TimerWheel } from '../../src/time/timer-wheel.ts'
 import { createHarness, get } from '../support/harness.ts'
 
@@ -123,23 +120,6 @@ t.test('keep-alive outlasts a network gap of 30 s, and disconnects an unreachabl
       `also with a late heartbeat, ${way}`,
     )
   }
-})
-
-t.test('the kernel probes a silent connection to a backend on another address', async t => {
-  const host = '127.0.0.2'
-  const backend = new Server().listen(0, host)
-  t.teardown(() => void backend.close())
-  await once(backend, 'listening')
-  const { port } = backend.address() as AddressInfo
-  const onread = { buffer: Buffer.alloc(1), callback: () => true }
-  const socket = openUpstreamSocket({ host, port, tls: undefined, alpn: 'http/1.1', onread })
-  await once(socket, 'connect')
-  const remote = `0200007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
-  const rows = readFileSync('/proc/net/tcp', 'utf8')
-    .split('\n')
-    .map(line => line.trim().split(/ +/))
-  socket.destroy()
-  t.match(rows.find(row => row[2] === remote && row[3] === '01')?.[5], /^02:/, 'the keep-alive timer runs')
 })
 
 const NAMESPACE = ['--map-root-user', '--net']
