@@ -30,6 +30,8 @@ export interface Scheduler {
   watch(signal: AbortSignal): AsyncIterable<SchedulerEvent>
   /** Creates a service and requests `count` instances. Idempotent: an existing service is left unchanged. */
   create(service: ServiceDefinition, count: number, fence: Fence): Promise<void>
+  /** Downloads and unpacks a service's code, so that a later start is quick. Only a host's scheduler has this method. */
+  prefetch?(service: ServiceDefinition): Promise<void>
   /** Raises the requested count to `to`, but never lowers it. Throws `WTR_NO_SUCH_SERVICE` for an unknown service. */
   scale(id: ServiceId, to: number, fence: Fence): Promise<void>
   /**

@@ -98,6 +98,10 @@ export function createHostSchedulerHandlers(
       await scheduler.create(parseDefinition(definitionJson), count, fence)
       return {}
     }),
+    prefetchHosted: unary(async (scheduler, { definitionJson }) => {
+      await scheduler.prefetch?.(parseDefinition(definitionJson))
+      return {}
+    }),
     scaleHosted: unary(async (scheduler, { serviceId, to }, fence) => {
       await scheduler.scale(serviceId, to, fence)
       return {}

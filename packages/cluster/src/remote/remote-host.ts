@@ -51,6 +51,8 @@ const SILENT_MS_MAX = 2_000
  * a host that takes longer has a disk problem.
  */
 const ORDER_MS_MAX = 5_000
+/** The timeout of a call that downloads and unpacks a release. The host goes on after it. */
+const PREFETCH_MS_MAX = 60_000
 /**
  * The extra time that a call to stop an instance may take beyond the instance's grace period, so that SIGKILL can take
  * effect.
@@ -195,6 +197,13 @@ export class RemoteHost implements FleetHost, Scheduler {
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition), count }
     await this.#call((client, ...rest) => client.createHosted(request, ...rest))
+  }
+
+  async prefetch(definition: ServiceDefinition): Promise<void> {
+    const request = { order: this.#order(), definitionJson: JSON.stringify(definition) }
+    await this.#call((client, ...rest) => client.prefetchHosted(request, ...rest), PREFETCH_MS_MAX).catch(error => {
+      if (!isUnimplemented(error)) throw error
+    })
   }
 
   async scale(serviceId: ServiceId, to: number, fence: Fence): Promise<void> {

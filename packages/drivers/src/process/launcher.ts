@@ -1,5 +1,6 @@
 import { type Millis, WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
 import { assertRunnable } from './assert-runnable.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
 import { CpuFillWatch } from './cpu/cpu-fill-watch.ts'
@@ -99,6 +100,13 @@ export class Launcher {
     const steps = this.#options.startSteps.filter(step => step.appliesTo(service.definition))
     if (steps.length > 0) void this.#prepare(service, steps)
     else this.#enqueue(service, {})
+  }
+
+  /** Runs those start steps that bring a service's code to this host. */
+  async prefetch(definition: ServiceDefinition): Promise<void> {
+    const steps = this.#options.startSteps.filter(step => step.fetchesCode && step.appliesTo(definition))
+    const identity = await this.#options.findIdentity(definition.effective['run-as-user'])
+    await runStartSteps(steps, { definition, identity })
   }
 
   /** Whether the service should start an instance now. If not, it stops waiting for its turn. */

@@ -211,6 +211,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#launcher.reconcile(service)
   }
 
+  async prefetch(definition: ServiceDefinition): Promise<void> {
+    assertRunnable(definition, this.#options)
+    await this.#launcher.prefetch(definition)
+  }
+
   async scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
     this.#begin(fence)
     const service = this.#find(id)

@@ -16,6 +16,8 @@ export interface HostLoad {
   readonly stopping?: number
   /** Whether the service recently failed to start on this host. */
   readonly isAvoided: boolean
+  /** Whether this host has been given the service's code for a move. */
+  readonly isPrepared?: boolean
 }
 
 /** The resources that one instance requests. */
@@ -34,7 +36,7 @@ export interface PlaceDemand {
  * 3. Hosts with free capacity come before full ones. If all are full, the least overcommitted one is chosen, because a
  *    service must start and requested resources are rarely used in full.
  * 4. Hosts with fewer instances of the service come first, so that losing a host loses few of them.
- * 5. Less loaded hosts come first.
+ * 5. Less loaded hosts come first. A host that has been prepared for a move of the service counts as the least loaded.
  * 6. The lowest host id breaks ties.
  *
  * @returns the number of instances for each host that gets any; empty if there are no hosts
@@ -74,7 +76,7 @@ function compareHosts(a: HostLoad, b: HostLoad, demand: PlaceDemand): number {
   const isFullA = fillA > 1
   const isFullB = fillB > 1
   if (isFullA !== isFullB) return isFullA ? 1 : -1
-  const byFill = fillA - fillB
+  const byFill = Number(b.isPrepared ?? false) - Number(a.isPrepared ?? false) || fillA - fillB
   const bySpread = a.instances - b.instances
   return (isFullA ? byFill || bySpread : bySpread || byFill) || (a.hostId < b.hostId ? -1 : 1)
 }

@@ -35,6 +35,7 @@ import { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './host-contact.ts'
 import { type FleetHost, HostFollower, type HostReport } from './host-follower.ts'
 import { judgeDraining } from './judge-draining.ts'
 import { countMissing, Placement } from './placement.ts'
+import { type MoveParts, prepareMoves } from './prepare-moves.ts'
 import { isRefusing, ServiceMover } from './service-mover.ts'
 import { TaskSurvey } from './task-survey.ts'
 
@@ -81,6 +82,7 @@ export class FleetScheduler implements Scheduler {
   readonly #placement: Placement
   readonly #limit: FleetLimit
   readonly #mover: ServiceMover
+  readonly #moveParts: MoveParts
   readonly #survey: TaskSurvey | undefined
   readonly #dataReconciler: DataReconciler | undefined
   /** Serializes the calls that change a service's count. */
@@ -125,6 +127,13 @@ export class FleetScheduler implements Scheduler {
     }
     this.#limit = new FleetLimit(parts)
     this.#mover = new ServiceMover({ ...parts, limit: this.#limit })
+    this.#moveParts = {
+      ...parts,
+      onReady: (from, id) => {
+        if (!this.#firstWord.mayPublish || this.#followers.get(from.host.hostId) !== from) return
+        for (const record of from.mirror.running(id)) this.#view.publishInstance(from, record)
+      },
+    }
     const { dataRecords } = options
     this.#dataReconciler =
       dataRecords &&
@@ -428,6 +437,7 @@ export class FleetScheduler implements Scheduler {
 
   #judgeDraining(): void {
     const changed = judgeDraining([...this.#followers.values()], this.#draining, this.#log)
+    for (const follower of changed) prepareMoves(follower, this.#moveParts)
     if (this.#firstWord.mayPublish) for (const follower of changed) this.#view.publishHost(follower)
   }
 

@@ -57,6 +57,8 @@ export class HostFollower {
   drains = false
   /** True if the host's running instances should move too, because another host can take them. */
   isEvacuating = false
+  /** The services whose move away from this host is prepared, with the host that gets their code. */
+  readonly preparedMoves: Map<ServiceId, { readonly to: HostFollower; isReady: boolean }> = new Map()
   readonly #options: HostFollowerOptions
   readonly #abort = new AbortController()
   #silentSinceMs: Millis | undefined
@@ -86,15 +88,20 @@ export class HostFollower {
   }
 
   /** Whether the service's instances should move to other hosts. Those with a data directory cannot. */
-  isMovingAway(id: ServiceId): boolean {
+  mustMove(id: ServiceId): boolean {
     return this.isEvacuating && this.mirror.definition(id)?.core['data-directory'] !== true
+  }
+
+  /** Whether that move may begin. */
+  isMovingAway(id: ServiceId): boolean {
+    return this.mustMove(id) && this.preparedMoves.get(id)?.isReady !== false
   }
 
   /** Describes the host to operators, and to the host itself while it waits for its instances to move. */
   report(): HostReport {
     const { host, mirror, drains } = this
     const instances = mirror.runningCount
-    const canMove = (id: ServiceId): boolean => this.isMovingAway(id) && mirror.running(id).length > 0
+    const canMove = (id: ServiceId): boolean => this.mustMove(id) && mirror.running(id).length > 0
     const isEvacuating = this.isEvacuating && (instances === 0 || [...mirror.serviceIds].some(canMove))
     return { hostId: host.hostId, contact: this.isReachable ? 'up' : this.#contact, drains, isEvacuating, instances }
   }

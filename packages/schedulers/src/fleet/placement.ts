@@ -163,7 +163,8 @@ export class Placement {
     count: number,
   ): readonly { readonly follower: HostFollower; readonly share: number }[] {
     const { cpus, mem: memMb } = definition.effective
-    const loads = followers.map(follower => this.#loadOf(follower, definition.id))
+    const prepared = Array.from(this.#options.followers.values(), one => one.preparedMoves.get(definition.id)?.to)
+    const loads = followers.map(one => ({ ...this.#loadOf(one, definition.id), isPrepared: prepared.includes(one) }))
     // Choose at least one host, because some host must store the service even if it has no instances yet.
     const chosen = chooseHosts(loads, Math.max(1, count), { cpus, memMb, mustFit: this.#mustFit(definition, count) })
     return followers.flatMap(follower => {

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { WarpClock } from '@waiter/testkit/clock'
 import t, { type Test } from 'tap'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
@@ -71,4 +72,61 @@ t.test('a host is evacuated only while another reachable host can take its insta
   fleet.setHosts([...hosts, new MemoryHost('d')])
   await untilLeaving('a', 'b')
   test.equal(b.requested('s'), 1)
+})
+
+/** Runs one instance of a deployed service on the host `a`, and drains that host. */
+async function drainDeployed(test: Test, maxInstances: number) {
+  const fetches: { readonly hostId: string; readonly end: PromiseWithResolvers<void> }[] = []
+  const hosts = ['a', 'b', 'c'].map(hostId =>
+    Object.assign(new MemoryHost(hostId), {
+      prefetch: () => fetches[fetches.push({ hostId, end: Promise.withResolvers() }) - 1]!.end.promise,
+    }),
+  )
+  const clock = new WarpClock()
+  const fleet = new FleetScheduler({ clock, limits: LIMITS })
+  fleet.setHosts(hosts)
+  const view = new SchedulerView(fleet)
+  test.teardown(async () => {
+    for (const { end } of fetches) end.resolve()
+    fleet.stop()
+    await view[Symbol.asyncDispose]()
+  })
+  const keys = { 'max-instances': maxInstances, release: `sha256:${'0'.repeat(64)}` }
+  await fleet.create(createExampleDefinition('s', 'true', keys), 1, FENCE)
+  await view.untilHealthy('s', 1)
+  fleet.setDraining(new Set(['a']))
+  await nextTurn()
+  const isLeaving = (): boolean => view.instances('s').some(({ hostDrains }) => hostDrains)
+  return { fleet, view, hosts, clock, fetches, isLeaving }
+}
+
+t.test('at its limit, an instance leaves a draining host only when the next host has its code', async test => {
+  const { fleet, view, hosts, fetches, isLeaving } = await drainDeployed(test, 1)
+  test.strictSame([fetches.map(({ hostId }) => hostId), isLeaving()], [['b'], false])
+  test.equal(fleet.describeHosts()[0]!.isEvacuating, true, 'the host waits meanwhile')
+  await fleet.create(createExampleDefinition('other', 'true'), 1, FENCE)
+  test.equal(hosts[1]!.requested('other'), 1, 'b is now fuller than c')
+  fetches[0]!.end.resolve()
+  await view.until('the instance to be marked', isLeaving)
+  await fleet.kill({ ...view.instances('s')[0]!, graceMs: 0, reason: 'It moves.' }, FENCE)
+  await fleet.scale('s', 1, FENCE)
+  test.strictSame(
+    hosts.map(host => host.requested('s')),
+    [0, 1, 0],
+  )
+})
+
+t.test('a download that fails or hangs does not keep an instance on a draining host', async test => {
+  const failing = await drainDeployed(test, 1)
+  failing.fetches[0]!.end.reject(new Error('the disk is full'))
+  await test.resolves(failing.view.until('the instance to be marked', failing.isLeaving))
+  const hanging = await drainDeployed(test, 1)
+  hanging.clock.advance(10_000)
+  await test.resolves(hanging.view.until('the instance to be marked', hanging.isLeaving))
+})
+
+t.test('below its limit, an instance is replaced at once, because it serves until its successor does', async test => {
+  const { view, fetches, isLeaving } = await drainDeployed(test, 2)
+  await view.until('the instance to be marked', isLeaving)
+  test.strictSame(fetches, [])
 })

@@ -10,6 +10,7 @@ import type { BuiltImages } from './built-images.ts'
 
 /** Provides the image of a service that was built from a Dockerfile. The first start on a host loads it. */
 export class BuiltImageStep implements StartStep {
+  readonly fetchesCode = true
   readonly #host: ReleaseHost
   readonly #images: BuiltImages
   readonly #attempts: FetchAttempts

@@ -23,6 +23,7 @@ const CHECK_MS_MAX = 2_000
 
 /** Makes the instances of a service with a `release` start in its directory. The first start unpacks it. */
 export class UnpackStep implements StartStep {
+  readonly fetchesCode = true
   readonly #host: ReleaseHost
   readonly #attempts: FetchAttempts
 

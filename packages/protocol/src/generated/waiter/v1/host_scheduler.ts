@@ -77,6 +77,17 @@ export interface CreateHostedRequest {
 export interface CreateHostedResponse {
 }
 
+export interface PrefetchHostedRequest {
+  order:
+    | HostOrder
+    | undefined;
+  /** ServiceDefinition (packages/services). */
+  definitionJson: string;
+}
+
+export interface PrefetchHostedResponse {
+}
+
 export interface ScaleHostedRequest {
   order: HostOrder | undefined;
   serviceId: string;
@@ -657,6 +668,98 @@ export const CreateHostedResponse: MessageFns<CreateHostedResponse> = {
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
       const message = createBaseCreateHostedResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePrefetchHostedRequest(): PrefetchHostedRequest {
+  return { order: undefined, definitionJson: "" };
+}
+
+export const PrefetchHostedRequest: MessageFns<PrefetchHostedRequest> = {
+  encode(message: PrefetchHostedRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.order !== undefined) {
+      HostOrder.encode(message.order, writer.uint32(10).fork()).join();
+    }
+    if (message.definitionJson !== "") {
+      writer.uint32(18).string(message.definitionJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PrefetchHostedRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePrefetchHostedRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.order = HostOrder.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.definitionJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePrefetchHostedResponse(): PrefetchHostedResponse {
+  return {};
+}
+
+export const PrefetchHostedResponse: MessageFns<PrefetchHostedResponse> = {
+  encode(_: PrefetchHostedResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PrefetchHostedResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePrefetchHostedResponse();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
@@ -2127,6 +2230,18 @@ export const HostSchedulerServiceService = {
       Buffer.from(CreateHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateHostedResponse => CreateHostedResponse.decode(value),
   },
+  /** Downloads and unpacks a service's code, and starts nothing. Hosts of earlier releases do not know it. */
+  prefetchHosted: {
+    path: "/waiter.v1.HostSchedulerService/PrefetchHosted" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: PrefetchHostedRequest): Buffer =>
+      Buffer.from(PrefetchHostedRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): PrefetchHostedRequest => PrefetchHostedRequest.decode(value),
+    responseSerialize: (value: PrefetchHostedResponse): Buffer =>
+      Buffer.from(PrefetchHostedResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): PrefetchHostedResponse => PrefetchHostedResponse.decode(value),
+  },
   /** Raises the requested number of instances. */
   scaleHosted: {
     path: "/waiter.v1.HostSchedulerService/ScaleHosted" as const,
@@ -2259,6 +2374,8 @@ export interface HostSchedulerServiceServer extends UntypedServiceImplementation
   watchHost: handleServerStreamingCall<WatchHostRequest, WatchHostResponse>;
   /** Makes a service known and requests instances. A known one is left alone. */
   createHosted: handleUnaryCall<CreateHostedRequest, CreateHostedResponse>;
+  /** Downloads and unpacks a service's code, and starts nothing. Hosts of earlier releases do not know it. */
+  prefetchHosted: handleUnaryCall<PrefetchHostedRequest, PrefetchHostedResponse>;
   /** Raises the requested number of instances. */
   scaleHosted: handleUnaryCall<ScaleHostedRequest, ScaleHostedResponse>;
   /** Lowers the requested number, but not below the number that runs. Hosts of earlier releases do not know it. */
@@ -2309,6 +2426,22 @@ export interface HostSchedulerServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CreateHostedResponse) => void,
+  ): ClientUnaryCall;
+  /** Downloads and unpacks a service's code, and starts nothing. Hosts of earlier releases do not know it. */
+  prefetchHosted(
+    request: PrefetchHostedRequest,
+    callback: (error: ServiceError | null, response: PrefetchHostedResponse) => void,
+  ): ClientUnaryCall;
+  prefetchHosted(
+    request: PrefetchHostedRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: PrefetchHostedResponse) => void,
+  ): ClientUnaryCall;
+  prefetchHosted(
+    request: PrefetchHostedRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: PrefetchHostedResponse) => void,
   ): ClientUnaryCall;
   /** Raises the requested number of instances. */
   scaleHosted(
