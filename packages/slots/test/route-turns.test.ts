@@ -138,6 +138,52 @@ t.test(
   },
 )
 
+/** A client that the routers recognise. */
+class NamedShare extends ClientShare {
+  override get key(): number {
+    return this.route.key
+  }
+}
+
+/** One client sends a backlog, half of it to the first of five routers, which all share one slot. */
+function sendBacklog(seed: number) {
+  const world = new World({ seed, routers: 5, instances: 1, slotsPerInstance: 1, delayMs: [0.2, 1] })
+  const shares = world.living.map(() => [1, 2].map(route => new NamedShare(new RouteShare(route))))
+  const random = createPrng(seed)
+  const backlog = Array.from({ length: 200 }, (_, count) => {
+    world.runUntil(100 + count * 5)
+    const at = Math.max(0, random.below(8) - 3)
+    return world.living[at]!.accept(50, 0, shares[at]![0])
+  })
+  return { world, shares, backlog }
+}
+
+t.test('N6 the requests of one client on one route keep their order, at whichever routers they wait', async t => {
+  for (const seed of [1, 2, 3]) {
+    const { world, backlog } = sendBacklog(seed)
+    world.runUntil(60_000)
+    const overtakenMs = backlog.flatMap(one =>
+      backlog.flatMap(other => (other.startedAtMs < one.startedAtMs ? other.arrivedAtMs - one.arrivedAtMs : [])),
+    )
+    t.ok(
+      Math.max(...overtakenMs) <= 40,
+      `seed ${seed}: overtaken by one that came ${Math.max(...overtakenMs)} ms later`,
+    )
+  }
+})
+
+t.test('N6 another route of that client overtakes the backlog, at every router', async t => {
+  const { world, shares } = sendBacklog(1)
+  const light = world.living.map((router, at) => {
+    world.runUntil(2_000 + at * 1_000)
+    router.accept(50, 0, shares[at]![0])
+    return router.accept(50, 0, shares[at]![1])
+  })
+  world.runUntil(60_000)
+  const waitsMs = light.map(one => one.startedAtMs - one.arrivedAtMs)
+  t.ok(Math.max(...waitsMs) < 400, `${waitsMs} virtual ms`)
+})
+
 t.test('G1 limited routes share one limit, and other routes pass them', async t => {
   const w = new SortedWorld(10)
   w.limit(['a', 'b'], 2)

@@ -1,4 +1,4 @@
-import { ClientShare, type RouteShare } from '@waiter/slots'
+import { ClientShare, hashText, type RouteShare } from '@waiter/slots'
 
 /** The limit on the clients of one route that take turns. Further ones count as a single client. */
 export const ROUTE_CLIENTS_MAX = 4_096
@@ -7,12 +7,19 @@ export const ROUTE_CLIENTS_MAX = 4_096
 export class Client extends ClientShare {
   readonly id: string
   readonly #table: Map<string, Client>
+  #key: number | undefined
   open = 0
 
   constructor(route: RouteShare, id: string, table: Map<string, Client>) {
     super(route)
     this.id = id
     this.#table = table
+  }
+
+  /** Only requests that compete with those of other routers need it, so it is computed late. */
+  override get key(): number {
+    this.#key ??= hashText(`${this.route.key} ${this.id}`)
+    return this.#key
   }
 
   /** Counts the end of a request. The client is forgotten with its last one. */

@@ -1,5 +1,5 @@
 import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
-import { AGE_SLACK_MS } from '../queue/queue-flow.ts'
+import { AGE_SLACK_MS } from '../queue/rivals.ts'
 import type { QueuedRequest } from '../queue/queued-request.ts'
 import { type Standing, standingOf } from '../queue/standing.ts'
 import type { ReleaseStatus } from '../slot.ts'

@@ -1,17 +1,11 @@
 import type { QueuedRequest } from './queued-request.ts'
 import { RequestList } from './request-list.ts'
 import { RouteTurns } from './route-turns.ts'
-import { compareCrowds, type Standing, standingOf } from './standing.ts'
-import { PASSED_OVER_MS, type TurnOrder } from './turn-order.ts'
+import { findLightest, findOverdue, isForeignFirst, listRivals } from './rivals.ts'
+import type { TurnOrder } from './turn-order.ts'
 
-/**
- * A request at this router is served first unless one at another router has waited at least this much longer, because
- * using a slot locally saves the two messages that lend and return it. This also bounds how far a request can be
- * overtaken.
- */
-export const AGE_SLACK_MS = 20
-
-const NOBODY: readonly QueuedRequest[] = []
+/** So many of this router's next requests compete with those of other routers. */
+const OWN_RIVALS_MAX = 4
 
 /**
  * The waiting requests of one token at one priority. They are served from one end, usually the oldest first, unless
@@ -83,9 +77,10 @@ export class QueueFlow {
     if (isOwn || foreign === undefined) return own
     const byAge = own === undefined || isForeignFirst(foreign, end!, isNewestFirst) ? foreign : own
     if (this.turns === undefined && this.#sortedForeign === 0) return byAge
-    const ownStanding = own && standingOf(own, NOBODY, order)
-    const overdue = this.#served % 2 === 0 ? this.#findOverdue(own, ownStanding, order.nowMs) : undefined
-    return overdue ?? this.#findLightest(byAge, own, ownStanding, isNewestFirst)
+    const rivals = listRivals(this.listOwn(OWN_RIVALS_MAX, order), this.foreign, order)
+    const overdue = this.#served % 2 === 0 ? findOverdue(rivals, order.nowMs) : undefined
+    const winner = overdue ?? findLightest(byAge, rivals, isNewestFirst)
+    return winner.link.isForeign ? winner : own
   }
 
   /** Lists the next requests of this router, at most `countMax`. */
@@ -99,44 +94,4 @@ export class QueueFlow {
     }
     return requests
   }
-
-  #findOverdue(own: QueuedRequest | undefined, standing: Standing | undefined, nowMs: number) {
-    let overdue = own
-    let sinceMs = standing?.turnSinceMs ?? own?.link.sinceMs ?? nowMs
-    for (let other = this.foreign.head; other !== undefined; other = other.link.next) {
-      const otherMs = other.link.standing?.turnSinceMs ?? other.link.sinceMs
-      if (otherMs >= sinceMs) continue
-      overdue = other
-      sinceMs = otherMs
-    }
-    return nowMs - sinceMs >= PASSED_OVER_MS ? overdue : undefined
-  }
-
-  /** Lets the sorted requests of all routers compete for a turn that one of them has by its age (rule N6). */
-  #findLightest(
-    byAge: QueuedRequest,
-    own: QueuedRequest | undefined,
-    ownStanding: Standing | undefined,
-    isNewestFirst: boolean,
-  ): QueuedRequest {
-    let best = byAge
-    let standing = byAge === own ? ownStanding : byAge.link.standing
-    if (standing === undefined) return byAge
-    const beats = (a: Standing, b: Standing, slackMs: number): boolean =>
-      (compareCrowds(a, b) || (isNewestFirst ? 0 : a.turnSinceMs + slackMs - b.turnSinceMs)) < 0
-    let other = isNewestFirst ? this.foreign.tail : this.foreign.head
-    for (; other !== undefined; other = isNewestFirst ? other.link.previous : other.link.next) {
-      const rival = other.link.standing
-      if (rival === undefined || !beats(rival, standing, best === own ? AGE_SLACK_MS : 0)) continue
-      best = other
-      standing = rival
-    }
-    return own !== undefined && ownStanding !== undefined && beats(ownStanding, standing, -AGE_SLACK_MS) ? own : best
-  }
-}
-
-function isForeignFirst(foreign: QueuedRequest, own: QueuedRequest, isNewestFirst: boolean): boolean {
-  // Here a slack would starve the others, because a busy router always has a request that is nearly new.
-  if (isNewestFirst) return foreign.link.sinceMs > own.link.sinceMs
-  return foreign.link.sinceMs + AGE_SLACK_MS < own.link.sinceMs
 }

@@ -31,6 +31,11 @@ export class ClientShare {
     this.route = route
   }
 
+  /** A hash of the route's and the client's names, by which routers recognise the pair. 0 means that it has no name. */
+  get key(): number {
+    return 0
+  }
+
   /** Counts a request that gets a slot (1), or whose work has ended (-1). Count the end before the slot is released. */
   addInFlight(change: 1 | -1, isPatient = false): void {
     if (isPatient) this.route.patient += change

@@ -4,6 +4,8 @@ import type { QueuedRequest } from './queued-request.ts'
 export interface Standing {
   /** The key of its `RouteShare`. */
   readonly route: number
+  /** The key of its `ClientShare`. */
+  readonly client: number
   /** The requests that its route has in flight at its router, with those that are served there before it. */
   readonly routeCrowd: number
   /** Twice that number for its client. With the newest first, a client that has had a turn gets one more. */
@@ -30,6 +32,7 @@ export function standingOf(
   }
   return {
     route: line.owner.share.key,
+    client: line.share.key,
     routeCrowd: line.owner.inFlight + ofRoute,
     clientCrowd: 2 * (line.inFlight + ofClient) + Number(isNewestFirst && line.turn > 0),
     turnSinceMs: ofClient > 0 ? nowMs : line.turnSinceMs,

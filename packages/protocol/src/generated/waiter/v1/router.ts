@@ -92,6 +92,8 @@ export interface RequestStanding {
   routeCrowd: number;
   clientCrowd: number;
   turnAgeMs: number;
+  /** Routers of releases before 0.6.0 send 0, which means that the client is not known. */
+  client: number;
 }
 
 export interface SlotReturn {
@@ -691,7 +693,7 @@ export const WaitingRequest: MessageFns<WaitingRequest> = {
 };
 
 function createBaseRequestStanding(): RequestStanding {
-  return { route: 0, routeCrowd: 0, clientCrowd: 0, turnAgeMs: 0 };
+  return { route: 0, routeCrowd: 0, clientCrowd: 0, turnAgeMs: 0, client: 0 };
 }
 
 export const RequestStanding: MessageFns<RequestStanding> = {
@@ -707,6 +709,9 @@ export const RequestStanding: MessageFns<RequestStanding> = {
     }
     if (message.turnAgeMs !== 0) {
       writer.uint32(33).double(message.turnAgeMs);
+    }
+    if (message.client !== 0) {
+      writer.uint32(40).uint32(message.client);
     }
     return writer;
   },
@@ -754,6 +759,14 @@ export const RequestStanding: MessageFns<RequestStanding> = {
             }
 
             message.turnAgeMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.client = reader.uint32();
             continue;
           }
         }
