@@ -4,7 +4,10 @@ import { renderTable } from './markdown-table.ts'
 
 const INTRODUCTION = `# Limits
 
-This page lists how much Waiter accepts and keeps. The column "beyond it" says what happens when a limit is exceeded. A number there, such
+This page lists how much Waiter accepts and keeps. If you deploy applications, you are most likely to meet the limits of [requests](#requests-and-responses),
+[tokens](#tokens), [uploaded code](#releases) and [builds](#builds). Operators should also read [Connections of clients](#connections-of-clients) and [Running Waiter](#running-waiter).
+
+The column "beyond it" says what happens when a limit is exceeded. A number there, such
 as 413, is the HTTP status of the error response, which names the limit.
 
 A limit is fixed unless the column "set by" says where to change it. If that column names a setting, "value" is the default of the setting.
