@@ -15,6 +15,9 @@ import { archiveOf, RELEASES } from '../support/released.ts'
 /** Longer than any example takes; a hanging one fails the test instead of stopping it. */
 const EXAMPLE_TIMEOUT_MS = 90_000
 
+/** The size of docs/reference. To make room, replace a repeated fact by a link, or move internals to the README of their package. */
+const REFERENCE_WORDS_MAX = 158_000
+
 /** Commands that are run; all else in a console block is for people. */
 const IS_RUN = /^(?:curl|waiter) /
 /** `waiter` as it is after `npm link`. */
@@ -117,6 +120,13 @@ t.test('no table row of the manual is longer than 220 characters', async t => {
     [...readFileSync(page, 'utf8').matchAll(/^\|.{220,}/gm)].map(([row]) => `${page}: ${row.slice(0, 60)}`),
   )
   t.strictSame(rows, [])
+})
+
+t.test('the reference stays within its budget of words', async t => {
+  const pages = globSync('docs/reference/*.md').map(page => readFileSync(page, 'utf8'))
+  const words = pages.join('\n').match(/\S+/g) ?? []
+  t.ok(pages.length > 20)
+  t.ok(words.length <= REFERENCE_WORDS_MAX, `it has ${words.length} words, and may have ${REFERENCE_WORDS_MAX}`)
 })
 
 /** Parses the YAML blocks of a page. A digest that the page has shortened gets its full length. */
