@@ -1,3 +1,5 @@
+import { parseEnv } from 'node:util'
+import fc from 'fast-check'
 import t from 'tap'
 import { parseEnvFile } from '../src/secrets/env-file.ts'
 
@@ -30,4 +32,14 @@ t.test('what is left out is reported by line or name, never with its value', asy
   for (const text of ['A=1\nB="open\nC=3\nD="x"', 'A=1\nB="x" y', 'A=1\nB=-----BEGIN KEY-----\nplain=='])
     t.throws(() => read(text), { message: /^.env, line 2: the value of B .*quote/ }, JSON.stringify(text))
   t.throws(() => read('# nothing'), { message: /has no variable/ })
+})
+
+t.test('a value means what it means to the pinned Node', async t => {
+  const text = fc.string({ unit: fc.constantFrom(...'an #=\t\\é\u00a0$'), maxLength: 10 })
+  const value = fc.tuple(text, fc.constantFrom('', '"', "'", '`')).map(([one, quote]) => `${quote}a${one}a${quote}`)
+  const agree = fc.property(value, fc.constantFrom('', ' \t', ' # note'), (one, end) => {
+    const line = `V=${one}${end}`
+    return parseEnvFile(line, '.env').variables[0]?.value === parseEnv(line)['V']
+  })
+  t.doesNotThrow(() => fc.assert(agree, { seed: 1, numRuns: 2_000 }))
 })

@@ -1,4 +1,3 @@
-import { parseEnv } from 'node:util'
 import { isReservedSecretName } from '@waiter/applications'
 import { isEnvName } from '@waiter/services'
 import { cliError } from '../errors.ts'
@@ -17,8 +16,8 @@ const QUOTED_LINE = /^(["'`])(.*?)\1(?:\s+#.*|\s*)$/s
 const QUOTED_LINES = /^(["'`])((?:\\.|(?!\1)[^\\])*)\1[ \t]*(?:#[^\n]*)?(?=\n|$)/s
 
 /**
- * Parses a `.env` file. Values mean what they mean to `node --env-file`. Node's parser gets one value at a time,
- * because it silently joins or cuts entries: it reads `A= ` followed by the line `B=2` as the value `B=2`.
+ * Parses a `.env` file. Values mean what they mean to `node --env-file`. Node's parser is not used: it silently
+ * joins or cuts entries, and in early releases of Node 22 it takes a comment for a part of the value.
  *
  * @param source the name of the file, for messages
  * @throws WaiterError if a name is invalid, a quote is not closed, or there is no variable
@@ -50,19 +49,15 @@ export function parseEnvFile(text: string, source: string): EnvFile {
       throw refuse(`the value of ${name} has several lines. Put it in quotes.`)
     if (/^[^#]*[^\s#]#/.test(rest))
       warnings.push(`${where}: the value of ${name} ends before the #. If that belongs to it, put the value in quotes.`)
-    values.set(name, parseValue(rest))
+    values.set(name, rest.replace(/#.*/s, '').replace(/(?<![ \t])[ \t]+$/, ''))
   }
   return withoutReserved(values, source, warnings)
 }
 
-/** Decodes the text between two quotes. Node cannot read that kind of quote within it, with or without a backslash. */
+/** Decodes the text between two quotes. That kind of quote may stand within it, with or without a backslash. */
 function unquote(content: string, quote: string): string {
-  const parts = content.replaceAll(`\\${quote}`, quote).split(quote)
-  return parts.map(part => parseValue(quote + part + quote)).join(quote)
-}
-
-function parseValue(text: string): string {
-  return parseEnv(`V=${text}`)['V'] ?? ''
+  const text = content.replaceAll(`\\${quote}`, quote)
+  return quote === '"' ? text.replaceAll('\\n', '\n') : text
 }
 
 function withoutReserved(values: ReadonlyMap<string, string>, source: string, earlier: readonly string[]): EnvFile {
