@@ -1,7 +1,9 @@
 /** The `waiter` commands of a script, with their output piped. */
+
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { THIS_SYSTEM } from '@waiter/base/system'
 import { fastKitchenCommand } from '@waiter/testkit'
 import type { Io } from '../../packages/cli/src/io.ts'
 import { helloService } from '../support/services.ts'
@@ -68,6 +70,7 @@ async function execute(subject: Subject, words: readonly string[], stdin = ''): 
     environment: { HOME: subject.directory },
     workingDirectory: subject.directory,
     homeDirectory: subject.directory,
+    system: THIS_SYSTEM,
   }
   const code = await runProgram(['--url', subject.waiter.url, ...words], io).catch(exitCodeOf)
   return { code, stdout: stdout.replaceAll(subject.directory, 'DIRECTORY') }

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { chmodSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 
@@ -44,4 +44,31 @@ t.test('an old Node tells a package that npm left out from one that does not exi
   const run = (arch: string) => spawnSync(process.execPath, ['main.mjs', arch], { cwd, encoding: 'utf8' })
   t.match(run('known'), { status: 1, stderr: /npm did not install the optional package node-linux-known/ })
   t.match(run('other'), { status: 1, stderr: /no pinned Node is packaged for linux-other/ })
+})
+
+const LAUNCH = `
+import { runInForeground } from './scripts/lib/foreground.mjs'
+const [node, platform, kind] = process.argv.slice(2)
+Object.defineProperty(process.versions, 'node', { value: node })
+Object.defineProperties(process, { platform: { value: platform }, arch: { value: 'test' } })
+await runInForeground('program.mjs', { stdin: 'ignore', isResident: false, isClient: kind === 'client' })
+`
+
+t.test('the client runs on Node 22 if there is no pinned Node, or if that does not start', async t => {
+  const lib = Object.fromEntries(
+    ['install.mjs', 'foreground.mjs'].map(name => [name, readFileSync(`scripts/lib/${name}`)]),
+  )
+  const cwd = t.testdir({
+    'main.mjs': LAUNCH,
+    'program.mjs': "console.log('ran')",
+    scripts: { lib },
+    // With musl, the loader that the pinned Node names is missing in the same way.
+    node_modules: { 'node-linux-test': { bin: { node: '#!/absent/loader' } } },
+  })
+  chmodSync(join(cwd, 'node_modules/node-linux-test/bin/node'), 0o755)
+  const run = (...args: string[]) => spawnSync(process.execPath, ['main.mjs', ...args], { cwd, encoding: 'utf8' })
+  for (const platform of ['darwin', 'linux']) t.match(run('22.12.0', platform, 'client'), { status: 0, stdout: 'ran' })
+  t.match(run('22.11.0', 'darwin', 'client'), { status: 1, stderr: 'needs Node 22.12 or newer' })
+  t.match(run('22.12.0', 'darwin', 'server'), { status: 1, stderr: 'needs Node 24.12 or newer' })
+  t.match(run('20.20.0', 'linux', 'client'), { status: 1, stderr: 'cannot start Node' })
 })

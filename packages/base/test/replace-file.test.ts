@@ -1,8 +1,11 @@
-import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import fs, { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import { FREE_BYTES, runOnFullDisk } from '@waiter/testkit'
 import t from 'tap'
 import { FileReplacement, replaceFile } from '../src/node/replace-file.ts'
+import { describeSystem } from '../src/node/systems.ts'
 
 const MODULE = new URL('../src/node/replace-file.ts', import.meta.url)
 const OPTIONS = { mode: 0o666, isDurable: true }
@@ -45,4 +48,22 @@ t.test('pieces become visible only with the commit', async t => {
     if (isCommitted) replacement.commit()
   }
   t.strictSame([readFileSync(file, 'utf8'), readdirSync(folder)], ['new', ['state']])
+})
+
+t.test('on Windows, neither the old file nor the directory is opened', async t => {
+  const folder = t.testdir({ state: 'old' })
+  const file = join(folder, 'state')
+  const listOpened = (platform: NodeJS.Platform) => {
+    const spy = mock.method(fs, 'openSync')
+    syncBuiltinESMExports()
+    try {
+      replaceFile(file, platform, { ...OPTIONS, system: describeSystem(platform) })
+      return spy.mock.calls.map(call => call.arguments[0]).slice(1)
+    } finally {
+      spy.mock.restore()
+      syncBuiltinESMExports()
+    }
+  }
+  t.strictSame([listOpened('linux'), listOpened('win32')], [[file, folder], []])
+  t.equal(readFileSync(file, 'utf8'), 'win32')
 })

@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline'
 import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
 import { readBody } from '@waiter/base/http'
+import { type System, THIS_SYSTEM } from '@waiter/base/system'
 import { cliError } from './errors.ts'
 import { printable } from './output/printable.ts'
 import { createAnswerReader, readHiddenLine } from './prompt.ts'
@@ -35,6 +36,7 @@ export interface Io {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly workingDirectory: string
   readonly homeDirectory: string
+  readonly system: System
 }
 
 export type Style = 'bold' | 'green' | 'red' | 'yellow' | 'dim'
@@ -45,7 +47,7 @@ export function createProcessIo(homeDirectory: string): Io {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
   const validateStream = !isOn(process.env['WAITER_FORCE_CLI_TTY'])
   let readAnswer: (() => Promise<string | undefined>) | undefined
-  const write = fstatSync(1).isFile() ? writeToFile : writeToStream
+  const write = !isatty(1) && fstatSync(1).isFile() ? writeToFile : writeToStream
   return {
     out: text => void write(`${text}\n`),
     outBytes: write,
@@ -71,6 +73,7 @@ export function createProcessIo(homeDirectory: string): Io {
     environment: process.env,
     workingDirectory: findWorkingDirectory(),
     homeDirectory,
+    system: THIS_SYSTEM,
   }
 }
 

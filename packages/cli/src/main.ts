@@ -11,11 +11,12 @@ process.on('disconnect', () => process.exit(1))
 process.channel?.unref()
 
 const io = createProcessIo(ownHome())
+Object.assign(process.env, io.system.ownVariables)
 const args = process.argv.slice(2)
 // A resident command would keep the other commands in memory, so it skips their parser unless that has to remove a `--`.
 const resident = args.includes('--') ? undefined : RESIDENT_COMMANDS.get(args[0] ?? '')
 try {
-  if (resident !== undefined) await resident(args.slice(1))
+  if (resident !== undefined) await resident(io, args.slice(1))
   else process.exitCode = await (await import('./program.ts')).runProgram(args, io)
 } catch (error) {
   if (error instanceof WaiterError) io.err(`waiter: ${error.message}`)

@@ -16,7 +16,7 @@ import { printable } from './output/printable.ts'
 import { addRegistryCommands } from './registry-commands.ts'
 import { addRun } from './run-command.ts'
 import { addSecretCommands } from './secret-commands.ts'
-import { addServerCommands } from './server-commands.ts'
+import { addServerCommands, requireHost } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
 import { addStatusCommands, withWait } from './status-commands.ts'
 import { addSyncer } from './syncer-commands.ts'
@@ -126,7 +126,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   for (const command of addRegistryCommands(program, add)) addGlobals(command)
   for (const command of addTagCommands(program, add)) addGlobals(command)
   for (const command of addTaskCommands(program, add)) addGlobals(command)
-  addCluster(program, add)
+  addCluster(program, add, io)
   addOwnLogs(program, io, finish)
   addServerCommands(program, io)
   addSelfCommands(program, io)
@@ -158,7 +158,7 @@ function addGlobals(command: Command): void {
     command.addOption(new Option(flags, description).helpGroup(GLOBALS_HEADING))
 }
 
-function addCluster(program: Command, add: AddCommand): void {
+function addCluster(program: Command, add: AddCommand, io: Io): void {
   const cluster = program.command('cluster').description('manage the nodes of a cluster').enablePositionalOptions()
   addClusterLists(cluster, add)
   add(
@@ -223,6 +223,7 @@ function addCluster(program: Command, add: AddCommand): void {
     .allowUnknownOption()
     .passThroughOptions()
     .action(async (seed: string, args: string[]) => {
+      requireHost(io, 'cluster join')
       const { launch } = await import('@waiter/server/launch')
       await launch(['--join', seed, ...args], { command: 'waiter up' })
     })

@@ -1,32 +1,51 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
+import { cliError } from './errors.ts'
 import type { Io } from './io.ts'
+import { canRunWaiter } from './node-release.ts'
 import type { SetupOptions } from './setup/setup.ts'
 
-async function up(args: readonly string[]): Promise<void> {
+/** Refuses a command that runs Waiter itself, before it loads code that this system or this Node cannot run. */
+export function requireHost({ system }: Pick<Io, 'system'>, command: string, node = process.versions.node): void {
+  if (!system.canHost)
+    throw cliError(
+      'notDone',
+      `waiter ${command} needs Linux, so on ${system.name} use a Waiter on a Linux machine with: waiter login URL`,
+    )
+  if (!canRunWaiter(node))
+    throw cliError(
+      'notDone',
+      `waiter ${command} needs Node 24.12 or newer, and this is ${node}. Repeat npm install with --include=optional, which brings that Node, or install Node 24.`,
+    )
+}
+
+async function up(io: Io, args: readonly string[]): Promise<void> {
+  requireHost(io, 'up')
   const { launch } = await import('@waiter/server/launch')
   await launch(args, { command: 'waiter up' })
 }
 
-async function supervise(args: readonly string[]): Promise<void> {
+async function supervise(io: Io, args: readonly string[]): Promise<void> {
+  requireHost(io, 'supervise')
   await (await import('@waiter/server/reload')).supervise(args)
 }
 
 /** The commands that stay for as long as Waiter runs. The server parses their options. */
-export const RESIDENT_COMMANDS: ReadonlyMap<string, (args: readonly string[]) => Promise<void>> = new Map([
+export const RESIDENT_COMMANDS: ReadonlyMap<string, (io: Io, args: readonly string[]) => Promise<void>> = new Map([
   ['up', up],
   ['supervise', supervise],
 ])
 
 /** Adds the commands that run Waiter on this machine. They do not use the API. */
 export function addServerCommands(program: Command, io: Io): void {
-  addStart(program, 'up', 'start Waiter on this machine, in the foreground').action(up)
-  addStart(program, 'supervise', 'the same as up, and waiter reload works').action(supervise)
+  addStart(program, 'up', 'start Waiter on this machine, in the foreground').action(args => up(io, args))
+  addStart(program, 'supervise', 'the same as up, and waiter reload works').action(args => supervise(io, args))
   program
     .command('reload')
     .description('switch a supervised Waiter to this release and read its configuration again; requests go on')
     .option('--data-dir <dir>', 'its data directory', '.waiter')
     .action(async ({ dataDir }: { dataDir: string }) => {
+      requireHost(io, 'reload')
       const { requestReload } = await import('@waiter/server/reload')
       await requestReload(resolve(io.workingDirectory, dataDir))
       io.out('Waiter is reloaded.')
@@ -41,6 +60,7 @@ export function addServerCommands(program: Command, io: Io): void {
     .option('--undo', 'remove the service and its programs; data, configuration and backups stay')
     .option('--root <dir>', 'work below this directory, for example in an image, and start nothing', '/')
     .action(async (options: SetupOptions) => {
+      requireHost(io, 'setup')
       const { setUp } = await import('./setup/setup.ts')
       await setUp(io, options)
     })

@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { THIS_SYSTEM } from '@waiter/base/system'
 import t from 'tap'
 import { chooseClusters } from '../src/config/choose-clusters.ts'
 import { parseClusterUrl } from '../src/config/cluster-url.ts'
@@ -18,7 +19,14 @@ function createPlace(name: string, files: Record<string, unknown> = {}) {
     writeFileSync(join(scratch, name, path), text, { mode: 0o600 })
   }
   const errors: string[] = []
-  return { workingDirectory, homeDirectory, environment: {}, err: (text: string) => void errors.push(text), errors }
+  return {
+    workingDirectory,
+    homeDirectory,
+    system: THIS_SYSTEM,
+    environment: {},
+    err: (text: string) => void errors.push(text),
+    errors,
+  }
 }
 
 t.test('uses the local Waiter without a configuration', async t => {

@@ -1,5 +1,6 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { THIS_SYSTEM } from '@waiter/base/system'
 import t from 'tap'
 import type { CommandContext } from '../src/context.ts'
 import { addAccessFiles } from '../src/deploy/access-files.ts'
@@ -19,7 +20,7 @@ const PHP = { ...IGNORED, 'index.php': '' }
 
 async function choose(workingDirectory: string) {
   const lines: string[] = []
-  const io = { workingDirectory, environment: {}, err: (line: string) => lines.push(line) }
+  const io = { workingDirectory, system: THIS_SYSTEM, environment: {}, err: (line: string) => lines.push(line) }
   const found = await chooseProject({ io } as unknown as CommandContext, '.', { name: 'a', detect: true })
   return { ...found, paths: found.project.chosen.paths.join(' '), text: lines.join('\n') }
 }

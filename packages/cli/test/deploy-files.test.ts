@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { THIS_SYSTEM } from '@waiter/base/system'
 import t from 'tap'
 import { chooseFiles } from '../src/deploy/choose-files.ts'
 import { DockerIgnore } from '../src/deploy/docker-ignore.ts'
@@ -42,7 +43,7 @@ function asUser(home: string, more: NodeJS.ProcessEnv = {}) {
     git: (path: string, ...args: string[]): string =>
       execFileSync('git', [...identity, ...args], { cwd: join(home, path), env, stdio: 'pipe' }).toString(),
     choose: (path: string) => {
-      const chosen = chooseFiles(join(home, path), [], undefined, env)
+      const chosen = chooseFiles(join(home, path), [], undefined, { system: THIS_SYSTEM, environment: env })
       return { ...chosen, list: [...chosen.files].sort() }
     },
   }
@@ -108,7 +109,11 @@ t.test('exclude files apply wherever .gitignore does, and .waiterignore wins', a
   t.strictSame(choose('plain').excluded, ['a.bak', 'inner/a.sql'], 'outside a repository, and in an inner one')
   t.strictSame(choose('repo/dist').list, ['index.html'], 'only the pattern for the folder itself is dropped')
   const env = { HOME: home }
-  t.strictSame(chooseFiles(join(home, 'plain'), [], new DockerIgnore(''), env).excluded, [], '.dockerignore')
+  t.strictSame(
+    chooseFiles(join(home, 'plain'), [], new DockerIgnore(''), { system: THIS_SYSTEM, environment: env }).excluded,
+    [],
+    '.dockerignore',
+  )
 })
 
 t.test('tracked files that .gitignore lists stay at home, and are named', async t => {
@@ -173,4 +178,27 @@ t.test('node_modules is uploaded only if nothing is installed on the server', as
 t.test('waiter-run is left out if Waiter has made it', async t => {
   const folder = createFolder(t, empty('waiter-run/.made-by-waiter', 'waiter-run/releases/a', 'own/waiter-run/b'))
   t.strictSame(chooseFiles(folder, []).paths, ['own', 'own/waiter-run', 'own/waiter-run/b'])
+})
+
+t.test('where Git ignores the case of letters, so do the rules for files that it does not track', async t => {
+  const home = createFolder(t, { 'app/.gitignore': '*.key\nlogs', 'app/Prod.KEY': '', 'app/Logs/view.js': '' })
+  const { git, choose } = asUser(home)
+  git('app', 'init')
+  git('app', 'add', 'Logs')
+  t.strictSame(choose('app').list, ['.gitignore', 'Logs/view.js', 'Prod.KEY'])
+  git('app', 'config', 'core.ignoreCase', 'true')
+  t.strictSame(choose('app').list, ['.gitignore', 'Logs/view.js'])
+})
+
+t.test('on Linux, run bits are guessed only if Git distrusts them, and no file has one', async t => {
+  const home = createFolder(t, { 'app/script': '#!/bin/sh', 'app/marked': '', 'app/own': '' })
+  const { git, choose } = asUser(home)
+  const guess = () => [...choose('app').lostModes.programs]
+  git('app', 'init')
+  git('app', 'add', '--chmod=+x', 'marked')
+  t.strictSame(guess(), [])
+  git('app', 'config', 'core.fileMode', 'false')
+  t.strictSame(guess(), ['marked', 'script'])
+  chmodSync(join(home, 'app/own'), 0o755)
+  t.strictSame(guess(), [])
 })

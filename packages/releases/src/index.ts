@@ -11,7 +11,7 @@ export {
   shortReleaseId,
 } from '@waiter/services/release-record'
 export { ArchiveDirectory, type StagedArchive } from './archive-directory.ts'
-export { toArchivePath } from './archive-path.ts'
+export { ARCHIVE_TOP, type ArchivePath, joinArchivePaths, listWithParents, toArchivePath } from './archive-path.ts'
 export { CONTEXT_DOCKERFILE, listContextPaths, writeBuildContext } from './build-context.ts'
 export { isSignatureOf, readSignature } from './download.ts'
 export type { ArchiveContent } from './entry-rules.ts'
@@ -19,7 +19,7 @@ export { archiveTooLarge, invalidArchive, releaseNotFound, releaseUnavailable } 
 export { type FileHashes, hashFiles } from './hash-files.ts'
 export type { HostReleases, LocalRelease } from './host-releases.ts'
 export { type ArchiveLimits, BUILD_LIMITS, UPLOAD_LIMITS } from './limits.ts'
-export { type ArchiveFacts, listFiles, type PackOptions, packFiles, repackFiles } from './pack-files.ts'
+export { type ArchiveFacts, type LostModes, listFiles, type PackOptions, packFiles, repackFiles } from './pack-files.ts'
 export { readFirstName, renderDirectoryEntry } from './plain-tar.ts'
 export { type Bytes, checkArchive, limitBytes, readParts } from './read-archive.ts'
 export { readImageConfig } from './read-image-config.ts'

@@ -1,13 +1,14 @@
 import { createHash } from 'node:crypto'
 import { closeSync, constants, lstatSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
-import { join, posix } from 'node:path'
+import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { crc32, createGzip } from 'node:zlib'
+import { type System, THIS_SYSTEM } from '@waiter/base/system'
 import type { ReleaseId } from '@waiter/services/release-record'
 import { Header } from 'tar/header'
 import { Pax } from 'tar/pax'
-import { toArchivePath } from './archive-path.ts'
+import { ARCHIVE_TOP, type ArchivePath, joinArchivePaths, toArchivePath } from './archive-path.ts'
 import { type ArchiveContent, type Entry, EntryRules, refuseEntry } from './entry-rules.ts'
 import { CUT, GZIP_LEVEL, gzipMembers, MEMBER_BYTES } from './gzip-members.ts'
 import type { ArchiveLimits } from './limits.ts'
@@ -17,10 +18,20 @@ import { toReleaseId } from './release-id.ts'
 export interface PackOptions {
   readonly directory: string
   /** The files, links and directories to pack, relative to `directory` and in any order. No directory is searched. */
-  readonly paths: readonly string[]
+  readonly paths: readonly ArchivePath[]
   /** Further files by path, with their content. Each replaces the file of `paths` that has the same path. */
   readonly extraFiles?: Readonly<Record<string, string | Uint8Array>>
   readonly limits: ArchiveLimits
+  readonly lostModes?: LostModes
+  readonly system?: System
+}
+
+/** What the file system of a folder could not store about its plain files. */
+export interface LostModes {
+  /** The files that get the run bit. */
+  readonly programs: ReadonlySet<string>
+  /** The files that stand for links, with the target of each. */
+  readonly links: ReadonlyMap<string, ArchivePath>
 }
 
 /** The id and the sizes of an archive. */
@@ -72,14 +83,14 @@ export async function repackFiles(options: PackOptions, output: Writable, earlie
 }
 
 /** Lists all files, links and directories below a directory for `packFiles`. Sockets, pipes and devices are left out. */
-export function listFiles(directory: string, limits: ArchiveLimits): string[] {
-  const paths: string[] = []
-  const pending = ['']
+export function listFiles(directory: string, limits: ArchiveLimits): ArchivePath[] {
+  const paths: ArchivePath[] = []
+  const pending = [ARCHIVE_TOP]
   // One path beyond the limit is enough for `packFiles` to refuse the list.
   while (pending.length > 0 && paths.length <= limits.entriesMax) {
     const parent = pending.pop()!
     for (const entry of readdirSync(join(directory, parent), { withFileTypes: true })) {
-      const path = posix.join(parent, entry.name)
+      const path = joinArchivePaths(parent, toArchivePath(entry.name))
       if (entry.isDirectory()) pending.push(path)
       if (entry.isDirectory() || entry.isFile() || entry.isSymbolicLink()) paths.push(path)
     }
@@ -87,14 +98,15 @@ export function listFiles(directory: string, limits: ArchiveLimits): string[] {
   return paths
 }
 
-function* writeTar({ directory, paths, extraFiles = {} }: PackOptions, rules: EntryRules): Generator<Uint8Array> {
+function* writeTar(options: PackOptions, rules: EntryRules): Generator<Uint8Array> {
+  const { directory, paths, extraFiles = {} } = options
   const extras = new Map(Object.entries(extraFiles).map(([path, content]) => [path, Buffer.from(content)]))
   // Check all entries first, so that a folder beyond the limits is refused before any of it is compressed.
   const entries = [...new Set([...paths, ...extras.keys()])].sort().map(path => {
     const extra = extras.get(path)
     const entry: Entry =
       extra === undefined
-        ? describeFile(directory, path)
+        ? describeFile(options, path)
         : { path, kind: 'file', bytes: extra.length, isExecutable: false, target: '' }
     return { entry: rules.admit(entry), extra }
   })
@@ -113,14 +125,17 @@ export function padContent(bytes: number): Uint8Array {
   return Buffer.alloc((BLOCK_BYTES - (bytes % BLOCK_BYTES)) % BLOCK_BYTES)
 }
 
-function describeFile(directory: string, path: string): Entry {
+function describeFile({ directory, lostModes, system = THIS_SYSTEM }: PackOptions, path: string): Entry {
   const stats = lstatSync(join(directory, path))
   const empty = { path, bytes: 0, isExecutable: true, target: '' }
   if (stats.isDirectory()) return { ...empty, kind: 'directory' }
   if (stats.isSymbolicLink())
-    return { ...empty, kind: 'symlink', target: toArchivePath(readlinkSync(join(directory, path))) }
+    return { ...empty, kind: 'symlink', target: toArchivePath(readlinkSync(join(directory, path)), system) }
   if (!stats.isFile()) throw refuseEntry(path, 'is not a file, a directory or a link')
-  return { ...empty, kind: 'file', bytes: stats.size, isExecutable: (stats.mode & 0o100) !== 0 }
+  const target = lostModes?.links.get(path)
+  if (target !== undefined) return { ...empty, kind: 'symlink', target }
+  const isExecutable = (stats.mode & 0o100) !== 0 || lostModes?.programs.has(path) === true
+  return { ...empty, kind: 'file', bytes: stats.size, isExecutable }
 }
 
 export function* writeHeader({ path, kind, bytes, isExecutable, target }: Entry): Generator<Uint8Array> {

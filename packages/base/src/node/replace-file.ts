@@ -12,6 +12,7 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { type ReserveShare, withReserve } from './disk-reserve.ts'
+import { type System, THIS_SYSTEM } from './systems.ts'
 
 export interface ReplaceOptions {
   /** The permissions of the new file, regardless of the umask. */
@@ -20,6 +21,7 @@ export interface ReplaceOptions {
   readonly isDurable: boolean
   /** How much of the host's reserve `replaceFile` may use on a full disk. Default: none. */
   readonly reserve?: ReserveShare
+  readonly system?: System
 }
 
 /** Replaces a file atomically: readers see the old content or all of the new one. A failed write keeps the old file. */
@@ -61,19 +63,19 @@ export class FileReplacement implements Disposable {
   }
 
   commit(): void {
-    const { mode, isDurable } = this.#options
+    const { mode, isDurable, system = THIS_SYSTEM } = this.#options
     fchmodSync(this.#descriptor, mode)
     if (isDurable) fsyncSync(this.#descriptor)
     // Keep the old file open across the rename, and close it in the thread pool. Linux frees a file's blocks when its
     // last reference goes, so the rename itself could otherwise block the event loop on the disk.
-    const old = openIfPresent(this.#path)
+    const old = system.replacesOpenFiles ? openIfPresent(this.#path) : undefined
     try {
       renameSync(this.#temporary, this.#path)
       this.#isCommitted = true
     } finally {
       if (old !== undefined) close(old, () => undefined)
     }
-    if (isDurable) syncDirectory(dirname(this.#path))
+    if (isDurable && system.syncsDirectories) syncDirectory(dirname(this.#path))
   }
 
   [Symbol.dispose](): void {

@@ -32,14 +32,9 @@ export async function open(
 }
 
 /** Returns false if the browser cannot be started, or fails at once. */
-function startBrowser({ environment }: Io, url: string): Promise<boolean> {
-  const browser = environment['BROWSER'] || (process.platform === 'darwin' ? 'open' : 'xdg-open')
-  // `BROWSER` may have flags, so a shell reads it. The URL is an argument, which the shell does not interpret.
-  const child = spawn('/bin/sh', ['-c', `${browser} "$1"`, 'sh', url], {
-    env: environment,
-    stdio: 'ignore',
-    detached: true,
-  })
+function startBrowser({ environment, system }: Io, url: string): Promise<boolean> {
+  const [program, ...args] = system.describeBrowser(url, environment)
+  const child = spawn(program, args, { env: environment, stdio: 'ignore', detached: true })
   const { promise, resolve } = Promise.withResolvers<boolean>()
   const timer = setTimeout(resolve, START_MS, true)
   child.on('error', () => resolve(false)).on('exit', code => resolve(code === 0))

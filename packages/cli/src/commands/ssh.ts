@@ -65,7 +65,7 @@ export async function ssh(
   const target = LOOPBACK.test(host) ? new URL(api.cluster.url).hostname.replace(/^\[|\]$/g, '') : host
   if (target.startsWith('-')) throw cliError('notDone', `${JSON.stringify(target)} is no host`)
   const { WAITER_SSH: program, SHELL: shell = '/bin/sh' } = context.io.environment
-  const isHere = program === undefined && isOwnAddress(target) && existsSync(directory)
+  const isHere = program === undefined && context.io.system.canHost && isOwnAddress(target) && existsSync(directory)
   context.io.err(`waiter: instance ${textOf(instance, 'id')} on ${isHere ? 'this machine' : target}`)
   const interactive = isHere ? `exec ${quote(shell)}` : 'exec "$SHELL"'
   const command = `cd ${quote(directory)} && ${words.length === 0 ? interactive : words.join(' ')}`

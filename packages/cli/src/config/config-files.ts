@@ -1,4 +1,3 @@
-import { statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { parseJsonText } from '../documents/json-text.ts'
@@ -6,15 +5,14 @@ import { readTextFile } from '../documents/read-text.ts'
 import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
 import type { ConfigFile } from './config-schema.ts'
+import { warnIfOthersMayRead } from './readable-secret.ts'
 
 const FILE_NAME = '.waiter.json'
-const SITE_FILE = '/etc/waiter-cli.json'
+const SITE_FILE = 'waiter-cli.json'
 const CONFIG_BYTES_MAX = 1024 * 1024
 const MISTAKES_SHOWN_MAX = 20
-/** The permission bits that let the group or others read a file. */
-const OTHERS_MAY_READ = 0o044
 
-export type ConfigIo = Pick<Io, 'workingDirectory' | 'homeDirectory' | 'environment' | 'err'>
+export type ConfigIo = Pick<Io, 'workingDirectory' | 'homeDirectory' | 'environment' | 'system' | 'err'>
 
 interface Layer {
   readonly file: string
@@ -26,8 +24,10 @@ export async function readConfigFiles(
   wanted: string | undefined,
   io: ConfigIo,
 ): Promise<{ readonly file: string; readonly config: ConfigFile } | undefined> {
+  const { settingsDirectory } = io.system
+  const siteFiles = settingsDirectory === undefined ? [] : [join(settingsDirectory, SITE_FILE)]
   const layers = [
-    await readLayer(io, io.environment['WAITER_SITE_CONFIG'] || undefined, [SITE_FILE]),
+    await readLayer(io, io.environment['WAITER_SITE_CONFIG'] || undefined, siteFiles),
     await readLayer(io, wanted, [FILE_NAME, join(io.homeDirectory, FILE_NAME)]),
   ].filter(layer => layer !== undefined)
   if (layers.length === 0) return undefined
@@ -99,6 +99,5 @@ function locate(layers: readonly Layer[], path: readonly PropertyKey[]): string 
 function warnIfReadable({ file, content }: Layer, io: ConfigIo): void {
   const sections = [content['http'], content['clusters'], content['additional-clusters']].flat()
   const hasSecret = sections.some(section => isMap(section) && section['auth'] !== undefined)
-  if (hasSecret && (statSync(file).mode & OTHERS_MAY_READ) !== 0)
-    io.err(`waiter: ${file} has a password and others may read it; chmod 600 ${file}`)
+  if (hasSecret) warnIfOthersMayRead(io, file, 'a password')
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, rmSync, statSync } from 'node:fs'
+import { mkdirSync, rmSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
 import { replaceFile } from '@waiter/base/node'
 import { FILE_BYTES_MAX, readTextFile } from '../documents/read-text.ts'
@@ -6,15 +6,14 @@ import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
 import type { Login } from './cluster.ts'
 import { parseClusterUrl } from './cluster-url.ts'
+import { warnIfOthersMayRead } from './readable-secret.ts'
 
 /** Matches an API key or a web token that fits into a header. */
 export const KEY: RegExp = /^[\x21-\x7e]{1,8192}$/
 /** A new login displaces the oldest one beyond this number. */
 const LOGINS_MAX = 100
-/** The permission bits that let the group or others read a file. */
-const OTHERS_MAY_READ = 0o044
 
-type LoginIo = Pick<Io, 'environment' | 'homeDirectory' | 'err'>
+type LoginIo = Pick<Io, 'environment' | 'homeDirectory' | 'system' | 'err'>
 
 export function loginsFileOf({ environment, homeDirectory }: LoginIo): string {
   const { XDG_CONFIG_HOME: chosen = '' } = environment
@@ -38,8 +37,7 @@ export function readLogins(io: LoginIo): readonly Login[] {
   // The message of a syntax error is left out, because it may quote a key.
   if (!Array.isArray(logins) || !logins.every(isLogin))
     throw cliError('config', `cannot read the logins in ${file}. Remove the file, and run waiter login again.`)
-  if ((statSync(file).mode & OTHERS_MAY_READ) !== 0 && logins.some(({ key }) => key !== undefined))
-    io.err(`waiter: ${file} has a key and others may read it; chmod 600 ${file}`)
+  if (logins.some(({ key }) => key !== undefined)) warnIfOthersMayRead(io, file, 'a key')
   return logins
 }
 
@@ -50,7 +48,7 @@ export function writeLogins(io: LoginIo, logins: readonly Login[]): void {
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
     if (logins.length === 0) rmSync(file, { force: true })
-    else replaceFile(file, text, { mode: 0o600, isDurable: true })
+    else replaceFile(file, text, { mode: 0o600, isDurable: true, system: io.system })
   } catch (error) {
     throw cliError('config', `cannot write ${file}: ${(error as Error).message}`, error)
   }

@@ -1,7 +1,8 @@
 // Without its `.htaccess`, Apache serves what an application stores in a directory. Git often ignores such directories.
 import { type Dirent, readdirSync } from 'node:fs'
-import { join, posix } from 'node:path'
+import { join } from 'node:path'
 import { quoteWord } from '@waiter/base'
+import { type ArchivePath, joinArchivePaths, listWithParents, toArchivePath } from '@waiter/releases'
 import { DOTLESS_FOLDER } from '@waiter/services'
 import { type ChosenFiles, type IgnoredEntry, NEVER_UPLOADED } from './choose-files.ts'
 import { APACHE_LAUNCHER } from './detect/apache-launcher.ts'
@@ -28,7 +29,7 @@ export function addAccessFiles(
   return {
     chosen: {
       ...chosen,
-      paths: [...new Set([...chosen.paths, ...added.flatMap(withParents)])].sort(),
+      paths: [...new Set([...chosen.paths, ...added.flatMap(listWithParents)])].sort(),
       files: uploaded,
       excluded: chosen.excluded.filter(path => !uploaded.has(path)),
       trackedIgnored: chosen.trackedIgnored.filter(path => !uploaded.has(path)),
@@ -45,19 +46,21 @@ export function addAccessFiles(
 
 /** Searches breadth first, so that a large cache cannot hide the top of another directory. Links are not followed. */
 function search(folder: string, { ignored, prefix }: ChosenFiles, directoriesMax: number) {
-  const found = { added: [] as string[], withheld: [] as string[], unsearched: [] as string[] }
+  const found = { added: [] as ArchivePath[], withheld: [] as string[], unsearched: [] as string[] }
   const isWanted = (entry: Dirent): boolean =>
     entry.isDirectory() ? !NOT_SEARCHED.has(entry.name.toLowerCase()) : entry.name === ACCESS_FILE
   const pending = ignored.filter(({ entry }) => isWanted(entry))
   const enter = ({ path, rules: inherited }: IgnoredEntry): void => {
-    const rules = inherited.with(`${prefix}${path}/`, { waiter: readRules(join(folder, path, '.waiterignore')) })
+    const rules = inherited.with(joinArchivePaths(prefix, path), {
+      waiter: readRules(join(folder, path, '.waiterignore')),
+    })
     const entries = readdirSync(join(folder, path), { withFileTypes: true }).filter(isWanted)
     const taken = pending.length + entries.length > directoriesMax ? entries.filter(one => !one.isDirectory()) : entries
     if (taken.length < entries.length) found.unsearched.push(path)
-    for (const entry of taken) pending.push({ entry, path: `${path}/${entry.name}`, rules })
+    for (const entry of taken) pending.push({ entry, path: joinArchivePaths(path, toArchivePath(entry.name)), rules })
   }
   const sort = ({ path, rules }: IgnoredEntry): void => {
-    if (rules.findIgnoring(prefix + path) !== 'waiter') found.added.push(path)
+    if (rules.findIgnoring(joinArchivePaths(prefix, path)) !== 'waiter') found.added.push(path)
     else if (DENIES.test(readRules(join(folder, path)))) found.withheld.push(path)
   }
   for (const one of pending)
@@ -69,10 +72,6 @@ function search(folder: string, { ignored, prefix }: ChosenFiles, directoriesMax
       found.unsearched.push(one.path)
     }
   return found
-}
-
-function withParents(path: string): readonly string[] {
-  return path === '.' ? [] : [path, ...withParents(posix.dirname(path))]
 }
 
 function list(paths: readonly string[]): string {

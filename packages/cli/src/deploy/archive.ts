@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable, Writable } from 'node:stream'
 import { formatBytes, WaiterError } from '@waiter/base'
+import { THIS_SYSTEM } from '@waiter/base/system'
 import { type ArchiveFacts, type PackOptions, packFiles, UPLOAD_LIMITS } from '@waiter/releases'
 import { cliError } from '../errors.ts'
 import { refusal } from '../http/problems.ts'
@@ -46,7 +47,7 @@ export async function packArchive(options: Omit<PackOptions, 'limits'>): Promise
 }
 
 function refuseTemporaryFile(error: Error): never {
-  const advice = 'Free some space there, or name another directory in TMPDIR.'
+  const advice = `Free some space there, or name another directory in ${THIS_SYSTEM.temporaryVariable}.`
   throw cliError('notDone', `cannot write the archive in ${tmpdir()}: ${error.message}. ${advice}`, error)
 }
 

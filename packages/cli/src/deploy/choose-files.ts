@@ -1,24 +1,35 @@
 import { type Dirent, existsSync, readdirSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { toArchivePath, UPLOAD_LIMITS } from '@waiter/releases'
+import {
+  ARCHIVE_TOP,
+  type ArchivePath,
+  joinArchivePaths,
+  type LostModes,
+  listWithParents,
+  toArchivePath,
+  UPLOAD_LIMITS,
+} from '@waiter/releases'
 import { DOTLESS_FOLDER, DOTLESS_MARK } from '@waiter/services'
 import { APP_FILES } from '../documents/app-file.ts'
+import { askWhatLacks, type Computer, type FileSystemLacks, WITHOUT_SETTINGS } from './ask-git.ts'
 import type { DockerIgnore } from './docker-ignore.ts'
 import { listTracked, readExcludes } from './git-excludes.ts'
 import { IgnoreRules, readRules } from './ignore-rules.ts'
+import { findLostModes } from './lost-modes.ts'
 
 export interface IgnoredEntry {
   readonly entry: Dirent
-  readonly path: string
+  readonly path: ArchivePath
   /** The rules of the directory that holds the entry. */
   readonly rules: IgnoreRules
 }
 
 export interface ChosenFiles {
   /** The files, links and directories to upload, relative to the folder. */
-  readonly paths: readonly string[]
+  readonly paths: readonly ArchivePath[]
   /** The paths that are not directories. */
   readonly files: ReadonlySet<string>
+  readonly lostModes: LostModes
   /** The files of environment variables that were left out, without templates such as `.env.example`. */
   readonly envFiles: readonly string[]
   /** What only Git's exclude files have left out. The path of a directory ends with a slash. */
@@ -28,7 +39,7 @@ export interface ChosenFiles {
   /** What has been left out, without the content of directories. */
   readonly ignored: readonly IgnoredEntry[]
   /** The folder's path in its repository, which the rules expect before each path. */
-  readonly prefix: string
+  readonly prefix: ArchivePath
   /** How many levels the folder is below the top of its Git repository. 0 without one, and with a Dockerfile. */
   readonly depthInRepository: number
 }
@@ -47,23 +58,23 @@ const PLACEHOLDER = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/
  *
  * @param leftOut further patterns that apply unless `.waiterignore` overrides them
  * @param docker the rules that replace those of Git
- * @param environment the variables by which Git finds the user's settings
  */
 export function chooseFiles(
   folder: string,
   leftOut: readonly string[],
   docker?: DockerIgnore,
-  environment: NodeJS.ProcessEnv = {},
+  computer: Computer = WITHOUT_SETTINGS,
 ): ChosenFiles {
-  const walk = new Walk(folder, docker, environment)
-  const pending = [{ parent: '', inherited: walk.rulesAbove.withDefaults(walk.prefix, leftOut) }]
+  const walk = new Walk(folder, docker, computer)
+  const pending = [{ parent: ARCHIVE_TOP, inherited: walk.rulesAbove.withDefaults(walk.prefix, leftOut) }]
   // One path beyond the limit is enough for `packFiles` to refuse the list.
   while (pending.length > 0 && walk.paths.length <= UPLOAD_LIMITS.entriesMax) {
     const { parent, inherited } = pending.pop()!
     const own = walk.enter(parent, inherited)
-    for (const entry of readdirSync(join(folder, parent), { withFileTypes: true }))
-      if (walk.visit(entry, parent + entry.name, own))
-        pending.push({ parent: `${parent}${entry.name}/`, inherited: own })
+    for (const entry of readdirSync(join(folder, parent), { withFileTypes: true })) {
+      const path = joinArchivePaths(parent, toArchivePath(entry.name, computer.system))
+      if (walk.visit(entry, path, own)) pending.push({ parent: path, inherited: own })
+    }
   }
   return walk.finish()
 }
@@ -71,12 +82,13 @@ export function chooseFiles(
 /** Sorts the entries of a folder into those that are uploaded and those that are not. */
 class Walk {
   /** The folder's path in its repository. */
-  readonly prefix: string
+  readonly prefix: ArchivePath
   readonly rulesAbove: IgnoreRules
-  readonly paths: string[] = []
+  readonly paths: ArchivePath[] = []
   readonly #folder: string
   readonly #docker: DockerIgnore | undefined
-  readonly #environment: NodeJS.ProcessEnv
+  readonly #computer: Computer
+  readonly #lacks: FileSystemLacks
   readonly #files = new Set<string>()
   readonly #envFiles: string[] = []
   readonly #ignored: IgnoredEntry[] = []
@@ -85,32 +97,38 @@ class Walk {
   /** The tracked files at or below each path. */
   readonly #tracked = new Map<string, string[]>()
 
-  constructor(folder: string, docker: DockerIgnore | undefined, environment: NodeJS.ProcessEnv) {
+  constructor(folder: string, docker: DockerIgnore | undefined, computer: Computer) {
     this.#folder = folder
     this.#docker = docker
-    this.#environment = environment
-    const above = docker === undefined ? readRulesAbove(folder, environment) : { prefix: '', rules: IgnoreRules.none() }
+    this.#computer = computer
+    this.#lacks = askWhatLacks(folder, computer)
+    const above =
+      docker === undefined ? readRulesAbove(folder, computer) : { prefix: ARCHIVE_TOP, rules: IgnoreRules.none() }
     this.prefix = above.prefix
     this.rulesAbove = above.rules
   }
 
   /** Returns the rules of a directory. A repository inside the folder has its own exclude files and tracked files. */
-  enter(parent: string, inherited: IgnoreRules): IgnoreRules {
+  enter(parent: ArchivePath, inherited: IgnoreRules): IgnoreRules {
     const directory = join(this.#folder, parent)
     const waiter = readRules(join(directory, '.waiterignore'))
     if (this.#docker !== undefined) return inherited.with(parent, { waiter })
     const isInner = parent !== '' && existsSync(join(directory, '.git'))
     if (isInner || parent === '')
-      for (const path of listTracked(directory, this.#environment)) this.#track(parent + path)
-    const exclude = isInner ? readExcludes(directory, this.#environment) : ''
-    return inherited.with(this.prefix + parent, { exclude, git: readRules(join(directory, '.gitignore')), waiter })
+      for (const path of listTracked(directory, this.#computer)) this.#track(joinArchivePaths(parent, path))
+    const exclude = isInner ? readExcludes(directory, this.#computer) : ''
+    return inherited.with(joinArchivePaths(this.prefix, parent), {
+      exclude,
+      git: readRules(join(directory, '.gitignore')),
+      waiter,
+    })
   }
 
   /** Returns true for a directory whose entries must be visited. */
-  visit(entry: Dirent, path: string, rules: IgnoreRules): boolean {
+  visit(entry: Dirent, path: ArchivePath, rules: IgnoreRules): boolean {
     const isDirectory = entry.isDirectory()
     if (entry.name === DOTLESS_FOLDER && existsSync(join(this.#folder, path, DOTLESS_MARK))) return false
-    if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || this.#isIgnored(path, isDirectory ? '/' : '', rules)) {
+    if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || this.#isIgnored(path, isDirectory, rules)) {
       if (!isDirectory && ENV_FILE.test(entry.name)) this.#envFiles.push(path)
       this.#ignored.push({ entry, path, rules })
       return false
@@ -126,18 +144,23 @@ class Walk {
     return {
       paths: this.paths.sort(),
       files: this.#files,
+      lostModes: findLostModes(this.#folder, this.paths, this.#lacks, this.#computer),
       envFiles: this.#envFiles.sort(),
       excluded: this.#excluded.sort(),
       trackedIgnored: this.#trackedIgnored.sort(),
       ignored: this.#ignored,
       prefix: this.prefix,
-      depthInRepository: this.prefix.split('/').length - 1,
+      depthInRepository: listWithParents(this.prefix).length,
     }
   }
 
-  #isIgnored(path: string, end: '/' | '', rules: IgnoreRules): boolean {
-    const source = rules.findIgnoring(this.prefix + path + end)
+  #isIgnored(path: ArchivePath, isDirectory: boolean, rules: IgnoreRules): boolean {
     const tracked = this.#tracked.get(path)
+    const whole = joinArchivePaths(this.prefix, path)
+    // Where Git ignores the case of letters, it hides `Prod.KEY` for `*.key`. A tracked file is treated as on Linux.
+    const ignoresCase = this.#lacks.letterCase && tracked === undefined
+    const source = rules.findIgnoring(whole, { isDirectory, ignoresCase })
+    const end = isDirectory ? '/' : ''
     // As in Git, an exclude file does not hide what is tracked. Otherwise colleagues would deploy one commit differently.
     if (source === undefined || (source === 'exclude' && tracked !== undefined)) return false
     if (source === 'exclude') this.#excluded.push(path + end)
@@ -145,9 +168,8 @@ class Walk {
     return true
   }
 
-  #track(file: string): void {
-    for (let end = file.length; end > 0; end = file.lastIndexOf('/', end - 1)) {
-      const path = file.slice(0, end)
+  #track(file: ArchivePath): void {
+    for (const path of listWithParents(file)) {
       const below = this.#tracked.get(path)
       if (below === undefined) this.#tracked.set(path, [file])
       else below.push(file)
@@ -161,24 +183,24 @@ class Walk {
  */
 function readRulesAbove(
   folder: string,
-  environment: NodeJS.ProcessEnv,
-): { readonly prefix: string; readonly rules: IgnoreRules } {
+  computer: Computer,
+): { readonly prefix: ArchivePath; readonly rules: IgnoreRules } {
   const none = IgnoreRules.none()
   const above = listDirectoriesAbove(folder)
   const root = above[0] ?? folder
-  const prefixOf = (directory: string): string =>
-    directory === root ? '' : `${toArchivePath(relative(root, directory))}/`
+  const prefixOf = (directory: string): ArchivePath => toArchivePath(relative(root, directory), computer.system)
   const prefix = prefixOf(folder)
-  const sparesFolder = (rules: IgnoreRules): boolean => prefix === '' || rules.findIgnoring(prefix) === undefined
+  const sparesFolder = (rules: IgnoreRules): boolean =>
+    prefix === '' || rules.findIgnoring(prefix, { isDirectory: true }) === undefined
   const ignored = above.reduce(
     (before, directory) => before.with(prefixOf(directory), { git: readRules(join(directory, '.gitignore')) }),
     none,
   )
-  const exclude = readExcludes(root, environment)
+  const exclude = readExcludes(root, computer)
     .split(/\r?\n/)
-    .filter(line => sparesFolder(none.with('', { exclude: line })))
+    .filter(line => sparesFolder(none.with(ARCHIVE_TOP, { exclude: line })))
     .join('\n')
-  return { prefix, rules: (sparesFolder(ignored) ? ignored : none).with('', { exclude }) }
+  return { prefix, rules: (sparesFolder(ignored) ? ignored : none).with(ARCHIVE_TOP, { exclude }) }
 }
 
 /** Lists the directories from the top of the folder's repository down to its parent. */

@@ -35,7 +35,7 @@ export async function chooseProject(
   folder: string,
   options: DeployOptions,
 ): Promise<ChosenProject> {
-  const { workingDirectory, environment } = context.io
+  const { workingDirectory, system } = context.io
   const named = ({ file, folderName }: Pick<ReadProject, 'file' | 'folderName'>): string =>
     options.name ?? file.token ?? deriveTokenName(folderName)
   // `--init` and `--dry-run` also work without a cluster.
@@ -49,7 +49,7 @@ export async function chooseProject(
     refusal = await askCluster(context, named(found), found.file).catch(error => withoutCluster(error, unknown))
     return refusal === undefined
   }
-  const project = await readProject(workingDirectory, folder, mayUse, environment)
+  const project = await readProject(workingDirectory, folder, mayUse, context.io)
   const token = named(project)
   const tellFiles = (chosen: ReadProject['chosen'], notes: readonly string[] = []): void => {
     for (const line of [...describeLeftOut(chosen, options.dryRun === true), ...notes])
@@ -70,7 +70,9 @@ export async function chooseProject(
   const known = mustAsk ? await openTarget(context, token).catch(error => withoutCluster(error, NEW_TOKEN)) : NEW_TOKEN
   try {
     const plan =
-      refusal === undefined ? planFor(known) : planWithoutDockerfile(() => planFor(known), refusal, token, folder)
+      refusal === undefined
+        ? planFor(known)
+        : planWithoutDockerfile(() => planFor(known), refusal, token, system.quotePath(folder))
     const { chosen, notes } = addAccessFiles(project, plan)
     tellFiles(chosen, notes)
     return { token, project: { ...project, chosen }, plan, planFor }
@@ -81,25 +83,25 @@ export async function chooseProject(
   }
 }
 
-function planWithoutDockerfile(choose: () => Plan, refusal: string, token: string, folder: string): Plan {
+function planWithoutDockerfile(choose: () => Plan, refusal: string, token: string, quotedFolder: string): Plan {
   const note = `The Dockerfile is not used. ${refusal}`
   try {
     const plan = choose()
     // Few hosts have Apache, and no default image has it.
-    const commands = plan.provider === 'PHP' ? listImageCommands(token, folder) : []
+    const commands = plan.provider === 'PHP' ? listImageCommands(token, quotedFolder) : []
     return { ...plan, notes: [[note, ...commands].join('\n'), ...plan.notes] }
   } catch (error) {
     if (!(error instanceof WaiterError)) throw error
     const other = `Or run it without an image. ${error.message}`
-    throw cliError('document', [note, ...listImageCommands(token, folder), other].join('\n'), error)
+    throw cliError('document', [note, ...listImageCommands(token, quotedFolder), other].join('\n'), error)
   }
 }
 
-function listImageCommands(token: string, folder: string): readonly string[] {
+function listImageCommands(token: string, quotedFolder: string): readonly string[] {
   const image = `REGISTRY/${token.toLowerCase()}:TAG`
   return [
     'With a registry that the cluster can reach, and a new tag for each version:',
-    `  docker build --tag ${image} ${quoteWord(folder)}`,
+    `  docker build --tag ${image} ${quotedFolder}`,
     `  docker push ${image}`,
     `  waiter deploy --image ${image} --name ${quoteWord(token)}`,
   ]

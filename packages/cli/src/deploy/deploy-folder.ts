@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { checkDockerfile, describeDockerfileProblem } from '@waiter/applications'
-import { quoteWord } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
 import type { Symptom } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
@@ -140,10 +139,10 @@ function reportPlan(report: Report, { source, build, start }: Plan): void {
 function describePlan(
   token: string,
   folder: string,
-  { chosen }: ReadProject,
+  { chosen, system }: ReadProject,
   { source, start, build, notes, provider }: Plan,
 ): string {
-  const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(path => quoteWord(join(folder, path)))
+  const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(path => system.quotePath(join(folder, path)))
   return [
     `${token}: Found ${source}${provider === undefined || UNNAMED.includes(provider) ? '' : ` (${provider})`}.`,
     ...(build === undefined ? [] : [`  build: ${build}`]),
@@ -153,7 +152,7 @@ function describePlan(
       ? []
       : [
           `${token}: Not uploaded: ${envFiles.join(', ')}. Write public values under env in ${APP_FILE}.`,
-          `  For secrets: waiter secrets import ${token} < ${envFiles[0]}`,
+          `  For secrets: waiter secrets import ${token} ${system.hasUnixShell ? '< ' : ''}${envFiles[0]}`,
           `  The build gets only the secrets that you list under build-secrets in ${APP_FILE}.`,
         ]),
   ].join('\n')

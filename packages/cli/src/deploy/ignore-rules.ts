@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { decodeText } from '@waiter/base'
+import type { ArchivePath } from '@waiter/releases'
 import ignore, { type Ignore } from 'ignore'
 import { FILE_BYTES_MAX } from '../documents/read-text.ts'
 
@@ -25,6 +26,8 @@ export class IgnoreRules {
   readonly #patterns: Patterns
   /** For each source, the matcher of its patterns and all that win over them. */
   readonly #matchers: Partial<Record<Source, Ignore>> = {}
+  /** The same for any case of the letters. */
+  readonly #caselessMatchers: Partial<Record<Source, Ignore>> = {}
 
   private constructor(patterns: Patterns) {
     this.#patterns = patterns
@@ -34,33 +37,35 @@ export class IgnoreRules {
     return new IgnoreRules({ exclude: [], git: [], waiter: [] })
   }
 
-  /** @param prefix the path of the directory that holds the files: empty for the root, and otherwise with a final slash */
-  with(prefix: string, files: IgnoreFiles): IgnoreRules {
+  /** @param directory the one that holds the files, relative to the root */
+  with(directory: ArchivePath, files: IgnoreFiles): IgnoreRules {
     if (SOURCES.every(source => !files[source])) return this
+    const prefix = directory === '' ? '' : `${directory}/`
     const add = (source: Source) => [...this.#patterns[source], ...rebase(prefix, files[source] ?? '')]
     return new IgnoreRules({ exclude: add('exclude'), git: add('git'), waiter: add('waiter') })
   }
 
-  /** Adds the default patterns, and `more`, for the deployed folder at `prefix`. */
-  withDefaults(prefix: string, more: readonly string[]): IgnoreRules {
-    return this.with(prefix, { waiter: [...DEFAULT_PATTERNS, ...more].join('\n') })
+  /** Adds the default patterns, and `more`, for the deployed folder. */
+  withDefaults(folder: ArchivePath, more: readonly string[]): IgnoreRules {
+    return this.with(folder, { waiter: [...DEFAULT_PATTERNS, ...more].join('\n') })
   }
 
   /**
    * Returns the source because of which a path is left out, or undefined if it is not.
    *
-   * @param path relative to the root; the path of a directory ends with a slash
+   * @param path relative to the root
    */
-  findIgnoring(path: string): Source | undefined {
-    if (!this.#matcherFrom('exclude').ignores(path)) return undefined
-    return SOURCES.findLast(source => this.#matcherFrom(source).ignores(path))
+  findIgnoring(path: ArchivePath, { isDirectory = false, ignoresCase = false } = {}): Source | undefined {
+    const ignores = (source: Source) => this.#matcherFrom(source, ignoresCase).ignores(isDirectory ? `${path}/` : path)
+    return ignores('exclude') ? SOURCES.findLast(ignores) : undefined
   }
 
-  #matcherFrom(first: Source): Ignore {
-    this.#matchers[first] ??= ignore({ ignorecase: false, allowRelativePaths: true }).add(
+  #matcherFrom(first: Source, ignorecase: boolean): Ignore {
+    const matchers = ignorecase ? this.#caselessMatchers : this.#matchers
+    matchers[first] ??= ignore({ ignorecase, allowRelativePaths: true }).add(
       SOURCES.slice(SOURCES.indexOf(first)).flatMap(source => this.#patterns[source]),
     )
-    return this.#matchers[first]
+    return matchers[first]
   }
 }
 

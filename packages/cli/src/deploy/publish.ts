@@ -53,8 +53,9 @@ export async function makeRelease(target: FolderTarget, stored: JsonObject): Pro
     ...('static' in plan.start && { [STATIC_SERVER]: (await import('./static/server-texts.ts')).STATIC_SERVER_TEXT }),
   }
   const mem = project.file.buildMem ?? (plan.buildMem && Math.max(plan.buildMem, Number(description['mem'])))
-  const archive = await packArchive({ directory: project.directory, paths: project.chosen.paths, extraFiles })
-  tell(`Packed ${countOf(project.chosen.files.size, 'file')} into ${formatBytes(archive.bytes)}.`)
+  const { directory, system, chosen } = project
+  const archive = await packArchive({ directory, system, paths: chosen.paths, lostModes: chosen.lostModes, extraFiles })
+  tell(`Packed ${countOf(chosen.files.size, 'file')} into ${formatBytes(archive.bytes)}.`)
   const uploaded = await uploadArchive(api, token, archive, tell).finally(archive.close)
   if (!uploaded) tell('The cluster has these files already.')
   if (recipe === undefined) return { release: archive.id, uploaded, built: false }

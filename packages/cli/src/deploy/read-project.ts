@@ -1,12 +1,14 @@
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { WaiterError } from '@waiter/base'
+import type { System } from '@waiter/base/system'
 import { APP_FILES, type AppFile, parseAppFile } from '../documents/app-file.ts'
 import { isMap, type JsonObject, type JsonValue } from '../documents/json-document.ts'
 import { parseJsonText } from '../documents/json-text.ts'
 import type { DocumentFile } from '../documents/read-maps.ts'
 import { readTextFile } from '../documents/read-text.ts'
 import { cliError } from '../errors.ts'
+import { type Computer, WITHOUT_SETTINGS } from './ask-git.ts'
 import { type ChosenFiles, chooseFiles } from './choose-files.ts'
 import { listNearMisses } from './detect/near-misses.ts'
 import { DockerIgnore } from './docker-ignore.ts'
@@ -14,6 +16,7 @@ import { needsInstall } from './node-project.ts'
 import type { Project } from './plan.ts'
 
 export interface ReadProject extends Project {
+  readonly system: System
   readonly directory: string
   readonly folderName: string
   /** The name of the folder's `waiter-app.yaml`, if it has one. */
@@ -36,7 +39,7 @@ export async function readProject(
   workingDirectory: string,
   name: string,
   mayUse: MayUseDockerfile = async () => true,
-  environment: NodeJS.ProcessEnv = {},
+  computer: Computer = WITHOUT_SETTINGS,
 ): Promise<ReadProject> {
   try {
     const path = resolve(workingDirectory, name)
@@ -46,11 +49,16 @@ export async function readProject(
         `${name} is not a folder. Name the folder of the application, or an image with --image; --name names the token.`,
       )
     const folderName = basename(path)
-    const found = await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }), environment)
+    const found = await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }), computer)
     const files = readdirSync(path, { withFileTypes: true }).flatMap(one =>
       one.isDirectory() || one.name === found.file.dockerfile ? [] : one.name,
     )
-    return { ...found, folderName, nearMisses: listNearMisses(files, [found.appFileName, found.dockerfile?.path]) }
+    return {
+      ...found,
+      system: computer.system,
+      folderName,
+      nearMisses: listNearMisses(files, [found.appFileName, found.dockerfile?.path]),
+    }
   } catch (error) {
     if (error instanceof WaiterError) throw error
     throw unreadableFolder(error)
@@ -66,8 +74,8 @@ async function readFolder(
   directory: string,
   name: string,
   mayUse: (file: AppFile) => Promise<boolean>,
-  environment: NodeJS.ProcessEnv,
-): Promise<Omit<ReadProject, 'folderName' | 'nearMisses'>> {
+  computer: Computer,
+): Promise<Omit<ReadProject, 'system' | 'folderName' | 'nearMisses'>> {
   const read = (path: string): string => {
     try {
       return readTextFile(join(directory, path), TEXT_BYTES_MAX)
@@ -89,7 +97,7 @@ async function readFolder(
       directory,
       [],
       ignoreFile === undefined ? undefined : parseIgnoreFile(open(ignoreFile)),
-      environment,
+      computer,
     )
     // With a Dockerfile, `cmd` is an ordinary key, which replaces the image's command.
     const keys = { ...file.keys, ...(file.cmd !== undefined && { cmd: file.cmd }) }
@@ -99,7 +107,7 @@ async function readFolder(
   const manifest = exists('package.json') ? await parseManifest(open('package.json')) : undefined
   // The build installs the packages for the server's machine. Without a build, the folder's own copies are needed.
   const isInstalled = manifest !== undefined && needsInstall(manifest) && file.build !== false
-  const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [], undefined, environment)
+  const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [], undefined, computer)
   const folder = { has: (path: string) => chosen.files.has(path), read }
   return { directory, appFileName, chosen, folder, file, manifest: folder.has('package.json') ? manifest : undefined }
 }

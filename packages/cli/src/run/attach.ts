@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { System } from '@waiter/base/system'
 import type { TerminalSize } from '@waiter/services'
 import type { TaskClient } from './task-client.ts'
 
@@ -23,7 +24,7 @@ export function readTerminalSize(): TerminalSize {
  *
  * @returns a function that undoes this
  */
-export function attach(task: TaskClient, hasTerminal: boolean): () => void {
+export function attach(task: TaskClient, hasTerminal: boolean, system: System): () => void {
   const send = (input: Parameters<TaskClient['send']>[0]): void => void task.send(input).catch(() => undefined)
   const sentAtMs = new Map<string, number>()
   const onSignal = (signal: (typeof PASSED_SIGNALS)[number]): void => {
@@ -38,7 +39,7 @@ export function attach(task: TaskClient, hasTerminal: boolean): () => void {
   process.stdout.removeAllListeners('error').on('error', () => onSignal('SIGTERM'))
   if (hasTerminal) {
     process.stdout.on('resize', onResize)
-    enterRawMode()
+    enterRawMode(system)
   }
   passInput(task).catch(() => undefined)
   return () => {
@@ -51,8 +52,9 @@ export function attach(task: TaskClient, hasTerminal: boolean): () => void {
 }
 
 /** Node's raw mode still turns a line feed into a new line, which garbles the screen of an editor. Leaving it undoes both. */
-function enterRawMode(): void {
+function enterRawMode({ hasUnixShell }: System): void {
   process.stdin.setRawMode(true)
+  if (!hasUnixShell) return
   try {
     // A child that inherited stdin would make it blocking, also for this process.
     execFileSync('sh', ['-c', 'stty -opost </dev/tty'], { stdio: 'ignore' })

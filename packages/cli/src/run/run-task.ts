@@ -40,7 +40,7 @@ export async function runTask(
   options: RunOptions,
 ): Promise<number> {
   const { io } = context
-  const { named, command } = splitWords(words, commandLength)
+  const { named, command } = splitWords(io, words, commandLength)
   const token = await chooseToken(context, named)
   const { api, stored } = await findToken(context, token)
   const object = objectNameOf(token, textOf(stored.body, 'owner'))
@@ -59,7 +59,7 @@ export async function runTask(
   if (detach) return leaveRunning(io, task, await untilBegun(io, task, start, proof))
   // kubectl may need the terminal, so the command gets it only afterwards.
   if (proof !== undefined) await untilBegun(io, task, start, proof)
-  const release = attach(task, hasTerminal)
+  const release = attach(task, hasTerminal, io.system)
   const { end } = await passOutput(io, task, start).finally(() => {
     task.close()
     release()
@@ -125,10 +125,16 @@ function reportEnd(io: Io, end: TaskPage['end']): number {
 }
 
 /** One word is a line for the shell. Several words arrive as they are. */
-function splitWords(words: readonly string[], commandLength = 0): { named: string | undefined; command: string } {
+function splitWords(
+  { system }: Io,
+  words: readonly string[],
+  commandLength = 0,
+): { named: string | undefined; command: string } {
   const [named, ...surplus] = words.slice(0, words.length - commandLength)
-  if (commandLength === 0 || surplus.length > 0)
-    throw cliError('usage', 'write the command after two dashes: waiter run [TOKEN] -- COMMAND')
+  if (commandLength === 0 || surplus.length > 0) {
+    const hint = system.hasUnixShell ? '' : '\nPowerShell may remove the dashes unless you write them in quotes: "--"'
+    throw cliError('usage', `write the command after two dashes: waiter run [TOKEN] -- COMMAND${hint}`)
+  }
   const command = words.slice(-commandLength)
   return { named, command: command.length === 1 ? command[0]! : command.map(quoteWord).join(' ') }
 }

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { WaiterError } from '@waiter/base'
+import { type System, THIS_SYSTEM } from '@waiter/base/system'
 import { exitCodeOf } from '../../src/errors.ts'
 import type { Io } from '../../src/io.ts'
 import { printable } from '../../src/output/printable.ts'
@@ -30,7 +31,7 @@ export interface CommandLine {
   /** The same in this process, which takes a fraction of the time. */
   runHere(
     args: readonly string[],
-    options?: { stdin?: string; url?: string; columns?: number; env?: NodeJS.ProcessEnv },
+    options?: { stdin?: string; url?: string; columns?: number; env?: NodeJS.ProcessEnv; system?: System },
   ): Promise<Run>
   /** Writes a file into the directory. @returns its name */
   file(name: string, content: unknown): string
@@ -55,7 +56,7 @@ export function createCommandLine(defaultUrl: string): CommandLine {
       child.stdin?.end(stdin)
       return promise
     },
-    runHere: async (args, { stdin = '', url = defaultUrl, columns, env = {} } = {}) => {
+    runHere: async (args, { stdin = '', url = defaultUrl, columns, env = {}, system = THIS_SYSTEM } = {}) => {
       const printed = { out: '', err: '' }
       const answers = stdin.match(/.+/g) ?? []
       const io: Io = {
@@ -83,6 +84,7 @@ export function createCommandLine(defaultUrl: string): CommandLine {
         environment: { ...environment, ...env },
         workingDirectory: directory,
         homeDirectory: directory,
+        system,
       }
       const words = [...(url === '' ? [] : ['--url', url]), ...args]
       const code = await runProgram(words, io).catch((error: unknown) => {

@@ -1,4 +1,5 @@
 /** Lets Waiter's code see this computer's files under the paths of Windows, on the drive `Z:`. */
+import { type SpawnSyncOptions, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { registerHooks } from 'node:module'
 import { win32 } from 'node:path'
@@ -10,6 +11,10 @@ const TAKE_A_PATH = ['existsSync', 'lstatSync', 'openSync', 'readdirSync', 'read
 
 const REPLACEMENTS: Readonly<Record<string, object>> = {
   'node:path': win32,
+  'node:child_process': {
+    spawnSync: (program: string, args: string[], options: SpawnSyncOptions) =>
+      spawnSync(program, args, { ...options, cwd: fromWindows(String(options.cwd)) }),
+  },
   'node:fs': {
     ...Object.fromEntries(
       TAKE_A_PATH.map(name => [

@@ -19,7 +19,7 @@ export interface OpenedSource extends Source {
 }
 
 /** Gives the providers their view of a folder. */
-export function openSource({ folder, chosen, directory, manifest, file }: ReadProject): OpenedSource {
+export function openSource({ folder, chosen, directory, manifest, file, system }: ReadProject): OpenedSource {
   const warnings = new Set<string>()
   const unread = new Map<string, string>()
   const read = (path: string): string => {
@@ -46,7 +46,7 @@ export function openSource({ folder, chosen, directory, manifest, file }: ReadPr
   }
   const glob = (top: string, patterns: readonly string[]): readonly string[] =>
     globSync(patterns, { cwd: join(directory, top), exclude: path => basename(path) === 'node_modules' })
-      .map(toArchivePath)
+      .map(path => toArchivePath(path, system))
       .sort()
       .slice(0, MATCHES_MAX)
   const depths = new Map([...chosen.files].sort().map(path => [path, path.split('/').length]))
@@ -65,6 +65,7 @@ export function openSource({ folder, chosen, directory, manifest, file }: ReadPr
     line: file.cmd ?? parseProcfile(read('Procfile')).get('web'),
     build: file.build === false ? '' : file.build,
     isExecutable: path => {
+      if (chosen.lostModes.programs.has(path)) return true
       const stats = statSync(join(directory, path), { throwIfNoEntry: false })
       return stats?.isFile() === true && (stats.mode & EXECUTE_BITS) !== 0
     },
