@@ -47,6 +47,9 @@ networkPolicies: true
 # Whether the ClusterRoles `admin` and `edit` may write WaiterToken objects, and `view` may read them.
 # If false, `helm uninstall` also leaves the status of objects as it is, because changing it needs a ClusterRole.
 aggregateRoles: true
+# Set this on OpenShift, which assigns user and group ids itself (docs/operations/kubernetes-openshift.md).
+# Waiter's pods and the pods of services then name no id.
+assignedIds: false
 
 # Where the pods of tokens from the API run.
 services:
@@ -89,6 +92,8 @@ router:
   targetCpu: 500m
   # The volume for the request log, and for a backup that is being restored. Empty means an emptyDir of 5 GiB.
   volume: {}
+  # Changes to the probe, whose defaults are { periodSeconds: 5, timeoutSeconds: 13, failureThreshold: 1 }.
+  readinessProbe: {}
   resources:
     requests: { cpu: 250m, memory: 256Mi }
     limits: { memory: 1Gi }
@@ -130,13 +135,20 @@ ingress:
     annotations: {}
     serviceAnnotations: {}
 
+# Enable this for GKE's Ingress (docs/operations/kubernetes-ingress.md#gkes-ingress).
+backendConfig:
+  enabled: false
+  # It is merged into the spec of the BackendConfig: { securityPolicy: { name: armor } }
+  spec: {}
+
 # It needs the Gateway API.
 httpRoute:
   enabled: false
   # As in an HTTPRoute: [{ name: public, namespace: gateways }]
   parentRefs: []
   annotations: {}
-  # As in a rule of an HTTPRoute: { request: 0s }
+  # As in a rule of an HTTPRoute. Empty means { request: 0s } in a cluster with Envoy Gateway, and otherwise no time-outs
+  # (docs/operations/kubernetes-ingress.md#the-gateway-api). { request: "" } leaves them out in any cluster.
   timeouts: {}
 
 # These two need the Prometheus Operator.

@@ -8,28 +8,10 @@ import { accessFileContent, kubernetesAccess } from '../../../packages/server/sr
 import { loadSettings } from '../../../packages/server/src/config/load-settings.ts'
 import { missing, runProgram } from '../../support/programs.ts'
 import { type Manifest, parseManifests, readManifest } from './manifests.ts'
+import { CHART, find, podsOf, render, template } from './render-chart.ts'
 
-const CHART = 'deploy/helm/waiter'
 const DIGEST = 'a'.repeat(64)
 const skip = missing('helm', 'kubectl')
-
-function template(values: object) {
-  return runProgram(
-    'helm',
-    ['template', 'any', CHART, '--no-hooks', '--namespace=edge', '--values=-'],
-    JSON.stringify(values),
-  )
-}
-
-async function render(values: object): Promise<Manifest[]> {
-  const { code, stdout, stderr } = await template(values)
-  if (code !== 0) throw new Error(stderr)
-  return parseManifests(stdout)
-}
-
-const find = (objects: Manifest[], kind: string, name: string): Manifest =>
-  objects.find(object => object.kind === kind && object.metadata.name.startsWith(name))
-const podsOf = (objects: Manifest[]): Manifest[] => objects.flatMap(({ spec }) => spec?.template ?? [])
 
 t.test('the kustomize files match the chart', { skip }, async t => {
   const { code, stderr } = await runProgram(process.execPath, ['scripts/generate-manifests.ts', '--check'])
@@ -307,6 +289,8 @@ t.test('the chart refuses values that cannot work', { skip }, async t => {
     [{ config: { 'scheduler-config': { kubernetes: { 'object-namespaces': [] } } } }, /Set the value objectNamespaces/],
     [{ objectNamespaces: ['edge-tokens'] }, /No pods may run in the namespace edge-tokens/],
     [{ ingress: { enabled: true } }, /Set hosts\.api or hosts\.services/],
+    [{ router: { readinessProbe: { periodSeconds: 0 } } }, /periodSeconds/],
+    [{ backendConfig: { enabled: true, spec: { healthCheck: { checkIntervalSec: 5 } } } }, /Set both timeoutSec and/],
     [{ httpRoute: { enabled: true }, hosts: { api: ['waiter.example.com'] } }, /Set httpRoute\.parentRefs/],
   ] as const) {
     const { code, stderr } = await template(values)

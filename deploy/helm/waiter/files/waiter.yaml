@@ -34,8 +34,15 @@ scheduler-config:
 scaling:
   standby-mem: {{ int . }}
 {{- end }}
+{{- $isBehindGoogle := include "waiter.hasBackendConfig" . }}
+{{- if $isBehindGoogle }}
+
+instance-request-properties:
+  # Google's load balancer keeps an idle connection for 600 s, and must be the one that closes it.
+  client-connection-idle-timeout-ms: 620000
+{{- end }}
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
-shutdown-notice-ms: 10000
+shutdown-notice-ms: {{ if $isBehindGoogle }}60000{{ else }}10000{{ end }}
 # Then its requests may finish. terminationGracePeriodSeconds must be longer than both together.
 shutdown-grace-ms: 90000

@@ -22,6 +22,11 @@ metadata:
 {{ .Values.control.replicas | default 3 }}
 {{- end }}
 
+{{/* `true`, or an empty text. */}}
+{{- define "waiter.hasBackendConfig" -}}
+{{ if (.Values.backendConfig | default dict).enabled }}true{{ end }}
+{{- end }}
+
 {{- define "waiter.servicesNamespace" -}}
 {{ .Values.services.namespace | default (printf "%s-services" .Release.Namespace) }}
 {{- end }}

@@ -4,7 +4,9 @@ enableServiceLinks: false
 # The pod meets the Pod Security Standard `restricted`.
 securityContext:
   runAsNonRoot: true
+  {{- if not (first .).Values.assignedIds }}
   fsGroup: 65532
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
 {{- range $key, $value := merge (pick (last .) "nodeSelector" "tolerations" "affinity" "priorityClassName") (pick (first .).Values "imagePullSecrets") }}
@@ -123,6 +125,10 @@ spec:
         - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__OBJECT_AUTO_TUNE
           value: "true"
         {{- end }}
+        {{- if and $isControl $root.Values.assignedIds }}
+        - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__ASSIGNED_IDS
+          value: "true"
+        {{- end }}
         {{- with $root.Values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -146,14 +152,15 @@ spec:
       # There is no liveness probe: a failed process ends its container, and a restart cures neither overload nor a lost quorum.
       readinessProbe:
         httpGet: { port: http, path: {{ ternary "/status" "/ready?unless-all=true" $isControl | quote }} }
-        periodSeconds: 5
+        {{- $probe := $own.readinessProbe | default dict }}
+        periodSeconds: {{ $probe.periodSeconds | default 5 }}
         {{- if $isControl }}
         timeoutSeconds: 17
         {{- else }}
         # A frozen router leaves the Service within 18 s. Removing a slow one would overload the others, so one probe
         # gets all of that time. A terminating pod is removed without this probe.
-        timeoutSeconds: 13
-        failureThreshold: 1
+        timeoutSeconds: {{ $probe.timeoutSeconds | default 13 }}
+        failureThreshold: {{ $probe.failureThreshold | default 1 }}
         {{- end }}
       volumeMounts:
         - { name: data, mountPath: /var/lib/waiter }

@@ -1,4 +1,14 @@
 {{- if .Values.httpRoute.enabled }}
+{{- /*
+Envoy Gateway ends a request after 15 s, unless its route has another time-out. But time-outs are an optional part of the
+Gateway API, and GKE's Gateway refuses a route that has any. So the default depends on the APIs of the cluster.
+*/}}
+{{- $apis := .Capabilities.APIVersions }}
+{{- $isEnvoy := and ($apis.Has "gateway.envoyproxy.io/v1alpha1") (not ($apis.Has "networking.gke.io/v1/GCPBackendPolicy")) }}
+{{- $timeouts := dict }}
+{{- range $key, $value := .Values.httpRoute.timeouts | default (ternary (dict "request" "0s") dict $isEnvoy) }}
+{{- if $value }}{{ $_ := set $timeouts $key $value }}{{ end }}
+{{- end }}
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 {{ include "waiter.metadata" (list . "waiter") }}
@@ -20,7 +30,7 @@ spec:
         - path: { type: PathPrefix, value: / }
       backendRefs:
         - { group: "", kind: Service, name: waiter, port: 80, weight: 1 }
-      {{- with .Values.httpRoute.timeouts }}
+      {{- with $timeouts }}
       timeouts: {{ toJson . }}
       {{- end }}
 {{- end }}

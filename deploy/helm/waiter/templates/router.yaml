@@ -17,7 +17,11 @@ spec:
 apiVersion: v1
 kind: Service
 {{ include "waiter.metadata" (list . "waiter") }}
-  {{- with .Values.service.annotations }}
+  {{- $annotations := deepCopy (.Values.service.annotations | default dict) }}
+  {{- if include "waiter.hasBackendConfig" . }}
+  {{- $annotations = merge $annotations (dict "cloud.google.com/backend-config" (toJson (dict "default" "waiter"))) }}
+  {{- end }}
+  {{- with $annotations }}
   annotations: {{ toJson . }}
   {{- end }}
 spec:

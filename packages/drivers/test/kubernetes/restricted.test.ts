@@ -44,6 +44,8 @@ t.test(
     const trouble = { code: 'pod-misconfigured', message: AS_ROOT } as const
     t.match(toStartError(trouble)?.advice, /numeric USER.*runAsUser in pod-template/)
     t.match(toStartError({ ...trouble, message: 'violates PodSecurity "restricted:latest"' })?.advice, /pod-template/)
+    const ofOpenShift = 'pods "s-" is forbidden: unable to validate against any security context constraint: []'
+    t.match(toStartError({ ...trouble, message: ofOpenShift })?.advice, /assignedIds/)
 
     const set = { uid: 'set', replicas: 1, restriction: 'applied', removed: new Set() }
     const pods = new Map([['pod', { facts: { ownerUid: 'set', runs: [], trouble } }]])

@@ -86,6 +86,12 @@ const kubernetes = section('Instances as pods.', {
     .optional()
     .describe("The storage class of those claims. Default: the cluster's default class."),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
+  'assigned-ids': z
+    .boolean()
+    .default(false)
+    .describe(
+      'Name no user or group id in pods, because [OpenShift](../operations/kubernetes-openshift.md) assigns them.',
+    ),
   access: kubernetesAccess,
   'access-file': z
     .string()

@@ -170,6 +170,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     findStepFiles: pods?.findStepFiles,
     loadTasks: pods && (context => loadPodTasks({ ...pods, store, findRelease, buildMsMax, ...context })),
     requiresNonRoot: kubernetes['require-non-root'],
+    hasAssignedIds: kubernetes['assigned-ids'],
     extraPodFields: kubernetes['extra-pod-fields'],
     servicesConfig: toServicesConfig(settings),
     access: kubernetes.access,

@@ -2,7 +2,7 @@ import { dataUnavailable, schedulerError } from '@waiter/schedulers'
 import { DATA_PROBLEMS, dataClaimOf, nameVolumeClaim, type ServiceDefinition } from '@waiter/services'
 import { CONTAINER_DATA_PATH, expandDataVariable, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
 import { wrapForKeptPaths } from './kept-script.ts'
-import { RELEASE_DIRECTORY } from './release-fields.ts'
+import { type IdOptions, RELEASE_DIRECTORY } from './release-fields.ts'
 
 const VOLUME = 'waiter-data'
 /** The user of an image is unknown, so the files belong to a group that Kubernetes gives to every process of the pod. */
@@ -25,7 +25,7 @@ const NONE: VolumeFields = { volumes: [], volumeMounts: [], variables: {}, secur
  *
  * @throws WaiterError if the pod could not keep one of its paths
  */
-export function renderDataVolume(definition: ServiceDefinition): VolumeFields {
+export function renderDataVolume(definition: ServiceDefinition, { hasAssignedIds }: IdOptions): VolumeFields {
   const claim = dataClaimOf(definition)
   if (claim === undefined) return NONE
   const { keep = [], env, cmd, release } = definition.effective
@@ -46,7 +46,7 @@ export function renderDataVolume(definition: ServiceDefinition): VolumeFields {
     ],
     variables: { ...expandDataVariable(env, CONTAINER_DATA_PATH), WAITER_DATA: CONTAINER_DATA_PATH },
     // Otherwise the kubelet would change the mode of every file at every start.
-    securityContext: { fsGroup: DATA_GROUP, fsGroupChangePolicy: 'OnRootMismatch' },
+    securityContext: { ...(hasAssignedIds ? {} : { fsGroup: DATA_GROUP }), fsGroupChangePolicy: 'OnRootMismatch' },
     wrap: command => wrapForKeptPaths(command, keep, places),
   }
 }

@@ -12,6 +12,8 @@ import { renderDataVolume, type VolumeFields } from './data-fields.ts'
 import { type DataFields, renderDataSources } from './data-sources.ts'
 import {
   createDownloadContainer,
+  type IdOptions,
+  MOVE_HOME,
   RELEASE_DIRECTORY,
   RELEASE_MOUNT,
   RELEASE_SHELL,
@@ -29,7 +31,7 @@ const GPU = 'nvidia.com/gpu'
 /** Marks a variable's value as the name of a key in the token's Secret. No real value contains this character. */
 const FROM_SECRET = '\0'
 
-export interface PodSpecOptions extends PodFieldsConfig, ImageOptions {
+export interface PodSpecOptions extends PodFieldsConfig, ImageOptions, IdOptions {
   /** The release in which the service's release step has left its files. Pods download it instead of the token's. */
   readonly stepFiles?: string | undefined
   /** Whether the pod gets the Node of `release-image`. By default, its image and command decide. */
@@ -55,7 +57,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   const { effective } = definition
   const { containers = [], initContainers, volumes = [], ...template } = effective['pod-template']?.spec ?? {}
   const data = renderDataSources(effective)
-  const volume = renderDataVolume(definition)
+  const volume = renderDataVolume(definition, options)
   const own = containers.find(({ name }) => name === APP_CONTAINER) ?? { name: APP_CONTAINER }
   const createOther = (container: TemplateContainer): object => createOtherContainer(container, effective, options)
   const { release } = effective
@@ -67,7 +69,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
       { ...effective, release: options.stepFiles ?? release },
       options.releases,
       requestsOf(effective),
-      copiesNode,
+      { ...options, copiesNode },
     )
   // The download comes first, so that the user's init containers can mount the release.
   const init = [...(download ? [download] : []), ...(initContainers ?? []).map(createOther)]
@@ -108,8 +110,10 @@ function createAppContainer(
   const { secret, volume } = data
   const { release } = effective
   const placeholders = Object.fromEntries(secret?.keys.map(key => [key, FROM_SECRET + key]) ?? [])
+  const preparations =
+    (release && options.hasAssignedIds ? MOVE_HOME : '') + (options.copiesNode ? USE_COPIED_NODE : '')
   const shell = carryDottedNames({
-    command: (options.copiesNode ? USE_COPIED_NODE : '') + effective.cmd,
+    command: preparations + effective.cmd,
     variables: {
       ...options.environmentFor(definition, ports),
       ...(release && { WAITER_RELEASE: release, WAITER_NODE: 'node' }),

@@ -28,14 +28,24 @@ trap 'kill -TERM -1; while kill -0 -1 2>/dev/null; do sleep 0.1; done; exit 143'
 "$@" & wait $!`,
   'waiter',
 ]
-/** The download runs as this user and group, whichever user its image has. */
-const DOWNLOAD_UID = 65_532
+/**
+ * CRI-O makes the working directory the home of a user whom the image does not know. Caches and logs would then become
+ * part of a build's result, and a static site would serve them.
+ */
+export const MOVE_HOME: string = `[ "$HOME" != ${RELEASE_DIRECTORY} ] || { export HOME=${RELEASE_MOUNT_PATH}/home; mkdir -p "$HOME"; }; `
+/** Waiter's own containers run as this user and group, whichever user their image has. */
+const OWN_IDS = { runAsUser: 65_532, runAsGroup: 65_532 }
 /** Node and tar need this much memory, even if the service needs less. */
 export const DOWNLOAD_MEM_MB_MIN = 128
 
 interface Requests {
   readonly cpu: string
   readonly memory: string
+}
+
+export interface IdOptions {
+  /** If true, the cluster assigns user and group ids and refuses others, as OpenShift does. So Waiter names none. */
+  readonly hasAssignedIds?: boolean
 }
 
 export interface PodReleaseSource extends ReleaseSource {
@@ -71,20 +81,20 @@ export function createDownloadContainer(
   effective: Pick<EffectiveDescription, 'mem' | 'pod-template'> & { readonly release: string },
   source: PodReleaseSource,
   requests: Requests,
-  copiesNode: boolean,
+  options: IdOptions & { readonly copiesNode: boolean },
 ): object {
   const { release, mem } = effective
   return {
     name: RELEASE_CONTAINER,
     image: source.image,
-    command: ['node', '-e', DOWNLOAD_SCRIPT + (copiesNode ? COPY_NODE_SCRIPT : '')],
+    command: ['node', '-e', DOWNLOAD_SCRIPT + (options.copiesNode ? COPY_NODE_SCRIPT : '')],
     workingDir: RELEASE_MOUNT_PATH,
     env: [
       { name: 'WAITER_RELEASE', value: release },
       { name: 'WAITER_RELEASE_URL', value: downloadUrlOf(release, source) },
     ],
     volumeMounts: [RELEASE_MOUNT],
-    ...createOwnContainer(effective, requests, Math.max(DOWNLOAD_MEM_MB_MIN, Math.ceil(mem))),
+    ...createOwnContainer(effective, requests, Math.max(DOWNLOAD_MEM_MB_MIN, Math.ceil(mem)), options),
   }
 }
 
@@ -100,13 +110,13 @@ export function createOwnContainer(
   { 'pod-template': template }: Pick<EffectiveDescription, 'pod-template'>,
   requests: Requests,
   memMbMax: number,
+  { hasAssignedIds }: IdOptions,
 ): object {
   return {
     resources: { requests, limits: { cpu: cpuLimitOf(template), memory: `${memMbMax}Mi` } },
     securityContext: {
       runAsNonRoot: true,
-      runAsUser: DOWNLOAD_UID,
-      runAsGroup: DOWNLOAD_UID,
+      ...(hasAssignedIds ? {} : OWN_IDS),
       allowPrivilegeEscalation: false,
       readOnlyRootFilesystem: true,
       capabilities: { drop: ['ALL'] },

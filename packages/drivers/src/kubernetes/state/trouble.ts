@@ -163,6 +163,8 @@ export function mayRunAsRoot(message = ''): boolean {
 function adviseOnSecurity(message: string): string | undefined {
   if (mayRunAsRoot(message))
     return 'Pods must not run as root here. Give the image a numeric USER, or set spec.securityContext.runAsUser in pod-template.'
+  if (message.includes('any security context constraint'))
+    return "OpenShift assigns user and group ids itself. Remove runAsUser and fsGroup from pod-template. An administrator must also set the chart's value assignedIds, or scheduler-config.kubernetes.assigned-ids."
   return message.includes('violates PodSecurity')
     ? "Change these fields in pod-template, or ask for another Pod Security Standard in the namespace's labels."
     : undefined

@@ -129,11 +129,11 @@ function createCommandContainer(app: Container, order: TaskPodOrder): object {
 }
 
 /** Returns the fields of the keeper's container that are the same for all tasks of a service. */
-export function describeKeeper(effective: EffectiveDescription, { releases }: ReplicaSetSpecOptions): object {
+export function describeKeeper(effective: EffectiveDescription, options: ReplicaSetSpecOptions): object {
   return {
-    ...createOwnContainer(effective, KEEPER_REQUESTS, KEEPER_MEM_MB),
+    ...createOwnContainer(effective, KEEPER_REQUESTS, KEEPER_MEM_MB, options),
     name: KEEPER_CONTAINER,
-    image: releases?.image,
+    image: options.releases?.image,
   }
 }
 
