@@ -77,7 +77,7 @@ Examples:
   # try Waiter on this machine
   ${command}
   # run one node on another port, with its data in another directory
-  ${command} --nodes 1 --port 8080 --data-dir /tmp/waiter
+  ${command} --nodes 1 --port 8080 --data-dir ~/waiter-data
 `
 }
 
