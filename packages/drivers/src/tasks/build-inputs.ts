@@ -2,6 +2,7 @@
 import { describeUnreadable, openSecrets } from '@waiter/applications'
 import { type BuildOrder, commitVariables, type SecretSealer } from '@waiter/services'
 import { buildFailed } from './build-errors.ts'
+import { listPackageManagerSteps } from './package-managers.ts'
 
 /**
  * Lists what the result of a build depends on. The memory limit is no input, because it does not change the result of a
@@ -29,7 +30,7 @@ export function listBuildVariables(
 
 /** Returns the shell command of a build. `~/.cache` exists for it, whether or not the host has kept one. */
 export function composeBuildCommand({ command }: BuildOrder): string {
-  return `mkdir -p ~/.cache 2>/dev/null; ${command}`
+  return ['mkdir -p ~/.cache 2>/dev/null', ...listPackageManagerSteps(command), command].join('; ')
 }
 
 /** Decrypts the secrets that the order names. */

@@ -295,6 +295,16 @@ t.test('a client that joins late gets the latest output, and is told of the gap'
   t.ok(output.startsWith('\n[output skipped]\n') && output.endsWith('the error') && output.length < 600_000)
 })
 
+t.test("builds get what Waiter's user allows npm to install, but no login", async t => {
+  const rules = (npmrc: string, environment = {}) => selectDownloadSettings(environment, npmrc)['WAITER_NPM_RULES']
+  t.equal(
+    rules('allow-git=root # ours\nallow-scripts[]=@a/b,c\nignore-scripts=false', { NPM_CONFIG_ALLOW_REMOTE: 'none' }),
+    'allow-git=root\nallow-scripts[]=@a/b,c\nallow-remote=none',
+  )
+  for (const npmrc of ['ignore-scripts=true', 'allow-scripts=git+https://ann:password@git.example/a'])
+    t.equal(rules(npmrc), 'dangerously-allow-all-scripts=false')
+})
+
 t.test('builds inherit certificate, proxy and registry settings, but no login', async t => {
   const environment = {
     SSL_CERT_FILE: '/ca.pem',
