@@ -17,6 +17,7 @@ import { addPingRoutes } from './apps/ping.ts'
 import { addServiceIdRoutes } from './apps/service-id.ts'
 import { addServiceLogRoutes } from './apps/service-logs.ts'
 import { addBuildRoutes } from './builds/build-routes.ts'
+import { addNodeCheckRoute } from './builds/node-check-route.ts'
 import { addClusterRoutes } from './cluster/cluster-routes.ts'
 import { addDiskRoutes } from './cluster/disk-routes.ts'
 import { addDrainRoutes } from './cluster/drain-routes.ts'
@@ -163,6 +164,7 @@ function addEndpoints(
   addDataRoutes(endpoints, parts)
   addReleaseRoutes(endpoints, parts)
   addBuildRoutes(endpoints, parts)
+  addNodeCheckRoute(endpoints, parts)
   addTaskRoutes(endpoints, parts)
   const tokenWatchers = addTokenListRoutes(endpoints, parts)
   // Register this before `/apps/:id`, which would treat `instances` as a service id.

@@ -1,5 +1,5 @@
 /** The rules for what `waiter deploy` adds: builds, data, deployments, release steps, secrets and tasks. */
-export { findBuiltProblem, findDeployProblem } from './builds/deploy-problem.ts'
+export { findBuiltProblem, findDeployProblem, runsOnHosts } from './builds/deploy-problem.ts'
 export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile } from './builds/dockerfile/read.ts'
 export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
 export type { BaseImage } from './builds/dockerfile/scope.ts'

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, readFileSync, realpathSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import t, { type Test } from 'tap'
-import { parseRange } from '../src/deploy/detect/node-version.ts'
+import { parseRange, predictNode } from '../src/deploy/detect/node-version.ts'
 import type { Plan } from '../src/deploy/plan.ts'
 import { composeBody } from '../src/deploy/token-body.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'
@@ -119,6 +119,11 @@ t.test("the server gets the host's Node or Waiter's own, whichever suits better"
       encoding: 'utf8',
     })
     t.strictSame([stdout.split('.')[0], stderr.includes('asks for Node')], [used, warns], `${node} ${nvmrc}`)
+    const ranges = [node ?? '', nvmrc.replace(/#.*krypton\n/s, '24')].flatMap(text => {
+      const intervals = parseRange(text)
+      return intervals === undefined ? [] : { text, intervals }
+    })
+    t.equal(`v${predictNode(ranges, '20.20.2', '24.12.0')}\n`, stdout, 'the command predicts the choice')
   }
 })
 

@@ -8,8 +8,8 @@ import {
   mergeDefaults,
   type ServiceDescription,
   type ServicesConfig,
-  tokenError,
   type TokenError,
+  tokenError,
   validateTokenBody,
   worksOn,
 } from '@waiter/services'
@@ -21,15 +21,27 @@ const ANY_RELEASE = `sha256:${'0'.repeat(64)}`
 
 /** Returns the reason why a token's platform cannot run a release, or undefined if it can. */
 export function findDeployProblem(token: JsonObject, isBuilt: boolean, config: ServicesConfig): TokenError | undefined {
-  const body = Object.fromEntries(Object.entries(token).filter(([key]) => PLATFORM_KEYS.includes(key)))
-  const validated = validateTokenBody({ ...body, release: ANY_RELEASE }, config)
+  const validated = validatePlatformKeys(token, config)
   if (!validated.ok) return validated.error
-  if (body['image'] === BUILT_IMAGE) return undefined
+  if (token['image'] === BUILT_IMAGE) return undefined
   const placed = validated.value as ServiceDescription
   const problem =
     (isBuilt ? explainNoCommandBuild(placed, config) : undefined) ??
     explainRefusedKey(token as ServiceDescription, findPlatform(placed, config))
   return problem === undefined ? undefined : tokenError(400, problem, {})
+}
+
+/** Whether a token's release would run directly on Waiter's hosts, and so with their programs. */
+export function runsOnHosts(token: JsonObject, config: ServicesConfig): boolean {
+  const validated = validatePlatformKeys(token, config)
+  if (!validated.ok) return false
+  const placed = validated.value as ServiceDescription
+  return findPlatform(placed, config).kind === 'process' && mergeDefaults(placed, config).image === undefined
+}
+
+function validatePlatformKeys(token: JsonObject, config: ServicesConfig): ReturnType<typeof validateTokenBody> {
+  const body = Object.fromEntries(Object.entries(token).filter(([key]) => PLATFORM_KEYS.includes(key)))
+  return validateTokenBody({ ...body, release: ANY_RELEASE }, config)
 }
 
 /** Returns the reason why a token cannot run the result of a command, which a pod or a host has built. */

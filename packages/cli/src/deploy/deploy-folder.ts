@@ -11,6 +11,7 @@ import { deriveTokenName } from '../lookup/token-name.ts'
 import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
 import { explainUnlisted } from './auto-keep/explain.ts'
+import { warnOfUnsupportedNode } from './check-node.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
 import { makeReleaseOrFallBack, settlePlan } from './fall-back.ts'
@@ -93,6 +94,7 @@ export async function deployFolder(
     target = used
     reportPlan(report, target.plan)
     Object.assign(report, made)
+    await warnOfUnsupportedNode(target, description, Date.now())
     const compose = withFixedDirectory(target, body => ({
       version: shortReleaseId(made.release),
       ...composeFor(target, body, made.port),

@@ -116,6 +116,9 @@ interface Answers {
     readonly choice?: ChoiceOutcome
   }
   'GET /hidden-files': { readonly files: Readonly<Record<string, string>>; readonly complete: boolean }
+  'POST /node-check': {
+    readonly hosts: readonly Readonly<Record<'node' | 'host-version' | 'waiter-version', string>>[]
+  }
   'GET /tasks': { readonly tasks: readonly ListedTask[]; readonly 'silent-hosts': readonly string[] }
   'DELETE /tasks': ListedTask
   'GET /overview': Overview

@@ -14,7 +14,7 @@ import type { RpcService } from './rpc-server.ts'
 
 /** Measuring or removing a million files takes minutes. */
 const CALL_MS_MAX = 300_000
-const METHODS = ['measure', 'free', 'collect', 'drop', 'discard'] as const
+const METHODS = ['measure', 'free', 'collect', 'drop', 'discard', 'findNodes'] as const
 const ASIDE_METHODS = ['listAside', 'packAside', 'readAside', 'receiveAside', 'orderRecovery', 'findRecovery'] as const
 
 /** Serves the disk of this host. @param find returns undefined unless this process has the host's scheduler */
@@ -78,6 +78,7 @@ export class DiskClients {
       collect: held => call('collect', held),
       drop: collected => call('drop', collected),
       discard: name => call('discard', name),
+      findNodes: () => call('findNodes'),
       listAside: (...args) => call('listAside', ...args),
       packAside: (...args) => call('packAside', ...args),
       readAside: (...args) => call('readAside', ...args),

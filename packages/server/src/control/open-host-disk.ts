@@ -3,7 +3,14 @@ import { type Logger, updateRecord } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import type { DataRecords } from '@waiter/cluster/data'
 import type { Releases } from '@waiter/cluster/releases'
-import { DataLimit, type FileNotes, HostAside, HostDisk, type ReleaseRunner } from '@waiter/drivers/host-applications'
+import {
+  createNodeFinder,
+  DataLimit,
+  type FileNotes,
+  HostAside,
+  HostDisk,
+  type ReleaseRunner,
+} from '@waiter/drivers/host-applications'
 import type { ProcessScheduler, StartStep } from '@waiter/drivers/process'
 import { DATA_FOLDER, dataClaimOf, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import type { FullDiskRecord } from '@waiter/services/data'
@@ -63,6 +70,7 @@ export function openHostDisk(message: ControlStart, parts: DiskParts): DiskDuty 
     },
     collect: held => releases.collectNow(held),
     drop: collected => releases.dropArchives(collected),
+    findNodes: createNodeFinder(runner.host.starterEnvironment),
     hasRecord: () => peek(key) !== undefined,
     publish: async (record: FullDiskRecord | undefined) => {
       await updateRecord({

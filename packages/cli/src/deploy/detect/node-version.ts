@@ -5,7 +5,13 @@ import { listOf, mapAt } from './toml.ts'
 /** Versions as numbers, such as 22012000 for 22.12.0. The end is not included. */
 type Interval = readonly [from: number, to: number]
 
-const SCRIPT = '.waiter/choose-node.sh'
+/** The versions that one place in the project asks for. */
+export interface NodeRange {
+  readonly text: string
+  readonly intervals: readonly Interval[]
+}
+
+export const CHOOSE_NODE_SCRIPT = '.waiter/choose-node.sh'
 const MAJOR = 1_000_000
 const UNITS = [MAJOR, 1_000, 1]
 const NO_END = 1_000 * MAJOR
@@ -27,18 +33,24 @@ const USE_FITTING_HEADERS = [
 
 /** Returns what makes the build and the server use the Node that the project asks for. */
 export function chooseNodeVersion(source: Source): Pick<Finding, 'path' | 'files' | 'beforeBuild'> {
+  const ranges = readNodeRanges(source)
+  if (ranges.length === 0) return { beforeBuild: USE_FITTING_HEADERS }
+  const files = { [CHOOSE_NODE_SCRIPT]: renderScript(ranges) }
+  return { path: [`$(sh ${CHOOSE_NODE_SCRIPT})`], files, beforeBuild: USE_FITTING_HEADERS }
+}
+
+/** Lists the project's ranges, the most important first. */
+export function readNodeRanges(source: Source): readonly NodeRange[] {
   const runtimes = [mapAt(source.manifest, 'devEngines')['runtime'] ?? []].flat()
   const wishes = [
     mapAt(source.manifest, 'engines')['node'],
     mapAt(listOf(runtimes).find(one => mapAt(one)['name'] === 'node'))['version'],
     ...['.nvmrc', '.node-version'].map(path => readPinned(source, path)),
   ]
-  const ranges = wishes.flatMap(text => {
+  return wishes.flatMap(text => {
     const intervals = typeof text === 'string' ? parseRange(text) : undefined
     return intervals === undefined ? [] : [{ text: String(text), intervals }]
   })
-  if (ranges.length === 0) return { beforeBuild: USE_FITTING_HEADERS }
-  return { path: [`$(sh ${SCRIPT})`], files: { [SCRIPT]: renderScript(ranges) }, beforeBuild: USE_FITTING_HEADERS }
 }
 
 /** Following a line that is almost right would change the Node of a running application, so it gets a warning. */
@@ -87,11 +99,27 @@ function parseComparison(word: string): Interval | undefined {
   return byOperator[operator] ?? [from, to]
 }
 
+/** Returns the version that the script below chooses on a host with these two Nodes. */
+export function predictNode(ranges: readonly NodeRange[], hostVersion: string, waiterVersion: string): string {
+  if (ranges.length === 0) return hostVersion
+  const rate = (version: string): { readonly value: number; readonly score: number } => {
+    const value = parseComparison(version)?.[0] ?? 0
+    const grades = ranges.map(({ intervals }) =>
+      intervals.some(([from, to]) => value >= from && value < to)
+        ? 2
+        : Number(intervals.some(([from]) => value >= from)),
+    )
+    return { value, score: grades.reduce((score, grade) => score * 3 + grade, 0) }
+  }
+  const [host, own] = [rate(hostVersion), rate(waiterVersion)]
+  return own.score > host.score || (host.score === 0 && own.value > host.value) ? waiterVersion : hostVersion
+}
+
 /**
  * The script prints the directory of Waiter's Node if that suits better than the host's. The ranges count in their
  * order. A Node that is too new for a range suits better than one that is too old.
  */
-function renderScript(ranges: readonly { readonly text: string; readonly intervals: readonly Interval[] }[]): string {
+function renderScript(ranges: readonly NodeRange[]): string {
   const scores = ranges.map(({ intervals }) => {
     const fits = intervals.map(([from, to]) => `v >= ${from} && v < ${to}`).join(' || ')
     return `  score=$((score * 3 + (${fits} ? 2 : v >= ${Math.min(...intervals.map(([from]) => from))})))`

@@ -43,7 +43,13 @@ export interface FullDiskRecord extends DiskReport {
   readonly 'measured-at': Millis
 }
 
-/** What an administrator can ask of a host. Only the control process with the host's scheduler answers. */
+/** The versions of the `node` on a host's PATH and of Waiter's own, such as 24.12.0. */
+export interface HostNodes {
+  readonly host: string
+  readonly waiter: string
+}
+
+/** What the API can ask about the files and programs of a host. Only the control process with the host's scheduler answers. */
 export interface HostDiskCalls {
   measure(): Promise<DiskReport>
   /** Removes what the host can do without. @returns the releases that must stay, because of their unpacked files */
@@ -54,6 +60,8 @@ export interface HostDiskCalls {
   drop(collected: readonly string[]): Promise<void>
   /** Removes all files of the ended instances of a token or service, except output, and what it has set aside. @returns how many had files */
   discard(name: string): Promise<number>
+  /** Releases before 0.6.0 lack this call. */
+  findNodes(): Promise<HostNodes>
 }
 
 /** @example nameDiskUser({ kind: 'data-directory', name: 'shop' }) // 'data directory of shop' */

@@ -29,6 +29,7 @@ export {
   type DiskUser,
   type FullDiskRecord,
   type HostDiskCalls,
+  type HostNodes,
   nameDiskUser,
   sumDiskUsers,
 } from './disks.ts'

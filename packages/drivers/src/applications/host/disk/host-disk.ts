@@ -17,7 +17,7 @@ const REPORT_EVERY_MS_MAX = 600_000
 const STORED_USERS_MAX = 5
 const SHOWN_USERS_MAX = 100
 
-export interface HostDiskOptions extends Pick<HostDiskCalls, 'collect' | 'drop'> {
+export interface HostDiskOptions extends Pick<HostDiskCalls, 'collect' | 'drop' | 'findNodes'> {
   readonly hostId: string
   readonly nodeId: string
   /** Waiter's data directory. */
@@ -44,6 +44,7 @@ export class HostDisk implements HostDiskCalls {
   readonly #scheduler: ProcessScheduler
   readonly collect: HostDiskCalls['collect']
   readonly drop: HostDiskCalls['drop']
+  readonly findNodes: HostDiskCalls['findNodes']
   readonly aside: HostAside
   #reportAtMs = 0
 
@@ -53,6 +54,7 @@ export class HostDisk implements HostDiskCalls {
     this.#scheduler = scheduler
     this.collect = options.collect
     this.drop = options.drop
+    this.findNodes = options.findNodes
   }
 
   /** Resolves when the scheduler has stopped. */
