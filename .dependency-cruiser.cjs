@@ -1,5 +1,5 @@
 // The layer table of docs/internals/architecture.md, as rules. `npm run layers` also fails when nothing was cruised.
-const { ABOVE_BOTH, APPLICATION_PARTS } = require('./scripts/lib/halves.cjs')
+const { APPLICATION_PARTS, JOINING_FILES } = require('./scripts/lib/halves.cjs')
 
 const below = paths => `^packages/(${paths.join('|')})`
 const PURE = 'base|services|status|applications|slots|scaling|raft-ts|gossip'
@@ -185,7 +185,7 @@ module.exports = {
     {
       name: 'the-core-imports-no-application-part',
       severity: 'error',
-      from: { path: '^packages/[^/]+/src/', pathNot: below([...APPLICATION_PARTS, ...ABOVE_BOTH]) },
+      from: { path: '^packages/[^/]+/src/', pathNot: below([...APPLICATION_PARTS, ...JOINING_FILES, 'testkit/']) },
       to: { path: below(APPLICATION_PARTS) },
     },
     ...noFolderImportsUpwards,

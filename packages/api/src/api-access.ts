@@ -1,8 +1,8 @@
 import type { HeaderPair, Identity, RequestError } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
-import { DOWNLOAD_PATH } from '@waiter/releases'
 import { FOREIGN_ORIGIN, isCorsByToken } from '@waiter/router'
 import type { Discovery, WaiterHeaders } from '@waiter/services'
+import { DOWNLOAD_PATH } from '@waiter/services/release-record'
 import type { ApiParts } from './api-context.ts'
 
 type AccessParts = Pick<

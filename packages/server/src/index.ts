@@ -4,6 +4,7 @@
  * - `launch.ts` and `launcher/`: the first process (`npm start`, `waiter up`), which starts and supervises the others.
  *   `@waiter/server/launch` exports it separately, so that it loads no router.
  * - `router/` and `control/`: the entry points of router and control processes, which build their parts.
+ *   `control/applications/` builds those of the application half.
  * - `process/`: starts and supervises child processes, and defines their messages to the launcher.
  * - `config/`: the schema of the configuration, and its translation into the options of other packages.
  * - `tls/`: reads certificates from files.

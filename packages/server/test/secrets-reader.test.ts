@@ -9,7 +9,7 @@ import {
   versionIdOf,
 } from '@waiter/services'
 import t from 'tap'
-import { SecretsReader, type SecretsReaderOptions } from '../src/control/secrets-reader.ts'
+import { SecretsReader, type SecretsReaderOptions } from '../src/control/applications/secrets-reader.ts'
 import { openSecretSealer } from '../src/secret-sealer.ts'
 
 const config = createServicesConfig()

@@ -1,6 +1,6 @@
 import { createServicesConfig, nextRollout, STORE_PREFIXES } from '@waiter/services'
 import t from 'tap'
-import { listServingReleases, readPreference } from '../src/control/list-serving-releases.ts'
+import { listServingReleases, readPreference } from '../src/control/applications/list-serving-releases.ts'
 
 const config = createServicesConfig({ waiterHostnames: ['localhost'] })
 const NOW_MS = 1e9

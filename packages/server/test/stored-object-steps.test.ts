@@ -3,7 +3,7 @@ import { STORE_PREFIXES, type StepRun, type TaskState } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import { createTestLogger } from '@waiter/testkit'
 import t from 'tap'
-import { StoredObjectSteps } from '../src/control/stored-object-steps.ts'
+import { StoredObjectSteps } from '../src/control/applications/stored-object-steps.ts'
 
 const runOf = (key: string, state: StepRun['state'], atMs: number) =>
   ({ key, serviceId: key, state, atMs, task: { id: `${key}${atMs}`, place: 'pods' }, isRecovered: true }) as StepRun

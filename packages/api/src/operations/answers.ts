@@ -11,7 +11,6 @@ import {
   type ServiceTable,
   type UsageRow,
 } from '@waiter/router'
-import type { ScheduledCalls } from '@waiter/router/schedules'
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 
@@ -32,7 +31,7 @@ export interface QuestionParts {
   readonly findReferences: (serviceId: string) => TokenSets
   /** Undefined if gossip is disabled on this router. */
   readonly gossip?: Pick<RouterGossip, 'reaches'> | undefined
-  readonly scheduledCalls?: Pick<ScheduledCalls, 'begin'>
+  readonly scheduledCalls?: { readonly begin: Answers['scheduled-call'] }
   readonly acme?: RouterOptions['acme']
 }
 

@@ -20,6 +20,7 @@ import { guardNewToken, noticeKeptData, requireSameDataUser } from '../data/data
 import { nameDeployment } from '../deployments/queue-routes.ts'
 import { StoredQueue } from '../deployments/stored-queue.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
+import { warnOfStaleBuild } from '../releases/stale-build.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { withKeys } from '../schemas/token-keys.ts'
 import { tagsHeader, warnOfTagsOf } from '../tags/tag-warnings.ts'
@@ -28,7 +29,6 @@ import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { warnOfRefusal } from './platform-refusal.ts'
 import { readJsonObject } from './read-json.ts'
-import { warnOfStaleBuild } from './stale-build.ts'
 import { listWakeWarnings } from './wake-warnings.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')

@@ -1,9 +1,9 @@
 import { PASSWORD_BYTES_MAX, parseRegistry } from '@waiter/services/images'
 import { type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
+import { readHidden } from '../documents/read-hidden.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
-import { readHidden } from '../secrets/read-hidden.ts'
 import { ask } from '../status/status-api.ts'
 import { renderTime } from '../status/text.ts'
 

@@ -1,6 +1,7 @@
 import { countOf } from '@waiter/base'
 import { ENV_VALUE_BYTES_MAX, isEnvName } from '@waiter/services'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { readHidden } from '../documents/read-hidden.ts'
 import { nameOf, readText } from '../documents/read-text.ts'
 import { cliError, EXIT, isNotFound } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -15,7 +16,6 @@ import { waitForReplacement } from '../status/versions.ts'
 import { type WaitOptions, waitIfWanted } from '../status/wait.ts'
 import { parseEnvFile } from './env-file.ts'
 import { composePlaceholder } from './placeholder.ts'
-import { readHidden } from './read-hidden.ts'
 
 /** The body of `POST /token-secrets`. */
 interface Change {

@@ -4,6 +4,7 @@ import {
   createRunAsUser,
   findAccount,
   type InstanceObserver,
+  type ProcessScheduler,
   type StartStep,
 } from '@waiter/drivers/process'
 import type { Fence, HostScheduler } from '@waiter/schedulers'
@@ -13,7 +14,6 @@ import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
 import type { OutputForwarder } from '../telemetry/output-forwarder.ts'
 import type { HostContainers } from './open-host-containers.ts'
-import type { DiskDuty } from './open-host-disk.ts'
 
 const DAY_MS = 86_400_000
 
@@ -23,7 +23,7 @@ export interface HostParts {
   readonly startSteps: readonly StartStep[]
   readonly observer: InstanceObserver
   readonly containers: HostContainers | undefined
-  readonly disk: DiskDuty
+  readonly disk: { follow(scheduler: ProcessScheduler): void }
 }
 
 /** Creates the rule that chooses the account of a service's instances and builds. */

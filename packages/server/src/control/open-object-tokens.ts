@@ -19,8 +19,8 @@ import {
 import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import { computeStanding, planSuccession, type StatusChanges, type StatusCursor } from '@waiter/status'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+import { StoredObjectSteps } from './applications/stored-object-steps.ts'
 import { ManagedTokens } from './managed-tokens.ts'
-import { StoredObjectSteps } from './stored-object-steps.ts'
 
 export interface ObjectTokensOptions {
   readonly leader: Leader

@@ -6,9 +6,9 @@ import {
   StepFiles,
 } from '@waiter/drivers/host-applications'
 import { computeInstanceEnvironment, containerPortsOf } from '@waiter/services'
-import type { ControlStart } from '../process/messages.ts'
-import { createPasswordFor } from '../service-password.ts'
-import type { HostParts } from './open-host-scheduler.ts'
+import type { ControlStart } from '../../process/messages.ts'
+import { createPasswordFor } from '../../service-password.ts'
+import type { HostParts } from '../open-host-scheduler.ts'
 
 /** Opens the tasks of this host. They get the accounts, limits and start steps of its instances. */
 export function openHostTasks(

@@ -5,7 +5,7 @@ import { openReleases, type Releases } from '@waiter/cluster/releases'
 import type { NodeAuth } from '@waiter/protocol'
 import { ReleaseClients } from '@waiter/protocol/releases'
 import { ArchiveDirectory } from '@waiter/releases'
-import type { ControlStart } from '../process/messages.ts'
+import type { ControlStart } from '../../process/messages.ts'
 
 /** Opens this host's archives as configured, and starts to keep them in step with the cluster. */
 export async function openHostReleases(

@@ -15,8 +15,8 @@ import type { ProcessScheduler, StartStep } from '@waiter/drivers/process'
 import { DATA_FOLDER, dataClaimOf, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import type { FullDiskRecord } from '@waiter/services/data'
 import type { KeyValueStore } from '@waiter/store'
-import type { ControlStart } from '../process/messages.ts'
-import type { HostContainers } from './open-host-containers.ts'
+import type { ControlStart } from '../../process/messages.ts'
+import type { HostContainers } from '../open-host-containers.ts'
 
 export interface DiskParts {
   readonly store: KeyValueStore

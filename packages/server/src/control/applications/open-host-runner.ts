@@ -18,11 +18,11 @@ import {
   type ServiceDefinition,
   STORE_PREFIXES,
 } from '@waiter/services'
-import { toServicesConfig } from '../config/services-config.ts'
-import type { ControlStart } from '../process/messages.ts'
-import { openSecretSealer } from '../secret-sealer.ts'
+import { toServicesConfig } from '../../config/services-config.ts'
+import type { ControlStart } from '../../process/messages.ts'
+import { openSecretSealer } from '../../secret-sealer.ts'
+import { createFindIdentity } from '../open-host-scheduler.ts'
 import { listServingReleases, readPreference } from './list-serving-releases.ts'
-import { createFindIdentity } from './open-host-scheduler.ts'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'
 
 /** Opens the part of this host that unpacks and builds releases, with the accounts and limits of its instances. */
