@@ -2,7 +2,7 @@
 // Too long for CI, which has test/portable/client.test.ts and packages/cli/test/deploy-from-windows.test.ts.
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -83,13 +83,17 @@ t.test('from Windows', { timeout, skip: missing('wine', 'wineserver') }, async t
   execFileSync('git', ['init', '-q', repository])
 
   /** Node for Windows cannot use the descriptors of Linux, so cmd opens files for it. */
-  async function windows(line: string, stdin = ''): Promise<Run> {
+  async function windows(line: string, stdin = '', variables = {}): Promise<Run> {
     const [input, output, errors, script] = ['in', 'out', 'err', 'run.bat'].map(name => join(scratch, name))
     const quote = (path: string): string => `"${toWindows(path)}"`
     const command = `${quote(node)} ${quote(launcher)} ${line} <${quote(input)} >${quote(output)} 2>${quote(errors)}`
     writeFileSync(input, stdin)
     writeFileSync(script, `@${command}\r\n@exit %errorlevel%\r\n`)
-    const child = spawn('wine', ['cmd', '/c', toWindows(script)], { ...options, cwd: repository })
+    const child = spawn('wine', ['cmd', '/c', toWindows(script)], {
+      ...options,
+      env: { ...env, ...variables },
+      cwd: repository,
+    })
     const [code] = await once(child, 'exit')
     return { code, stdout: readFileSync(output, 'utf8'), stderr: readFileSync(errors, 'utf8') }
   }
@@ -131,6 +135,15 @@ t.test('from Windows', { timeout, skip: missing('wine', 'wineserver') }, async t
   await untilServed('two hello')
   t.match(await windows('rollback web'), { code: 0 })
   await untilServed('one hello')
+
+  // Without input, cmd ends at once, and successfully.
+  copyFileSync(join(env.WINEPREFIX, 'drive_c/windows/system32/cmd.exe'), join(repository, 'planted.exe'))
+  t.match(await windows('open web', '', { BROWSER: '.\\planted.exe' }), { code: 0, stdout: /^http:/, stderr: /^$/ })
+  t.match(
+    await windows('open web', '', { BROWSER: 'planted' }),
+    { stderr: /no browser has started/ },
+    'a program is not searched for in the working directory',
+  )
   for (const line of ['status web', 'history web', 'export web', 'cluster snapshot backup', 'logout'])
     t.match(await windows(line), { code: 0 }, line)
 })

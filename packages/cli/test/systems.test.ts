@@ -72,3 +72,13 @@ t.test('advice can be pasted into the shell of the system', async t => {
   t.match(await advise(WINDOWS), 'waiter secrets import my-shop "my shop/.env"')
   t.match(await cli.runHere(['run', 'shop', 'ls'], { system: WINDOWS }), { code: 2, stderr: /PowerShell/ })
 })
+
+t.test('the site-wide configuration is read only from a directory of administrators', async t => {
+  const cli = await startEmpty(t)
+  const file = join(cli.directory, cli.file('waiter-cli.json', { surplus: 1 }))
+  const isRead = async (system: typeof MAC, env = {}) =>
+    (await cli.runHere(['init', '--force'], { system, env })).stderr.includes('surplus: unknown key')
+  t.equal(await isRead({ ...MAC, settingsDirectory: cli.directory }), true)
+  t.strictSame([MAC.settingsDirectory, WINDOWS.settingsDirectory], ['/etc', undefined])
+  t.strictSame([await isRead(WINDOWS), await isRead(WINDOWS, { WAITER_SITE_CONFIG: file })], [false, true])
+})
