@@ -31,6 +31,7 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
       'schedule',
       'no-wake',
       'wakes',
+      'starting-page',
       'interstitial-secs',
     ],
   },

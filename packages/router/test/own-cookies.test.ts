@@ -6,6 +6,7 @@ t.test('services see no cookie of Waiter’s own', async t => {
     ['a=1; b=2', 'a=1; b=2'],
     ['a=1; x-waiter-auth=q; b=2', 'a=1; b=2'],
     ['x-waiter-auth=q', null],
+    ['a=1; x-waiter-starting=q', 'a=1'],
     ['x-waiter-consent=q; x-auth-expires-at=5', null],
     ['x-waiter-auth =q;\tx-waiter-consent\t=q; a=1', 'a=1'],
     ['=x-waiter-auth=q; a=1', 'a=1'],

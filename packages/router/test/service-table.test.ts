@@ -217,7 +217,7 @@ t.test('a late event of a dropped runtime leaves its successor in the table', as
 t.test('lists a service as busy whenever it has an outstanding request', async t => {
   const { table, runtime } = createWaitingTable()
   const listIds = () => table.listBusy().map(({ id }) => id)
-  for (const begin of [() => runtime.accept(), () => runtime.takeOverAsync()]) {
+  for (const begin of [() => runtime.accept(), () => runtime.addOpenRequest()]) {
     t.strictSame(listIds(), [])
     begin()
     t.strictSame([listIds(), listIds()], [[ID], [ID]])

@@ -229,7 +229,7 @@ spec:
                   description: Only callers in the cluster reach the service, and only by its DNS names. No Ingress does.
                   type: boolean
                 interstitial-secs:
-                  description: "While the service starts, for so long at most, browsers see a page that says so. 0: they wait for the answer. Default: 0."
+                  description: "For so long at most, browsers are redirected to a page even before a quick start. Prefer starting-page. Default: 0."
                   type: integer
                   minimum: 0
                   maximum: 3600
@@ -498,6 +498,9 @@ spec:
                   maximum: 240
                 standby:
                   description: "false: the last instance stops even if its host has room for standby."
+                  type: boolean
+                starting-page:
+                  description: "true: a browser that has waited 2 s for a start gets a page that says so."
                   type: boolean
                 stream-close-secs:
                   description: "How long streams stay open on an instance that must end before the next one starts. Default: 5."

@@ -17,6 +17,7 @@ import { describePrivacy } from './privacy.ts'
 import type { Report } from './report.ts'
 import { withRetries } from './retry.ts'
 import { type Rollout, rollOut } from './roll-out.ts'
+import { suggestStartingPage } from './slow-start.ts'
 import type { Target } from './target.ts'
 import { nameTemporaryFiles } from './temporary-files.ts'
 import { listUrls } from './token-body.ts'
@@ -112,7 +113,9 @@ async function follow(
   const rewrite: Rollout['rewrite'] = written.isFirst
     ? async state => (await ports.rewrite(state)) ?? (await paths.rewrite(state))
     : undefined
+  const beganAtMs = performance.now()
   const outcome = await rollOut(io, { ...options, ...written, hasFolder, rewrite }, tell)
+  const rolloutMs = performance.now() - beganAtMs
   const port = ports.port ?? body[FIXED_PORT]
   if (port !== undefined) report['port'] = port
   await turn.end()
@@ -124,6 +127,7 @@ async function follow(
     for (const hint of version.listHints(body, symptomOf(outcome))) io.err(hint)
     return EXIT.failed
   }
+  await suggestStartingPage(target, body, rolloutMs)
   const certificates = await awaitCertificates(api, token, tell)
   if (certificates.length > 0) report['certificates'] = certificates
   const secureUrls = certificates.flatMap(({ url }) => url ?? [])

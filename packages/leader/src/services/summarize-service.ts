@@ -29,6 +29,7 @@ export function summarizeService(service: ManagedService): ServiceSummary {
     startTrouble: obstacles.findTrouble(service.lacksInstances, starts)?.text ?? null,
     startProgress: wait === null ? progress : describeObstacle(wait),
     awaitsJob: obstacles.lockWait?.awaitsJob === true,
+    ...(healthy === 0 && service.staying().some(({ state }) => state === 'unhealthy') && { isUnresponsive: true }),
     startOutput: starts.output,
     recentFailure: starts.recentFailure,
     startingSinceMs: healthy === 0 ? service.startWatch.startingSinceMs : 0,

@@ -61,7 +61,8 @@ function intervalMs(subscribers: number, changedShare: number): number {
   return intervals * Math.max(INTERVAL_MS_MIN, subscribers * INTERVAL_MS_PER_SUBSCRIBER)
 }
 
-function troubleOf({ problem, startTrouble, startProgress, startOutput, recentFailure }: ServiceSummary): string {
-  const parts = [problem, startTrouble, startProgress, startOutput, recentFailure]
+function troubleOf(summary: ServiceSummary): string {
+  const { problem, startTrouble, startProgress, startOutput, recentFailure, isUnresponsive } = summary
+  const parts = [problem, startTrouble, startProgress, startOutput, recentFailure, isUnresponsive]
   return parts.some(Boolean) ? JSON.stringify(parts) : ''
 }

@@ -48,7 +48,9 @@ t.test('routers without requests learn at once that a service has no healthy ins
   ]) {
     w.scheduler.machine.become(instance, state)
     await w.quiesce()
-    t.equal(received().at(-1)?.args[0].message.value.upserts[0].summary.healthy, healthy)
+    const { summary } = received().at(-1).args[0].message.value.upserts[0]
+    t.equal(summary.healthy, healthy)
+    t.equal(summary.isUnresponsive === true, healthy === 0, 'routers can tell this from a start')
   }
 })
 

@@ -98,6 +98,8 @@ export interface ServiceSummary {
   readonly startProgress?: string | null
   /** True if the single instance of an earlier version has a job, and serves in this one's place until that has ended. */
   readonly awaitsJob?: boolean
+  /** True if no instance is healthy, but one that has served still runs, as under overload. Absent before 0.6.0. */
+  readonly isUnresponsive?: boolean
   /** The most relevant output line of a failed instance. Only users who manage the service may see it. */
   readonly startOutput?: string | null
   /** Describes the recent failure of a serving instance, which aborted its requests. */

@@ -116,7 +116,7 @@ export class AsyncRequests {
       { serviceId: ticket.serviceId, instanceId: ticket.instanceId },
       'took over the slot of an asynchronous request from a lost router',
     )
-    request.runtime.takeOverAsync()
+    request.runtime.addOpenRequest()
     this.#hold(ticket, { ...request, slot }, clock.nowMs() - ageMs)
     return true
   }

@@ -43,7 +43,7 @@ export class NoWakeRequests {
       ...options.environment,
       // The work behind a 202 would hold a slot and count as a request.
       asyncRequests: { accept: () => undefined },
-      needService: runtime => this.serviceChanged(runtime),
+      needService: ({ parts }) => this.serviceChanged(parts.runtime),
       onRequeued: () => undefined,
     }
   }

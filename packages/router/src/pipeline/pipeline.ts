@@ -53,6 +53,7 @@ import {
   readSharedPreflight,
   type SharedPathRequest,
 } from './shared-paths.ts'
+import { StartingPages } from './starting-pages.ts'
 import { WaitingRequests } from './waiting-requests.ts'
 
 type Admitted = Extract<Admission, { kind: 'admitted' }>
@@ -104,7 +105,8 @@ export class Pipeline {
 
   constructor(options: PipelineOptions) {
     this.#options = options
-    const { table, versions } = options
+    const { table, versions, ownAnswers, accessLog } = options
+    const startingPages = new StartingPages({ clock: systemClock, ownAnswers, accessLog })
     this.waiting = new WaitingRequests({ table, versions, resend: (parts, to) => this.#resend(parts, to) })
     this.#sessions = new SessionRouter({
       table,
@@ -132,7 +134,7 @@ export class Pipeline {
       renderHeader: options.renderHeader,
       connectTimeoutMs: options.connectTimeoutMs,
       apiUrlOf: options.apiUrlOf,
-      accessLog: options.accessLog,
+      accessLog,
       responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),
       requestLinesOf: request => options.backendFields.linesOf(request),
       // With a single user, everybody is logged in as that user.
@@ -142,17 +144,19 @@ export class Pipeline {
           : identity.principal,
       asyncRequests: options.asyncRequests,
       backlog: new BacklogPacer(systemClock),
-      needService: (runtime, descriptor) => {
+      needService: request => {
+        const { runtime, descriptor } = request.parts
         this.waiting.add(runtime)
         table.need(runtime, descriptor.reference)
+        startingPages.add(request)
       },
       onRequeued: request => this.waiting.requeued(request),
       answerError: (request, error) => this.#answerProxied(request, error),
     }
     this.noWake = new NoWakeRequests({
       table,
-      ownAnswers: options.ownAnswers,
-      accessLog: options.accessLog,
+      ownAnswers,
+      accessLog,
       environment: this.#environment,
       createRequest: (parts, environment) => this.#createRequest(parts, environment),
     })

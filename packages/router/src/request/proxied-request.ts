@@ -227,7 +227,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
     if (!this.isWaiting) return
     runtime.armTimer()
     // A pinned request starts nothing, because no other instance can serve it.
-    if (runtime.leases.size === 0 && this.pinnedTo === undefined) this.environment.needService(runtime, descriptor)
+    if (runtime.leases.size === 0 && this.pinnedTo === undefined) this.environment.needService(this)
     // If the instances are taken away, the router asks for the service again, and must then name the request's tokens.
     else runtime.sourceTokens = descriptor.reference
     if (priority === RETRY_PRIORITY) this.environment.onRequeued(this)

@@ -32,7 +32,8 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
   readonly backlog: Pick<BacklogPacer, 'add' | 'isPostponing'>
-  needService(runtime: ServiceRuntime, descriptor: Descriptor): void
+  /** Called when a request begins to wait for a service of which this router has no instance. */
+  needService(request: WaitingRequest): void
   /** Called when a request waits for an instance again after a failed attempt. */
   onRequeued(request: WaitingRequest): void
   answerError(request: FailedRequest, error: RequestError): void
@@ -41,6 +42,8 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
 /** A request in the queue of its service, which may be moved to another version. */
 export interface WaitingRequest extends QueuedRequest {
   readonly parts: ProxiedRequestParts
+  /** True if an instance may already have received the request. */
+  readonly isRepeated: boolean
   /** Returns the inputs with which to send the request again, or undefined if it no longer waits. */
   leaveQueue(): ProxiedRequestParts | undefined
 }

@@ -319,8 +319,8 @@ export class ServiceRuntime implements SharedService {
     this.#listener.onLoadChange(this)
   }
 
-  /** Counts an asynchronous request that this router takes over from another. */
-  takeOverAsync(): void {
+  /** Adds load that is no arrival, such as an asynchronous request that this router takes over. `finish` ends it. */
+  addOpenRequest(): void {
     this.#addOutstanding(1, this.#clock.nowMs())
     this.#listener.onLoadChange(this)
   }

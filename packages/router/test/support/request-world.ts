@@ -46,7 +46,9 @@ export class World {
   /** Unless a test sets a pacer, a queued request is forwarded as soon as it has a slot. */
   backlog: RequestEnvironment['backlog'] = { add: (_service, forward) => forward(), isPostponing: () => false }
   readonly needs: string[] = []
+  readonly metadata: Record<string, unknown> = {}
   onRequeued: (request: ProxiedRequest) => void = () => undefined
+  onNeeded: RequestEnvironment['needService'] = () => undefined
   /** How often the leader was told that there is something new. */
   loadNotes = 0
   readonly errors: { request: ProxiedRequest; error: RequestError }[] = []
@@ -92,7 +94,7 @@ export class World {
       serviceId: ID,
       isAuthenticationDisabled: false,
       isPreauthorized: true,
-      discovery: { names: ['hello'] },
+      discovery: { names: ['hello'], metadata: this.metadata },
       tokens: [{ token: 'hello', version: 'E-1' }],
       reference: [{ token: 'hello', version: 'E-1' }],
     } as unknown as Descriptor
@@ -117,7 +119,10 @@ export class World {
         add: (service, forward) => this.backlog.add(service, forward),
         isPostponing: service => this.backlog.isPostponing(service),
       },
-      needService: (runtime, descriptor) => this.table.need(runtime, descriptor.tokens),
+      needService: request => {
+        this.table.need(request.parts.runtime, request.parts.descriptor.tokens)
+        this.onNeeded(request)
+      },
       onRequeued: request => this.onRequeued(request),
       answerError: (request, error) => {
         this.errors.push({ request, error })
@@ -183,13 +188,14 @@ export class World {
       grpcTimeoutMs?: number
       path?: string
       client?: string
+      headers?: Readonly<Record<string, string>>
       session?: ProxiedRequestParts['session']
       tracer?: Tracer
     } = {},
   ): FakeExchange {
     const head = headOf({
       path: options.path ?? '/',
-      headers: { host: 'app.example.com', ...(options.client && { 'x-client': options.client }) },
+      headers: { host: 'app.example.com', ...options.headers, ...(options.client && { 'x-client': options.client }) },
     })
     const fake = new FakeExchange({ head, arrivedAtMs: this.nowMs })
     const parts: ProxiedRequestParts = {

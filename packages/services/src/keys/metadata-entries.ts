@@ -159,6 +159,13 @@ export const METADATA_ENTRIES = {
     default: 15,
     about: 'How long a superseded version is kept after the fallback period.',
   },
+  'starting-page': {
+    since: '0.6.0',
+    mayBeIgnored: 'off',
+    check: booleanValue,
+    about:
+      '`true`: a browser that has waited 2 s for a start [gets a page](requests.md#the-starting-page) that says so.',
+  },
   'stream-close-secs': {
     since: '0.3.0',
     mayBeIgnored: 'any',

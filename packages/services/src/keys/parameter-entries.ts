@@ -218,8 +218,7 @@ export const PARAMETER_ENTRIES = {
     ...OVERRIDABLE,
     check: integerBetween(0, 3600),
     default: 0,
-    about:
-      'While the service starts, for so long at most, browsers see a page that says so. 0: they wait for the answer.',
+    about: 'For so long at most, browsers are redirected to a page even before a quick start. Prefer `starting-page`.',
   },
   'jitter-threshold': {
     since: '0.1.0',

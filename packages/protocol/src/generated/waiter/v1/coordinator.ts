@@ -516,6 +516,8 @@ export interface ServiceSummary {
   startingSinceMs: number;
   /** The single instance of an earlier version has a job, and serves until that has ended. Never set before 0.4.0. */
   awaitsJob: boolean;
+  /** No instance is healthy, but one that has served still runs. Never set before 0.6.0. */
+  isUnresponsive?: boolean | undefined;
 }
 
 /** Why no instance of a service comes up. */
@@ -4485,6 +4487,7 @@ function createBaseServiceSummary(): ServiceSummary {
     recentFailure: "",
     startingSinceMs: 0,
     awaitsJob: false,
+    isUnresponsive: undefined,
   };
 }
 
@@ -4546,6 +4549,9 @@ export const ServiceSummary: MessageFns<ServiceSummary> = {
     }
     if (message.awaitsJob !== false) {
       writer.uint32(1040).bool(message.awaitsJob);
+    }
+    if (message.isUnresponsive !== undefined) {
+      writer.uint32(1048).bool(message.isUnresponsive);
     }
     return writer;
   },
@@ -4713,6 +4719,14 @@ export const ServiceSummary: MessageFns<ServiceSummary> = {
             }
 
             message.awaitsJob = reader.bool();
+            continue;
+          }
+          case 131: {
+            if (tag !== 1048) {
+              break;
+            }
+
+            message.isUnresponsive = reader.bool();
             continue;
           }
         }
