@@ -1,10 +1,9 @@
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import type { CancelTimer, InstanceId, Logger, ServiceId, WaiterError } from '@waiter/base'
 import {
   EventHub,
   type Fence,
   type HostScheduler,
-  type InstanceRecord,
   type InstanceRef,
   type KillRequest,
   type KillResult,
@@ -35,6 +34,7 @@ import { InstanceShell } from './instance-shell.ts'
 import { Launcher } from './launcher.ts'
 import { listLogs, readLogPiece } from './log-files.ts'
 import { Members } from './members.ts'
+import { openOutput } from './output/open-output.ts'
 import type { OutputCollector } from './output/output-collector.ts'
 import { startPeriodicChecks } from './periodic-checks.ts'
 import { PortPool } from './port-pool.ts'
@@ -132,7 +132,13 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#services = services
     for (const instance of adopted) this.#running.add(instance)
     this.#context.cgroups?.services?.removeUnused()
-    await this.#openOutput(adopted, lost)
+    this.#output = await openOutput(this.#options, {
+      files: this.#files,
+      adopted: adopted.map(({ record }) => record),
+      lost,
+      definitionOf: id => this.#find(id).definition,
+      isOwner: () => this.#checkOwner(),
+    })
     void this.endedFiles.add(ended, true)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const service of services.values())
@@ -154,21 +160,6 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       isOwner: () => this.#checkOwner(),
     })
     for (const service of services.values()) this.#launcher.reconcile(service)
-  }
-
-  async #openOutput(adopted: readonly Instance[], lost: readonly InstanceRecord[]): Promise<void> {
-    const { output, clock, log } = this.#options
-    if (output === null) return
-    const { OutputCollector } = await import('./output/output-collector.ts')
-    const directory = join(this.#files.dataDir, 'output')
-    this.#output = new OutputCollector({ ...output, directory, clock, log, isOwner: () => this.#checkOwner() })
-    for (const { serviceId, instanceId } of [...adopted.map(({ record }) => record), ...lost])
-      this.#output.follow(
-        this.#find(serviceId).definition,
-        instanceId,
-        this.#files.sandboxes.find(serviceId, instanceId),
-      )
-    for (const record of lost) this.#output.finish(record)
   }
 
   /** Aborts when this scheduler stops. */
