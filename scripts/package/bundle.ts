@@ -2,13 +2,16 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { build, type Plugin } from 'rolldown'
+import { renderBillOfMaterials } from './bill-of-materials.ts'
+import { listLibraries } from './bundled-libraries.ts'
 import { renderLicenses } from './licenses.ts'
-import { ROOT } from './workspaces.ts'
+import { ROOT, readJson } from './workspaces.ts'
 
 const DIST = join(ROOT, 'dist')
 /** A running Waiter loads the chunks of its own build on demand, so they outlive later builds for this long. */
 const OLD_CHUNKS_KEPT_MS = 7 * 24 * 3_600_000
 const PAGE_LIBRARIES = ['preact', 'uplot'].map(name => join(ROOT, 'node_modules', name, 'package.json'))
+const UNUSED_LIBRARY = /\/node_modules\/(?:undici|@grpc\/proto-loader)\//
 const FILE_URL = /new URL\('([^']+)', import\.meta\.url\)/g
 
 /** Keeps `new URL('file', import.meta.url)` right. A TypeScript file that is named in this way becomes a program of its own. */
@@ -50,7 +53,7 @@ const embeddedTexts: Plugin = {
 const unusedLibraries: Plugin = {
   name: 'unused-libraries',
   load: {
-    filter: { id: /\/node_modules\/(?:undici|@grpc\/proto-loader)\// },
+    filter: { id: UNUSED_LIBRARY },
     handler: () => 'module.exports = {}',
   },
 }
@@ -109,7 +112,10 @@ mkdirSync(DIST, { recursive: true })
 const chunks = output.filter(file => file.type === 'chunk')
 // Programs come last, so one that starts meanwhile finds all its chunks.
 for (const { fileName, code } of chunks.toSorted((a, b) => +a.isEntry - +b.isEntry)) replaceFile(fileName, code)
-replaceFile('LICENSES.txt', renderLicenses([...chunks.flatMap(chunk => chunk.moduleIds), ...PAGE_LIBRARIES]))
+const bundledFiles = chunks.flatMap(chunk => chunk.moduleIds).filter(id => !UNUSED_LIBRARY.test(id))
+const libraries = listLibraries([...bundledFiles, ...PAGE_LIBRARIES])
+replaceFile('LICENSES.txt', renderLicenses(libraries))
+replaceFile('bom.cdx.json', renderBillOfMaterials(readJson(join(ROOT, 'package.json')), libraries))
 for (const name of readdirSync(DIST)) {
   const writtenMs = statSync(join(DIST, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
   if (Date.now() - writtenMs > OLD_CHUNKS_KEPT_MS) rmSync(join(DIST, name), { recursive: true, force: true })
