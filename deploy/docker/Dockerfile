@@ -1,16 +1,20 @@
 # docker build --tag waiter --file deploy/docker/Dockerfile .
-FROM node:24.21.0-trixie-slim AS build
+# Another base image must be a Debian with Node 24 and npm: --build-arg BASE_IMAGE=…
+ARG BASE_IMAGE=node:24.21.0-trixie-slim
+FROM $BASE_IMAGE AS build
 WORKDIR /source
 COPY . .
 RUN npm pack && tar -xzf waiter-*.tgz
 
-FROM node:24.21.0-trixie-slim
+FROM $BASE_IMAGE
 # tini is the first process. It collects ended processes, which Waiter does not do.
+# The data directory belongs to group 0, because OpenShift runs an image under any user id of that group.
 RUN apt-get update \
   && apt-get install --yes --no-install-recommends tini \
   && rm -r /var/lib/apt/lists/* \
   && useradd --uid 65532 --user-group --home-dir /var/lib/waiter waiter \
-  && install --directory --owner=waiter --group=waiter /var/lib/waiter /var/cache/waiter \
+  && install --directory --owner=waiter --group=waiter /var/cache/waiter \
+  && install --directory --owner=waiter --group=0 --mode=775 /var/lib/waiter \
   && ln -s /opt/waiter/packages/cli/bin/waiter.mjs /usr/local/bin/waiter
 COPY --from=build /source/package /opt/waiter
 ENV NODE_COMPILE_CACHE=/var/cache/waiter

@@ -2,13 +2,13 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { buildWaiterImage } from './images/waiter-image.ts'
+import { buildBaseImage, buildWaiterImage } from './images/waiter-image.ts'
 import { parseStack } from './layout.ts'
 import { enterCluster, startCluster, stopCluster } from './namespaces/cluster-process.ts'
 import { findObstacle } from './requirements.ts'
 
 const USAGE =
-  'Usage: start [--stack ipv4|ipv6|dual] | enter [COMMAND...] | image | refresh | stop. CLUSTER=NAME chooses one of several.'
+  'Usage: start [--stack ipv4|ipv6|dual] | enter [COMMAND...] | image | refresh | base | stop. CLUSTER=NAME chooses one of several.'
 
 const name = process.env['CLUSTER'] ?? 'dev'
 const [action, ...args] = process.argv.slice(2)
@@ -17,6 +17,7 @@ try {
   if (action === 'start') await start()
   else if (action === 'enter') await enter(args.length > 0 ? args : ['bash'])
   else if (action === 'image' || action === 'refresh') await pushWaiter(action)
+  else if (action === 'base') console.log(await buildBaseImage())
   else if (action === 'stop') stopCluster(name)
   else throw new Error(USAGE)
 } catch (error) {

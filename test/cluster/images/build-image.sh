@@ -1,7 +1,7 @@
-# build-image.sh NODE FOLDER IMAGE
+# build-image.sh NODE FOLDER IMAGE [base]
 # Builds deploy/docker/Dockerfile as it is, and writes the result to the folder IMAGE. Tests reach no public registry, so the
 # base image is a stand-in with the same name: a minimal system from this machine's apt source, the program NODE, and npm.
-# FOLDER keeps that system for the next build.
+# FOLDER keeps that system for the next build. With `base`, the stand-in itself is the result.
 set -euo pipefail
 node=$1
 folder=$2
@@ -38,10 +38,14 @@ ln -s ../lib/node_modules/npm/bin/npm-cli.js "$root/usr/local/bin/npm"
 cp "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" "$root/etc/ssl/certs/ca-certificates.crt"
 printf 'registry=%s\ncafile=/etc/ssl/certs/ca-certificates.crt\n' "$(npm config get registry)" >"$root/root/.npmrc"
 buildah config --env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$base"
-buildah commit --quiet --rm "$base" "$(awk '$1 == "FROM" { print $2; exit }' deploy/docker/Dockerfile)"
+name=$(grep -om1 'node:[0-9][^ ]*' deploy/docker/Dockerfile)
+buildah commit --quiet --rm "$base" "$name"
 
-cache=$(npm config get cache)
-mkdir -p "$cache"
-buildah build --isolation chroot --pull-never --volume "$cache:/root/.npm" --tag waiter --file deploy/docker/Dockerfile .
+if [ "${4:-}" != base ]; then
+  name=waiter
+  cache=$(npm config get cache)
+  mkdir -p "$cache"
+  buildah build --isolation chroot --pull-never --volume "$cache:/root/.npm" --tag "$name" --file deploy/docker/Dockerfile .
+fi
 rm -rf "$image"
-buildah push --quiet --disable-compression waiter "dir:$image"
+buildah push --quiet --disable-compression "$name" "dir:$image"

@@ -23,6 +23,12 @@ export function buildWaiterImage(): Promise<void> {
   return buildImage(ROOT, join(CACHE, 'image'))
 }
 
+/** Builds only the stand-in for the Dockerfile's base image, and returns the name by which Buildah finds it. */
+export async function buildBaseImage(): Promise<string> {
+  await buildImage(ROOT, join(CACHE, 'base'), 'base')
+  return `dir:${join(CACHE, 'base')}`
+}
+
 /** Builds the image of a release, unless an earlier run has. It needs the commit in the Git history. */
 export async function buildReleasedImage(release: Release = LATEST_RELEASE): Promise<void> {
   if (existsSync(join(imageOf(release), 'manifest.json'))) return
@@ -33,9 +39,9 @@ export async function buildReleasedImage(release: Release = LATEST_RELEASE): Pro
 }
 
 /** The build downloads packages, so it runs outside the cluster. */
-async function buildImage(source: string, image: string): Promise<void> {
+async function buildImage(source: string, image: string, ...only: [] | ['base']): Promise<void> {
   const script = join(import.meta.dirname, 'build-image.sh')
-  await run('bash', [script, process.execPath, CACHE, image], { cwd: source, timeoutMs: BUILD_MS_MAX })
+  await run('bash', [script, process.execPath, CACHE, image, ...only], { cwd: source, timeoutMs: BUILD_MS_MAX })
 }
 
 /** Pushes the image of a release. Its tag is the version. */
