@@ -1,7 +1,7 @@
 // Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
 //
 // To install from Git, npm clones the repository, runs `npm install` in the clone, runs `prepare`, and unpacks the result.
-// With `-g`, the inner `npm install` inherits that option. It replaces the target folder with a link to the clone, which npm
+// Before npm 12, the inner `npm install` inherits `-g`. It then replaces the target folder with a link to the clone, which npm
 // deletes in the end. This happens to every package that has workspaces or a `prepare` script.
 //
 // The outer npm must not write into the target folder meanwhile. But it unpacks all packages at once, and the pinned Node belongs

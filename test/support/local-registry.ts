@@ -7,18 +7,20 @@ import type { AddressInfo } from 'node:net'
 /**
  * An npm registry on loopback that serves what the checkout has installed. Installations need no network with it.
  *
- * @param onDownload is called when npm asks for the archive of a package
+ * @param onRequest gets the name of each package that npm asks for, or the path of its archive, which ends in `.tgz`
  */
-export async function startLocalRegistry(onDownload?: () => void): Promise<{ readonly url: string; close(): void }> {
+export async function startLocalRegistry(
+  onRequest?: (name: string) => void,
+): Promise<{ readonly url: string; close(): void }> {
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'))
   // Workspaces are links. No real registry has them.
   const folders = Object.keys(packages).filter(path => packages[path].link !== true && existsSync(path))
   const server = createServer((request, response) => {
     const name = decodeURIComponent(request.url ?? '').slice(1)
+    onRequest?.(name)
     const packed = folders.find(folder => name === `${folder}.tgz`)
     response.setHeader('cache-control', 'max-age=3600')
     if (packed !== undefined) {
-      onDownload?.()
       const args = ['-c', '--hard-dereference', '--exclude=./node_modules', '--transform=s,^[.],package,']
       // Thousands of C headers, source maps and types would only cost time.
       const unused = ['./include', '*.map', '*.ts', '*.[cm]ts'].map(files => `--exclude=${files}`)
