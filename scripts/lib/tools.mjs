@@ -46,6 +46,10 @@ export const TOOLS = {
     tokens: ['packages/server/test/simulation/tokens/main.ts', 'writes of tokens in a whole cluster under faults'],
     verdicts: ['benchmarks/verdicts/main.ts', 'how many good and how many bad versions are withdrawn'],
   },
+  // This runs as `npm run release`.
+  make: {
+    release: ['scripts/release/main.ts', 'builds and tries the package, the image and the chart of a commit'],
+  },
   // These run as `npm run test:NAME`.
   real: {
     marathon: ['test/platforms/marathon/real-main.ts', 'the scheduler contract and the scenario on your Marathon'],

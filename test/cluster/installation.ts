@@ -31,6 +31,12 @@ export function installReleasedWaiter(): Promise<void> {
   return installChart(sourceOf(LATEST_RELEASE), LATEST_RELEASE)
 }
 
+/** Installs a chart that `npm run release` has packed. It names its image itself. */
+export async function installPackedChart(file: string): Promise<void> {
+  const command = readCommandsFrom('helm install')[0].replace('deploy/helm/waiter', '"$0"')
+  await run('bash', ['-c', `${command} ${VALUES} --timeout 280s`, file], { cwd: ROOT })
+}
+
 async function installChart(source: string, tag: string): Promise<void> {
   await apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'team' } })
   const [command] = readCommandsFrom('helm install')
