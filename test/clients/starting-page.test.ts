@@ -36,7 +36,10 @@ t.test('the starting page in Chromium', { skip: missing('chromium') }, async t =
     const url = `http://${host}:${waiter.port}${TARGET}`
     await page.call('Page.navigate', { url: `${url}#part` })
     await eventually(() => requests === 2 || undefined, 'the reload')
-    const { targetInfo } = (await page.call('Target.getTargetInfo', {})) as { targetInfo: { title: string } }
+    await eventually(async () => {
+      const { targetInfo } = (await page.call('Target.getTargetInfo', {})) as { targetInfo: { title: string } }
+      return targetInfo.title === `Starting ${host}` || undefined
+    }, 'the title of the starting page')
     const goOn = async () => {
       const isLoaded = new Promise(resolve => page.on('Page.loadEventFired', resolve))
       writeFileSync(gate, '')
@@ -44,14 +47,13 @@ t.test('the starting page in Chromium', { skip: missing('chromium') }, async t =
       const [href, text] = (await page.evaluate('[location.href, document.body.innerText]')) as [string, string]
       return { href, text, statuses }
     }
-    return { title: targetInfo.title, url, goOn }
+    return { url, goOn }
   }
 
   await t.test('it turns into the application at the requested URL, while a program waits', async t => {
     // Chromium sends no `sec-fetch-` headers to this host.
     const tab = await wake('shop.example', SERVE)
     const program = waiter.request({ path: '/', headers: { host: 'shop.example', accept: 'text/html' } })
-    t.equal(tab.title, 'Starting shop.example')
     const { href, text, statuses } = await tab.goOn()
     t.strictSame([href, statuses], [`${tab.url}#part`, [202, 200]])
     t.match(text, TARGET)
@@ -61,7 +63,6 @@ t.test('the starting page in Chromium', { skip: missing('chromium') }, async t =
 
   await t.test('it needs no JavaScript', async t => {
     const tab = await wake('notes.localhost', SERVE, false)
-    t.equal(tab.title, 'Starting notes.localhost')
     const { href, statuses } = await tab.goOn()
     t.strictSame([href, statuses], [tab.url, [202, 200]])
   })

@@ -47,7 +47,7 @@ export function renderStartingPage(head: Requested): OwnResponse {
 <title>${title}</title><link rel="icon" href="data:,"><style>${STYLE}</style>
 <script>${SCRIPT}</script><noscript><meta http-equiv="refresh" content="0; url=${url}"></noscript></head>
 <body><h1>${title}</h1><p>The application is starting, and opens here by itself when it is ready.</p>
-<p><a href="${url}">Try again</a></p></body></html>
+<p><a href="${url}">Reload</a></p></body></html>
 `,
   }
 }
