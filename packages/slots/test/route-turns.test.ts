@@ -184,6 +184,26 @@ t.test('N6 another route of that client overtakes the backlog, at every router',
   t.ok(Math.max(...waitsMs) < 400, `${waitsMs} virtual ms`)
 })
 
+t.test("N4 N6 with the newest first, a client's flood at other routers does not starve its old requests", async t => {
+  for (const quiet of [0, 1, 2]) {
+    const world = new World({ seed: 1, routers: 3, instances: 1, slotsPerInstance: 1, delayMs: [0.2, 1] })
+    const shares = world.living.map(() => new NamedShare(new RouteShare(1)))
+    const send = (at: number) => world.living[at % 3]!.accept(50, 0, shares[at % 3])
+    const flood = (fromMs: number, toMs: number): void => {
+      for (let atMs = fromMs; atMs < toMs; atMs += 20) {
+        world.runUntil(atMs)
+        send(quiet + 1)
+        send(quiet + 2)
+      }
+    }
+    for (const router of world.living) router.serveNewestFirst(true)
+    flood(100, 3_000)
+    const old = Array.from({ length: 4 }, () => send(quiet))
+    flood(3_000, 35_000)
+    t.equal(old.filter(({ answers }) => answers === 0).length, 0, `at router ${quiet}`)
+  }
+})
+
 t.test('G1 limited routes share one limit, and other routes pass them', async t => {
   const w = new SortedWorld(10)
   w.limit(['a', 'b'], 2)

@@ -19,21 +19,24 @@ interface Rival {
 /**
  * Lists the requests that compete for a turn. A client whose requests on a route wait at several routers competes only
  * with the one that a single queue would serve first. Otherwise the routers would take turns, whatever their backlogs.
+ * A patient request (rule N4) competes by itself, because the client's newer ones at other routers would starve it.
  *
  * @param own the next requests of this router, in their order
  */
 export function listRivals(own: readonly QueuedRequest[], foreign: RequestList, order: TurnOrder): readonly Rival[] {
   const { isNewestFirst } = order
   const byClient = new Map<number | QueuedRequest, Rival>()
+  const clientOf = ({ link }: QueuedRequest, standing: Standing | undefined): number | undefined =>
+    order.isPatient(order.nowMs - link.sinceMs) ? undefined : standing?.client
   let request = isNewestFirst ? foreign.tail : foreign.head
   for (; request !== undefined; request = isNewestFirst ? request.link.previous : request.link.next) {
     const { standing } = request.link
-    const key = standing?.client || request
+    const key = clientOf(request, standing) || request
     if (!byClient.has(key)) byClient.set(key, { request, standing })
   }
   for (const [at, request] of own.entries()) {
     const standing = standingOf(request, own.slice(0, at), order)
-    const key = standing?.client || own[0]!
+    const key = clientOf(request, standing) || own[0]!
     const other = byClient.get(key)?.request
     if (other === undefined || (other.link.isForeign && !isForeignFirst(other, request, isNewestFirst)))
       byClient.set(key, { request, standing })
