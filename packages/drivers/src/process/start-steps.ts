@@ -52,7 +52,7 @@ export interface StartAdditions {
  * or deletes the service, so each step must limit its own duration.
  */
 export interface StartStep {
-  /** True if the step only brings the service's code to the host, so that it may run long before a start. */
+  /** True if the step only brings the service's code to the host, or must come before that. It may run long before a start. */
   readonly fetchesCode?: true
   appliesTo(definition: ServiceDefinition): boolean
   /** Runs before this host accepts a service. @throws WaiterError WTR_UNFIT_HOST to make the leader choose another */

@@ -10,14 +10,16 @@ import {
   rmSync,
   symlinkSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { HostAside } from '../../src/applications/host/aside/host-aside.ts'
 import { KeepStep } from '../../src/applications/host/kept/keep-step.ts'
 import { listFixed } from '../../src/applications/host/kept/list-fixed.ts'
 import { DirectoryUpkeep } from '../../src/applications/host/releases/directory-upkeep.ts'
 import { StepFiles } from '../../src/applications/host/releases/step-files.ts'
+import { UnpackStep } from '../../src/applications/host/releases/unpack-step.ts'
 import { type PendingStart, runStartSteps } from '../../src/process/start-steps.ts'
+import { openScheduler } from '../support/open.ts'
 import { defineService, FakeReleases, makeDirectory, openHost } from '../support/release-host.ts'
 
 const identity = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : null
@@ -352,4 +354,14 @@ t.test('a fixed directory gets the code around a path that a release step has na
   run(await start(two, { ...WIDE, ...FIXED }), 'mkdir wiki/db')
   await start(two, { ...NARROW, ...FIXED }, { isReleaseStep: true })
   t.equal(run(await start(two, { ...NARROW, ...FIXED }), 'cat wiki/shipped'), 's')
+})
+
+t.test("code that comes ahead of a move leaves a deleted token's last save in its directory", async t => {
+  const { one, start, host, dataDir, dataDirectory } = await begin(t)
+  run(await start(one, { keep: ['db.json'] }), 'printf first >db.json; printf last >new; mv new db.json')
+  Object.assign(host, { listFormerData: () => [basename(dataDirectory)] })
+  const startSteps = [new KeepStep(host, dataDir, NOTES as never).formerStep, new UnpackStep(host)]
+  const { scheduler } = await openScheduler(t, { startSteps, findIdentity: async () => identity })
+  await scheduler.prefetch(defineService(one))
+  t.equal(run(dataDirectory, 'cat .kept/db.json/db.json'), 'last')
 })

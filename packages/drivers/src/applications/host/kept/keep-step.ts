@@ -87,6 +87,7 @@ export class KeepStep implements StartStep {
 
   /** Gives a former directory the last saves of its instances. This step comes before the one that unpacks a release. */
   readonly formerStep: StartStep = {
+    fetchesCode: true,
     appliesTo: ({ effective }) => effective.image === undefined && effective.release !== undefined,
     prepare: async ({ definition }) => {
       const [{ directories }, last] = [this.#host, this.findLastDirectory(definition)]
