@@ -190,7 +190,7 @@ t.test('where Git ignores the case of letters, so do the rules for files that it
   t.strictSame(choose('app').list, ['.gitignore', 'Logs/view.js'])
 })
 
-t.test('on Linux, run bits are guessed only if Git distrusts them, and no file has one', async t => {
+t.test('on Linux, run bits are guessed only if Git distrusts them, and all that it knows are lost', async t => {
   const home = createFolder(t, { 'app/script': '#!/bin/sh', 'app/marked': '', 'app/own': '' })
   const { git, choose } = asUser(home)
   const guess = () => [...choose('app').lostModes.programs]
@@ -199,6 +199,9 @@ t.test('on Linux, run bits are guessed only if Git distrusts them, and no file h
   t.strictSame(guess(), [])
   git('app', 'config', 'core.fileMode', 'false')
   t.strictSame(guess(), ['marked', 'script'])
+  git('app', 'add', '--chmod=-x', 'marked', 'script')
+  t.strictSame(guess(), [], 'a script that never had the bit stays as it is, and so does the release')
+  git('app', 'add', '--chmod=+x', 'marked')
   chmodSync(join(home, 'app/own'), 0o755)
   t.strictSame(guess(), [])
 })

@@ -25,9 +25,11 @@ export function findLostModes(
   const files = paths
     .map(path => ({ path, stats: lstatSync(join(folder, path)) }))
     .filter(({ stats }) => stats.isFile())
-  // Many users set `core.fileMode` to false on a file system that has run bits. Their own bits then count.
-  const lacksRunBits = !system.hasFileModes || (lacks.runBits && files.every(({ stats }) => !(stats.mode & RUN_BITS)))
   const modes = readIndexModes(folder, computer)
+  // Many users set `core.fileMode` to false on a file system that has run bits. So only a lost bit proves their lack.
+  const hasLostBit =
+    files.every(({ stats }) => !(stats.mode & RUN_BITS)) && files.some(({ path }) => modes.get(path) === GIT_PROGRAM)
+  const lacksRunBits = !system.hasFileModes || (lacks.runBits && hasLostBit)
   for (const { path, stats } of files) {
     const file = join(folder, path)
     const mayBeLink = lacks.links && modes.get(path) === GIT_LINK && stats.size <= TARGET_BYTES_MAX
