@@ -16,6 +16,7 @@ import {
   archiveOf,
   COMMITS,
   canDeploy,
+  chartValuesOf,
   hasAutoKeep,
   hasTasks,
   RECORDED_CONFIG,
@@ -55,6 +56,8 @@ if (!RELEASES.includes(release)) {
 }
 mkdirSync(dirname(archiveOf(release, 'programs')), { recursive: true })
 save('programs', run('git', ['archive', '--format=tar', COMMITS[release], '--', ...PROGRAMS]))
+const chartValues = `${COMMITS[release]}:deploy/helm/waiter/values.yaml`
+if (hasTasks(release)) writeFileSync(chartValuesOf(release), run('git', ['show', chartValues]))
 const programs = unpackPrograms(release)
 const folder = mkdtempSync(join(tmpdir(), 'waiter-record-'))
 // Services may run as another user, who must reach their working directories.

@@ -85,6 +85,9 @@ export interface Unpacked {
 export const archiveOf = (release: Release, name: 'programs' | 'data'): string =>
   join(ROOT, 'test', 'released', release, `${name}.tar.br`)
 
+/** Names the defaults of a release's chart. They are recorded since 0.4.0. */
+export const chartValuesOf = (release: Release): string => join(ROOT, 'test', 'released', release, 'chart-values.yaml')
+
 export interface ReleasedPrograms {
   readonly path: string
   /** Makes `startWaiter` run these programs. */

@@ -5,8 +5,8 @@ import t from 'tap'
 import { parse } from 'yaml'
 import { describeProofPod } from '../../../packages/cli/src/run/namespace-proof.ts'
 import { loadSettings } from '../../../packages/server/src/config/load-settings.ts'
-import { missing, runProgram } from '../../support/programs.ts'
-import { COMMITS } from '../../support/released.ts'
+import { missing } from '../../support/programs.ts'
+import { chartValuesOf } from '../../support/released.ts'
 import { createExamplePods } from './example-pods.ts'
 import type { Manifest } from './manifests.ts'
 import { deriveGkeCheck, listOpenShiftRefusals } from './platform-rules.ts'
@@ -121,10 +121,8 @@ t.test('the values of earlier charts give the same objects as those of this one'
   const expected = [await render(all, { args }), await render(chosen, { args })]
   for (const release of ['0.4.0', '0.5.0'] as const) {
     const chart = join(directory, release)
-    const { code, stdout, stderr } = await runProgram('git', ['show', `${COMMITS[release]}:${CHART}/values.yaml`])
-    if (code !== 0) throw new Error(stderr)
     cpSync(CHART, chart, { recursive: true })
-    writeFileSync(join(chart, 'values.yaml'), stdout, 'latin1')
+    cpSync(chartValuesOf(release), join(chart, 'values.yaml'))
     t.strictSame([await render(all, { chart, args }), await render(chosen, { chart, args })], expected, release)
   }
 })
