@@ -205,3 +205,14 @@ t.test('on Linux, run bits are guessed only if Git distrusts them, and all that 
   chmodSync(join(home, 'app/own'), 0o755)
   t.strictSame(guess(), [])
 })
+
+t.test('with a Dockerfile too, a tracked file is matched in its own case', async t => {
+  const home = createFolder(t, { 'app/.waiterignore': '*.key\nlogs', 'app/Prod.KEY': '', 'app/Logs/view.js': '' })
+  const { git } = asUser(home)
+  git('app', 'init')
+  git('app', 'add', 'Logs')
+  git('app', 'config', 'core.ignoreCase', 'true')
+  const computer = { system: THIS_SYSTEM, environment: { PATH: process.env['PATH'], HOME: home } }
+  const { files } = chooseFiles(join(home, 'app'), [], new DockerIgnore(''), computer)
+  t.strictSame([...files].sort(), ['.waiterignore', 'Logs/view.js'])
+})

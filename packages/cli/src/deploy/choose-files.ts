@@ -112,10 +112,10 @@ class Walk {
   enter(parent: ArchivePath, inherited: IgnoreRules): IgnoreRules {
     const directory = join(this.#folder, parent)
     const waiter = readRules(join(directory, '.waiterignore'))
-    if (this.#docker !== undefined) return inherited.with(parent, { waiter })
     const isInner = parent !== '' && existsSync(join(directory, '.git'))
     if (isInner || parent === '')
       for (const path of listTracked(directory, this.#computer)) this.#track(joinArchivePaths(parent, path))
+    if (this.#docker !== undefined) return inherited.with(parent, { waiter })
     const exclude = isInner ? readExcludes(directory, this.#computer) : ''
     return inherited.with(joinArchivePaths(this.prefix, parent), {
       exclude,
