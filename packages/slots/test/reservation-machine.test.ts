@@ -181,6 +181,18 @@ t.test('R7 tracks how long an instance has not responded', async t => {
   t.equal(silentMs(41_000), 1_000, 'that it has too much to do is an answer')
 })
 
+t.test('R7 a slot that is returned unused neither starts nor ends that time', async t => {
+  const machine = machineOf()
+  machine.update(instances({ a: 3 }), 0)
+  machine.release(machine.reserve(1_000)!, 'unused', 1_001)
+  const abandoned = machine.reserve(7_000)!
+  t.equal(machine.unansweredMs('a', 7_050), 50)
+  machine.release(abandoned, 'client-error', 8_000)
+  machine.release(machine.reserve(9_000)!, 'unused', 9_001)
+  machine.reserve(10_000)
+  t.equal(machine.unansweredMs('a', 11_000), 4_000)
+})
+
 t.test('R6 reserves a slot on a specific instance if one is usable', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 2, b: 1 }), 0)

@@ -66,6 +66,8 @@ export class InstanceEntry implements Slot {
   unansweredSinceMs: number = Number.POSITIVE_INFINITY
   /** When the instance's last request ended. */
   #endedAtMs: number = Number.NEGATIVE_INFINITY
+  /** True if a request has ended without a response since `unansweredSinceMs`. */
+  #owesAnswer = false
 
   constructor(instanceId: InstanceId) {
     this.instanceId = instanceId
@@ -84,12 +86,14 @@ export class InstanceEntry implements Slot {
   /** Records the start of a request, which `inUse` must already include. */
   noteBegin(nowMs: number): void {
     const isForgiven = this.inUse === 1 && nowMs - this.#endedAtMs > FORGIVEN_AFTER_MS
-    if (isForgiven || this.unansweredSinceMs === Number.POSITIVE_INFINITY) this.unansweredSinceMs = nowMs
+    if (isForgiven) this.#owesAnswer = false
+    if (this.inUse === 1 && !this.#owesAnswer) this.unansweredSinceMs = nowMs
   }
 
-  /** Records the end of a request, which `inUse` must no longer include. */
+  /** Records the end of a request, which `inUse` must no longer include. A grant that was not used is no request. */
   noteEnd(isAnswered: boolean, nowMs: number): void {
     this.#endedAtMs = nowMs
+    this.#owesAnswer = !isAnswered
     if (isAnswered) this.unansweredSinceMs = this.inUse > 0 ? nowMs : Number.POSITIVE_INFINITY
   }
 

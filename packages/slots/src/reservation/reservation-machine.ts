@@ -181,7 +181,7 @@ export class ReservationMachine {
       return false
     }
     this.#pool.giveBack(slot)
-    slot.noteEnd(status === 'success' || status === 'instance-busy', nowMs)
+    if (status !== 'unused') slot.noteEnd(status === 'success' || status === 'instance-busy', nowMs)
     const isLastOfRetired = slot.isRetired && slot.inUse === 0
     if (!this.#queue.isEmpty || this.pinned !== undefined || this.#gate !== undefined) this.#serve()
     return isLastOfRetired
@@ -192,6 +192,7 @@ export class ReservationMachine {
     assert(slot instanceof InstanceEntry && slot.inUse > 0, 'only a slot in use can fail')
     this.#nowMs = nowMs
     this.#recordStatus(slot, 'instance-error', nowMs, -1)
+    slot.noteEnd(false, nowMs)
     this.#serve()
   }
 
