@@ -91,9 +91,9 @@ export function createAnswers({
     'instances-in-use': async ({ serviceIds }) =>
       serviceIds
         .flatMap(id => table.getActive(id) ?? [])
-        .map(({ definition, leases }) => ({
+        .map(({ definition, leases, soleInstance }) => ({
           definitionJson: JSON.stringify(definition),
-          instances: [...leases.values()],
+          instances: soleInstance === undefined ? [...leases.values()] : [soleInstance],
         })),
     'acme-challenge': async ({ name, token }) => (await acme?.confirmChallenge(name, token)) ?? false,
     'scheduled-call': async order => (await scheduledCalls?.begin(order)) ?? false,

@@ -240,6 +240,7 @@ export class ServiceReviewer {
    */
   #share(service: ManagedService, nowMs: number): number {
     const { sessions, settings } = this.#state
+    const { soleInstanceId } = service
     // Recompute the expired instances, because the scaling decision just made may have chosen instances to stop.
     shareInstances(service, service.expired(nowMs, settings.suspectAfterFailures), nowMs)
     for (const instanceId of service.lost.takeUnreachable())
@@ -251,6 +252,11 @@ export class ServiceReviewer {
       const isGreeting = instances.length === 0 && !service.subscribers.find(routerId)?.wasSentAnything
       if (isGreeting && !service.lenders.isHolder(routerId)) this.#state.publishIfUsed(service, [routerId])
       else sessions.get(routerId)?.markDirty(service.id)
+    }
+    // Even an idle router must forget that instance at once, because another service may get its port.
+    if (sessions.size > 1 && service.soleInstanceId !== soleInstanceId) {
+      if (soleInstanceId === undefined) this.#state.publishIfUsed(service, service.subscribers.ids())
+      else this.#state.publish(service)
     }
     if (sessions.size > 1 && others.length > 0) this.#state.publishIfUsed(service, others)
     return Math.min(service.lenders.dueMs, service.lost.nextReviewMs(service.loads, nowMs))

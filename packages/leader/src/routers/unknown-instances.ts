@@ -14,13 +14,14 @@ const SLOW_HOST_CHECK_MS = 50
 
 type Question = LeaderQuestions['instances-in-use']
 
-/** Lists the instances of which a router has slots, and which may run on a host that has never answered this leader. */
+/** Lists the instances that a router uses, and which may run on a host that has never answered this leader. */
 export function findUnknownInstances(state: LeaderState, slotRows: readonly ServiceSlotsRow[]): readonly InstanceRef[] {
   if (!isAnyHostUnheard(state.scheduler)) return []
   return slotRows
-    .flatMap(({ serviceId, instances }) =>
-      instances.filter(({ slots }) => slots > 0).map(({ instanceId }) => ({ serviceId, instanceId })),
-    )
+    .flatMap(({ serviceId, instances, soleInstanceId }) => {
+      const leased = instances.filter(({ slots }) => slots > 0).map(({ instanceId }) => instanceId)
+      return (soleInstanceId === undefined ? leased : [soleInstanceId]).map(instanceId => ({ serviceId, instanceId }))
+    })
     .filter(instance => !isKnown(state, instance))
 }
 

@@ -104,6 +104,8 @@ export class ManagedService {
   readonly ledger: SlotLedger
   /** What the ledger's instances were derived from. Only `shareInstances` uses it. */
   sharedFrom: { readonly expired: Expired; readonly key: string } | undefined
+  /** The only instance that gets requests, if it has only one slot. */
+  soleInstanceId: InstanceId | undefined
   readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
   readonly lost: LostInstances = new LostInstances()

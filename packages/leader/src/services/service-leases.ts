@@ -15,23 +15,8 @@ export function leasesOf(
   { routerId, lenderIds = [], routeOrders }: Subscriber,
   assigned: readonly AssignedInstance[],
 ): ServiceLeases {
-  const leases: InstanceLease[] = []
-  for (const {
-    instanceId,
-    host,
-    port,
-    slots,
-    startedAtMs,
-    expired = false,
-    isSessionsOnly = false,
-    isTested,
-  } of assigned) {
-    const record = service.instances.get(instanceId)
-    if (record === undefined) continue
-    const { extraPorts, logDirectory } = record.reported
-    const lease = { instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory, isSessionsOnly }
-    leases.push(isTested ? { ...lease, isTested } : lease)
-  }
+  const leases = assigned.flatMap(instance => leaseOf(service, instance) ?? [])
+  const sole = leases.length === 0 && service.soleInstanceId && service.ledger.find(service.soleInstanceId)
   const waitingElsewhere = service.isQueueNearlyFull
     ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)
     : 0
@@ -41,6 +26,7 @@ export function leasesOf(
   const common = {
     definition,
     leases,
+    ...(sole && { soleInstance: leaseOf(service, { ...sole, slots: 0 }) }),
     summary,
     waitingElsewhere,
     isNewestFirst,
@@ -51,6 +37,15 @@ export function leasesOf(
   }
   if (definition.effective.affinity === undefined) return common
   return { ...common, sessionInstances: listSessionInstances(service, routerId) }
+}
+
+function leaseOf(service: ManagedService, instance: AssignedInstance): InstanceLease | undefined {
+  const { instanceId, host, port, slots, startedAtMs, expired = false, isSessionsOnly = false, isTested } = instance
+  const record = service.instances.get(instanceId)
+  if (record === undefined) return undefined
+  const { extraPorts, logDirectory } = record.reported
+  const lease = { instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory, isSessionsOnly }
+  return isTested ? { ...lease, isTested } : lease
 }
 
 /**

@@ -37,7 +37,9 @@ export function shareInstances(service: ManagedService, expired: Expired, nowMs:
       known: ledger.find(instanceId),
     })
   }
-  ledger.setInstances(shared.map(rowOf))
+  const rows = shared.map(rowOf)
+  ledger.setInstances(rows)
+  service.soleInstanceId = rows.length === 1 && rows[0]!.slots === 1 ? rows[0]!.instanceId : undefined
 }
 
 /** Lists the healthy instances that stay, or that still serve their sessions. */

@@ -89,6 +89,25 @@ t.test(
   },
 )
 
+t.test('the other routers keep an instance whose only slot was at a router that has crashed', async t => {
+  const { world, shop, routers, instanceId, elect } = await openWorld(t, { 'concurrency-level': 1, 'max-instances': 1 })
+  const holder = routers.find(router => router.slots(shop.id, instanceId) === 1)!
+  const others = routers.filter(router => router !== holder)
+  await elect(others)
+  world.leader.routerEnded(holder.id)
+  await world.pass(500)
+  t.equal(others[0]!.slots(shop.id, instanceId) + others[1]!.slots(shop.id, instanceId), 1)
+})
+
+t.test('routers forget the instance of a single slot when the service has grown', async t => {
+  const { world, shop, routers, instanceId } = await openWorld(t, { 'concurrency-level': 1 })
+  const listKnown = () => routers.flatMap(router => router.services.get(shop.id)?.sole?.instanceId ?? [])
+  t.strictSame(listKnown(), [instanceId, instanceId])
+  for (const _ of [1, 2, 3]) routers[0].request(shop)
+  await world.pass(5_000)
+  t.strictSame(listKnown(), [])
+})
+
 t.test('the kept instance is dropped when it fails', async t => {
   const { world, shop, routers, instanceId, slots, elect } = await openWorld(t, { 'single-instance': true })
   await elect()
@@ -134,7 +153,9 @@ t.test('a router that attaches late does not bring back a service that a user ha
 })
 
 t.test('a router that returns just before its host is not told that the instance is unreachable', async t => {
-  const { world, east, routers, elect } = await openWorld(t, {})
+  const { world, east, shop, routers, elect } = await openWorld(t, {})
+  // Only the absent router knows of the instance.
+  for (const router of routers) router.services.get(shop.id)!.sole = undefined
   await elect(routers.slice(1))
   await world.pass(14_000)
   routers[0].attachTo(world.leader)

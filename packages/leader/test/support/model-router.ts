@@ -30,6 +30,7 @@ interface ModelService {
   readonly sessionUsedAtMs: Map<InstanceId, number>
   /** Whom it may ask for slots; model routers do not. */
   lenders: readonly RouterId[]
+  sole?: { readonly instanceId: InstanceId } | undefined
   waiting: number
   total: number
   lastRequestMs: number
@@ -128,8 +129,9 @@ export class ModelRouter {
     const awake = [...this.services].filter(
       ([, one]) => one.leases.size + one.inUse.size + one.total + one.lenders.length > 0,
     )
-    const beliefs = awake.map(([serviceId, { leases, inUse }]) => ({
+    const beliefs = awake.map(([serviceId, { leases, inUse, sole }]) => ({
       serviceId,
+      soleInstanceId: sole?.instanceId,
       instances: [...new Set([...leases.keys(), ...inUse.keys()])].map(instanceId => ({
         instanceId,
         slots: leases.get(instanceId) ?? 0,
@@ -276,8 +278,8 @@ export class ModelRouter {
     if (message?.$case === 'question' && message.value.topic === 'instances-in-use') {
       const { questionId, argumentJson } = message.value
       const described = JSON.parse(argumentJson).serviceIds.map((id: ServiceId) => {
-        const { definition, assigned } = this.services.get(id)!
-        return { definitionJson: JSON.stringify(definition), instances: assigned }
+        const { definition, assigned, sole } = this.services.get(id)!
+        return { definitionJson: JSON.stringify(definition), instances: sole ? [sole] : assigned }
       })
       const answer = JSON.stringify(this.describesInstances ? described : null)
       this.#post(session => this.#leader.answered(session, questionId, answer))
@@ -293,6 +295,7 @@ export class ModelRouter {
       for (const upsert of upserts) this.isNewestFirst.set(upsert.serviceId, upsert.isNewestFirst)
       for (const upsert of upserts) this.isSpread.set(upsert.serviceId, upsert.isSpread)
       for (const upsert of upserts) this.routeOrders.set(upsert.serviceId, upsert.routeOrders)
+      for (const upsert of upserts) this.#told(upsert).sole = upsert.soleInstance
       for (const upsert of upserts) this.#told(upsert).lenders = upsert.lenderIds
       for (const upsert of upserts) this.#apply(this.#told(upsert), upsert.instances)
       const gone = full

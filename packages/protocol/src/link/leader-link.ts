@@ -138,6 +138,11 @@ export interface ServiceLeases {
   readonly routeOrders?: RouteOrders | undefined
   /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   readonly closingInstanceIds?: readonly InstanceId[]
+  /**
+   * The instance of a service with a single slot, if another router has that slot. If that router and the leader's host
+   * fail together, only the other routers can tell the next leader of the instance.
+   */
+  readonly soleInstance?: InstanceLease | undefined
   /** The other routers that lend slots of this service. */
   readonly lenderIds?: readonly RouterId[]
   /** With `affinity`: all instances for which a session may wait, whether or not this router has slots of them. */
@@ -282,6 +287,8 @@ export interface ServiceUseRow {
 export interface ServiceSlotsRow {
   readonly serviceId: ServiceId
   readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number; readonly inUse: number }[]
+  /** The id of the last assignment's `soleInstance`. */
+  readonly soleInstanceId?: InstanceId | undefined
 }
 
 /**

@@ -24,7 +24,7 @@ export interface LeaderQuestions {
     readonly argument: { readonly processMarks: readonly string[] }
     readonly answer: { readonly endedMarks: readonly string[]; readonly lenderIds: readonly string[] }
   }
-  /** Describes the instances of these services of which this router has slots. Routers before 0.6.0 return null. */
+  /** Describes the instances of these services of which this router has slots, or their `soleInstance`. Routers before 0.6.0 return null. */
   'instances-in-use': {
     readonly argument: { readonly serviceIds: readonly string[] }
     readonly answer: readonly { readonly definitionJson: string; readonly instances: readonly InstanceLease[] }[]

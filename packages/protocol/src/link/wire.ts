@@ -52,6 +52,7 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
   return {
     definition,
     leases: message.instances.map(toLease),
+    ...(message.soleInstance && { soleInstance: toLease(message.soleInstance) }),
     summary: toSummary(message.summary),
     waitingElsewhere: message.waitingElsewhere,
     ...(message.isNewestFirst && { isNewestFirst: true }),
@@ -88,19 +89,8 @@ export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): pro
   return {
     serviceId: service.definition.id,
     definitionJson: isKnown ? '' : renderOnce(service.definition),
-    instances: service.leases.map(lease => ({
-      instanceId: lease.instanceId,
-      host: lease.host,
-      port: lease.port,
-      slots: lease.slots,
-      expired: lease.expired,
-      // Round the start time, because schedulers report microseconds and the wire format has whole milliseconds.
-      startedAtMs: Math.round(lease.startedAtMs),
-      extraPorts: [...lease.extraPorts],
-      logDirectory: lease.logDirectory ?? '',
-      isSessionsOnly: lease.isSessionsOnly === true,
-      isTested: lease.isTested || undefined,
-    })),
+    instances: service.leases.map(fromLease),
+    soleInstance: service.soleInstance && fromLease(service.soleInstance),
     summary: fromSummary(service.summary),
     waitingElsewhere: service.waitingElsewhere ?? 0,
     isNewestFirst: service.isNewestFirst === true,
@@ -113,6 +103,22 @@ export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): pro
     closingInstanceIds: [...(service.closingInstanceIds ?? [])],
     lenderIds: [...(service.lenderIds ?? [])],
     sessionInstances: (service.sessionInstances ?? []).map(one => ({ ...one, lenderIds: [...one.lenderIds] })),
+  }
+}
+
+function fromLease(lease: InstanceLease): proto.AssignedInstance {
+  return {
+    instanceId: lease.instanceId,
+    host: lease.host,
+    port: lease.port,
+    slots: lease.slots,
+    expired: lease.expired,
+    // Round the start time, because schedulers report microseconds and the wire format has whole milliseconds.
+    startedAtMs: Math.round(lease.startedAtMs),
+    extraPorts: [...lease.extraPorts],
+    logDirectory: lease.logDirectory ?? '',
+    isSessionsOnly: lease.isSessionsOnly === true,
+    isTested: lease.isTested || undefined,
   }
 }
 
@@ -233,11 +239,11 @@ export function toSuccession(message: proto.SuccessionWanted): SuccessionRequest
 }
 
 export function toUse(row: ServiceUseRow): proto.ServiceUse {
-  return { serviceId: row.serviceId, instances: row.instances.map(instance => ({ ...instance })) }
+  return { ...row, instances: row.instances.map(instance => ({ ...instance })) }
 }
 
 export function fromSlotsRow(row: ServiceSlotsRow): proto.ServiceBelief {
-  return { serviceId: row.serviceId, instances: row.instances.map(instance => ({ ...instance })) }
+  return { ...row, instances: row.instances.map(instance => ({ ...instance })) }
 }
 
 /** Parses a definition. Its two descriptions share their equal values, so that `cmd` and `env` are in memory once. */

@@ -126,6 +126,8 @@ export class ServiceRuntime implements SharedService {
   #calls: string[] | undefined
   readonly #slowestSuccess: RecentMaximum
   leases: ReadonlyMap<InstanceId, InstanceLease> = NO_ENTRIES
+  /** See `ServiceLeases`. The router only passes it on to the next leader. */
+  soleInstance: InstanceLease | undefined
   readonly #openedAtMs: number
   /** These three are created on first use, because a router gets no request for many of the services that it knows. */
   #metrics: ServiceMetrics | undefined

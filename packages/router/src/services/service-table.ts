@@ -508,6 +508,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const used = [...this.#runtimes.values()].filter(runtime => !isUnused(runtime))
     const rows = used.map(runtime => ({
       serviceId: runtime.id,
+      ...(runtime.soleInstance && { soleInstanceId: runtime.soleInstance.instanceId }),
       instances: runtime.machine
         .instanceStates()
         .map(({ instanceId, slots, inUse, isRetired }) => ({ instanceId, slots: isRetired ? 0 : slots, inUse })),
@@ -552,6 +553,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const before = [...runtime.leases.values()]
     const hadSlots = before.length > 0 || runtime.hasLenders
     runtime.hasLenders = service !== undefined && service.summary.healthy > 0 && Boolean(service.lenderIds?.length)
+    runtime.soleInstance = service?.soleInstance
     this.#due.noteStartTrouble(runtime, Boolean(service?.summary.startTrouble))
     runtime.sessions?.apply(service?.sessionInstances ?? [])
     runtime.apply(

@@ -160,6 +160,8 @@ export interface RouterHello {
 export interface ServiceBelief {
   serviceId: string;
   instances: InstanceBelief[];
+  /** The id of the last assignment's `sole_instance`. */
+  soleInstanceId?: string | undefined;
 }
 
 export interface InstanceBelief {
@@ -451,6 +453,8 @@ export interface ServiceAssignment {
    * 0.5.0 ignore it.
    */
   isSpread: boolean;
+  /** See `ServiceLeases` (packages/protocol). Routers of releases before 0.6.0 ignore it. */
+  soleInstance: AssignedInstance | undefined;
 }
 
 /** See `RouteOrders` (packages/protocol). */
@@ -1891,7 +1895,7 @@ export const RouterHello: MessageFns<RouterHello> = {
 };
 
 function createBaseServiceBelief(): ServiceBelief {
-  return { serviceId: "", instances: [] };
+  return { serviceId: "", instances: [], soleInstanceId: undefined };
 }
 
 export const ServiceBelief: MessageFns<ServiceBelief> = {
@@ -1901,6 +1905,9 @@ export const ServiceBelief: MessageFns<ServiceBelief> = {
     }
     for (const v of message.instances) {
       InstanceBelief.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.soleInstanceId !== undefined) {
+      writer.uint32(26).string(message.soleInstanceId);
     }
     return writer;
   },
@@ -1932,6 +1939,14 @@ export const ServiceBelief: MessageFns<ServiceBelief> = {
             }
 
             message.instances.push(InstanceBelief.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.soleInstanceId = reader.string();
             continue;
           }
         }
@@ -3994,6 +4009,7 @@ function createBaseServiceAssignment(): ServiceAssignment {
     isNewestFirst: false,
     routeOrders: undefined,
     isSpread: false,
+    soleInstance: undefined,
   };
 }
 
@@ -4031,6 +4047,9 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
     }
     if (message.isSpread !== false) {
       writer.uint32(1208).bool(message.isSpread);
+    }
+    if (message.soleInstance !== undefined) {
+      AssignedInstance.encode(message.soleInstance, writer.uint32(1218).fork()).join();
     }
     return writer;
   },
@@ -4134,6 +4153,14 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
             }
 
             message.isSpread = reader.bool();
+            continue;
+          }
+          case 152: {
+            if (tag !== 1218) {
+              break;
+            }
+
+            message.soleInstance = AssignedInstance.decode(reader, reader.uint32());
             continue;
           }
         }
