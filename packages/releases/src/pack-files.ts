@@ -26,7 +26,7 @@ export interface PackOptions {
   readonly system?: System
 }
 
-/** What the file system of a folder could not store about its plain files. */
+/** The modes of plain files that a folder's file system could not store. */
 export interface LostModes {
   /** The files that get the run bit. */
   readonly programs: ReadonlySet<string>

@@ -1,4 +1,4 @@
-/** What differs between the systems on which the `waiter` command runs. Other code asks for a property, not for a name. */
+/** This module describes how Linux, macOS and Windows differ. Other code checks a property, and not the system's name. */
 import { quoteWord } from '../quote-word.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
@@ -8,7 +8,7 @@ export interface System {
   readonly name: string
   /** Whether Waiter itself runs here, and with it instances. The command runs everywhere. */
   readonly canHost: boolean
-  /** What separates the names in a path. */
+  /** The character between the names in a path. */
   readonly separator: '/' | '\\'
   /** Whether files have the permission bits of Unix. Otherwise Node invents a mode that lets everybody read, and nobody run. */
   readonly hasFileModes: boolean

@@ -13,7 +13,7 @@ export interface Computer {
 
 export const WITHOUT_SETTINGS: Computer = { system: THIS_SYSTEM, environment: {} }
 
-/** What Git knows that a repository's file system cannot do. */
+/** The features that a repository's file system lacks, according to Git. */
 export interface FileSystemLacks {
   readonly runBits: boolean
   readonly links: boolean

@@ -4,7 +4,7 @@ import { RouteTurns } from './route-turns.ts'
 import { findLightest, findOverdue, isForeignFirst, listRivals } from './rivals.ts'
 import type { TurnOrder } from './turn-order.ts'
 
-/** So many of this router's next requests compete with those of other routers. */
+/** The limit on this router's waiting requests that compete with those of other routers for one slot. */
 const OWN_RIVALS_MAX = 4
 
 /**

@@ -14,7 +14,7 @@ export interface OfferedNodes {
 }
 
 export interface NodeUse {
-  /** What the project asks for, as far as its plan follows that. */
+  /** The version ranges that the project asks for and that its plan follows. */
   readonly ranges: readonly NodeRange[]
   /** True for the plan of 0.3.0, which always takes the host's Node. */
   readonly needsDetect: boolean

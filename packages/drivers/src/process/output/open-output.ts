@@ -10,7 +10,7 @@ export interface OutputParts {
   readonly files: StateFiles
   /** The instances of an earlier scheduler that still run. */
   readonly adopted: readonly InstanceRecord[]
-  /** Those that have ended since. */
+  /** The instances of an earlier scheduler that have ended in the meantime. */
   readonly lost: readonly InstanceRecord[]
   definitionOf(id: ServiceId): ServiceDefinition
   isOwner(): boolean

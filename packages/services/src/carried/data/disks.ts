@@ -49,7 +49,7 @@ export interface HostNodes {
   readonly waiter: string
 }
 
-/** What the API can ask about the files and programs of a host. Only the control process with the host's scheduler answers. */
+/** The API's questions about the files and programs of a host. Only the control process with the host's scheduler answers. */
 export interface HostDiskCalls {
   measure(): Promise<DiskReport>
   /** Removes what the host can do without. @returns the releases that must stay, because of their unpacked files */
