@@ -8,10 +8,4 @@ export interface Correction {
 }
 
 /** Empty this list when you record a new release. */
-export const CORRECTIONS: readonly Correction[] = [
-  {
-    probe: 'anna: GET /token?token=linked-album',
-    facts: /^key \.single-instance = true$/,
-    reason: 'An upload ended the scaling of a token that had scaled with 0.4.0.',
-  },
-]
+export const CORRECTIONS: readonly Correction[] = []

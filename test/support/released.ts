@@ -25,6 +25,7 @@ export const COMMITS = {
   '0.3.0': '399fad7a',
   '0.4.0': 'e82b2bf5',
   '0.5.0': 'c9e3f7d1',
+  '0.6.0': '4f6a8b9b',
 } as const
 export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]

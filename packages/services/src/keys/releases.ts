@@ -1,5 +1,5 @@
 /** The releases of Waiter, oldest first. The last one is the release in development. */
-export const WAITER_RELEASES = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const
+export const WAITER_RELEASES = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const
 export type WaiterRelease = (typeof WAITER_RELEASES)[number]
 
 /** The features of the API that work only if all members of the cluster have them, and the release of each. */
