@@ -76,12 +76,9 @@ export {
 } from './data/written-files.ts'
 export {
   beginDeployment,
-  codeOf,
   type DeploymentCall,
   type DeploymentQueue,
   endDeployment,
-  explainOvertaken,
-  findForeignWrite,
   listAhead,
   OPEN_DEPLOYMENTS_MAX,
   type QueueRefusal,

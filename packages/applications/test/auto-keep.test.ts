@@ -23,7 +23,6 @@ const twice = (path: string, more: Partial<AsideRow> = {}) => ({
 const seen = (written: string[], uploaded: string[]) => ({ places: placeBesideCode(written, uploaded), uploaded })
 const NOTHING = { places: [], entries: [], keep: [], taken: [], dropped: [], uploaded: [] }
 const REFUSED = { conflict: 'data-directory: false' }
-const OLD = { hasOldHost: true }
 const both = (a: string, b: string, host = 'a') => ({
   entries: [
     copy('1', 'a.db', { digests: { 'a.db': a, other: '1' } }),
@@ -58,16 +57,13 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['data of a token that refuses a data directory', { ...at('a.db'), ...REFUSED }, 'a.db: setting'],
   ['other files of that token', { ...at('rates.json'), ...REFUSED }, ''],
   ['a shared file', { places: [{ path: 'rates.json', files: ['rates.json'], shared: true }] }, 'rates.json'],
-  ['that file on an old host', { places: [{ path: 'r.json', files: ['r.json'], shared: true }], ...OLD }, ''],
   ['equal copies', both('x', 'x'), 'a.db 1 2'],
   ['equal copies on two hosts', both('x', 'x', 'b'), 'a.db 1 2'],
   ['copies that differ', both('x', 'y'), 'a.db: copies'],
   ['an upload beside pages', seen(['public/1.jpg'], ['public/index.html', 'public/app.js']), 'public'],
-  ['that upload on an old host', { ...seen(['public/1.jpg'], ['public/app.js']), ...OLD }, 'public/1.jpg'],
   ['an upload beside PHP', seen(['public/1.jpg'], ['public/index.php']), 'public/1.jpg'],
   ['a file beside new code', { ...at('db', 'db/a.db', 'db/a.db-wal'), uploaded: ['db/a.js'] }, 'db/a.db'],
   ['many files beside new code', { ...at('db', 'db/a', 'db/b', 'db/c'), uploaded: ['db/a.js'] }, 'db'],
-  ['those on an old host', { ...at('db', 'db/a', 'db/b', 'db/c'), uploaded: ['db/a.js'], ...OLD }, 'db: old-host'],
   ['two copies of data', twice('a.db'), 'a.db: copies'],
   ['two copies of another file', twice('rates.json'), ''],
   ['a dropped copy', twice('a.db', { state: 'dropped' }), 'a.db 1'],
@@ -109,7 +105,6 @@ t.test('a deployment keeps what it can keep without harm, and stops only for dat
       ...NOTHING,
       isComplete: true,
       conflict: undefined,
-      hasOldHost: false,
       ...input,
     })
     const kept = added.map(({ path, copies }) => [path, ...copies.map(({ id }) => id)].join(' '))

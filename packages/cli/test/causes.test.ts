@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import t from 'tap'
-import { isCommitRefused, lacksCommand, lacksProgram } from '../src/http/causes.ts'
+import { lacksCommand, lacksProgram } from '../src/http/causes.ts'
 
 const NOT_FOUND = 'The build exited with code 127. A program that it calls is not installed.'
 const NO_COMMAND = { cause: 'invalid-token', reason: 'It cannot run: cmd must be a non-empty string.' }
@@ -19,9 +19,4 @@ t.test('the sentences of earlier releases are still understood', async t => {
   t.notOk(lacksProgram(failed('The build exited with code 12.')))
   t.ok(lacksCommand(NO_COMMAND))
   t.notOk(lacksCommand({ ...NO_COMMAND, reason: 'It cannot run: version must be a non-empty string.' }))
-  const refused = (key: string, status: number) =>
-    new WaiterError(`Unsupported key(s) in token: ["${key}"]`, { code: 'WTR_TOKEN_REFUSED', status })
-  t.ok(isCommitRefused(refused('deploy-commit', 400)))
-  t.notOk(isCommitRefused(refused('deploy-commit', 409)))
-  t.notOk(isCommitRefused(refused('colour', 400)))
 })

@@ -15,15 +15,13 @@ const TARGET = {
   user: 'ann',
   stored: {},
   flagKeys: {},
-  members: [{ nodeId: 'a', release: '0.6.0' }],
   tell: () => undefined,
   fitToCluster: (body: object) => body,
   ...on('process'),
   ...listing([]),
 }
-const OLD = { members: [{ nodeId: 'a', release: '0.5.0' }] }
 
-t.test('a new token on upgraded hosts gets auto-keep, and keeps a database that it will write', async t => {
+t.test('a new token gets auto-keep, and keeps a database that it will write', async t => {
   for (const [name, files, more, expected] of [
     ['a new database', {}, {}, [true, 'shop.db']],
     ['an uploaded database', { 'shop.db': '' }, {}, [true]],
@@ -36,7 +34,6 @@ t.test('a new token on upgraded hosts gets auto-keep, and keeps a database that 
     ['an own build', { 'waiter-app.yaml': { build: 'make' } }, {}, [true]],
     ['a database server', { 'requirements.txt': 'flask\npsycopg2' }, {}, [true]],
     ['several instances', { 'waiter-app.yaml': { 'max-instances': 2 } }, {}, [true, 'shop.db']],
-    ['those beside an old host', { 'waiter-app.yaml': { 'max-instances': 2 } }, OLD, [true]],
     ['files of a deleted token', {}, listing([{ place: 'code', keep: ['shop.db'] }]), [true]],
     ['the key is off', { 'waiter-app.yaml': { 'auto-keep': false } }, {}, []],
     ['an existing server', {}, { stored: { cmd: 'true', release: 'a' } }, []],
@@ -47,7 +44,6 @@ t.test('a new token on upgraded hosts gets auto-keep, and keeps a database that 
       { stored: { cmd: 'node .waiter/serve.mjs', release: 'a' } },
       [true, 'shop.db'],
     ],
-    ['a mixed cluster', {}, { members: [...TARGET.members, { nodeId: 'b', release: '0.4.0' }] }, []],
     ['pods', {}, on('kubernetes'), []],
   ] as const) {
     const directory = createFolder(t, { ...FLASK, ...files })
@@ -65,23 +61,21 @@ const automatic = (isSingle: boolean, keep?: string[]) => ({
 
 t.test("chosen paths bring single-instance only if they need it, and change none of the owner's keys", async t => {
   const own = chosen(true, ['notes'])
-  for (const [name, body, needsSingle, cluster, expected] of [
-    ['uploads', {}, false, {}, automatic(false)],
-    ['a database', {}, true, {}, automatic(true)],
-    ['a database after uploads', automatic(false, ['a']), true, {}, automatic(true, ['a', 'up'])],
-    ['uploads after a database', automatic(true, ['a']), false, {}, automatic(true, ['a', 'up'])],
-    ['several instances', { 'max-instances': 4 }, true, {}, { 'max-instances': 4, ...automatic(false) }],
+  for (const [name, body, needsSingle, expected] of [
+    ['uploads', {}, false, automatic(false)],
+    ['a database', {}, true, automatic(true)],
+    ['a database after uploads', automatic(false, ['a']), true, automatic(true, ['a', 'up'])],
+    ['uploads after a database', automatic(true, ['a']), false, automatic(true, ['a', 'up'])],
+    ['several instances', { 'max-instances': 4 }, true, { 'max-instances': 4, ...automatic(false) }],
     [
       'a lifted key',
       { ...automatic(true, []), 'single-instance': false },
       true,
-      {},
       { ...automatic(true), 'single-instance': false },
     ],
-    ["the owner's paths", own, false, {}, { ...own, keep: ['notes', 'up'], 'automatic-keys': { keep: ['up'] } }],
-    ['an old host', {}, false, OLD, chosen(true)],
+    ["the owner's paths", own, false, { ...own, keep: ['notes', 'up'], 'automatic-keys': { keep: ['up'] } }],
   ] as const)
-    t.strictSame(withChosenPaths(body, ['up'], needsSingle, { ...TARGET, ...cluster }), expected, name)
+    t.strictSame(withChosenPaths(body, ['up'], needsSingle, TARGET), expected, name)
 })
 
 t.test("a key that the folder sets is the owner's from then on", async t => {

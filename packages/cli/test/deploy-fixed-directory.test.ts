@@ -5,9 +5,9 @@ import type { JsonObject } from '../src/documents/json-document.ts'
 const KEEPING = { keep: ['uploads'], 'single-instance': true, release: 'sha256:1' }
 
 /** Returns the value of the key, and the number of offers. */
-function deploy(stored: JsonObject, given: JsonObject = {}, release = '0.5.0') {
+function deploy(stored: JsonObject, given: JsonObject = {}) {
   let offers = 0
-  const target = { members: [{ nodeId: 'a', release }], tell: () => void offers++ }
+  const target = { tell: () => void offers++ }
   const compose = withFixedDirectory(target, () => ({ ...KEEPING, ...given }))
   compose(stored)
   return [compose(stored)['fixed-directory'], offers]
@@ -18,16 +18,12 @@ t.test('a new token gets a fixed directory, and another one gets an offer until 
   t.strictSame(deploy(KEEPING), [undefined, 1])
   for (const stored of [{}, KEEPING]) {
     t.strictSame(deploy(stored, { 'fixed-directory': false }), [false, 0])
-    t.strictSame(deploy(stored, {}, '0.4.0'), [undefined, 0])
     for (const given of [{ keep: ['HOME'] }, { 'single-instance': false }, { image: 'shop' }])
       t.strictSame(deploy(stored, given), [undefined, 0])
   }
 })
 
-t.test("the key is recorded as Waiter's choice where all hosts know the record", async t => {
-  const recordOn = (release: string) =>
-    withFixedDirectory({ members: [{ nodeId: 'a', release }], tell: () => undefined }, () => KEEPING)({})[
-      'automatic-keys'
-    ]
-  t.strictSame([recordOn('0.5.0'), recordOn('0.6.0')], [undefined, { 'fixed-directory': true }])
+t.test("the key is recorded as Waiter's choice", async t => {
+  const body = withFixedDirectory({ tell: () => undefined }, () => KEEPING)({})
+  t.strictSame(body['automatic-keys'], { 'fixed-directory': true })
 })

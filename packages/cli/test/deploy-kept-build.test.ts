@@ -1,5 +1,4 @@
 import t from 'tap'
-import { warnOfCachedLayers } from '../src/deploy/rebuild.ts'
 import type { Files } from './support/folders.ts'
 import { planFiles } from './support/plans.ts'
 
@@ -43,15 +42,4 @@ t.test('Django without a list of packages gets Pillow for an ImageField', async 
   const files = { 'manage.py': 'import django', 'a/wsgi.py': '', 'a/models.py': 'photo = models.ImageField()' }
   t.match((await planFiles(t, files)).build, /install django pillow gunicorn$/)
   t.match((await planFiles(t, files, { stored })).build, /install django gunicorn$/)
-})
-
-t.test('--rebuild of a Dockerfile names a host that would use its cached layers', async t => {
-  const told: string[] = []
-  for (const release of ['0.4.0', '0.5.0'])
-    for (const start of [{ dockerfile: 'Dockerfile' }, { cmd: 'x' }])
-      warnOfCachedLayers({ members: [{ nodeId: 'b', release }], tell: text => told.push(text) }, { start })
-  t.strictSame(
-    told.map(text => text.split(',')[0]),
-    ['b runs Waiter 0.4.0'],
-  )
 })

@@ -9,7 +9,7 @@ import { planFolder } from './support/plans.ts'
 const FLASK = { 'app.py': 'from flask import Flask\napp = Flask(__name__)', 'requirements.txt': 'flask' }
 const EXISTING = { stored: { release: 'r', 'deploy-plan': 'Flask' } }
 
-async function fit(t: Test, files: Files, { stored = {}, images = {}, release = '0.5.0', kind = 'kubernetes' } = {}) {
+async function fit(t: Test, files: Files, { stored = {}, images = {}, kind = 'kubernetes' } = {}) {
   const directory = createFolder(t, files)
   const told: string[] = []
   const target = {
@@ -18,7 +18,6 @@ async function fit(t: Test, files: Files, { stored = {}, images = {}, release = 
     project: await readProject(directory, '.'),
     plan: await planFolder(directory, { stored }),
     stored,
-    members: [{ nodeId: 'one', release }],
     settings: { 'scheduler-config': { kind, kubernetes: { 'release-image': RELEASE_IMAGE, ...images } } },
     tell: (text: string) => told.push(text),
     fitToCluster: (body: object) => body,
@@ -31,7 +30,7 @@ t.test('only a new token with the default images gets build-tools', async t => {
   t.has(await fit(t, FLASK), { key: true })
   t.has(await fit(t, { ...FLASK, 'waiter-app.yaml': { 'build-tools': false } }), { key: false })
   const own = [{ 'release-image': 'a' }, { 'default-image': 'a' }, { 'language-images': { python: 'a' } }]
-  for (const other of [EXISTING, { release: '0.4.0' }, { kind: 'process' }, ...own.map(images => ({ images }))])
+  for (const other of [EXISTING, { kind: 'process' }, ...own.map(images => ({ images }))])
     t.equal((await fit(t, FLASK, other)).key, undefined, JSON.stringify(other))
 })
 

@@ -4,7 +4,7 @@ import type { JsonObject } from '../src/documents/json-document.ts'
 
 function deploy(volumes: readonly string[], stored: JsonObject, given: JsonObject = {}) {
   const told: string[] = []
-  const target = { token: 'shop', members: [], tell: (text: string) => void told.push(text) }
+  const target = { token: 'shop', tell: (text: string) => void told.push(text) }
   const body = withVolumes(target, volumes, () => ({ ...stored, ...given }))(stored)
   return { body, told: told.join('\n') }
 }

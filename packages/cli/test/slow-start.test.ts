@@ -10,7 +10,6 @@ async function suggest({
   startMs = 6_200,
   rolloutMs = 60_000,
   keys = {} as JsonObject,
-  release = '0.6.0',
   isRefused = false,
 }): Promise<readonly string[]> {
   const instances = [
@@ -29,7 +28,7 @@ async function suggest({
     readService: async (id: string) => (id === 'new' ? { instances: { 'active-instances': active } } : undefined),
   } as unknown as WaiterApi
   const told: string[] = []
-  const target = { api, token: 'shop', members: [{ nodeId: 'a', release }], settings: {}, tell: told.push.bind(told) }
+  const target = { api, token: 'shop', settings: {}, tell: told.push.bind(told) }
   await suggestStartingPage(target, { version: '2', ...keys }, rolloutMs)
   return told
 }
@@ -50,7 +49,6 @@ t.test('it suggests nothing that would not help, or that the user has decided', 
     'interstitial-secs': { keys: { 'interstitial-secs': 60 } },
     'always-on': { keys: { 'always-on': true } },
     internal: { keys: { internal: true } },
-    'a host would refuse the key': { release: '0.5.0' },
     'Waiter does not answer': { isRefused: true },
   }
   for (const [name, options] of Object.entries(rows)) t.strictSame(await suggest(options), [], name)

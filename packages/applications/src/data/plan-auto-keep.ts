@@ -34,8 +34,6 @@ export interface AutoKeepInput {
   readonly uploaded: readonly string[]
   /** A setting that rules out kept paths, such as `data-directory: false`. */
   readonly conflict: string | undefined
-  /** True if a host runs a release before 0.6.0, which lets kept paths hide the files of later releases. */
-  readonly hasOldHost: boolean
 }
 
 export interface FoundPath extends WrittenPlace {
@@ -43,7 +41,7 @@ export interface FoundPath extends WrittenPlace {
   readonly copies: readonly AsideRow[]
 }
 
-export type KeepObstacle = 'setting' | 'old-host' | 'limits' | 'copies' | 'silent-host' | 'kept-before'
+export type KeepObstacle = 'setting' | 'limits' | 'copies' | 'silent-host' | 'kept-before'
 
 export interface BlockedPath extends FoundPath {
   readonly obstacle: KeepObstacle
@@ -87,11 +85,10 @@ export function hasNewStore(kept: readonly WrittenPlace[], uploaded: readonly st
 function findObstacle(
   found: FoundPath,
   added: readonly FoundPath[],
-  { places, conflict, uploaded, keep, taken, dropped, isComplete, hasOldHost }: AutoKeepInput,
+  { places, conflict, keep, taken, dropped, isComplete }: AutoKeepInput,
 ): KeepObstacle | undefined {
-  const { path, copies, shared } = found
+  const { path, copies } = found
   if (conflict !== undefined) return 'setting'
-  if (hasOldHost && (hasCode(path, uploaded) || (shared && !isClearlyData(found)))) return 'old-host'
   // Hosts report no more places than that, so a full list may be incomplete.
   if (!isKeepable(path) || Math.max(keep.length + added.length, places.length) >= KEPT_PATHS_MAX) return 'limits'
   if (copies.length === 0) return isComplete ? undefined : 'silent-host'
@@ -110,15 +107,7 @@ function describeContent({ digests = {} }: AsideRow, path: string): string {
     .join()
 }
 
-function findPaths({
-  places,
-  entries,
-  keep,
-  dropped,
-  uploaded,
-  conflict,
-  hasOldHost,
-}: AutoKeepInput): readonly FoundPath[] {
+function findPaths({ places, entries, keep, dropped, uploaded, conflict }: AutoKeepInput): readonly FoundPath[] {
   const present = entries.filter(({ place, state }) => place === 'code' && state !== 'dropped')
   // A host that has crashed, or is slow to look, has noticed nothing, but it still lists the directory.
   const listed = present
@@ -132,7 +121,7 @@ function findPaths({
     .map((path): WrittenPlace => ({ ...describeByName(path), holds: judgeFiles([`${path}/any.db`]) }))
   const unkept = mergePlaces([...places, ...listed, ...earlier])
     .flatMap(place => narrow(place, uploaded))
-    .map(place => (hasOldHost || uploaded.length === 0 ? place : widenUpload(place, uploaded)))
+    .map(place => (uploaded.length === 0 ? place : widenUpload(place, uploaded)))
     .flatMap(place => splitAroundKept(place, keep))
   return mergePlaces(unkept)
     .filter(({ path, files }) => !keep.some(one => liesIn(path, one)) && !files.every(isDerived))

@@ -125,19 +125,19 @@ export function withoutForgotten(queue: DeploymentQueue, nowMs: Millis): Deploym
 }
 
 /** Names the code of a token. Changes of other keys do not disturb a deployment, which keeps them. */
-export function codeOf(token: PreviousToken | undefined): string {
+function codeOf(token: PreviousToken | undefined): string {
   return token === undefined ? '' : md5(JSON.stringify([token.release, token.image, token.version]))
 }
 
 /** Describes the write that has given the token other code than the expected ones, and than the deployment's own. */
-export function findForeignWrite(expected: readonly string[], { before, after }: TokenChange): string | undefined {
+function findForeignWrite(expected: readonly string[], { before, after }: TokenChange): string | undefined {
   if (isExpected([...expected, codeOf(after)], before)) return undefined
   if (before === undefined) return 'the token has been deleted'
   return `the token has got ${nameVersion(before)}, and was last written by ${before['last-update-user']}`
 }
 
 /** Explains why a deployment may not write. */
-export function explainOvertaken(cause: string): string {
+function explainOvertaken(cause: string): string {
   return `This deployment is out of date. Meanwhile, ${cause}. To replace that, deploy again.`
 }
 

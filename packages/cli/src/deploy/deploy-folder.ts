@@ -24,7 +24,7 @@ import { fitToPodImages } from './pod-images.ts'
 import { adviseOnData, fitToProduction } from './production/fit-to-production.ts'
 import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
-import { markRebuild, warnOfCachedLayers } from './rebuild.ts'
+import { markRebuild } from './rebuild.ts'
 import type { Report } from './report.ts'
 import { type DeployOptions, type NewVersion, serve } from './serve.ts'
 import { serveTrial } from './trial.ts'
@@ -77,7 +77,6 @@ export async function deployFolder(
     openTarget(context, token),
     readGitCommit(project.directory, io.environment),
   ])
-  if (options.rebuild === true) warnOfCachedLayers(opened, plan)
   const planned = { ...opened, project, plan: planFor(opened), flagKeys, commit }
   let target = await settlePlan({ ...planned, plan: await fitToProduction(planned, options.detect === true) })
   target = { ...target, plan: fitToPodImages(target) }

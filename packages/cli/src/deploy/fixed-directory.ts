@@ -1,7 +1,5 @@
-import { findMemberLacking } from '@waiter/services'
 import { admitsFixedDirectory, hasOnlyAutomaticData } from '@waiter/services/data'
 import { APP_FILE } from '../documents/app-file.ts'
-import type { JsonObject } from '../documents/json-document.ts'
 import { AUTOMATIC } from './auto-keep/keys.ts'
 import type { Target } from './target.ts'
 import type { Compose } from './write-version.ts'
@@ -12,22 +10,16 @@ const OFFER =
   `and to run every release at one path, write in ${APP_FILE}: ${KEY}: true (false ends this hint)`
 
 /** Gives a new token with kept paths a fixed directory, and offers it for another token. */
-export function withFixedDirectory({ members, tell }: Pick<Target, 'members' | 'tell'>, compose: Compose): Compose {
+export function withFixedDirectory({ tell }: Pick<Target, 'tell'>, compose: Compose): Compose {
   let hasTold = false
   return stored => {
     const body = compose(stored)
-    if (body[KEY] !== undefined || !admitsFixedDirectory(body) || findMemberLacking(members, '0.5.0')) return body
+    if (body[KEY] !== undefined || !admitsFixedDirectory(body)) return body
     if (Object.keys(stored).length === 0)
-      return members.length === 0
-        ? body
-        : { ...body, [KEY]: true, ...(!findMemberLacking(members, '0.6.0') && recordChoice(body)) }
+      return { ...body, [KEY]: true, [AUTOMATIC]: { ...Object(body[AUTOMATIC]), [KEY]: true } }
     // In a path that Waiter chose, the owner need not know of links.
     if (!hasTold && !hasOnlyAutomaticData(body)) tell(OFFER)
     hasTold = true
     return body
   }
-}
-
-function recordChoice({ [AUTOMATIC]: record }: JsonObject): JsonObject {
-  return { [AUTOMATIC]: { ...Object(record), [KEY]: true } }
 }

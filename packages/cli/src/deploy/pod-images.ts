@@ -1,5 +1,5 @@
 // Compares what a build needs with what the default images on Kubernetes have.
-import { DEFAULT_PYTHON, findLanguage, findMemberLacking, RELEASE_IMAGE } from '@waiter/services'
+import { DEFAULT_PYTHON, findLanguage, RELEASE_IMAGE } from '@waiter/services'
 import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
@@ -25,7 +25,7 @@ type OpenedTarget = FolderTarget & { readonly stored: JsonObject }
  * @throws WaiterError if the build is sure to fail in its image, and the folder has no other plan
  */
 export function fitToPodImages(target: OpenedTarget): Plan {
-  const { plan, project, stored, settings, members, tell } = target
+  const { plan, project, stored, settings, tell } = target
   if (plan.build === undefined) return plan
   const body = inherit(composeFor(target, stored), settings)
   const platform = findKubernetes(body, settings)
@@ -36,7 +36,7 @@ export function fitToPodImages(target: OpenedTarget): Plan {
   const isOfficial =
     platform['release-image'] === RELEASE_IMAGE && !objectOf(platform, 'language-images')[language ?? '']
   if (!isOfficial) return fitted
-  const getsKey = Object.keys(stored).length === 0 && members.length > 0 && !findMemberLacking(members, '0.5.0')
+  const getsKey = Object.keys(stored).length === 0
   const hasTools = (body[KEY] ?? getsKey) === true
   const lack = explainAbsentRuntime(plan) ?? (hasTools ? undefined : explainAbsentTools(target, body))
   if (lack !== undefined && plan.fallback === undefined) throw cliError('refused', lack)

@@ -31,7 +31,7 @@ export interface MadeRelease {
 }
 
 const BAD_REQUEST = 400
-/** With this file in the upload, hosts of every release take a rebuild for a new build. */
+/** With this file in the upload, hosts take a rebuild for a new build. */
 const REBUILD_FILE = '.waiter/rebuilt-at'
 
 /** Packs, uploads and builds the folder. The token is not changed. */
@@ -59,10 +59,7 @@ export async function makeRelease(target: FolderTarget, stored: JsonObject): Pro
   const uploaded = await uploadArchive(api, token, archive, tell).finally(archive.close)
   if (!uploaded) tell('The cluster has these files already.')
   if (recipe === undefined) return { release: archive.id, uploaded, built: false }
-  const { buildSecrets } = project.file
-  // A router of 0.3.0 refuses the key, even with an empty list.
-  const secrets = buildSecrets?.length ? buildSecrets : undefined
-  // Earlier routers refuse an unknown key of the request, but ignore one of its description.
+  const secrets = project.file.buildSecrets?.length ? project.file.buildSecrets : undefined
   const described = { ...description, 'deploy-commit': target.commit, 'deploy-versions': { python: plan.python } }
   const request = { token, source: archive.id, ...recipe, description: described, mem, secrets }
   const { release, isCached, port, volumes } = await runBuild(api, request, {

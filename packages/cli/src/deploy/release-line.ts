@@ -1,6 +1,5 @@
 // A Procfile's `release` line becomes `release-cmd`. Tokens that cannot have that key, or have done without it so far,
 // get the line as a part of `cmd`.
-import { findKey, findUnknown } from '@waiter/services'
 import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
@@ -25,7 +24,6 @@ export async function settleReleaseLine(target: FolderTarget, stored: JsonObject
 }
 
 async function allowsKey(target: FolderTarget, description: JsonObject): Promise<boolean> {
-  if (findUnknown([findKey(RELEASE_CMD)!], target.members).length > 0) return false
   // The key makes a token private, so requests could no longer choose among several services.
   if (description['run-as-user'] === '*' || description['allowed-params'] !== undefined) return false
   return (await findPlatformRefusal(target, description, false)) === undefined

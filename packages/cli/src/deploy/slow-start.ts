@@ -1,6 +1,5 @@
 // After a slow start, `waiter deploy` suggests the key `starting-page`.
 import { WaiterError } from '@waiter/base'
-import { findMemberLacking } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { type Json, listOf, objectOf, textOf } from '../http/waiter-api.ts'
 import { ask } from '../status/status-api.ts'
@@ -16,13 +15,12 @@ const SLOW_START_MS = 3_000
  * @param rolloutMs how long the version took to serve. That includes release steps and waits, so it is only a limit.
  */
 export async function suggestStartingPage(
-  target: Pick<Target, 'api' | 'token' | 'members' | 'settings' | 'tell'>,
+  target: Pick<Target, 'api' | 'token' | 'settings' | 'tell'>,
   body: JsonObject,
   rolloutMs: number,
 ): Promise<void> {
-  const { token, members, settings, tell } = target
+  const { token, settings, tell } = target
   if (rolloutMs < SLOW_START_MS || !couldUsePage(inherit(body, settings))) return
-  if (members.length === 0 || findMemberLacking(members, '0.6.0') !== undefined) return
   const startMs = await readStartMs(target, String(body['version'])).catch((error: unknown) => {
     if (!(error instanceof WaiterError)) throw error
   })

@@ -1,7 +1,7 @@
 // A trial is a version that is deployed to a tag alone. It takes no turn, because it does not write the token.
 import { releaseStepOf } from '@waiter/applications'
 import { quoteWord } from '@waiter/base'
-import { findMemberLacking, type PreviousToken, TAGS_PER_TOKEN_MAX } from '@waiter/services'
+import { type PreviousToken, TAGS_PER_TOKEN_MAX } from '@waiter/services'
 import type { TagEntry } from '@waiter/status'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
@@ -63,15 +63,13 @@ export async function serveTrial(
 
 /** Refuses before the build what the cluster would refuse after it. */
 async function checkTrial(
-  { api, token, members, stored, tell }: OpenedTarget,
+  { api, token, stored, tell }: OpenedTarget,
   name: string,
   description: JsonObject,
 ): Promise<void> {
   const refuse = (message: string): Error => cliError('refused', printable(message))
   if (isNewToken(stored))
     throw refuse(`A trial runs beside a token's version, and ${token} has none. Deploy without --tag first.`)
-  const old = findMemberLacking(members, '0.6.0')
-  if (old !== undefined) throw refuse(`${old.nodeId} runs Waiter ${old.release}, which lacks tags. Upgrade it.`)
   if ([stored, description].some(body => body['single-instance'] === true))
     throw refuse(
       `With single-instance, no trial can run beside the version of ${token}. To try the code as another token, with data of its own, use --name NAME instead of --tag.`,

@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as wait } from 'node:timers/promises'
-import { codeOf, explainOvertaken, findForeignWrite, RENEW_MS } from '@waiter/applications'
-import { WaiterError } from '@waiter/base'
-import { FEATURES_SINCE, lacks, type PreviousToken, shortCommitId } from '@waiter/services'
+import { RENEW_MS } from '@waiter/applications'
+import { shortCommitId } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
 import type { ApiRequest } from '../http/messages.ts'
@@ -13,12 +12,9 @@ import type { Target } from './target.ts'
 
 /** The place of a deployment among those of its token. */
 export interface Turn {
-  /** Undefined if the cluster keeps no order, because one of its nodes runs an earlier release. */
-  readonly id: string | undefined
+  readonly id: string
   /** Waits until the deployments that began earlier have ended. @throws WaiterError if this one is out of date */
   wait(): Promise<void>
-  /** Checks a write if the cluster cannot. @throws WaiterError if the deployment is out of date */
-  check(stored: JsonObject | undefined, body: JsonObject): void
   /** Lets the next deployment go on. It may be called again, and does not fail. */
   end(): Promise<void>
 }
@@ -35,37 +31,22 @@ const WAIT_SECS_MAX = 7_200
 const RENEW_MS_MAX = 5_000
 /** The cluster notices by itself that a command has gone, so the end is not worth a long wait. */
 const END_MS_MAX = 2_000
-const NOT_FOUND = 404
 
 /** Begins a deployment. The cluster checks here whether the user may write the description. */
 export async function beginTurn(
-  target: Target & { readonly stored: JsonObject },
+  target: Target,
   begun: { readonly description: JsonObject; readonly commit?: string | undefined },
 ): Promise<Turn> {
-  const { api, token, tell, members, stored } = target
-  if (members.some(({ release }) => lacks(release, FEATURES_SINCE.deployments))) return withoutOrder(stored)
+  const { api, token, tell } = target
   const id = randomUUID()
   const path = `/token-deployments?${new URLSearchParams({ token, id })}`
-  try {
-    await withRetries(tell, () => api.call({ method: 'POST', path, body: JSON.stringify(begun) }))
-  } catch (error) {
-    // A router without a control node is no member, so its release is not known beforehand.
-    if (isOfEarlierRouter(error)) return withoutOrder(stored)
-    throw error
-  }
+  await withRetries(tell, () => api.call({ method: 'POST', path, body: JSON.stringify(begun) }))
   return keepPlace(target, id, path)
 }
 
 function keepPlace({ api, tell }: Target, id: string, path: string): Turn {
   const renewal: ApiRequest = { method: 'PUT', path, readTimeoutMs: RENEW_MS_MAX }
-  const renew = async (): Promise<readonly Ahead[]> => {
-    try {
-      return ((await api.call(renewal)) as { readonly ahead: readonly Ahead[] }).ahead
-    } catch (error) {
-      // Behind a load balancer, the next call may reach an upgraded router again.
-      throw isOfEarlierRouter(error) ? cliError('unreachable', 'A router of an earlier release has answered.') : error
-    }
-  }
+  const renew = async () => ((await api.call(renewal)) as { readonly ahead: readonly Ahead[] }).ahead
   // A refusal is reported by `wait`, or by the write.
   const timer = setInterval(() => void renew().catch(() => undefined), RENEW_MS).unref()
   let ended: Promise<unknown> | undefined
@@ -80,7 +61,6 @@ function keepPlace({ api, tell }: Target, id: string, path: string): Turn {
       }
       throw cliError('notDone', 'The deployments that began earlier have not ended within two hours.')
     },
-    check: () => undefined,
     end: async () => {
       clearInterval(timer)
       ended ??= Promise.race([
@@ -90,26 +70,6 @@ function keepPlace({ api, tell }: Target, id: string, path: string): Turn {
       await ended
     },
   }
-}
-
-/** Without an order nobody waits, but a deployment still does not replace code that was written after it began. */
-function withoutOrder(atBeginning: JsonObject): Turn {
-  const expected = [codeOf(Object.keys(atBeginning).length === 0 ? undefined : (atBeginning as PreviousToken))]
-  return {
-    id: undefined,
-    wait: async () => undefined,
-    check: (stored, body) => {
-      const change = { before: stored as PreviousToken | undefined, after: body as PreviousToken }
-      const foreign = findForeignWrite(expected, change)
-      if (foreign !== undefined) throw new WaiterError(explainOvertaken(foreign), { code: OVERTAKEN })
-    },
-    end: async () => undefined,
-  }
-}
-
-/** The endpoint itself never answers 404. */
-function isOfEarlierRouter(error: unknown): boolean {
-  return error instanceof WaiterError && error.status === NOT_FOUND
 }
 
 function describeWait({ user, began, commit }: Ahead, others: number): string {

@@ -1,6 +1,5 @@
 import { listLastingVolumes } from '@waiter/applications'
 import { quoteWord } from '@waiter/base'
-import { findMemberLacking } from '@waiter/services'
 import { isKeepable, KEPT_PATHS_MAX, liesIn } from '@waiter/services/data'
 import type { JsonObject } from '../documents/json-document.ts'
 import type { Target } from './target.ts'
@@ -10,7 +9,7 @@ const FROZEN = 'Later images cannot change the files there. If they are code, se
 
 /** Keeps the `VOLUME`s of an image for a new token. For another token, it names those that are not kept. */
 export function withVolumes(
-  { token, members, tell }: Pick<Target, 'token' | 'members' | 'tell'>,
+  { token, tell }: Pick<Target, 'token' | 'tell'>,
   volumes: readonly string[],
   compose: Compose,
 ): Compose {
@@ -21,7 +20,7 @@ export function withVolumes(
   let hasTold = false
   return stored => {
     const given = compose(stored)
-    const mayKeep = Object.keys(stored).length === 0 && admitsKeep(given) && !findMemberLacking(members, '0.4.0')
+    const mayKeep = Object.keys(stored).length === 0 && admitsKeep(given)
     const added = mayKeep && keepable.length > 0 && { keep: keepable, 'data-directory': true, 'single-instance': true }
     const body: JsonObject = { ...added, ...given }
     const keep = Array.isArray(body['keep']) ? body['keep'].map(String) : undefined

@@ -3,7 +3,6 @@ import type { GitCommit } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import { isCommitRefused } from '../http/causes.ts'
 import type { StoredToken } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { chooseTarget } from '../lookup/find.ts'
@@ -77,24 +76,16 @@ export async function writeVersion(
     const stored = await api.readToken(token)
     const before = bodyOf(stored, user)
     const composed = compose(before ?? {})
-    turn.check(before, composed)
     const changes = computeChanges(withoutSystemKeys(before ?? {}), composed)
     if (stored !== undefined && changes.length === 0) {
       // The cluster must learn of this deployment too, so that an earlier one cannot replace its code.
-      const { etag } =
-        turn.id === undefined ? stored : await api.writeToken(token, composed, stored.etag, undefined, turn.id)
+      const { etag } = await api.writeToken(token, composed, stored.etag, undefined, turn.id)
       tell('Nothing has changed.')
       return { result: 'unchanged', etag, body: composed, clusterUrl: stored.clusterUrl }
     }
-    // A node that keeps no order does not know the key either.
-    const body = withCommit(composed, turn.id === undefined ? undefined : commit)
+    const body = withCommit(composed, commit)
     if (stored?.hasTags) warn(await checkTags(target, body))
-    const send = (sent: JsonObject) => api.writeToken(token, sent, stored?.etag ?? '', undefined, turn.id)
-    const { etag, warnings, clusterUrl } = await send(body).catch(error => {
-      // During an upgrade, a load balancer may send this one call to a router of an earlier release.
-      if (!isCommitRefused(error)) throw error
-      return send(withCommit(body, undefined))
-    })
+    const { etag, warnings, clusterUrl } = await api.writeToken(token, body, stored?.etag ?? '', undefined, turn.id)
     tell(`${before === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
     showChanges(io, before === undefined ? changes.filter(({ path }) => path[0] !== 'cmd') : changes)
     warn([...warnings, ...warnOfLostSecrets(stored, body, user)])

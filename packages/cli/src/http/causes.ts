@@ -1,10 +1,9 @@
 // Reads the cause of a failure from Waiter's answer. Only this file may match Waiter's sentences, and only for releases
 // that send no typed cause. Their wording is fixed, so do not update these patterns when a message changes.
-import { WaiterError } from '@waiter/base'
+import type { WaiterError } from '@waiter/base'
 import type { StatusRow } from '@waiter/status'
 
 const EXIT_NOT_FOUND = 127
-const BAD_REQUEST = 400
 
 /** Returns true if the shell of a failed build has not found a program. Releases up to 0.4.0 send no exit code. */
 export function lacksProgram({ details, message }: WaiterError): boolean {
@@ -16,9 +15,4 @@ export function lacksProgram({ details, message }: WaiterError): boolean {
 export function lacksCommand(row: Pick<StatusRow, 'cause' | 'reason' | 'missing-parameters'>): boolean {
   if (row.cause !== 'invalid-token') return false
   return row['missing-parameters']?.includes('cmd') ?? /\bcmd must be/.test(row.reason)
-}
-
-/** Returns true if a router does not know the key `deploy-commit`. Only releases before 0.4.0 refuse it. */
-export function isCommitRefused(error: unknown): boolean {
-  return error instanceof WaiterError && error.status === BAD_REQUEST && error.message.includes('deploy-commit')
 }

@@ -1,6 +1,6 @@
 import { type BlockedPath, type FoundPath, type KeepObstacle, renderKeepCommand } from '@waiter/applications'
 import { formatBytes, quoteWord } from '@waiter/base'
-import { KEPT_PATHS_MAX, liesIn, listDroppedPaths } from '@waiter/services/data'
+import { KEPT_PATHS_MAX, listDroppedPaths } from '@waiter/services/data'
 import { APP_FILE } from '../../documents/app-file.ts'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { nameSome, printable } from '../../output/printable.ts'
@@ -16,20 +16,14 @@ export interface Circumstances {
   readonly token: string
   /** The paths that the token keeps already. `keep: []` would drop them, so it is advised only if there are none. */
   readonly keep: readonly string[]
-  readonly uploaded: readonly string[]
   readonly conflict: string | undefined
-  readonly hasOldHost: boolean
 }
 
-export function explainAdded(added: readonly FoundPath[], { keep, uploaded, hasOldHost }: Circumstances): string {
+export function explainAdded(added: readonly FoundPath[], { keep }: Circumstances): string {
   const paths = added.map(({ path }) => path)
-  const hidden = uploaded.filter(
-    file => !/(?:^|\/)\.(?!htaccess$)[^/]*$/.test(file) && paths.some(path => liesIn(file, path)),
-  )
   return [
     `The application has written files beside its code, such as ${nameSome(added.flatMap(({ files }) => files))}.`,
     `From this version on, the token keeps ${nameSome(paths)}.`,
-    ...(hidden.length === 0 || !hasOldHost ? [] : [`The server's files take the place of your ${nameSome(hidden)}.`]),
     keep.length === 0
       ? UNDO
       : `To undo that, write in ${APP_FILE}:\n  ${AUTO_KEEP}: false\n  keep: ${JSON.stringify(keep)}`,
@@ -71,7 +65,6 @@ function explainObstacle({ path, copies, obstacle }: BlockedPath, { token, confl
     )
   const texts: Record<KeepObstacle, string> = {
     setting: `Waiter cannot keep them while the token has ${conflict}. Remove that setting.`,
-    'old-host': `${path} also has code, which a host before Waiter 0.6.0 would never update. Upgrade all hosts, or move the code out of ${path}.`,
     limits: `keep takes at most ${KEPT_PATHS_MAX} paths, with short and plain names, and ${path} does not fit. List the directories with data under keep in ${APP_FILE}.`,
     copies: `The data is in several directories. Choose the copy of ${path} to keep (the newest may be empty):${choices.join('')}`,
     'kept-before': `The data directory has an earlier copy of ${path}. To go on with that copy:\n  ${command}\nTo list the other copies and bring one back:\n  waiter data recover ${quoteWord(token)}`,

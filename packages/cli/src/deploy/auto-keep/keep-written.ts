@@ -13,7 +13,7 @@ import type { Target } from '../target.ts'
 import { keepOf, warnOfFiles } from '../temporary-files.ts'
 import type { Compose } from '../write-version.ts'
 import { explainAdded, explainBlocked, SINGLE_CHOSEN, STORE_SHARED } from './explain.ts'
-import { AUTO_KEEP, findKeepConflict, findWish, hasOldHost, isOwnProcess, withChosenPaths } from './keys.ts'
+import { AUTO_KEEP, findKeepConflict, findWish, isOwnProcess, withChosenPaths } from './keys.ts'
 
 export interface KeptFiles {
   readonly compose: Compose
@@ -59,8 +59,7 @@ export async function keepWrittenFiles(
     token,
     uploaded,
     keep: keepOf(body) ?? [],
-    conflict: findKeepConflict(body, target),
-    hasOldHost: hasOldHost(target),
+    conflict: findKeepConflict(body),
   }
   const { added, blocked } = planAutoKeep({
     ...circumstances,

@@ -1,5 +1,4 @@
 // The keys with which a deployment keeps paths by itself, and the record that tells them from the owner's.
-import { findMemberLacking } from '@waiter/services'
 import {
   findWishForInstances,
   fitSingleInstance,
@@ -23,12 +22,7 @@ export const AUTOMATIC = 'automatic-keys'
 export const UNDO = `If nothing needs keeping, write in ${APP_FILE}:\n  keep: []\n  data-directory: false\n  single-instance: false`
 const SINGLE = 'single-instance'
 
-type Cluster = Pick<Target, 'members' | 'settings'>
-
-/** Earlier releases neither share a path that Waiter chose, nor know the record. */
-export function hasOldHost({ members }: Cluster): boolean {
-  return members.length === 0 || findMemberLacking(members, '0.6.0') !== undefined
-}
+type Cluster = Pick<Target, 'settings'>
 
 /** Adds paths that Waiter has chosen, and the keys that they need. The owner's keys stay as they are. */
 export function withChosenPaths(
@@ -38,7 +32,6 @@ export function withChosenPaths(
   cluster: Cluster,
 ): JsonObject {
   const keep = joinKeptPaths(keepOf(body) ?? [], paths)
-  if (hasOldHost(cluster)) return { 'data-directory': true, [SINGLE]: true, ...body, keep }
   const isSingle = body[SINGLE] === true || (needsSingle && !findWish(body, cluster))
   const chosen = {
     ...(body['data-directory'] === undefined && { 'data-directory': true }),
@@ -98,11 +91,9 @@ export function findWish(body: JsonObject, { settings }: Cluster): string | unde
 }
 
 /** Names a setting that rules out further kept paths. A traffic split needs the old version, which would have to stop. */
-export function findKeepConflict(body: JsonObject, cluster: Cluster): string | undefined {
+export function findKeepConflict(body: JsonObject): string | undefined {
   if (body['run-as-user'] === '*') return 'run-as-user: *'
   if (body['data-directory'] === false) return 'data-directory: false'
   if (body['allowed-params'] !== undefined) return 'allowed-params'
-  if (Number(Object(body['traffic-split']).percent) < 100) return 'traffic-split'
-  if (!hasOldHost(cluster)) return undefined
-  return body[SINGLE] === false ? `${SINGLE}: false` : findWish(body, cluster)
+  return Number(Object(body['traffic-split']).percent) < 100 ? 'traffic-split' : undefined
 }

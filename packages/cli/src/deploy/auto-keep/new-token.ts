@@ -1,4 +1,3 @@
-import { findMemberLacking } from '@waiter/services'
 import { warnOfSharedFiles } from '@waiter/services/data'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { ask } from '../../status/status-api.ts'
@@ -17,19 +16,14 @@ export async function withAutoKeep(
   target: FolderTarget & { readonly stored: JsonObject },
   findPaths: (keys: JsonObject) => readonly string[],
 ): Promise<Plan> {
-  const { api, token, plan, project, stored, members, settings, tell } = target
-  if (
-    (stored['release'] !== undefined && !runsSite(stored)) ||
-    members.length === 0 ||
-    findMemberLacking(members, '0.5.0')
-  )
-    return plan
+  const { api, token, plan, project, stored, settings, tell } = target
+  if (stored['release'] !== undefined && !runsSite(stored)) return plan
   const body = composeFor(target, stored)
   if (body[AUTO_KEEP] === false || !isOwnProcess(body, settings)) return plan
   const keys = { [AUTO_KEEP]: true }
   // A project's own build may make a database that every release has to replace.
   const hasOwnBuild = typeof project.file.build === 'string' || /\brun build\b/.test(plan.build ?? '')
-  const mayKeep = body['keep'] === undefined && !hasOwnBuild && findKeepConflict(body, target) === undefined
+  const mayKeep = body['keep'] === undefined && !hasOwnBuild && findKeepConflict(body) === undefined
   const paths = mayKeep ? findPaths(body) : []
   if (paths.length === 0) return addDefaults(plan, keys)
   // If a deleted token of this name has left files, the host would start with them, or wait for a choice.
