@@ -174,7 +174,7 @@ export {
 export { computeInstanceEnvironment } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export { describeOversize, findOversize } from './description/oversize.ts'
-export { digestKeyOf, type PinnedVersion, pinnedVersionOf } from './description/pinned-version.ts'
+export { ordinaryIdOf, type PinnedVersion, pinnedVersionOf } from './description/pinned-version.ts'
 export { inspectPodParameters } from './description/pod-parameters.ts'
 export {
   CONFIG_TOKEN_VARIABLE,

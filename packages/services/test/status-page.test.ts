@@ -48,7 +48,7 @@ t.test('M6 a rollback to a version without the status page still passes health c
   t.equal(find('new', record), undefined)
   t.equal(find('next', record), undefined)
   t.equal(find('old', noteStatusPage(record, 'old', true)), undefined, 'unless it has it by now')
-  t.equal(noteStatusPage(record, 'old', false).without, record.without, 'nothing new is nothing to write')
+  t.strictSame(noteStatusPage(record, 'old', false), record, 'nothing new is nothing to write')
   let crowded = record
   for (let version = 0; version < 100; version++) crowded = noteStatusPage(crowded, `v${version}`, false)
   t.equal(crowded.without.length, 8)

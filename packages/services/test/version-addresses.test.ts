@@ -3,12 +3,12 @@ import {
   createSimpleEntitlements,
   decideTokenDelete,
   descriptionKey,
-  digestKeyOf,
   endTag,
   explainUnpinned,
   findVersion,
   joinVersionName,
   keptWritesOf,
+  ordinaryIdOf,
   pinnedVersionOf,
   planPromotion,
   refuseAddress,
@@ -103,7 +103,7 @@ t.test('an earlier version runs as a service of its own, with the present access
   t.strictSame(pinnedVersionOf(old.core), { token: 'shop', id, runsReleaseStep: false })
   t.strictSame(old.reference, [{ token: `^SERVICE-ID#${old.serviceId}`, version: '' }], 'no token leads to it')
   const ordinary = resolved({ tokens: { shop: first }, host: 'shop' })
-  t.equal(digestKeyOf(old.definition), ordinary.serviceId, 'it keeps the digest of its image')
+  t.equal(ordinaryIdOf(old.definition), ordinary.serviceId, 'it keeps the digest of its image')
   const latest = resolved({ tokens: { shop }, host: 'shop' })
   t.equal(resolved(ask(shop, versionIdOf(shop))).serviceId, latest.serviceId, 'the latest version runs only once')
   t.equal(resolved({ tokens: { shop }, host: 'shop.localhost', hostSelector: id }).serviceId, old.serviceId)

@@ -7,6 +7,7 @@ import {
   type Descriptor,
   findWithdrawal,
   type OverridesRecord,
+  pinnedVersionOf,
   RAW_SERVICE_ID_PREFIX,
   ReferenceHistory,
   type RolloutRecord,
@@ -165,11 +166,14 @@ export class ServiceVersions {
   }
 
   /**
-   * Returns the existing tokens that refer to a service: empty if it is used on the fly, undefined if none is known.
+   * Returns the existing tokens that refer to a service, or whose version it pins. The list is empty if the service is
+   * used on the fly, and undefined if no token is known.
    */
-  tokensOf({ references }: ManagedService): readonly TokenRecord[] | undefined {
+  tokensOf({ definition, references }: ManagedService): readonly TokenRecord[] | undefined {
     if (references.isOnTheFly) return []
-    const tokens = references.tokenNames.flatMap(name => this.#knowledge.findLive(name) ?? [])
+    const pinned = pinnedVersionOf(definition.core)
+    const names = pinned === undefined ? references.tokenNames : [pinned.token]
+    const tokens = names.flatMap(name => this.#knowledge.findLive(name) ?? [])
     return tokens.length === 0 ? undefined : tokens
   }
 
@@ -349,6 +353,7 @@ export class ServiceVersions {
       this.rollouts.invalidate(service)
       this.#state.touch(service)
     }
+    for (const service of this.pinned.of(token)) this.#commands.chooseScaling(service)
     this.pinned.tokenChanged(token)
     this.#statusPages.prune(token)
     this.#use.tokenChanged(token)

@@ -4,6 +4,7 @@ import {
   findStatusPage,
   isHealthCheckUrlChosen,
   noteStatusPage,
+  pinnedVersionOf,
   STORE_PREFIXES,
   type StatusPage,
   type StatusPageRecord,
@@ -75,13 +76,14 @@ export class StatusPages {
   find(service: ManagedService): StatusPage | undefined {
     const { id, definition, references } = service
     const shown = this.#shown.get(id)
-    const tokens = tokensOf(service)
+    const pinned = pinnedVersionOf(definition.core)
+    const tokens = pinned === undefined ? references.tokenNames : [pinned.token]
     // Whether the health check page exists is stored per token. So until the tokens of a running service are known,
     // keep the value in the definition that the scheduler listed.
-    const isKnown = this.#mirror.isSynced && (tokens.size > 0 || references.isOnTheFly)
+    const isKnown = this.#mirror.isSynced && (tokens.length > 0 || references.isOnTheFly)
     if (shown === undefined && !isKnown) return definition.statusPage
     if (shown) return undefined
-    const records = [...tokens].flatMap(token => this.#mirror.find(token) ?? [])
+    const records = tokens.flatMap(token => this.#mirror.find(token) ?? [])
     if (shown === false) records.push(noteStatusPage(undefined, id, false))
     return findStatusPage({ serviceId: id, core: definition.core, config: this.#state.options.services, records })
   }
@@ -102,12 +104,12 @@ export class StatusPages {
 
   /**
    * Stores, for each of the service's tokens, whether it serves the default health check page. Call it again when the
-   * service gains tokens.
+   * service gains tokens. No token refers to a pinned service, so a trial changes nothing for the token's own versions.
    */
   remember(service: ManagedService): void {
     const isFound = this.#shown.get(service.id)
     if (isFound === undefined) return
-    for (const token of tokensOf(service)) {
+    for (const token of service.references.tokenNames) {
       const known = this.#mirror.find(token)
       const isNews = JSON.stringify(noteStatusPage(known, service.id, isFound)) !== JSON.stringify(known)
       if (!isNews || !this.#knowledge.hasToken(token)) continue
@@ -127,8 +129,4 @@ export class StatusPages {
   pruneAll(): void {
     for (const [token] of [...this.#mirror.entries()]) this.prune(token)
   }
-}
-
-function tokensOf({ references }: ManagedService): ReadonlySet<string> {
-  return new Set(references.sourceTokens.flat().map(({ token }) => token))
 }

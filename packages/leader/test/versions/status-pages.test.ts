@@ -1,4 +1,4 @@
-import type { StatusPage } from '@waiter/services'
+import { RAW_SERVICE_ID_PREFIX, type ServiceDefinition, type StatusPage } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { LeaderWorld, service } from '../support/leader-world.ts'
 import { TOKEN } from '../support/model-router.ts'
@@ -16,8 +16,31 @@ async function world(t: Test): Promise<LeaderWorld> {
 }
 
 /** A request starts a service, whose instance becomes healthy with this status. @returns what its scheduler was told first */
-async function start(w: LeaderWorld, name: string, status: number): Promise<StatusPage | undefined> {
-  const definition = service(name)
+function start(w: LeaderWorld, name: string, status: number): Promise<StatusPage | undefined> {
+  return startService(w, service(name), status)
+}
+
+/** Returns the pinned service of a version. */
+function pinned(name: string): ServiceDefinition {
+  const env = { WAITER_CONFIG_TOKEN: TOKEN, WAITER_PINNED_VERSION: '0123456789', WAITER_PINNED_FROM: service(name).id }
+  return service(`pinned-${name}`, { env })
+}
+
+/** Does the same as `start` through the address of a version. */
+async function startPinned(w: LeaderWorld, name: string, status: number): Promise<StatusPage | undefined> {
+  const [router, definition] = [w.routers[0]!, pinned(name)]
+  const { sourceTokens } = router
+  router.sourceTokens = [{ token: RAW_SERVICE_ID_PREFIX + definition.id, version: '' }]
+  const told = await startService(w, definition, status)
+  router.sourceTokens = sourceTokens
+  return told
+}
+
+async function startService(
+  w: LeaderWorld,
+  definition: ServiceDefinition,
+  status: number,
+): Promise<StatusPage | undefined> {
   w.routers[0]?.request(definition)
   await w.quiesce()
   const told = w.scheduler.services.get(definition.id)?.definition.statusPage
@@ -53,7 +76,11 @@ t.test('once a version has the page, the next ones must have it; older ones may 
   t.equal(await start(w, 'v3', 200), undefined)
   t.equal(pageOf(w, 'v1'), 'missing', 'what runs without the page goes on')
   const { value = '{}' } = (await w.store.get(KEY)) ?? {}
-  t.strictSame(JSON.parse(value), { exists: true, without: [service('v1').id] })
+  t.strictSame(JSON.parse(value), {
+    exists: true,
+    without: [service('v1').id],
+    with: [service('v2').id, service('v3').id],
+  })
 })
 
 t.test('detects nothing if the page is configured, and keeps no records of deleted tokens', async t => {
@@ -94,4 +121,40 @@ t.test('401 of an application without a status page is no error while it starts'
   await w.quiesce()
   t.equal(w.view(service('api').id)?.summary.problem, null)
   t.match(w.view(service('chosen').id)?.summary.problem, { key: 'health-check-requires-authentication' })
+})
+
+t.test('M6 a pinned service is judged by what its own version has shown, under any leader', async t => {
+  const w = await world(t)
+  w.router('a')
+  await start(w, 'v1', 404)
+  await start(w, 'v2', 200)
+  w.leader.stop()
+  await w.start()
+  w.router('b')
+  w.routers.shift()
+  await w.quiesce()
+  t.equal(await startPinned(w, 'v1', 404), 'missing')
+  t.equal(await startPinned(w, 'v2', 200), undefined, 'a 404 during its start does not count as healthy')
+  t.equal(await startPinned(w, 'trial', 404), 'untried', 'although the token has the page')
+  t.equal(pageOf(w, 'pinned-trial'), 'missing')
+})
+
+t.test('what a trial shows does not count for its token', async t => {
+  const w = await world(t)
+  w.router('a')
+  await start(w, 'v1', 404)
+  const before = await w.store.get(KEY)
+  t.equal(await startPinned(w, 'trial', 200), 'untried')
+  t.equal(pageOf(w, 'pinned-trial'), undefined)
+  t.strictSame(await w.store.get(KEY), before)
+  t.equal(await start(w, 'v2', 404), 'missing')
+})
+
+t.test('a new leader repairs a pinned service that waits for a status page', async t => {
+  const w = await world(t)
+  w.leader.stop()
+  w.scheduler.machine.create(pinned('v1'), 1)
+  await w.start()
+  await w.quiesce()
+  t.equal(pageOf(w, 'pinned-v1'), 'untried')
 })

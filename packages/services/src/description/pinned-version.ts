@@ -73,7 +73,10 @@ export function markPinned(
   return { ...core, env: { ...core.env, [PINNED_VERSION_VARIABLE]: id, ...from, ...step } }
 }
 
-/** Returns the id under which a service's image digests are stored. A version keeps its digests when it is pinned. */
-export function digestKeyOf({ id, core }: ServiceDefinition): ServiceId {
+/**
+ * Returns the id that a service has while its version is the token's latest one. Its image digests and what is known of
+ * its status page are stored under that id, so a version keeps them when it is pinned.
+ */
+export function ordinaryIdOf({ id, core }: Pick<ServiceDefinition, 'id' | 'core'>): ServiceId {
   return core.env?.[PINNED_FROM_VARIABLE] ?? id
 }

@@ -2,6 +2,7 @@ import type { ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription, StatusPage } from '../model/description.ts'
 import { computeHealthCheckTarget } from './health-check-target.ts'
+import { ordinaryIdOf, pinnedVersionOf } from './pinned-version.ts'
 
 /** The stored health check findings for a token that uses the default `health-check-url`. */
 export interface StatusPageRecord {
@@ -9,11 +10,13 @@ export interface StatusPageRecord {
   readonly exists: boolean
   /** The services that have served requests without having a status page, oldest first. */
   readonly without: readonly ServiceId[]
+  /** The services that have the page, oldest first. A leader of 0.6.0 does not record them. */
+  readonly with?: readonly ServiceId[]
 }
 
 /**
- * How many services that lack a `/status` page are recorded per token. Older ones can be dropped, because rollbacks do
- * not go back that far.
+ * How many services with a `/status` page, and how many without it, are recorded per token. Older ones can be dropped,
+ * because rollbacks do not go back that far, and a pinned service is then tried again.
  */
 const SERVICES_MAX = 8
 
@@ -25,17 +28,22 @@ export function noteStatusPage(
   serviceId: ServiceId,
   isFound: boolean,
 ): StatusPageRecord {
-  const { exists = false, without = [] } = record ?? {}
-  if (!isFound && without.includes(serviceId)) return { exists, without }
-  const others = without.filter(id => id !== serviceId)
-  return isFound ? { exists: true, without: others } : { exists, without: [...others, serviceId].slice(-SERVICES_MAX) }
+  const note = (ids: readonly ServiceId[] | undefined = [], belongs: boolean): readonly ServiceId[] => {
+    if (!belongs) return ids.filter(id => id !== serviceId)
+    return ids.includes(serviceId) ? ids : [...ids, serviceId].slice(-SERVICES_MAX)
+  }
+  return {
+    exists: isFound || record?.exists === true,
+    without: note(record?.without, !isFound),
+    with: note(record?.with, isFound),
+  }
 }
 
 export interface StatusPageInput {
   readonly serviceId: ServiceId
   readonly core: ServiceDescription
   readonly config: ServicesConfig
-  /** The stored records of the tokens that refer to the service. */
+  /** The stored records of the tokens that refer to the service, or of the token whose version it pins. */
   readonly records: readonly StatusPageRecord[]
 }
 
@@ -47,6 +55,12 @@ export interface StatusPageInput {
 export function findStatusPage({ serviceId, core, config, records }: StatusPageInput): StatusPage | undefined {
   if (isHealthCheckUrlChosen(core, config)) return undefined
   if (records.some(({ without }) => without.includes(serviceId))) return 'missing'
+  // A pinned service may be older or newer than the token's other versions, so only its own version says anything.
+  if (pinnedVersionOf(core) !== undefined) {
+    const ordinaryId = ordinaryIdOf({ id: serviceId, core })
+    if (records.some(({ without }) => without.includes(ordinaryId))) return 'missing'
+    return records.some(record => record.with?.includes(ordinaryId)) ? undefined : 'untried'
+  }
   if (records.some(({ exists }) => exists)) return undefined
   // Each release must show once that its front page works, so it inherits nothing from earlier ones.
   if (core.release !== undefined) return 'untried'

@@ -8,7 +8,7 @@ import {
   type ServiceId,
   WaiterError,
 } from '@waiter/base'
-import { BUILT_IMAGE, digestKeyOf, type ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, ordinaryIdOf, type ServiceDefinition } from '@waiter/services'
 import { isPinOf } from '../../images/pins.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import { unlessGone } from '../api/engine-error.ts'
@@ -35,7 +35,7 @@ export interface ImageUse {
 export function imageUseOf(definition: ServiceDefinition): ImageUse | undefined {
   const { image, 'run-as-user': owner } = definition.effective
   if (image === undefined || image === BUILT_IMAGE) return undefined
-  return { serviceId: definition.id, pinId: digestKeyOf(definition), owner, image }
+  return { serviceId: definition.id, pinId: ordinaryIdOf(definition), owner, image }
 }
 
 export type ProvidedImage = Pick<PulledImage, 'id' | 'pinned'>

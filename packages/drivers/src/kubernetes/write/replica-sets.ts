@@ -1,6 +1,6 @@
 import { type Clock, WaiterError } from '@waiter/base'
 import { type Fence, schedulerError } from '@waiter/schedulers'
-import { digestKeyOf, type OpenSecrets, SECRETS_ID_VARIABLE, type ServiceDefinition } from '@waiter/services'
+import { type OpenSecrets, ordinaryIdOf, SECRETS_ID_VARIABLE, type ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
 import type { ReplicaSet } from '../api/objects.ts'
@@ -247,7 +247,7 @@ export class ReplicaSets {
     secrets: OpenSecrets | undefined,
     isRestricted: boolean,
   ): Promise<ReplicaSetSpec> {
-    const pins = this.#options.pins?.get(digestKeyOf(definition)) ?? {}
+    const pins = this.#options.pins?.get(ordinaryIdOf(definition)) ?? {}
     const stepFiles = await this.#options.findStepFiles?.(definition)
     const options = { ...this.#options.specOptions(), pins, stepFiles, lacksSleepHooks: this.#lacksSleepHooks }
     const set = createReplicaSetSpec(

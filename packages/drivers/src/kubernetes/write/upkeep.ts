@@ -1,7 +1,7 @@
 import { alignPause, type Logger, sleep, type Term } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
 import { computeRetryDelayMs, type KeyedLock } from '@waiter/schedulers/driver'
-import { digestKeyOf } from '@waiter/services'
+import { ordinaryIdOf } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import type { KubeEvent, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
@@ -121,7 +121,7 @@ export class Upkeep {
     const { pins, sets } = this.#options
     const { definition, set } = service
     if (pins === undefined || set === undefined) return undefined
-    const id = definition === undefined ? service.id : digestKeyOf(definition)
+    const id = definition === undefined ? service.id : ordinaryIdOf(definition)
     const added = findNewPins(service, pins.get(id))
     const choose = (): SetChange | undefined => {
       const images = listUnapplied(service, pins.get(id))
