@@ -74,7 +74,7 @@ t.test('token lifecycle: apply, tokens, ping, show, logs, delete', async t => {
   })
   t.match((await run(['show', 'hello', '--yaml', '--no-services'])).stdout, /\n {6}version: "2"\n/)
 
-  const logs = await runApart(['logs', 'hello'])
+  const logs = await runApart(['logs', 'hello', '--file', 'stdout', '--file', 'stderr'])
   t.match(logs.stdout, /^==> stdout <==\nto stdout\n(.*\n)*asked \/\n(.*\n)*\n==> stderr <==\nto stderr\n$/)
   t.match(logs.stderr, new RegExp(`^waiter: instance ${serviceId}\\.\\S+\\n$`))
   t.match(await run(['logs', serviceId, '--file', 'stderr', '-n', '1']), { code: 0, stdout: 'to stderr\n' })

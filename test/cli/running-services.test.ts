@@ -28,14 +28,13 @@ t.test('logs --follow until the instance has ended', async t => {
   await asked
   t.match(await ended, { code: 0, stderr: /has ended\n$/ })
   const last = await run(['logs', 'ending', '-i', /instance (\S+)/.exec((await ended).stderr)?.[1] ?? ''])
-  t.match(last, { code: 0, stderr: /, which has ended\n/, stdout: /asked \/end/ }, 'of ended ones as well')
+  t.match(last, { code: 0, stdout: /asked \/end/ }, 'of ended ones as well')
   const piped = await eventually(async () => {
     await run(['ping', 'ending'])
-    const answer = await run(['logs', 'ending'])
-    return answer.stderr.includes('has ended') || !answer.stdout.includes('to stderr') ? undefined : answer
-  }, 'a second instance')
-  t.match(piped.stdout, /^==> stdout <==\nto stdout\n/, 'a pipe gets the raw files of one of several instances')
-  t.match((await run(['logs', 'ending', '-n', '10000'], { columns: 80 })).stdout, /asked \/end/, 'a terminal gets all')
+    const { stdout } = await run(['logs', 'ending'])
+    return new Set(stdout.match(/\S+(?= stdout to stdout)/g)).size === 2 ? stdout : undefined
+  }, 'the lines of both instances in a pipe')
+  t.match(piped, /asked \/end/)
   t.match(await run(['logs', 'ending', '-i', 'other']), {
     code: 1,
     stderr: /has no instance "other"; there are:\n {2}\S/,
@@ -76,7 +75,7 @@ t.test('logs outlive the service, and -f follows the token to its next version',
   })
   t.match(await run(['logs', 'night', '--since', 'dusk']), { stderr: /--since takes a duration/ })
 
-  const child = spawn(process.execPath, [BIN, '--url', waiter.url, 'logs', 'night', '-f'], {
+  const child = spawn(process.execPath, [BIN, '--url', waiter.url, 'logs', 'night', '--follow'], {
     cwd: directory,
     env: environment,
   })

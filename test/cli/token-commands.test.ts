@@ -189,7 +189,7 @@ t.test('starts and stops maintenance', async t => {
 
 t.test('expires, kills and opens a shell in one instance', async t => {
   const id = async (): Promise<string> => {
-    const { stderr } = await run(['logs', 'shop', '-n', '0'])
+    const { stderr } = await run(['logs', 'shop', '--file', 'stdout', '-n', '0'])
     return /instance (\S+)/.exec(stderr)?.[1] ?? ''
   }
   const instanceId = await id()

@@ -422,11 +422,6 @@ function addLogs(add: AddCommand): void {
     .option('--release', "show the output of the latest version's release step instead")
     .option('--since <time>', 'only lines after this time: 10m, 12h, 2d, or "2026-01-31 22:00"')
     .option('--until <time>', 'only lines before this time')
-    .option('-f', 'keep printing new lines, also of new instances and versions')
-    .option('--follow', 'like -f; in a pipe, it follows one instance until that ends')
+    .option('-f, --follow', 'keep printing new lines, also of new instances and versions')
     .option('--json', 'print each line as a JSON object')
-    .addHelpText(
-      'after',
-      '\nIn a pipe, it prints the raw files of one instance, unless you give --since, --until, -f or --json.',
-    )
 }

@@ -34,7 +34,7 @@ t.test('commands take the token from the settings of the folder, unless they nam
   const { cli, run } = openFolder({})
   cli.file('waiter-app.yaml', 'token: shop')
   for (const [line, call] of [
-    ['logs', '/apps?run-as-user=*&token=shop'],
+    ['logs', '/logs?token=shop&lines=200'],
     ['history', '/token-versions?token=shop'],
     ['rollback --to 3', '/token-rollback?token=shop&to=3'],
     ['rollback other', '/token-rollback?token=other'],

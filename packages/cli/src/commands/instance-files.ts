@@ -5,13 +5,11 @@ import { type Json, listOf, objectOf, textOf, type WaiterApi } from '../http/wai
 import { lastLines } from '../output/last-lines.ts'
 
 export interface FileOptions {
-  readonly file?: readonly string[]
+  readonly file: readonly string[]
   readonly lines: number
-  readonly follow?: boolean
+  readonly follow: boolean
 }
 
-/** The files to show when `--file` is not given. */
-const OUTPUT_FILES = ['stdout', 'stderr']
 /** Limits how much of a file's end is searched for its last lines. */
 const TAIL_BYTES_MAX = 4 * 1024 * 1024
 export const POLL_MS = 500
@@ -39,7 +37,7 @@ export async function showFiles(
 ): Promise<number> {
   const { io } = context
   io.err(`waiter: instance ${instance.instanceId}${instance.isEnded ? ', which has ended' : ''}`)
-  const files = options.file ?? OUTPUT_FILES
+  const files = options.file
   const output = createOutput(context, files.length > 1)
   const followed: Followed[] = []
   for (const file of files) {
@@ -49,7 +47,7 @@ export async function showFiles(
     followed.push({ file, offset: piece.offset + piece.bytes.length })
     await output(file, lastLines(piece.bytes, options.lines))
   }
-  if (options.follow === true) await follow({ context, api, instance, followed, output })
+  if (options.follow) await follow({ context, api, instance, followed, output })
   return EXIT.ok
 }
 
@@ -125,14 +123,16 @@ async function follow(parts: Following): Promise<void> {
   context.io.err(`waiter: instance ${instance.instanceId} has ended`)
 }
 
-async function showNews({ api, instance, followed, output }: Following): Promise<boolean> {
+async function showNews({ context, api, instance, followed, output }: Following): Promise<boolean> {
   let hasNews = false
   for (const state of followed) {
     const piece = await api.readFile({ ...instance, file: state.file }, { from: state.offset })
     if (piece === undefined) continue
-    // A file that has shrunk was rotated, so read it from the start.
-    if (piece.size < state.offset) state.offset = 0
-    else if (piece.bytes.length > 0) {
+    if (piece.size < state.offset) {
+      context.io.err(`waiter: ${state.file} was rotated, so lines may be missing or repeated here`)
+      state.offset = 0
+      hasNews = true
+    } else if (piece.bytes.length > 0) {
       hasNews = true
       state.offset = piece.offset + piece.bytes.length
       await output(state.file, piece.bytes)

@@ -7,7 +7,6 @@ import { type Json, listOf, textOf, type WaiterApi } from '../http/waiter-api.ts
 import type { Io } from '../io.ts'
 import { parseLogTime, renderOutputLine } from '../logs/output-line.ts'
 import { choosePrimary, chooseService, findDestination, findToken, searchCopies } from '../lookup/find.ts'
-import { ask } from '../status/status-api.ts'
 import { StepOutput, type TokenVersion } from '../status/step-output.ts'
 import { chooseInstance, FAILURES_MAX, type Instance, listInstances, POLL_MS, showFiles } from './instance-files.ts'
 
@@ -20,7 +19,6 @@ export interface LogsOptions {
   readonly since?: string
   readonly until?: string
   readonly json?: boolean
-  readonly f?: boolean
   readonly follow?: boolean
 }
 
@@ -34,6 +32,7 @@ const LINES_MAX = 10_000
  * timeout.
  */
 const WAIT_SECS = '5'
+const GONE = 'the token or service does not exist any more'
 
 /** `waiter logs`: prints the output of the instances of a token or a service, including instances that have ended. */
 export async function showLogs(context: CommandContext, name: string, options: LogsOptions): Promise<number> {
@@ -44,18 +43,14 @@ export async function showLogs(context: CommandContext, name: string, options: L
   if (addressed !== undefined && options.file !== undefined)
     throw cliError('usage', '--file takes a token or the id of a service, and not the address of a version')
   const { api, kind } = addressed ?? (await findDestination(context, name, options.serviceId === true))
-  const serviceId =
-    kind === 'token'
-      ? textOf(chooseService(await api.listServicesOf(name), name) ?? {}, 'service-id')
-      : kind === 'service'
-        ? name
-        : ''
-  const instances = serviceId === '' ? [] : await listInstances(api, serviceId)
-  const { lines = LINES_DEFAULT } = options
-  const follow = options.f === true || options.follow === true
-  const showOne = (): Promise<number> =>
-    showFiles(context, api, chooseInstance(name, instances, options.instance), { ...options, lines, follow })
-  if (addressed === undefined && wantsFiles(io, options, instances)) return await showOne()
+  const { lines = LINES_DEFAULT, follow = false, file } = options
+  const findInstance = async (): Promise<Instance> => {
+    const serviceId =
+      kind === 'token' ? textOf(chooseService(await api.listServicesOf(name), name) ?? {}, 'service-id') : name
+    const instances = kind === 'version' || serviceId === '' ? [] : await listInstances(api, serviceId)
+    return chooseInstance(name, instances, options.instance)
+  }
+  if (file !== undefined) return await showFiles(context, api, await findInstance(), { file, lines, follow })
 
   const query = { ...(addressed?.version ?? { [kind === 'service' ? 'service-id' : 'token']: name }), ...filters }
   const wantsAll = options.since !== undefined && options.lines === undefined
@@ -67,12 +62,14 @@ export async function showLogs(context: CommandContext, name: string, options: L
     const { token, version } = addressed.version
     throw cliError('notFound', `${token} has no version ${version}. See: waiter history ${quoteWord(token)}`)
   }
-  if (first === undefined) {
-    io.err('waiter: this Waiter is too old to keep logs; showing the files of one instance')
-    return await showOne()
-  }
+  if (first === undefined) throw cliError('notFound', GONE)
   if (lines > LINES_MAX) io.err(`waiter: showing at most ${LINES_MAX} lines; use --since for more`)
-  if (listOf(first, 'lines').length === 0 && lines > 0) explainEmpty(io, name, options, instances)
+  if (listOf(first, 'lines').length === 0 && lines > 0) {
+    const hasTimes = (options.since ?? options.until) !== undefined
+    // The search throws an error that lists the instances if there is no such instance.
+    if (options.instance !== undefined && !hasTimes) await findInstance()
+    io.err(`waiter: there are no logs of ${name}${hasTimes ? ' from that time' : ''}`)
+  }
   await printPages(io, readPages(api, query, first, follow), options.json === true)
   return EXIT.ok
 }
@@ -87,14 +84,12 @@ async function findAddressed(
   const { found } = await searchCopies(context, address.base)
   if (found.length === 0) return undefined
   const { api, token } = await choosePrimary(found)
-  // This call fails on an earlier release, which would ignore the version and show other output.
-  await ask(api, 'GET /token-tags', { token })
   return { kind: 'version', api, version: { token, version: address.selector } }
 }
 
 async function showStep(context: CommandContext, name: string, options: LogsOptions): Promise<number> {
-  const { instance, serviceId, file, lines, since, until, json, f, follow } = options
-  if ([instance, serviceId, file, lines, since, until, json, f, follow].some(value => value !== undefined))
+  const { instance, serviceId, file, lines, since, until, json, follow } = options
+  if ([instance, serviceId, file, lines, since, until, json, follow].some(value => value !== undefined))
     throw cliError('usage', '--release shows the whole output of a step; leave out the other options')
   const { io } = context
   const addressed = await findAddressed(context, name)
@@ -106,31 +101,12 @@ async function showStep(context: CommandContext, name: string, options: LogsOpti
   return EXIT.ok
 }
 
-function readFilters({ instance, since, until, file, json, f, follow }: LogsOptions): LogQuery {
+function readFilters({ instance, since, until, file, json, follow }: LogsOptions): LogQuery {
   if (file !== undefined && (since ?? until ?? json) !== undefined)
     throw cliError('usage', '--file shows a file as it is; leave out --since, --until and --json')
-  if (until !== undefined && (f || follow)) throw cliError('usage', 'give either --until or -f')
+  if (until !== undefined && follow) throw cliError('usage', 'give either --until or -f')
   const nowMs = Date.now()
   return { instance, since: parseLogTime('--since', since, nowMs), until: parseLogTime('--until', until, nowMs) }
-}
-
-/**
- * Decides whether to print one instance's raw files instead of the merged log of all instances. Scripts written for
- * 0.1.0 parse the raw output, and expect `--follow` to end with the instance.
- */
-function wantsFiles(io: Io, options: LogsOptions, instances: readonly Instance[]): boolean {
-  const { file, since, until, json, f, instance } = options
-  if (file !== undefined) return true
-  if (io.columns !== undefined || (since ?? until ?? json ?? f) !== undefined) return false
-  if (instance !== undefined) return instances.some(({ instanceId }) => instanceId === instance)
-  return instances.length > 0
-}
-
-function explainEmpty(io: Io, name: string, options: LogsOptions, instances: readonly Instance[]): void {
-  const hasTimes = (options.since ?? options.until) !== undefined
-  // `chooseInstance` is called only to throw an error if there is no such instance.
-  if (options.instance !== undefined && !hasTimes) chooseInstance(name, instances, options.instance)
-  io.err(`waiter: there are no logs of ${name}${hasTimes ? ' from that time' : ''}`)
 }
 
 async function* readPages(api: WaiterApi, query: LogQuery, first: Json, follows: boolean): AsyncIterable<Json> {
@@ -139,7 +115,7 @@ async function* readPages(api: WaiterApi, query: LogQuery, first: Json, follows:
   for (let page = first; page.more === true || follows; ) {
     try {
       const next = await api.readLog({ ...query, cursor: textOf(page, 'cursor'), wait: page.more ? '0' : WAIT_SECS })
-      if (next === undefined) throw cliError('notFound', 'the token or service does not exist any more')
+      if (next === undefined) throw cliError('notFound', GONE)
       page = next
       failures = 0
       yield page
