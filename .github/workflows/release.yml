@@ -51,4 +51,4 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
-          NOTES: docs/reference/changes.md lists the changes. Read docs/operations/upgrading.md before you upgrade.
+          NOTES: CHANGELOG.md says what you gain, and what you must do before you upgrade.
