@@ -171,7 +171,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
       'None of the addresses in `--join` accepted the new host. The message has the reason for each address.',
     WTR_WRONG_CLUSTER: 'The data directory, `cluster-config.name` or `kv-config` belongs to another cluster.',
     WTR_WRONG_VERSION:
-      'The joining host runs a release of Waiter that cannot work with this cluster. The message says which release to use.',
+      'A host runs a release of Waiter that cannot work with the others. The message says which release to use.',
     WTR_NAME_TAKEN:
       'Another host has nodes of that name. Choose another `--name`, or remove the old node with `waiter cluster leave NODE --force`.',
     WTR_LEFT: 'This host has left its cluster. To join a cluster again, start it with `--join`.',

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, request, type StartedWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
@@ -11,15 +11,7 @@ import { describeNotes, fillNotes, KEPT_NOTES, NOTES, readNotes } from '../relea
 import { untilLed } from '../support/control-nodes.ts'
 import { deployApp, describeApp } from '../support/deployed-app.ts'
 import { listTasks, openTask } from '../support/open-task.ts'
-import {
-  canDeploy,
-  hasAutoKeep,
-  hasTasks,
-  LATEST_RELEASE,
-  RELEASES,
-  type Release,
-  unpackPrograms,
-} from '../support/released.ts'
+import { LATEST_RELEASE, unpackPrograms } from '../support/released.ts'
 import { type Description, helloService, postToken, serviceIdOf } from '../support/services.ts'
 import { createHosts, type Member, membersOf, untilVoters } from '../support/several-hosts.ts'
 import { NOTICE_MS, startTraffic } from '../support/traffic.ts'
@@ -30,7 +22,6 @@ const NEXT_RELEASE = {
 }
 
 const PLACEMENTS_MAX = 10
-const DEPLOYMENTS_MAX = 4
 
 const statusOf = async (waiter: StartedWaiter, token: string): Promise<number> =>
   (await waiter.request({ headers: { 'x-waiter-token': token } })).status
@@ -50,18 +41,7 @@ interface Creation {
   readonly text: RegExp
 }
 
-const byPost = (waiter: StartedWaiter): Creation => ({
-  create: (token, settings) => postToken(waiter, token, helloService(token, settings)),
-  text: /^Hello World$/,
-})
-
-/** Today's `waiter deploy` uploads a folder, which one host builds and the others fetch. */
-const byDeploy = ({ url }: StartedWaiter): Creation => ({
-  create: (token, settings) => deployApp({ url, token, files: describeApp(`the folder ${token}`, settings) }),
-  text: /"built":"the folder scaled-by-/,
-})
-
-/** The same with a release step, whose files all hosts fetch. A second run in that folder would show in the text. */
+/** One host builds a folder and runs its release step, and the others fetch it. A second run would show in the text. */
 const byDeployWithStep = ({ url }: StartedWaiter): Creation => ({
   create: (token, settings) => {
     const files = describeApp(token, { ...settings, 'release-cmd': 'printf " and one step" >> built.txt' })
@@ -145,40 +125,6 @@ async function expectBorrowing(t: Test, { lender, borrower }: Pair, token: strin
   }, what)
 }
 
-/** Beside hosts without tasks, a `release` line runs once on each host. What only a task can do is refused. */
-async function expectReleaseLine(
-  t: Test,
-  upgraded: StartedWaiter,
-  leader: StartedWaiter,
-  name: string,
-  attempt = 1,
-): Promise<void> {
-  const token = attempt === 1 ? name : `${name}-${attempt}`
-  await transferTo(t, leader, token)
-  const { runHere: run, directory, remove } = createCommandLine(upgraded.url)
-  t.teardown(remove)
-  const log = join(directory, 'runs')
-  const deploy = (settings: Description) => {
-    writeFiles(join(directory, token), {
-      Procfile: `release: cp source.txt built.txt; echo "$WAITER_TASK $PWD" >> ${log}\nweb: exec node server.js`,
-      ...describeApp(token, { cmd: undefined, build: undefined, ...settings }),
-    })
-    return run(['deploy', token, '--watch-secs', '0'])
-  }
-  t.match(await deploy({}), { code: 0, stderr: /release line is a part of cmd/ }, token)
-  const runs = readFileSync(log, 'utf8').trimEnd().split('\n')
-  t.equal(new Set(runs.map(line => line.split(' ')[1])).size, runs.length, `${token}: no host runs the line twice`)
-  const steps = runs.filter(line => line.startsWith('step-')).length
-  const expected = leader === upgraded ? 1 : 0
-  // A step needs a leader of the new release that has reached the upgraded host. On a busy machine, an election may
-  // replace the leader, and a new leader may place its first services before it has reached every host.
-  if (steps <= 1 && steps !== expected && attempt < DEPLOYMENTS_MAX)
-    return await expectReleaseLine(t, upgraded, leader, name, attempt + 1)
-  t.equal(steps, expected, `${token}: the runs that are steps`, { runs })
-  t.match(await deploy({ 'release-cmd': 'true' }), { code: 1, stderr: /Upgrade all hosts first.\n.*has not written/ })
-  t.match(await run(['run', token, '--', 'true']), { code: 1, stderr: /runs Waiter 0\.3\.0.*Upgrade all hosts first/ })
-}
-
 /** A task that one router has started is listed and served by a router of the other release. */
 async function expectSharedTask(t: Test, starter: StartedWaiter, other: StartedWaiter, leads: string): Promise<void> {
   const task = await openTask(starter, 'before')
@@ -203,12 +149,6 @@ async function expectPrivateSite(
     const instance = { host: String(headers['x-waiter-backend-host']), port: Number(headers['x-waiter-backend-port']) }
     t.strictSame([text, (await request(instance)).status], [token, 401], token)
   }
-}
-
-async function expectRun(t: Test, { url }: StartedWaiter, token: string): Promise<void> {
-  const { run, remove } = createCommandLine(url)
-  t.teardown(remove)
-  t.match(await run(['run', token, '--', 'cat', 'source.txt']), { code: 0, stdout: token }, 'all hosts run tasks now')
 }
 
 /** A new host gets all data, serves it, and writes. */
@@ -249,7 +189,8 @@ async function beginFindings(
   }
 }
 
-async function upgradeHosts(t: Test, release: Release): Promise<void> {
+async function upgradeHosts(t: Test): Promise<void> {
+  const release = LATEST_RELEASE
   const programs = unpackPrograms(release)
   const hosts = createHosts(t, { isHasty: false })
   const config = join(hosts.root, 'config.yaml')
@@ -270,11 +211,9 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
   const tokens = ['before']
   await postToken(a, 'before', helloService('before', { 'min-instances': 3, 'concurrency-level': 4 }))
   t.equal(await statusOf(a, 'before'), 200)
-  if (hasTasks(release)) {
-    await deployApp({ url: a.url, programs: programs.path, token: NOTES, files: describeNotes('first') })
-    await fillNotes(a, { programs: programs.path })
-  }
-  const expectFindings = hasAutoKeep(release) ? await beginFindings(t, a, programs.path) : undefined
+  await deployApp({ url: a.url, programs: programs.path, token: NOTES, files: describeNotes('first') })
+  await fillNotes(a, { programs: programs.path })
+  const expectFindings = await beginFindings(t, a, programs.path)
   const end = await startTraffic('before', () => [...byName.values()])
 
   const { leaderId } = await untilLed(a)
@@ -303,12 +242,10 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
         const leads = `${who} programs lead`
         await transferTo(t, leader, leads)
         await expectVersions(t, old, [first], leads)
-        const how = hasTasks(release) ? byDeployWithStep : canDeploy(release) ? byDeploy : byPost
-        await expectScaling(t, all, how(follower), `scaled-by-${who}`, leads)
+        await expectScaling(t, all, byDeployWithStep(follower), `scaled-by-${who}`, leads)
         tokens.push(`scaled-by-${who}-1`)
-        if (release === '0.3.0') await expectReleaseLine(t, upgraded, leader, `migrated-by-${who}`)
-        if (hasTasks(release)) await expectSharedTask(t, follower, leader, leads)
-        if (canDeploy(release)) await expectPrivateSite(t, all, follower, `site-by-${who}`)
+        await expectSharedTask(t, follower, leader, leads)
+        await expectPrivateSite(t, all, follower, `site-by-${who}`)
         await expectOverview(t, upgraded, leads)
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
         await expectBorrowing(t, { lender: upgraded, borrower: old }, `from-new-to-released-${who}`, leads)
@@ -329,21 +266,17 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
   process.once('exit', () => console.log(JSON.stringify(figures)))
 
   const running = [...byName.values()]
-  if (release === '0.3.0') await expectRun(t, running[0]!, 'migrated-by-released')
-  if (hasTasks(release))
-    t.strictSame(
-      await readNotes(running[0]!, 'first'),
-      { ...KEPT_NOTES, stepped: 'first', steps: 'first\n' },
-      'the kept files are intact, and no leader has repeated the step',
-    )
-  await expectFindings?.(running[0]!)
-  if (release === LATEST_RELEASE) {
-    const seed = byName.get(first) ?? a
-    const next = await hosts.start('d', [seed], args, NEXT_RELEASE)
-    t.match(await expectJoined(t, next, seed, 'a host of the next release joins'), { release: '99.0.0' })
-    await expectRefusal(t, running, next)
-    running.push(next)
-  }
+  t.strictSame(
+    await readNotes(running[0]!, 'first'),
+    { ...KEPT_NOTES, stepped: 'first', steps: 'first\n' },
+    'the kept files are intact, and no leader has repeated the step',
+  )
+  await expectFindings(running[0]!)
+  const seed = byName.get(first) ?? a
+  const next = await hosts.start('d', [seed], args, NEXT_RELEASE)
+  t.match(await expectJoined(t, next, seed, 'a host of the next release joins'), { release: '99.0.0' })
+  await expectRefusal(t, running, next)
+  running.push(next)
   // Nobody is left to whom anything could be moved.
   await Promise.all(running.map(waiter => waiter.kill9()))
 }
@@ -360,5 +293,53 @@ async function expectRefusal(t: Test, all: readonly StartedWaiter[], next: Start
   t.equal(await outdated.ended(), 1, 'a host ends when the cluster moves to records that it cannot read')
 }
 
-for (const release of RELEASES)
-  t.test(`three hosts of ${release} are upgraded one after the other under traffic`, t => upgradeHosts(t, release))
+/** Returns the contents of the files that hold a host's identity and its copy of the store. */
+const readStore = (directory: string): Buffer[] =>
+  globSync(['*.json', 'raft/*/*'], { cwd: directory })
+    .map(name => join(directory, name))
+    .filter(path => statSync(path).isFile())
+    .sort()
+    .map(path => readFileSync(path))
+
+async function skipRelease(t: Test): Promise<void> {
+  const old = unpackPrograms('0.5.0').options
+  const hosts = createHosts(t)
+  const refusal = /runs Waiter 0\.5\.0, which cannot run beside .* Upgrade all hosts to 0\.6\.0 first/
+  const a = await hosts.start('a', [], [], old)
+  const [b, c] = await Promise.all([hosts.start('b', [a], [], old), hosts.start('c', [a], [], old)])
+  await untilVoters(a, ['a-1', 'b-1', 'c-1'])
+  await postToken(a, 'before', helloService('before'))
+
+  await c.interrupt('SIGTERM')
+  const stored = readStore(hosts.directoryOf('c'))
+  await t.rejects(hosts.start('c'), refusal, 'a host of this release does not start in the running cluster')
+  t.strictSame(readStore(hosts.directoryOf('c')), stored, 'it has changed nothing')
+  await t.rejects(hosts.start('d', [a]), refusal, 'nor does a new host')
+  t.notOk(existsSync(hosts.directoryOf('d/host.json')))
+  t.equal(await statusOf(a, 'before'), 200, 'the cluster goes on')
+
+  await Promise.all([a, b].map(waiter => waiter.interrupt('SIGTERM')))
+  const [upgraded, second] = await Promise.all([hosts.start('a'), hosts.start('b')])
+  t.equal(await statusOf(upgraded, 'before'), 200, 'the stopped cluster opens directly')
+
+  await t.rejects(hosts.start('e', [upgraded], ['--roles', 'router'], old), refusal, 'an old host cannot join')
+  // The forgotten host has the addresses of the others, so it asks nobody before it starts. It never becomes ready.
+  const forgotten = hosts.start('c', [], [], old).catch(() => undefined)
+  const isLogged = (pattern: RegExp) => () => [upgraded, second].some(one => pattern.test(one.log())) || undefined
+  await eventually(isLogged(/the node c-1 runs Waiter 0\.5\.0/), 'its control node to be refused')
+  await eventually(isLogged(/the router c-1\S* runs Waiter before 0\.6\.0/), 'its router to be refused')
+  await eventually(
+    async () => (await membersOf(upgraded)).find(one => one.node === 'c-1' && !one['active?']),
+    'the old node to be left out of Raft',
+  )
+  await postToken(upgraded, 'after', helloService('after'))
+  t.equal(await statusOf(second, 'after'), 200, 'the upgraded hosts go on')
+  process.kill(JSON.parse(readFileSync(hosts.directoryOf('c/lock'), 'utf8')).pid, 'SIGKILL')
+  await (await forgotten)?.kill9()
+  const third = await hosts.start('c')
+  await expectJoined(t, third, upgraded, 'the forgotten host is upgraded')
+  await Promise.all([upgraded, second, third].map(waiter => waiter.kill9()))
+}
+
+t.test(`three hosts of ${LATEST_RELEASE} are upgraded one after the other under traffic`, upgradeHosts)
+t.test('hosts of 0.5.0 are upgraded only all at once', skipRelease)

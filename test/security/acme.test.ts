@@ -14,7 +14,6 @@ import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { controlPidOf, seeLeader } from '../support/control-nodes.ts'
 import { type Answer, startPebble } from '../support/pebble.ts'
 import { missing } from '../support/programs.ts'
-import { unpackPrograms } from '../support/released.ts'
 import { helloService, postToken } from '../support/services.ts'
 import { createHosts, untilVoters } from '../support/several-hosts.ts'
 
@@ -122,20 +121,6 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     await t.rejects(shakeHands('unknown.example.test', securePorts[0]!), 'an unknown name gets no certificate')
     const unknown = { path: '/.well-known/acme-challenge/unknown', headers: { host: 'shop.example.test' } }
     t.match((await a.request(unknown)).text, /Hello/, 'an unknown challenge goes on to the service')
-  })
-
-  // This test comes early, because a 0.2.0 router cannot join once tokens have `hosts`.
-  await t.test('no order is validated while a router of 0.2.0 could get the challenge', async t => {
-    const released = unpackPrograms('0.2.0')
-    const old = await hosts.start('e', [a], ['--roles', 'router'], released.options)
-    await untilRouters(4)
-    const validations = pebble.count('/chalZ/')
-    await postToken(a, 'mixed.example.test', helloService('mixed'))
-    t.match(await untilState('mixed.example.test', 'failing', 'routers'), { reason: /e-1/ })
-    t.equal(pebble.count('/chalZ/'), validations)
-    await old.stop()
-    await untilServed('mixed.example.test')
-    t.equal(pebble.orders('mixed.example.test').length, 1)
   })
 
   await t.test('100 tokens give 100 certificates and one account', async t => {

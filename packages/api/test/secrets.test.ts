@@ -152,10 +152,7 @@ t.test('the secrets of one owner have a limit, and can always be made smaller', 
   t.match(await w.set({ A: 'x'.repeat(2_000) }), { status: 200 })
 })
 
-t.test('the first secret is refused with tokens in Redis, and while a member runs an earlier release', async t => {
-  const members = async () => ({ members: [{ nodeId: 'node-2', release: '0.2.0' }] })
-  const mixed = await begin(t, { cluster: { members } })
-  t.match(await mixed.set({ A: 'a' }), { status: 409, text: /node-2 runs Waiter 0.2.0/ })
+t.test('the first secret is refused with tokens in Redis', async t => {
   const shared = await begin(t)
   shared.store.describeShared = async () => ({ isUp: true, isWritable: true, lost: 0 })
   t.match(await shared.set({ A: 'a' }), { status: 409, text: /kept in Redis/ })

@@ -2,27 +2,21 @@ import { silentLogger } from '@waiter/base'
 import { MembershipRequests } from '@waiter/cluster'
 import t from 'tap'
 
-async function join(release: string, token: object) {
+async function join(release: string, token: object = {}) {
   // The store has no method that needs a leader.
   const store = { peekAll: () => [{ key: 'tokens/shop', value: JSON.stringify(token) }] }
-  const self = { protocol: 1, release: '0.3.0', cluster: 'waiter' }
+  const self = { protocol: 1, release: '0.7.0', cluster: 'waiter' }
   const member = { store, book: { all: [] } }
   const requests = new MembershipRequests({ member, group: 'g', self, log: silentLogger })
   return await requests.join({ caller: { ...self, release }, hostId: 'h', nodes: [] })
 }
 
-t.test('a host of an earlier release cannot join while it would ignore a key of a token', async t => {
-  for (const [token, feature] of [
-    [{ 'secrets-id': 'a1' }, 'secrets'],
-    [{ 'data-directory': true }, 'data-directory'],
-    [{ hosts: ['example.com'] }, 'hosts'],
-  ] as const) {
-    await t.rejects(join('0.1.0', token), {
+t.test('a host before 0.6.0 cannot join, and is told to upgrade through that release', async t => {
+  for (const release of ['0.1.0', '0.3.0', '0.4.0', '0.5.0'])
+    await t.rejects(join(release), {
       code: 'WTR_WRONG_VERSION',
-      message: new RegExp(`${feature} of the token shop`),
+      message: new RegExp(`runs Waiter ${release}.* Upgrade all hosts to 0.6.0 first`),
     })
-    await t.resolves(join('0.3.0', token), 'the host is upgraded')
-    await t.resolves(join('0.1.0', { ...token, deleted: true }), 'the token is deleted')
-  }
-  await t.resolves(join('0.1.0', { cmd: 'serve', hosts: [] }), 'no token has such a key')
+  for (const release of ['0.6.0', '0.7.0', '99.0.0'])
+    await t.resolves(join(release, { 'secrets-id': 'a1', hosts: ['example.com'] }), release)
 })

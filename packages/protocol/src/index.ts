@@ -138,6 +138,7 @@ export {
 export { KeyValueServiceService } from './rpc/key-value-definition.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
 export { createNodeAuth, isWrongSecret, type NodeAuth, type NodeTls } from './rpc/node-auth.ts'
+export { outdatedNode, refuseOutdatedCluster } from './rpc/outdated-nodes.ts'
 export { fillPiece, PIECE_SIZE, WHOLE_SIZE } from './rpc/pieces.ts'
 export { createRemoteStore } from './rpc/remote-store.ts'
 export { type RpcServer, type RpcService, startRpcServer } from './rpc/rpc-server.ts'

@@ -127,16 +127,6 @@ t.test('a change of the key', async t => {
   t.equal(backend.asked.length, length)
 })
 
-t.test('a token becomes internal only if all routers know the key', async t => {
-  const { router, write } = await start(t)
-  t.equal((await write('ledger', INTERNAL)).status, 200)
-  router.link.silentRouterIds.push('router-2')
-  t.match(await write('books', INTERNAL), { status: 503, text: /router-2 has not said/ })
-  router.link.answer = async () => null
-  t.match(await write('books', INTERNAL), { status: 503, text: /runs an earlier release/ })
-  t.equal((await write('ledger', { ...INTERNAL, version: '2' })).status, 200, 'an internal token can still be changed')
-})
-
 t.test('without a public port, only direct callers on this machine are inside', async t => {
   const gate = new InternalGate({ insidePort: () => undefined, config: {}, entitlements: createSimpleEntitlements() })
   const admits = (remoteAddress: string, header?: string, isSecure = false): boolean => {

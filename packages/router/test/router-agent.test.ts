@@ -234,6 +234,7 @@ t.test('a malformed message closes the stream of its router, and the leader keep
     message: {
       $case: 'hello',
       value: {
+        obeysPermits: true,
         routerId: 'x',
         nodeId: 'x',
         worker: 1,

@@ -12,6 +12,7 @@ import { finishStart } from './launcher/finish-start.ts'
 import { refuseLostSecret } from './launcher/lost-secret.ts'
 import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { parseOptions, renderUsage } from './launcher/options.ts'
+import { refuseOutdatedPeers } from './launcher/outdated-cluster.ts'
 import { readConfiguration } from './launcher/read-configuration.ts'
 import { createLogger, type LogTarget } from './logging.ts'
 import { releaseMemoryWhenIdle } from './process/release-memory.ts'
@@ -64,7 +65,9 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   const hasSecret = settings['password-store-config'].configured.passwords.length > 0
   if (!hasSecret && options.secretFile === undefined) refuseLostSecret(options.dataDirectory)
   if (options.roles !== 'router') requireMachine()
-  const predecessor = await supervisor?.waitForTurn(settings, options.port ?? settings.port)
+  const predecessor = await supervisor?.prepare(settings, options.port ?? settings.port)
+  await refuseOutdatedPeers(options, settings, predecessor !== undefined)
+  await supervisor?.waitForTurn()
   const data = openDataDirectory(options.dataDirectory, {
     secretFile: options.secretFile,
     isShared: options.join.length > 0 && !hasSecret,

@@ -271,10 +271,10 @@ export { parseQuantity } from './keys/pods/quantity.ts'
 export type { GrantKind } from './keys/pods/shapes.ts'
 export {
   FEATURES_SINCE,
-  type Feature,
   findMemberLacking,
   lacks,
   type MemberRelease,
+  OLDEST_PEER_RELEASE,
   WAITER_RELEASES,
 } from './keys/releases.ts'
 export type { TokenSystemMetadata } from './keys/system-entries.ts'

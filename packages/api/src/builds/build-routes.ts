@@ -20,9 +20,8 @@ import { z } from 'zod'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest } from '../contract/query.ts'
-import { requireOwnRelease, requireReleases } from '../releases/release-access.ts'
+import { releasesOf, requireOwnRelease } from '../releases/release-access.ts'
 import { sendPieces } from '../send-pieces.ts'
-import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 
 export const BUILD_COMMAND_CHARS_MAX = 8192
@@ -87,9 +86,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
           ? planBuild({ ...request, command: command! }, context)
           : planDockerfileBuild({ ...request, dockerfile }, context)
       if (!order.ok) throw tokenFailure(order.error)
-      await requireReleases(parts)
-      // An earlier release would run the command on its own host.
-      if ('platform' in order.value) await requireFeature(parts, body.token, 'tasks')
+      releasesOf(parts)
       const source = await requireOwnRelease(call, parts, body.token, body.source)
       if (source.build !== undefined) throw badRequest('source must be an uploaded release, not the result of a build.')
       await streamBuild(call, parts, await addSecrets(call, parts, order.value, secrets))

@@ -16,7 +16,6 @@ import {
 import { recordBusy, updateRecord, WaiterError } from '@waiter/base'
 import {
   dataKeyOf,
-  findMemberLacking,
   findRemotePlace,
   isPermitted,
   mayOperate,
@@ -149,12 +148,11 @@ export async function readOwnToken(call: ApiCall, parts: ApiParts, token: string
   throw new WaiterError(message, { code: 'WTR_FORBIDDEN', status: 403 })
 }
 
-/** Returns 0 unless the hosts can answer. Other platforms and earlier releases do not look at files. */
+/** Returns 0 unless the hosts can answer. Other platforms do not look at files. */
 async function countInstancesToAsk(parts: ApiParts, token: string): Promise<number> {
-  const [overview, view] = await Promise.all([parts.overview(), parts.options.cluster?.members()])
+  const overview = await parts.overview()
   const record = parts.tokens.find(token)?.record
   if (record === undefined || findRemotePlace(record, parts.options.services) !== undefined) return 0
-  if (findMemberLacking(view?.members ?? [], '0.4.0') !== undefined) return 0
   await overview.refresh([token])
   return overview.rows.get(token)?.instances ?? 0
 }

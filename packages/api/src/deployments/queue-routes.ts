@@ -5,7 +5,6 @@ import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 import { ownerForUpload } from '../releases/release-access.ts'
-import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { StoredQueue } from './stored-queue.ts'
 
@@ -56,7 +55,6 @@ export function addQueueRoutes(endpoints: Endpoints, parts: ApiParts): void {
     async ({ call, query, body }) => {
       const { token, queue, named } = await open(call, query)
       if (body.description !== undefined) await requireRights(call, parts, token, body.description as JsonObject)
-      await requireFeature(parts, token, 'deployments')
       return call.json(renderTurn(await queue.begin({ ...named, commit: body.commit }, parts.tokenService)))
     },
   )

@@ -13,7 +13,6 @@ import {
   writesOf,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
-import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 
 /** How many releases one call asks for. Each costs the control process a read of the store. */
@@ -33,13 +32,6 @@ export function releasesOf({ options }: Pick<ReleaseParts, 'options'>): ClusterR
     'Releases are not available with tokens in Redis: clusters that share their tokens do not share uploaded code. ' +
     'Use an image, or put the files on the hosts yourself.'
   throw tokenFailure({ status: 409, message, details: {} })
-}
-
-/** @throws WaiterError 409 if this cluster cannot store releases, because of Redis or a member that is too old */
-export async function requireReleases(parts: ApiParts, token = ''): Promise<ClusterReleases> {
-  const releases = releasesOf(parts)
-  await requireFeature(parts, token, 'release')
-  return releases
 }
 
 /**

@@ -15,7 +15,7 @@ import { badRequest, text } from '../contract/query.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { addPlatformReleaseRoutes } from './platform-release-routes.ts'
 import { receiveArchive } from './receive-archive.ts'
-import { ownerForUpload, releasesOf, requireOwnRelease, requireReleases } from './release-access.ts'
+import { ownerForUpload, releasesOf, requireOwnRelease } from './release-access.ts'
 import { sendArchive } from './send-archive.ts'
 
 const releaseSchema = z.strictObject({
@@ -38,7 +38,7 @@ export function addReleaseRoutes(endpoints: Endpoints, parts: ApiParts): void {
     const id = readId(call)
     const token = readTokenName(parts, name)
     const owner = await ownerForUpload(call, parts, token)
-    return { id, token, owner, releases: await requireReleases(parts, token) }
+    return { id, token, owner, releases: releasesOf(parts) }
   }
   endpoints.add(
     {
@@ -104,7 +104,7 @@ function addBackupRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const id = readId(call)
       if (!owner) throw badRequest('The query parameter owner must name a user')
       const release = { id, owner, build: build === undefined ? undefined : readBuild(build), isRestored: true }
-      const record = await receiveArchive(call.env.exchange, await requireReleases(parts), release)
+      const record = await receiveArchive(call.env.exchange, releasesOf(parts), release)
       return call.json(renderRelease(id, record))
     },
   )

@@ -12,7 +12,6 @@ import {
 } from '@waiter/services'
 import type { Version, Write } from '@waiter/store/port'
 import type { ApiParts } from '../api-context.ts'
-import { requireFeature } from '../version-gate.ts'
 import { tokenBusy, tokenFailure } from '../writers/token-service.ts'
 
 /** Writes of one token's secrets rarely conflict. After this many conflicts, the client must retry. */
@@ -62,7 +61,6 @@ export class TokenSecrets {
   /** Returns the named secrets for a build, still encrypted. @throws WaiterError 400 if one is not set */
   async selectForBuild(names: readonly string[]): Promise<SecretsRecord> {
     const token = this.#token
-    await requireFeature(this.#parts, token, 'build-secrets')
     const stored = await this.#read({ isChange: false }).catch(error => {
       if (!(error instanceof WaiterError && error.status === 404)) throw error
     })
@@ -135,7 +133,6 @@ export class TokenSecrets {
         409,
         'Secrets are not available while tokens are kept in Redis, because the other clusters that read the token would not have them. Use env instead.',
       )
-    await requireFeature(this.#parts, this.#token, 'secrets')
   }
 
   async #read({ isChange }: { readonly isChange: boolean }): Promise<Stored> {

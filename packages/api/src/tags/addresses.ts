@@ -25,7 +25,6 @@ import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import { urlsOfToken } from '../token-url.ts'
 import { readUse } from './read-use.ts'
 import { presentOf } from './tag-warnings.ts'
-import { explainUpgrade } from './upgrade-gate.ts'
 
 /** Renders the addresses of one token's versions for the client of a call. */
 export class Addresses {
@@ -82,13 +81,12 @@ export class Addresses {
   }
 }
 
-/** Returns a function that finds the address of a write. It finds none until all routers know addresses. */
+/** Returns a function that finds the address of a write. */
 export async function openAddresses(
   call: ApiCall,
   parts: ApiParts,
   { token, record, services, pinned }: TokenStanding,
 ): Promise<(write: PreviousToken) => VersionAddress | undefined> {
-  if ((await explainUpgrade(parts, record)) !== undefined) return () => undefined
   const facts = { ...(await readUse(call, parts, token, record)), services: [...services, ...pinned] }
   const addresses = new Addresses(call, parts, facts)
   return write => addresses.ofWrite(write)

@@ -24,7 +24,6 @@ import { tokenFailure } from '../writers/token-service.ts'
 import { Addresses } from './addresses.ts'
 import { readUse } from './read-use.ts'
 import { presentOf, warnOfTagsOf } from './tag-warnings.ts'
-import { explainUpgrade } from './upgrade-gate.ts'
 
 const NO_EXPIRY =
   'The tag does not expire, because the tokens are in Redis, where other clusters may serve its requests.'
@@ -52,8 +51,6 @@ export class TokenTags {
   ): Promise<{ readonly tag: TagEntry; readonly warnings: readonly string[] }> {
     const [parts, token] = [this.#parts, this.#token]
     const read = this.#requireWriter(await this.#read())
-    const waiting = await explainUpgrade(parts, read)
-    if (waiting !== undefined) throw this.#refusal(409, waiting)
     const trial = description && (await this.#checkTrial(description))
     const findHostHolder = (host: string): string | undefined => parts.tokens.listHolders(host)[0]
     const { record, warnings } = await this.#change(wish.name, live => {

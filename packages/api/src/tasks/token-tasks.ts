@@ -20,7 +20,6 @@ import {
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 import { TokenInspector } from '../status/token-inspector.ts'
-import { requireFeature } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 
 const LOGGED_CHARS_MAX = 1_000
@@ -51,7 +50,6 @@ export class TokenTasks {
   async place(request: Pick<StartRequest, 'token' | 'latest'>): Promise<TaskRef> {
     const id = this.#objectTaskId ?? `run-${randomBytes(16).toString('hex')}`
     const { definition } = await this.#plan(request, id)
-    await requireFeature(this.#parts, request.token, 'tasks')
     return { id, place: await leaderOf(this.#parts).placeTask(definition) }
   }
 
@@ -59,7 +57,6 @@ export class TokenTasks {
     const { token, command, terminal, detach } = request
     if (detach && terminal) throw badRequest('A detached command has no terminal. Leave out detach or terminal.')
     const plan = await this.#plan(request, task.id)
-    if (detach) await requireFeature(this.#parts, token, 'detach')
     const { definition, prelude, isSingleInstance, object } = plan
     if (object !== undefined) {
       const container = await this.#hosts.findMissingProof(task, definition)
@@ -122,8 +119,8 @@ export class TokenTasks {
     const object = objectOfToken(token, record)
     const refusal = object !== undefined && id === this.#objectTaskId ? undefined : refuseRun(record, context)
     if (refusal !== undefined) throw tokenFailure(refusal)
-    if (object !== undefined) await requireFeature(this.#parts, token, 'object-commands')
-    else if (isObjectTask(id)) throw badRequest(`No object manages ${token}, so its commands take no key.`)
+    if (object === undefined && isObjectTask(id))
+      throw badRequest(`No object manages ${token}, so its commands take no key.`)
     const wanted = latest ? record : (await inspector.inspect(token, record, this.#requester)).standing.chosen.record
     const plan = planRun(record, wanted, context)
     if (!plan.ok) throw tokenFailure(plan.error)

@@ -10,8 +10,9 @@ import {
   type LeaveRequest,
   notLeader,
   onlyControl,
+  outdatedNode,
 } from '@waiter/protocol'
-import { lacks, listLaterKeys, STORE_PREFIXES, WAITER_RELEASES } from '@waiter/services'
+import { lacks, listLaterKeys, OLDEST_PEER_RELEASE, STORE_PREFIXES, WAITER_RELEASES } from '@waiter/services'
 import { votersAfter } from '../decide/next-members-step.ts'
 import { toWanted } from './keep-members.ts'
 import { keyOfMember, MEMBER_PREFIX, type MemberRecord, NEXT_ID_KEY, type StoredRecord } from './member-records.ts'
@@ -43,13 +44,15 @@ export class MembershipRequests {
   async join({ caller, hostId, nodes }: JoinRequest): Promise<JoinResponse> {
     const { member, group, log } = this.#options
     this.#checkCaller(caller)
+    const release = caller?.release ?? ''
+    if (lacks(release, OLDEST_PEER_RELEASE)) throw outdatedNode({ name: 'this host', release })
     const mismatch = nodes.length > 0 ? this.#findStoreMismatch(caller) : undefined
     if (mismatch !== undefined) throw refusal(400, 'WTR_WRONG_CLUSTER', mismatch)
     if (nodes.length > JOINING_MAX || nodes.some(({ nodeId }) => !NODE_ID.test(nodeId)))
       throw refusal(400, 'WTR_BAD_REQUEST', `at most ${JOINING_MAX} nodes can join at once, with names like node-1`)
-    this.#checkKnowsTokens(caller?.release ?? '')
+    this.#checkKnowsTokens(release)
     const ids: number[] = []
-    for (const node of nodes) ids.push(await this.#take(node, hostId, caller?.release ?? ''))
+    for (const node of nodes) ids.push(await this.#take(node, hostId, release))
     if (ids.length > 0)
       log.info({ hostId, nodes: nodes.map(({ nodeId }) => nodeId), ids }, 'admitted control nodes to the cluster')
     return { group, ids, members: [...member.book.all] }
@@ -66,8 +69,14 @@ export class MembershipRequests {
     const { node } = member.store
     const isRemoved = node.role === 'leader' && (await this.#isRemoved(self.id))
     const isMember = member.records.get(self.id) !== undefined || isIn(node.conf, self.id)
+    const release = caller?.release ?? ''
+    const isNews = isMember && member.noteRelease(self.id, release)
+    if (!isRemoved && lacks(release, OLDEST_PEER_RELEASE)) {
+      const error = outdatedNode({ name: `the node ${self.nodeId}`, release })
+      if (isNews) this.#options.log.error({ member: self.nodeId }, error.message)
+      throw error
+    }
     if (!isRemoved && (isMember || !member.records.isSynced)) member.learn([self])
-    if (isMember && caller !== undefined) member.releases.set(self.id, caller.release)
     return { members: [...member.book.all], isRemoved }
   }
 
@@ -130,12 +139,11 @@ export class MembershipRequests {
     for (const { key, value } of member.store.peekAll(STORE_PREFIXES.tokens)) {
       const name = listLaterKeys(JSON.parse(value)).find(({ since }) => lacks(release, since))?.name
       if (name === undefined) continue
-      const feature = name === 'secrets-id' ? 'secrets' : `key ${name}`
       const token = key.slice(STORE_PREFIXES.tokens.length)
       throw refusal(
         400,
         'WTR_WRONG_VERSION',
-        `this host's release would ignore the ${feature} of the token ${token}: upgrade it to Waiter ${self.release} first`,
+        `this host's release would ignore the key ${name} of the token ${token}: upgrade it to Waiter ${self.release} first`,
       )
     }
   }

@@ -15,7 +15,7 @@ import {
   notLeader,
   parseAddress,
 } from '@waiter/protocol'
-import { summarizeToken } from '@waiter/services'
+import { lacks, OLDEST_PEER_RELEASE, summarizeToken } from '@waiter/services'
 import { openRaftStore, type RaftStore } from '@waiter/store'
 import type { NodeId } from 'raft-ts'
 import { createIntervalTicker, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
@@ -117,7 +117,7 @@ export class RaftMember implements MemberNode {
   /** Tracks how long the other members have been unreachable while this node leads. */
   readonly silence: Silence = new Silence()
   /** The Waiter version of each member, as that member reported it when announcing its address to this node. */
-  readonly releases: Map<NodeId, string> = new Map()
+  readonly #releases = new Map<NodeId, string>()
   readonly #following: Promise<void>
   readonly #cancelClockLooks: CancelTimer
   #isIntroduced = false
@@ -192,6 +192,25 @@ export class RaftMember implements MemberNode {
     if (this.book.learn(members)) this.#onBook()
   }
 
+  /**
+   * Records the release that a member has announced. While that is too old, the member takes no part in Raft, and its host
+   * gets no work.
+   *
+   * @returns whether this is news
+   */
+  noteRelease(id: NodeId, release: string): boolean {
+    if (this.#releases.get(id) === release) return false
+    const wasOutdated = this.#isOutdated(id)
+    this.#releases.set(id, release)
+    this.#transport.setBarred(id, this.#isOutdated(id))
+    if (wasOutdated !== this.#isOutdated(id)) this.#onBook()
+    return true
+  }
+
+  #isOutdated(id: NodeId): boolean {
+    return lacks(this.#releases.get(id) ?? '', OLDEST_PEER_RELEASE)
+  }
+
   /** Calls the listener when members join, leave or change their address. @returns a function that unsubscribes */
   onMembersChange(listener: () => void): () => void {
     this.#memberListeners.add(listener)
@@ -224,7 +243,7 @@ export class RaftMember implements MemberNode {
     const ids = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext])
     return [...ids].map(id => {
       const { hostId = '', grpc: address = '' } = this.book.get(id) ?? {}
-      return { hostId, address }
+      return { hostId, address: this.#isOutdated(id) ? '' : address }
     })
   }
 
@@ -250,7 +269,7 @@ export class RaftMember implements MemberNode {
 
   #releaseOf(id: NodeId): string {
     if (id === this.store.node.id) return this.release
-    return this.releases.get(id) ?? this.records.get(id)?.record.release ?? ''
+    return this.#releases.get(id) ?? this.records.get(id)?.record.release ?? ''
   }
 
   async members(): Promise<Omit<MembersView, 'hosts' | 'routers'>> {
@@ -358,7 +377,7 @@ export class RaftMember implements MemberNode {
 
   #onRecords(): void {
     this.book.setRecorded(this.records.all.map(toAddress))
-    for (const id of this.releases.keys()) if (this.records.get(id) === undefined) this.releases.delete(id)
+    for (const id of this.#releases.keys()) if (this.records.get(id) === undefined) this.#releases.delete(id)
     this.#onBook()
   }
 

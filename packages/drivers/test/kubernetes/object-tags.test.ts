@@ -90,16 +90,6 @@ t.test('a tag that cannot be set shows in the status, and blocks nothing else', 
   t.match(shop.problems, [/^v1: The token has single-instance/])
 })
 
-t.test('tags wait for the upgrade of all hosts, and the token does not', async t => {
-  using shop = new Shop()
-  shop.tagsWait = 'Upgrade all hosts first.'
-  await shop.apply('1', [V1])
-  t.strictSame([shop.tagged, shop.reasonOf('shop'), shop.problems], ['', 'Idle', ['v1: Upgrade all hosts first.']])
-  shop.tagsWait = undefined
-  await shop.clock.advance(RETRY_MS)
-  t.strictSame([shop.tagged, shop.problems], ['v1=1', []])
-})
-
 t.test('a full quota keeps no tag from being removed', async t => {
   using shop = new Shop()
   shop.tagsMax = 1
@@ -122,10 +112,10 @@ t.test('a refused spec leaves the tags', async t => {
 
 t.test('a leader whose watch lags does not undo the tags of a newer one', async t => {
   using shop = new Shop()
-  shop.tagsWait = 'Upgrade all hosts first.'
+  shop.tagsMax = 0
   await shop.apply('1', [V1])
   shop.isWatchStalled = true
-  shop.tagsWait = undefined
+  shop.tagsMax = 1
   await shop.apply('1', [])
   await shop.clock.advance(RETRY_MS)
   t.equal(shop.record['version-tags'], undefined)

@@ -55,8 +55,6 @@ export class ObjectWorld implements Disposable {
   dropsOutput = false
   shortNameHolder: string | undefined
   readonly hostHolders = new Map<string, string>()
-  /** Why no tag can be set yet. */
-  tagsWait: string | undefined
   /** The number of tags that fit the quota. */
   tagsMax = Number.POSITIVE_INFINITY
   /** Undefined without a selector of namespaces. */
@@ -208,7 +206,6 @@ export class ObjectWorld implements Disposable {
       tags: {
         findRollout: () => undefined,
         findHostHolder: host => this.hostHolders.get(host),
-        explainUpgrade: async () => this.tagsWait,
         change: async (token, change, confirm) => {
           const record = change(tokens.get(token)!)
           if (record === undefined) return

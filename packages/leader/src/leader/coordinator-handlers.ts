@@ -1,10 +1,11 @@
 import type { ServerDuplexStream, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
-import { type Logger, WaiterError } from '@waiter/base'
+import { BoundedMap, type Logger, WaiterError } from '@waiter/base'
 import {
   fillPiece,
   fromInstancesChange,
   fromServiceView,
   type InstanceSignal,
+  outdatedNode,
   parseDefinition,
   parseSourceTokens,
   TurnLimit,
@@ -181,6 +182,17 @@ function takeNeed(leader: Leader, session: RouterSession, need: ServiceNeeded): 
   leader.need(definition, parseSourceTokens(need.sourceTokensJson), session)
 }
 
+const REFUSED_ROUTERS_MAX = 1_000
+/** A refused router tries again and again, and is logged once. */
+const refusedRouters = new BoundedMap<string, true>(REFUSED_ROUTERS_MAX)
+
+function refuseRouter(call: ServerDuplexStream<AttachRequest, AttachResponse>, routerId: string, log: Logger): void {
+  const error = outdatedNode({ name: `the router ${routerId}` })
+  if (!refusedRouters.has(routerId)) log.error({ routerId }, error.message)
+  refusedRouters.set(routerId, true)
+  call.emit('error', toServiceError(error))
+}
+
 /**
  * Serves one router's gRPC stream. The router first identifies itself in a `hello` message, then sends load reports,
  * requests to start services, and acknowledgements of its assignments.
@@ -199,6 +211,11 @@ function serveRouter(
   }
   const receive = ({ message }: AttachRequest): void => {
     if (message?.$case === 'hello') {
+      // Routers set this field since 0.6.0.
+      if (!message.value.obeysPermits) {
+        refuseRouter(call, message.value.routerId, log)
+        return
+      }
       leader = current()
       session = leader.attach(message.value, toSessionStream(call))
       return

@@ -1,10 +1,7 @@
-import { explainAddressesWait } from '@waiter/api/addresses-gate'
-import { requireGuards } from '@waiter/api/require-guards'
 import { TokenService } from '@waiter/api/token-service'
 import type { Logger } from '@waiter/base'
 import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { Leader } from '@waiter/leader'
-import type { LeaderApi } from '@waiter/protocol'
 import { TokenReplica } from '@waiter/router/tokens'
 import type { TaskRunner } from '@waiter/schedulers'
 import {
@@ -74,8 +71,6 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
     tags: {
       findRollout: token => leader.tokens.findRollout(token),
       findHostHolder: host => replica.listHolders(host)[0],
-      explainUpgrade: async record =>
-        record['version-tags'] ? undefined : await explainAddressesWait(listMembers(), () => routersOf(leader)),
       change: (token, change, confirm) => writer.changeTags(token, change, confirm),
     },
     find: token => replica.find(token)?.record,
@@ -106,7 +101,6 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       return computeStanding({ token, record, versions, services, rollout, findSuspension, config, nowMs })
     },
     write: async ({ token, uid, body }, confirm) => {
-      await requireGuards(body, replica.find(token)?.record, () => routersOf(leader))
       await writer.post({ token, body, objectUid: uid, requester: String(body['owner']), nowMs: Date.now() }, confirm)
     },
     retry,
@@ -129,17 +123,6 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       if (succession !== undefined) leader.succeed(succession)
       // A succession starts nothing if its predecessor has stopped.
       if (!standing.predecessor?.isHealthy) leader.need(resolved.value.definition, resolved.value.reference)
-    },
-  }
-}
-
-/** Lets the leader's own process ask the routers as a router does. */
-function routersOf(leader: Leader): Pick<LeaderApi, 'askRouters'> {
-  return {
-    askRouters: async (topic, argument, timeoutMs) => {
-      const asked = await leader.askRouters({ topic, argumentJson: JSON.stringify(argument) }, timeoutMs)
-      const answers = asked.answers.map(({ routerId, answerJson }) => ({ routerId, answer: JSON.parse(answerJson) }))
-      return { answers, silentRouterIds: asked.silentRouterIds }
     },
   }
 }

@@ -147,6 +147,15 @@ function openSecret(file: string, { secretFile, isShared = false }: SecretTerms)
   return secret
 }
 
+/** Returns the secret that `openDataDirectory` would use, unless it would make a new one or fail. */
+export function peekSecret(path: string, secretFile: string | undefined): string | undefined {
+  try {
+    return readGivenSecret(secretFile ?? join(path, 'cluster-secret'))
+  } catch {
+    return undefined
+  }
+}
+
 const SECRET = /^[0-9a-f]{64}$/
 
 function readGivenSecret(file: string): string {

@@ -7,13 +7,15 @@ import {
   type JoinRequest,
   type JoinResponse,
   onlyControl,
+  refuseOutdatedCluster,
 } from '@waiter/protocol'
 import { openNodeAuth } from '../node-security.ts'
 import { assist } from '../process/assistant.ts'
 import type { ChildContext } from '../process/messages.ts'
 
 export type MembershipFunctions = {
-  /** Prepares the credentials. The other functions need them. */
+  refuseOutdated(call: { readonly context: ChildContext; readonly addresses: readonly string[] }): Promise<void>
+  /** Prepares the credentials. The functions below need them. */
   open(context: ChildContext): void
   join(call: { readonly address: string; readonly request: JoinRequest }): Promise<JoinResponse>
   leave(call: { readonly address: string; readonly nodes: readonly string[] }): Promise<void>
@@ -24,6 +26,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal
 
 let calls: ClusterCalls
 assist({
+  refuseOutdated: ({ context, addresses }) => refuseOutdatedCluster(openNodeAuth(context), addresses),
   open: context => {
     calls = createClusterCalls(openNodeAuth(context))
   },

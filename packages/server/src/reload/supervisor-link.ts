@@ -15,18 +15,22 @@ export interface Handover {
 /** The launcher's end of the channel to its supervisor. */
 export class SupervisorLink {
   /**
-   * Tells the supervisor that the configuration is valid, and waits until the data directory is unlocked.
+   * Returns the launcher that this one replaces, which still runs.
    *
    * @throws WaiterError WTR_RELOAD when old and new routers cannot run side by side
    */
-  async waitForTurn(settings: Settings, port: number): Promise<Predecessor | undefined> {
+  async prepare(settings: Settings, port: number): Promise<Predecessor | undefined> {
     const order = await receive()
     const predecessor = order.kind === 'prepare' ? order.predecessor : undefined
     const obstacle = predecessor && findObstacle(settings, port)
     if (obstacle !== undefined) throw new WaiterError(obstacle, { code: 'WTR_RELOAD' })
+    return predecessor
+  }
+
+  /** Tells the supervisor that this launcher can start, and waits until the data directory is unlocked. */
+  async waitForTurn(): Promise<void> {
     void send({ kind: 'done' })
     await receive()
-    return predecessor
   }
 
   /** Reports that startup is complete, and handles the supervisor's commands from then on. */

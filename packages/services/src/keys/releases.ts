@@ -2,6 +2,9 @@
 export const WAITER_RELEASES = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const
 export type WaiterRelease = (typeof WAITER_RELEASES)[number]
 
+/** The oldest release whose nodes can be in one cluster with this one. The stored data of all releases can be read. */
+export const OLDEST_PEER_RELEASE: WaiterRelease = '0.6.0'
+
 /** The features of the API that work only if all members of the cluster have them, and the release of each. */
 export const FEATURES_SINCE = {
   'build-secrets': '0.4.0',
@@ -14,7 +17,6 @@ export const FEATURES_SINCE = {
   secrets: '0.3.0',
   tasks: '0.4.0',
 } as const satisfies Record<string, WaiterRelease>
-export type Feature = keyof typeof FEATURES_SINCE
 
 /** A control node, with the release that it reports. */
 export interface MemberRelease {

@@ -38,7 +38,7 @@ export async function keepTags(
       return error.message
     }
   }
-  const obstacle = (await tags.explainUpgrade(record)) ?? (await store(live => planFor(live).record))
+  const obstacle = await store(live => planFor(live).record)
   if (obstacle === undefined) return plan.problems
   // A full quota must not keep a version open that the object no longer declares.
   const removal = await store(live => endUndeclared(declared, { record: live, nowMs }))

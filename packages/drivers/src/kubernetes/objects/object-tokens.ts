@@ -24,8 +24,6 @@ interface ObjectTags {
   findRollout(token: string): RolloutRecord | undefined
   /** Returns the token that has a host as its own name or in `hosts`. */
   findHostHolder(host: string): string | undefined
-  /** Says why a token can get no tag until all hosts are upgraded. */
-  explainUpgrade(record: TokenRecord): Promise<string | undefined>
   /** @param change returns the token to store, or undefined to leave it */
   change(token: string, change: (live: TokenRecord) => TokenRecord | undefined, confirm: Confirm): Promise<unknown>
 }

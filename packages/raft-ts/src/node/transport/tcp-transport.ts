@@ -39,6 +39,7 @@ export class TcpTransport implements Transport {
   readonly #limits: TcpTransportLimits
   readonly #addresses: Map<NodeId, PeerAddress>
   readonly #peers = new Map<NodeId, OutboundPeer>()
+  readonly #barred = new Set<NodeId>()
   readonly #inbound = new Set<Socket>()
   /** The current inbound connections, keyed by peer and kind of traffic. */
   readonly #current = new Map<string, Socket>()
@@ -135,7 +136,14 @@ export class TcpTransport implements Transport {
     await new Promise<void>(resolve => this.#server.raw.close(() => resolve()))
   }
 
+  /** Drops all messages to and from a peer, or lets them pass again. */
+  setBarred(id: NodeId, isBarred: boolean): void {
+    if (isBarred) this.#barred.add(id)
+    else this.#barred.delete(id)
+  }
+
   #peer(id: NodeId): OutboundPeer | undefined {
+    if (this.#barred.has(id)) return undefined
     const known = this.#peers.get(id)
     if (known !== undefined) return known
     const address = this.#addresses.get(id)
@@ -189,7 +197,7 @@ export class TcpTransport implements Transport {
     this.#server.settle(socket)
     this.#replace(socket, hello)
     const isAllowed = (message: Message): boolean =>
-      message.to === id && (message.from === hello.from || PASSED_ON.has(message.type))
+      message.to === id && !this.#barred.has(hello.from) && (message.from === hello.from || PASSED_ON.has(message.type))
     if (hello.carries === 'snapshot') return receiveSnapshot(socket, isAllowed, handler)
     return this.#receiveMessages(socket, isAllowed, handler)
   }
