@@ -95,24 +95,19 @@ t.test(
   },
 )
 
-t.test('a Procfile whose packages cannot be installed runs with those of the host, as with 0.3.0', async t => {
+t.test('a failed build publishes nothing, and names the line that does without it', async t => {
   // A script stands for Python, because a virtual environment takes seconds to make.
   const programs = write('programs', { python3: '#!/bin/sh\necho No index. >&2; exit 1' })
   chmodSync(join(programs, 'python3'), 0o755)
-  const files = (web: string): Files => ({
-    Procfile: `web: ${web}`,
+  const files: Files = {
+    'index.html': '',
     'requirements.txt': 'flask',
-    'server.js': "require('http').createServer((q, s) => s.end()).listen(process.env.PORT)",
+    'app.py': 'from flask import Flask\napp = Flask(__name__)',
     'waiter-app.yaml': { env: { PATH: `${programs}:/usr/bin:/bin` } },
-  })
-  const [offline, absent] = await Promise.all([
-    deploy(write('offline', files('node server.js'))),
-    deploy(write('absent', files('no-such-server'))),
-  ])
-  t.match(offline, { code: 0, build: null, cmd: /^node server.js$/, stderr: /No index.*plan of Waiter 0\.3\.0/s })
-  t.equal((await waiter.api('/token?token=offline'))['deploy-plan'], '0.3.0')
-  t.match(absent, { code: 1, error: { code: 'WTR_BUILD_FAILED' } })
-  t.equal((await waiter.request({ path: '/token?token=absent' })).status, 404)
+  }
+  const error = { code: 'WTR_BUILD_FAILED', message: /build: python3 -m venv --system-site-packages/ }
+  t.match(await deploy(write('offline', files)), { code: 1, error, stderr: /No index/ })
+  t.equal((await waiter.request({ path: '/token?token=offline' })).status, 404)
 })
 
 t.test('a missing runtime and a site without its index.html fail before the token is written', async t => {

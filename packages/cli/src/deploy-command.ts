@@ -39,7 +39,7 @@ export function addDeploy(add: AddCommand): void {
         'rebuild',
       ]),
     )
-    .option('--detect', 'let a token of Waiter 0.3.0 be planned as a new one')
+    .option('--detect', 'let the folder replace PHP or JupyterLab, or become JupyterLab')
     .option('--rebuild', 'build again although nothing has changed')
     .option('-n, --dry-run', 'only print the settings and the files to upload')
   withFormats(withLimits(command))

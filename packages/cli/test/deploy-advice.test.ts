@@ -45,7 +45,7 @@ t.test('a dependency outside of the folder is refused with the lines that deploy
     const folder = join(top, outer)
     t.match(refusal, needs)
     t.match(refusal, `Write in ${folder}/waiter-app.yaml:\n  token: my-shop\n`)
-    t.ok(refusal.endsWith(`waiter deploy ${folder}`))
+    t.match(refusal, `waiter deploy ${folder}\nIf the build can do without them`)
     const { build, start } = await planFolder(writeFiles(folder, { 'waiter-app.yaml': linesOf(refusal) }))
     const enters = new RegExp(`^cd ${outer === '.' ? 'apps/' : ''}my_shop && `)
     t.match({ build, start }, { build: enters, start: { cmd: enters } })
@@ -71,17 +71,16 @@ t.test("the lines for the top of a repository build and start the crate, also wi
   t.equal(run('cmd' in start ? start.cmd : '').stdout, 'serving\n')
 })
 
-t.test('a folder that 0.3.0 could deploy gets those lines as a note, and keeps its plan', async t => {
+t.test('a site and a Procfile get those lines too', async t => {
   const site = {
     scripts: { build: 'vite build' },
     dependencies: { vite: '7', a: 'file:../a' },
     engines: { node: '24' },
   }
-  const { plan } = await planInner(t, { 'package.json': site })
-  t.strictSame(plan?.start, { static: 'dist' })
-  t.match(plan?.notes.join(), /needs \.\.\/a,.*build: cd my_shop && npm install .*\n {2}static: my_shop\/dist\n/s)
+  const { refusal } = await planInner(t, { 'package.json': site })
+  t.match(refusal, /needs \.\.\/a,.*build: cd my_shop && npm install .*\n {2}static: my_shop\/dist\n/s)
   const given = await planInner(t, { ...crate(LIBRARY), Procfile: 'web: bin/shop' })
-  t.match(given.plan, { fallback: { start: { cmd: 'bin/shop' } }, doubt: /cmd: cd my_shop && bin\/shop\n/ })
+  t.match(given.refusal, /cmd: cd my_shop && bin\/shop\n/)
 })
 
 t.test('a path that the build does not miss is not mentioned', async t => {

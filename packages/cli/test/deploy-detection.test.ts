@@ -16,45 +16,36 @@ const OLD_TOKEN = { cmd: 'a', release: 'sha256:0' }
 const compose = (plan: Plan, stored: JsonObject): JsonObject =>
   composeBody({ token: 'shop', plan, fileKeys: {}, stored, user: 'al', routerUrl: 'http://localhost' })
 
-t.test('an existing token keeps the plan of 0.3.0 until its user asks', async t => {
-  const kept = await planFiles(t, PYTHON, { stored: OLD_TOKEN })
-  t.strictSame(
-    [kept.start, kept.build, kept.files, compose(kept, OLD_TOKEN)['deploy-plan']],
-    [{ cmd: 'gunicorn a' }, undefined, undefined, undefined],
-  )
-  t.match(kept.notes.join(), /waiter deploy --detect\./)
-  const asked = await planFiles(t, PYTHON, { stored: OLD_TOKEN, detect: true })
-  t.strictSame([asked.record, asked.fallback], ['Python', undefined])
-  t.equal((await planFiles(t, PYTHON, { stored: compose(asked, OLD_TOKEN) })).build, asked.build)
-  t.equal((await planFiles(t, PYTHON, { stored: { owner: 'al' } })).record, 'Python', 'a token without code is new')
-  const go = { 'go.mod': 'module a', 'a.go': 'package main\nfunc main() {}' }
-  t.equal((await planFiles(t, go, { stored: OLD_TOKEN })).record, 'Go', '0.3.0 had no plan to keep')
+t.test('a token of any release gets the plan of a new one', async t => {
+  const locked = { 'app.py': 'from flask import Flask\napp = Flask(__name__)', Pipfile: '[packages]\nflask = "*"' }
+  for (const [files, provider] of [
+    [PYTHON, 'Python'],
+    [{ ...locked, 'Pipfile.lock': '{}' }, 'Flask'],
+  ] as const) {
+    const fresh = await planFiles(t, files)
+    t.match(fresh.build, /pip install/)
+    for (const record of [undefined, '0.3.0', 'Flask', 'Flask, build 2']) {
+      const stored = { ...OLD_TOKEN, ...(record && { 'deploy-plan': record }) }
+      const plan = await planFiles(t, files, { stored })
+      t.strictSame([plan, compose(plan, stored)['deploy-plan']], [fresh, provider])
+    }
+  }
 })
 
-t.test('a cluster that cannot record the new plan gets that of 0.3.0', async t => {
-  const plan = await planFiles(t, PYTHON, { members: [{ nodeId: 'a', release: '0.3.0' }] })
-  t.strictSame([plan.build, plan.record], [undefined, undefined])
+t.test('Django without a list of packages gets Pillow for an ImageField', async t => {
+  const files = { 'manage.py': 'import django', 'a/wsgi.py': '', 'a/models.py': 'photo = models.ImageField()' }
+  t.match((await planFiles(t, files)).build, /install django pillow gunicorn$/)
 })
 
-t.test('a token falls back to the plan of 0.3.0 only until its detected build has worked', async t => {
-  const { fallback } = await planFiles(t, PYTHON)
-  t.match(fallback, { start: { cmd: 'gunicorn a' }, script: 'command -v gunicorn || exit 127', record: '0.3.0' })
-  const planAfter = (record: string) => planFiles(t, PYTHON, { stored: { ...OLD_TOKEN, 'deploy-plan': record } })
-  t.match(await planAfter('0.3.0'), { build: /pip install/, fallback: { record: '0.3.0' } })
-  t.equal((await planAfter('Python')).fallback, undefined)
-  t.equal((await planFiles(t, NUXT)).fallback, undefined)
-})
-
-t.test('a folder that 0.3.0 could run needs no more of its host', async t => {
+t.test('a build does not insist on Bun, and a written command sees the packages of its host', async t => {
   const bun = { 'package.json': { dependencies: { express: '5' } }, 'bun.lock': '', 'server.js': 'app.listen(1)' }
   t.match((await planFiles(t, bun)).build, /^if command -v bun/)
   t.match((await planFiles(t, PYTHON)).build, 'venv --system-site-packages .venv')
 })
 
-t.test('the first deployment checks that the host has the runtime of its command', async t => {
+t.test('a deployment checks that the host has the runtime of its command', async t => {
   const php = { 'waiter-app.yaml': 'cmd: php -S $HOST:$PORT', 'index.php': '' }
   t.match(await planFiles(t, php), { script: 'command -v php || exit 127', runtimes: ['php'] })
-  t.equal((await planFiles(t, php, { stored: { ...OLD_TOKEN, 'deploy-plan': 'PHP' } })).script, undefined)
   t.equal((await planFiles(t, { 'waiter-app.yaml': 'cmd: PATH=/opt/bin php a.php' })).script, undefined)
 })
 
@@ -72,9 +63,9 @@ t.test('Django in a subdirectory gets the files that its written command needs',
 })
 
 t.test('the defaults of a site do not outlive it', async t => {
-  const site = { ...compose(await planFiles(t, NUXT, { stored: OLD_TOKEN }), {}), release: 'sha256:0' }
+  const site = { ...compose(await planFiles(t, { 'index.html': '' }), {}), release: 'sha256:0' }
   t.match(site, { cpus: 0.1, 'concurrency-level': 200 })
-  const server = await planFiles(t, NUXT, { stored: site, detect: true })
+  const server = await planFiles(t, NUXT, { stored: site })
   t.match(compose(server, site), { cpus: 0.5, 'concurrency-level': 80, 'health-check-url': undefined })
   t.equal(compose(server, { ...site, cpus: 2 })['cpus'], 2)
 })

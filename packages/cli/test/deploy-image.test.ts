@@ -1,8 +1,10 @@
 import t, { type Test } from 'tap'
+import { choosePlan } from '../src/deploy/detect/choose-plan.ts'
+import { openSource } from '../src/deploy/detect/open-source.ts'
 import { readFlagKeys } from '../src/deploy/flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from '../src/deploy/image-name.ts'
-import { planDeployment } from '../src/deploy/plan.ts'
-import { readProject } from '../src/deploy/read-project.ts'
+import type { Plan } from '../src/deploy/plan.ts'
+import { type ReadProject, readProject } from '../src/deploy/read-project.ts'
 import { composeBody, composeImageBody } from '../src/deploy/token-body.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'
 import { createFolder, type Files } from './support/folders.ts'
@@ -64,10 +66,18 @@ t.test('a token changes between an image and a folder', async t => {
   })
   const changed = { ...image, cmd: 'serve', mem: 64 }
   t.strictSame(composeImageBody({ ...input, flagKeys: {}, stored: changed }), changed, 'flags and updates stay')
-  const plan = { source: '', start: { cmd: 'x' }, build: undefined, defaults: {}, checksHostName: false, notes: [] }
+  const plan = {
+    source: '',
+    provider: 'Command',
+    start: { cmd: 'x' },
+    build: undefined,
+    defaults: {},
+    checksHostName: false,
+    notes: [],
+  }
   t.strictSame(
     composeBody({ token: 'shop', plan, fileKeys: {}, stored: image, user: 'al', routerUrl: 'http://localhost' }),
-    { ...DEFAULTS, cmd: 'x', env: { A: 'b' } },
+    { ...DEFAULTS, cmd: 'x', 'deploy-plan': 'Command', env: { A: 'b' } },
     'a process gets neither the image nor its port',
   )
 })
@@ -84,6 +94,8 @@ t.test('an exposed port applies unless the user has set one', async t => {
 
 const read = (t: Test, files: Files, mayUse = true) => readProject(createFolder(t, files), '.', async () => mayUse)
 
+const planOf = (project: ReadProject): Plan => choosePlan(project, openSource(project))
+
 t.test('an image in place of the folder is pointed to --image', async t => {
   await t.rejects(readProject(createFolder(t, {}), 'shop:7'), /shop:7 is not a folder.* --image/)
 })
@@ -97,17 +109,18 @@ t.test('a Dockerfile is used unless the settings or the cluster rule it out', as
     [{ cmd: 'x' }, true, { cmd: 'x' }],
     [{ dockerfile: 'web/Other', cmd: 'x' }, false, { dockerfile: 'web/Other' }],
   ] as const)
-    t.strictSame(planDeployment(await read(t, { ...files, 'waiter-app.yaml': settings }, mayUse)).start, start)
+    t.strictSame(planOf(await read(t, { ...files, 'waiter-app.yaml': settings }, mayUse)).start, start)
   await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: '../x' } }), /inside the folder/)
   await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: 'x', build: 'y' } }), /not both/)
   await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: 'x' } }), /cannot read x/)
-  const plan = planDeployment(await read(t, files))
+  const plan = planOf(await read(t, files))
   const input = { token: 'shop', plan, fileKeys: {}, user: 'al', routerUrl: 'http://localhost', port: 80 }
   const body = composeBody({ ...input, stored: { cmd: 'npm start' } })
   t.strictSame(body, {
     ...DEFAULTS,
     env: { PORT: '80' },
     image: 'waiter.invalid/built',
+    'deploy-plan': 'Dockerfile',
     'deploy-keys': ['env.PORT', 'image'],
   })
   t.strictSame(composeBody({ ...input, stored: body }), body, 'a second deployment changes nothing')

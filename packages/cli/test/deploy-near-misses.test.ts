@@ -1,32 +1,26 @@
 import t from 'tap'
-import { makePlans } from '../src/deploy/detect/choose-plan.ts'
-import { openSource } from '../src/deploy/detect/open-source.ts'
-import { readProject } from '../src/deploy/read-project.ts'
-import { createFolder, type Files } from './support/folders.ts'
-import { planFiles } from './support/plans.ts'
+import type { Files } from './support/folders.ts'
+import { listWarnings, planFiles } from './support/plans.ts'
 
 const latin = (text: string): Buffer => Buffer.from(`# Café\n${text}`, 'latin1')
 const NODE = { 'package.json': { scripts: { start: 'node a.js' } } }
 const APP = 'from flask import Flask\napp = Flask(__name__)'
 const FLASK = { 'requirements.txt': 'flask', 'app.py': APP }
+const PROJECT = '[project]\ndependencies = ["flask", "redis"]'
 const PHP = { 'index.php': '', 'data/.htaccess': latin('Require all denied') }
 
-t.test('a folder that is almost right keeps its plan, and gets a warning', async t => {
+t.test('a folder that is almost right is read as it is meant, or gets a warning', async t => {
   const rows: readonly (readonly [base: Files, added: Files, warning: RegExp])[] = [
     [NODE, { 'waiter-app.yaml.txt': 'cmd: a' }, /rename it to waiter-app.yaml\./],
     [NODE, { 'Waiter-App.yaml': '' }, /rename it to waiter-app.yaml\./],
     [NODE, { procfile: 'web: a' }, /rename it to Procfile/],
-    [{ 'index.html': '' }, { 'app.PY': APP }, /app.PY is not read.*rename it to app.py/],
+    [NODE, { 'app.PY': APP }, /app.PY is not read.*rename it to app.py/],
     [FLASK, { 'runtime.txt': 'python-2.7.18' }, /runtime.txt is not used/],
-    [NODE, { '.nvmrc': ' 24' }, /\.nvmrc is not used. Write only 24/],
-    [NODE, { '.nvmrc': 'lts/Krypton' }, /Write only 24/],
+    [{ ...NODE, '.nvmrc': '24' }, { '.nvmrc': ' 24' }, /^$/],
+    [{ ...NODE, '.nvmrc': '24' }, { '.nvmrc': 'lts/Krypton' }, /^$/],
     [NODE, { '.nvmrc': 'lts/*' }, /^$/],
-    [{ ...FLASK, '.python-version': '3.9' }, { '.python-version': '# 3.9 is old\n3.12' }, /comment to get 3\.12/],
-    [
-      { 'app.py': APP },
-      { 'pyproject.toml': latin('[project]\ndependencies = ["flask"]') },
-      /pyproject.toml: line 1.*UTF-8/,
-    ],
+    [{ ...FLASK, '.python-version': '3.12' }, { '.python-version': '# was 3.9\n3.12' }, /^$/],
+    [{ 'app.py': APP, 'pyproject.toml': PROJECT }, { 'pyproject.toml': latin(PROJECT) }, /^$/],
     [FLASK, { 'main.py': latin('') }, /^$/],
     [FLASK, { 'app.py': latin(APP) }, /^$/],
     [{ Procfile: 'web: php -S $HOST:$PORT' }, PHP, /ignores data\/\.htaccess/],
@@ -39,9 +33,7 @@ t.test('a folder that is almost right keeps its plan, and gets a warning', async
   ]
   for (const [base, added, warning] of rows) {
     const files = { ...base, ...added }
-    const project = await readProject(createFolder(t, files), '.')
-    const { warnings } = makePlans(project, openSource(project))
-    t.match([...project.nearMisses, ...warnings].join('\n'), warning, Object.keys(added).join())
+    t.match((await listWarnings(t, files)).join('\n'), warning, Object.keys(added).join())
     t.strictSame(await planFiles(t, files), await planFiles(t, base))
   }
 })
@@ -59,9 +51,9 @@ t.test('a redirect to HTTPS that would never end gets the right condition', asyn
 })
 
 t.test('a stray index file does not change what a PHP site publishes', async t => {
-  const { start, record } = await planFiles(t, { ...PHP, 'public/index.php': '<?php\n// Nothing here.\n' })
+  const { start } = await planFiles(t, { ...PHP, 'public/index.php': '<?php\n// Nothing here.\n' })
   t.strictSame(start, { cmd: 'exec sh .waiter/apache.sh .' })
-  const stored = { ...start, release: 'one', 'deploy-plan': record }
-  await t.rejects(planFiles(t, { ...PHP, 'index.html': '' }, { stored }), /To keep PHP/)
+  const stored = { ...start, release: 'one' }
+  await t.rejects(planFiles(t, { 'index.html': '' }, { stored }), /To keep PHP/)
   await t.rejects(planFiles(t, { 'mail.php': '', 'public/index.html': '' }), /static: public/)
 })

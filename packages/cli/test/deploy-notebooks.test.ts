@@ -2,10 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { makePlans } from '../src/deploy/detect/choose-plan.ts'
 import { JUPYTER_LAUNCHER, JUPYTER_LAUNCHER_TEXT } from '../src/deploy/detect/jupyter-launcher.ts'
-import { openSource } from '../src/deploy/detect/open-source.ts'
-import { readProject } from '../src/deploy/read-project.ts'
 import { createFolder, type Files } from './support/folders.ts'
 import { planFiles } from './support/plans.ts'
 
@@ -48,7 +45,7 @@ t.test('an application is found by its imports, whatever its name', async t => {
 
 t.test('a folder that is something else does not become a notebook server', async t => {
   const rows: readonly (readonly [Files, provider: string])[] = [
-    [{ 'index.html': '', 'x.py': PANEL }, 'Site'],
+    [{ 'index.html': '' }, 'Site'],
     [{ Procfile: 'web: python x.py' }, 'Python'],
     [{ 'x.py': 'os.environ["PORT"]' }, 'Python'],
     [listing('flask\njupyterlab', { 'x.py': FLASK }), 'Flask'],
@@ -58,7 +55,7 @@ t.test('a folder that is something else does not become a notebook server', asyn
     await t.rejects(planFiles(t, { ...LAB, ...files }), /Say how to run it/)
   const stored = { cmd: 'gunicorn x:app', 'deploy-plan': 'Flask' }
   await t.rejects(planFiles(t, LAB, { stored }), /the token runs another application/)
-  const { start } = await planFiles(t, LAB, { stored, detect: true })
+  const { start } = await planFiles(t, LAB)
   await t.resolves(planFiles(t, LAB, { stored: { ...start } }))
 })
 
@@ -69,15 +66,13 @@ t.test('a notebook server loses its password only with --detect', async t => {
     for (const added of [{ 'index.html': '' }, { 'voila.json': '{}' }, { 'x.py': PANEL }, { Procfile: 'web: x' }]) {
       const files = { ...LAB, ...added }
       await t.rejects(planFiles(t, files, { stored }), /without Jupyter's password/)
-      await t.resolves(planFiles(t, files, { stored, detect: true }))
+      await t.resolves(planFiles(t, files))
       t.strictSame((await planFiles(t, { ...files, ...settings }, { stored })).start, start)
     }
 })
 
-t.test('an import of Dash does not turn a site into a server', async t => {
+t.test('an import of Dash is enough to run it', async t => {
   const dash = 'import dash\napp = dash.Dash()\napp.run()'
-  const stored = { release: 'r', 'deploy-plan': 'Site' }
-  t.strictSame((await planFiles(t, { 'app.py': dash, 'index.html': '' }, { stored })).start, { static: '.' })
   for (const code of [dash, `${dash}\nos.environ["PORT"]`])
     t.match(await planFiles(t, { 'app.py': code }), { provider: 'Dash', build: /install dash$/ })
 })
@@ -88,10 +83,9 @@ t.test('a command that calls the launcher gets it', async t => {
   t.ok(plan.files?.[JUPYTER_LAUNCHER])
 })
 
-t.test('a folder whose plan starts a helper module keeps that plan, and gets a warning', async t => {
+t.test('a module that another script imports is not taken for the application', async t => {
   const files = listing('streamlit', { 'a.py': 'import streamlit', 'b.py': 'import streamlit\nimport a' })
-  const project = await readProject(createFolder(t, files), '.')
-  t.match(makePlans(project, openSource(project)).warnings, [/starts a.py.*If b.py is the application/])
+  t.match((await planFiles(t, files)).start, { cmd: /streamlit run b\.py/ })
 })
 
 t.test('the note on the password also comes with a build of the user', async t => {

@@ -125,7 +125,6 @@ t.test('a member of a workspace does not ask a registry for its sibling', async 
   }
   const advice = { message: /needs \.\.\/\.\.\/ui,.*build: cd apps\/web/s }
   await t.rejects(planFolder(member('*')), advice)
-  await t.rejects(planFolder(member('^2'), { stored: { cmd: 'a' } }), advice, 'nor with the plan of 0.3.0')
   await t.resolves(planFolder(member('^1')))
   await t.resolves(planFolder(member('*', { 'apps/web/package-lock.json': {} })))
   await t.resolves(planFolder(member('*', { 'apps/web/waiter-app.yaml': 'build: npm install' })))

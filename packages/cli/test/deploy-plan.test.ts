@@ -3,18 +3,20 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { embedReleaseLine } from '@waiter/applications'
 import { findTokenKeyProblems } from '@waiter/services'
-import t, { type Test } from 'tap'
-import { type Plan, planDeployment } from '../src/deploy/plan.ts'
+import t from 'tap'
+import { choosePlan } from '../src/deploy/detect/choose-plan.ts'
+import { openSource } from '../src/deploy/detect/open-source.ts'
+import type { Plan } from '../src/deploy/plan.ts'
 import { composeProcfileCommand } from '../src/deploy/procfile.ts'
 import { readProject } from '../src/deploy/read-project.ts'
 import { type BodyInput, composeBody } from '../src/deploy/token-body.ts'
 import { deriveTokenName } from '../src/lookup/token-name.ts'
 import { createCommandLine } from './support/command-line.ts'
 import { createFolder, type Files, writeFiles } from './support/folders.ts'
+import { planFiles } from './support/plans.ts'
 
-const planOf = async (t: Test, files: Files): Promise<Plan> =>
-  planDeployment(await readProject(createFolder(t, files), '.'))
 const scripts = (scripts: object, more: object = {}): Files => ({ 'package.json': { scripts, ...more } })
+const tool = (name: string): string => `npm install --prefix .waiter/tools --no-audit --no-fund ${name}`
 const DEPENDS = { devDependencies: { a: '1' } }
 const INSTALL = 'npm install --include=dev --no-audit --no-fund'
 
@@ -54,7 +56,7 @@ t.test('the start is chosen from the files of the folder', async t => {
     [{ 'site/index.html': '', 'waiter-app.yml': 'static: ./site/' }, { static: 'site' }],
     [{ Procfile: 'web: a', 'waiter-app.yaml': '\uFEFFcmd: b\r\n' }, { cmd: 'b' }],
   ]
-  for (const [files, start] of cases) t.strictSame((await planOf(t, files)).start, start, JSON.stringify(files))
+  for (const [files, start] of cases) t.strictSame((await planFiles(t, files)).start, start, JSON.stringify(files))
 })
 
 t.test('the build is chosen from the scripts and the lock file', async t => {
@@ -70,30 +72,29 @@ t.test('the build is chosen from the scripts and the lock file', async t => {
       `npm ci --include=dev --no-audit --no-fund || ${INSTALL}`,
     ],
     [{ ...server, 'package-lock.json': '', '.gitignore': 'package-lock.json' }, INSTALL],
-    [{ ...server, 'yarn.lock': '# yarn lockfile v1' }, 'npx --yes yarn@1 install --production=false'],
+    [{ ...server, 'yarn.lock': '# yarn lockfile v1' }, `${tool('yarn@1')} && yarn install --production=false`],
     [
       { ...server, 'yarn.lock': 'resolved "https://registry.yarnpkg.com/a.tgz"' },
-      `sed -i "s#https://registry.yarnpkg.com#$(npm config get registry | sed 's,/$,,')#" yarn.lock && npx --yes yarn@1 install --production=false`,
+      `${tool('yarn@1')} && sed -i "s#https://registry.yarnpkg.com#$(npm config get registry | sed 's,/$,,')#" yarn.lock && yarn install --production=false`,
     ],
     [
       { ...server, 'yarn.lock': '__metadata:\n  version: 8', '.yarnrc.yml': 'npmRegistryServer: x' },
-      'export YARN_ENABLE_TELEMETRY=0 YARN_NODE_LINKER=node-modules && npx --yes --package @yarnpkg/cli-dist@4 yarn install',
+      `${tool('@yarnpkg/cli-dist@4')} && export YARN_ENABLE_TELEMETRY=0 YARN_NODE_LINKER=node-modules && yarn install`,
     ],
     [
       scripts({ start: 'x' }, { ...DEPENDS, packageManager: 'yarn@1.22.0' }),
-      'npx --yes yarn@1 install --production=false',
+      `${tool('yarn@1')} && yarn install --production=false`,
     ],
-    [{ ...server, 'pnpm-lock.yaml': "lockfileVersion: '6.0'" }, 'npx --yes pnpm@8 install --prod=false'],
+    [{ ...server, 'pnpm-lock.yaml': "lockfileVersion: '6.0'" }, `${tool('pnpm@8')} && pnpm install --no-prod`],
     [
       scripts({ start: 'x' }, { ...DEPENDS, packageManager: 'pnpm@10.1.0+sha512.ab' }),
-      'npx --yes pnpm@10.1.0 install --prod=false',
+      `${tool('pnpm@10.1.0')} && pnpm install --no-prod`,
     ],
     [{ ...server, 'waiter-app.yaml': 'cmd: other' }, INSTALL],
     [{ ...server, 'waiter-app.yaml': 'build: make' }, 'make'],
     [{ ...server, 'waiter-app.yaml': 'build: false' }, undefined],
-    [{ Procfile: 'web: gunicorn a', 'requirements.txt': 'Django' }, undefined],
   ]
-  for (const [files, build] of cases) t.equal((await planOf(t, files)).build, build, JSON.stringify(files))
+  for (const [files, build] of cases) t.equal((await planFiles(t, files)).build, build, JSON.stringify(files))
 })
 
 t.test('a folder that cannot be deployed gets an error that says what to write', async t => {
@@ -116,19 +117,15 @@ t.test('a folder that cannot be deployed gets an error that says what to write',
     ],
     [{ 'waiter-app.yaml': 'cmd: a\n---\ncmd: b' }, /:3: write one map/],
   ]
-  for (const [files, message] of cases) await t.rejects(planOf(t, files), { message }, JSON.stringify(files))
+  for (const [files, message] of cases) await t.rejects(planFiles(t, files), { message }, JSON.stringify(files))
 })
 
 t.test('notes name the parts of a folder that will not work', async t => {
-  const notesOf = async (files: Files): Promise<string> => (await planOf(t, files)).notes.join('\n')
-  const site = scripts({ build: 'vite build' })
+  const notesOf = async (files: Files): Promise<string> => (await planFiles(t, files)).notes.join('\n')
+  const site = scripts({ build: 'vite build' }, { devDependencies: { vite: '7' } })
   t.match(await notesOf({ ...site, 'vite.config.js': "  base: '/repo/'," }), /loads its files from \/repo\//)
-  t.match(await notesOf({ 'index.html': '', 'app.py': '' }), /Visitors can download app.py/)
   t.equal(await notesOf({ ...site, 'vite.config.js': "  base: '/'," }), '')
-  t.match(
-    await notesOf({ Procfile: 'web: a\nworker: b', 'requirements.txt': '' }),
-    /not: worker.*build: python3 -m venv/s,
-  )
+  t.match(await notesOf({ Procfile: 'web: a\nworker: b', 'requirements.txt': '' }), /not: worker/)
 })
 
 t.test('servers of a Procfile that ignore $PORT get it as an argument', async t => {
@@ -172,7 +169,7 @@ t.test('the name of any folder gives a token name that is a host name', async t 
 })
 
 t.test('a static site answers only Waiter if it needs a login and routers serve it', async t => {
-  const plan = await planOf(t, { 'index.html': 'home' })
+  const plan = await planFiles(t, { 'index.html': 'home' })
   const compose = (fileKeys: BodyInput['fileKeys'], stored = {}) =>
     composeBody({ token: 'shop', plan, fileKeys, stored, user: 'al', routerUrl: 'http://localhost' })
   const first = compose({})
@@ -189,12 +186,13 @@ t.test('a static site answers only Waiter if it needs a login and routers serve 
 })
 
 t.test('the token to write', async t => {
-  const plan = await planOf(t, scripts({ start: 'node a.js' }))
+  const plan = await planFiles(t, scripts({ start: 'node a.js' }))
   const compose = (input: Partial<BodyInput>) =>
     composeBody({ token: 'shop', plan, fileKeys: {}, stored: {}, user: 'al', routerUrl: 'http://localhost', ...input })
   const first = compose({})
   t.strictSame(first, {
     cmd: 'node a.js',
+    'deploy-plan': 'Node',
     'concurrency-level': 80,
     cpus: 0.5,
     mem: 512,
@@ -224,11 +222,11 @@ t.test('the token to write', async t => {
   t.equal(compose({ stored, fileKeys: { mem: 7 } })['mem'], 7, 'the file wins')
 
   t.equal(compose({ fileKeys: { 'data-directory': true } })['single-instance'], true)
-  const site = compose({ plan: await planOf(t, { 'index.html': '' }) })
+  const site = compose({ plan: await planFiles(t, { 'index.html': '' }) })
   t.equal(site['health-check-url'], '/')
   t.equal(compose({ stored: site })['health-check-url'], undefined)
 
-  const django = await planOf(t, { Procfile: 'web: gunicorn a', 'manage.py': '' })
+  const django = await planFiles(t, { Procfile: 'web: gunicorn a', 'manage.py': '' })
   const local = compose({ plan: django })
   t.equal(local['health-check-host'], 'shop.localhost')
   const hosts = ['*.example.com', 'example.com/api']
@@ -247,7 +245,7 @@ t.test('--init writes a file that describes the same service, and --dry-run list
     writeFiles(join(directory, name), files)
     const describe = async () => {
       const project = await readProject(directory, name)
-      const plan = planDeployment(project)
+      const plan = choosePlan(project, openSource(project))
       const input = { token: 'shop', plan, fileKeys: project.file.keys, stored: {}, user: 'al', routerUrl: 'http://a' }
       return [project.chosen.paths, plan.build, composeBody(input)]
     }

@@ -265,7 +265,6 @@ testRows('Go and Rust are compiled', [
     /-o bin\/b \.\/cmd\/b$/,
   ],
   [{ ...GO, 'main.go': MAIN, server: '', Procfile: 'web: ./server' }, 'Command', './server', /^$/],
-  [{ ...GO, 'main.go': MAIN, 'index.html': '' }, 'Site', 'static: .', /^$/],
   [CARGO, 'Rust', 'bin/shop', /^cargo build --release --bin shop /],
   [{ ...CARGO, Procfile: 'web: ./target/release/shop' }, 'Rust', './target/release/shop', / target\/release\/shop$/],
   [

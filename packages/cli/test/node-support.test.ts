@@ -1,22 +1,20 @@
 import t from 'tap'
-import { makePlans } from '../src/deploy/detect/choose-plan.ts'
 import { computeSupportEndMs, describeUnsupportedNode } from '../src/deploy/detect/node-support.ts'
 import { parseRange } from '../src/deploy/detect/node-version.ts'
-import { openSource } from '../src/deploy/detect/open-source.ts'
-import { readProject } from '../src/deploy/read-project.ts'
-import { createFolder, type Files } from './support/folders.ts'
+import type { Files } from './support/folders.ts'
+import { listWarnings } from './support/plans.ts'
 
 const PROBLEM = 'which no longer gets security fixes.'
 const REMEDY = 'To get Node 24, write in package.json:\n  "engines": { "node": "24.x" }'
 
-function describe(day: string, versions: readonly string[], range?: string, needsDetect = false): string | undefined {
+function describe(day: string, versions: readonly string[], range?: string): string | undefined {
   const ranges = range === undefined ? [] : [{ text: range, intervals: parseRange(range)! }]
   const hosts = versions.map((version, at) => ({
     node: `n${at}`,
     'host-version': version,
     'waiter-version': '24.12.0',
   }))
-  return describeUnsupportedNode({ ranges, needsDetect }, hosts, Date.parse(day))
+  return describeUnsupportedNode(ranges, hosts, Date.parse(day))
 }
 
 t.test("the support of each Node ends as in Node's schedule", async t => {
@@ -40,9 +38,8 @@ t.test('a Node without security fixes is named, with the line that selects anoth
   t.equal(describe('2027-01-01', []), undefined)
 })
 
-t.test('the notice fits the hosts, the plan and the day', async t => {
+t.test('the notice fits the hosts and the day', async t => {
   t.match(describe('2027-01-01', ['22.1.0', '20.20.2']), /Node 20\.20\.2 on n1, which/)
-  t.match(describe('2027-01-01', ['20.20.2'], undefined, true), /and run waiter deploy --detect:\n/)
   t.match(describe('2028-05-01', ['26.1.0'], '24'), /Node 24\.12\.0, .* To get Node 26,/)
   t.match(describe('2028-05-01', ['20.20.2']), /Install a supported Node on Waiter's hosts, or upgrade Waiter\.$/)
 })
@@ -54,8 +51,7 @@ t.test('a project that gets pnpm 10 without asking for it hears of the skipped i
       'pnpm-lock.yaml': "lockfileVersion: '9.0'",
       'pnpm-workspace.yaml': workspace,
     }
-    const project = await readProject(createFolder(t, files), '.')
-    return makePlans(project, openSource(project)).warnings.join()
+    return (await listWarnings(t, files)).join()
   }
   t.match(await warn({}, 'packages: []'), /gets pnpm 10, which skips the install scripts/)
   t.strictSame([await warn({}, 'allowBuilds: {}'), await warn({ packageManager: 'pnpm@10.1.0' }, '')], ['', ''])

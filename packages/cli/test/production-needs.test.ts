@@ -305,7 +305,7 @@ t.test('a release step is advised if nothing creates the tables', async t => {
   t.notMatch((await deploy(t, { ...models, 'cart/migrations/0001_initial.py': '' })).said, 'makemigrations')
 })
 
-t.test('PHP runs with Apache, unless the folder is a site', async t => {
+t.test('PHP runs with Apache, and beside a site its owner must choose', async t => {
   const php = { 'index.php': '<?php session_start();', 'data/.keep': '' }
   t.match(await deploy(t, php), { body: { cmd: /apache\.sh \.$/, affinity: 'cookie' }, said: 'keep: [data]' })
   t.match(await planFiles(t, { ...php, 'public/index.php': '<?php run();' }), { start: { cmd: /apache\.sh public$/ } })
@@ -315,7 +315,7 @@ t.test('PHP runs with Apache, unless the folder is a site', async t => {
   t.notMatch((await planFiles(t, { ...packaged, 'lib/autoload.php': '' })).build, 'composer')
   const vite = { scripts: { build: 'vite build' }, devDependencies: { vite: '*' } }
   for (const site of [{ 'index.html': '' }, { 'package.json': vite }]) {
-    t.ok('static' in (await planFiles(t, { ...php, ...site })).start)
+    await t.rejects(planFiles(t, { ...php, ...site }), /cmd: exec sh \.waiter\/apache\.sh \./)
     const { files } = await planFiles(t, { ...php, ...site, 'waiter-app.yaml': 'cmd: exec sh .waiter/apache.sh .' })
     t.ok(files?.['.waiter/apache.sh'])
   }

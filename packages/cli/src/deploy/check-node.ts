@@ -27,7 +27,6 @@ export async function warnOfUnsupportedNode(
     if (!(error instanceof WaiterError)) throw error
   })
   const ranges = plan.files?.[CHOOSE_NODE_SCRIPT] === undefined ? [] : readNodeRanges(openSource(project))
-  const needsDetect = project.manifest !== undefined && plan.provider === undefined
-  const notice = describeUnsupportedNode({ ranges, needsDetect }, answer?.hosts ?? [], nowMs)
+  const notice = describeUnsupportedNode(ranges, answer?.hosts ?? [], nowMs)
   if (notice !== undefined) tell(notice)
 }

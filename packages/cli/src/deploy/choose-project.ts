@@ -6,7 +6,7 @@ import { APP_FILE } from '../documents/app-file.ts'
 import { cliError } from '../errors.ts'
 import { deriveTokenName } from '../lookup/token-name.ts'
 import { addAccessFiles } from './access-files.ts'
-import { choosePlan, dependsOnToken, type KnownToken, makePlans } from './detect/choose-plan.ts'
+import { choosePlan } from './detect/choose-plan.ts'
 import { openSource } from './detect/open-source.ts'
 import { describeLeftOut } from './left-out.ts'
 import type { Plan } from './plan.ts'
@@ -20,11 +20,9 @@ export interface ChosenProject {
   readonly token: string
   readonly project: ReadProject
   readonly plan: Plan
-  /** Returns the plan with all that the user does not see, and that depends on the token. */
-  planFor(known: KnownToken): Plan
 }
 
-const NEW_TOKEN: KnownToken = { stored: {}, members: [] }
+const WARNINGS_MAX = 10
 
 /**
  * Reads a folder, and chooses how to run it. A Dockerfile that the settings do not ask for is used only if the cluster
@@ -60,22 +58,27 @@ export async function chooseProject(
       'notDone',
       `There is already a file ${join(folder, project.appFileName)}. Edit it, or delete it first.`,
     )
-  const plans = makePlans(project, openSource(project))
-  for (const line of [...project.nearMisses, ...plans.warnings]) context.io.err(`${token}: ${line}`)
-  // The lines that the error gives may not be all that the application needs.
-  if (!plans.detected.ok && plans.former === undefined)
-    for (const line of adviseNewToken(token, project, plans.detected.error.message)) context.io.err(`${token}: ${line}`)
-  const planFor = (known: KnownToken): Plan => choosePlan(plans, known, options.detect === true)
-  const mustAsk = options.detect !== true && (dependsOnToken(plans) || plans.kept !== undefined)
-  const known = mustAsk ? await openTarget(context, token).catch(error => withoutCluster(error, NEW_TOKEN)) : NEW_TOKEN
+  const planFolder = (): Plan => {
+    const source = openSource(project)
+    const tell = (lines: readonly string[]): void => {
+      for (const line of lines) context.io.err(`${token}: ${line}`)
+    }
+    try {
+      return choosePlan(project, source)
+    } catch (error) {
+      // The lines that the error gives may not be all that the application needs.
+      if (error instanceof WaiterError) tell(adviseNewToken(token, project, error.message))
+      throw error
+    } finally {
+      tell([...project.nearMisses, ...[...source.warnings].slice(0, WARNINGS_MAX)])
+    }
+  }
   try {
     const plan =
-      refusal === undefined
-        ? planFor(known)
-        : planWithoutDockerfile(() => planFor(known), refusal, token, system.quotePath(folder))
+      refusal === undefined ? planFolder() : planWithoutDockerfile(planFolder, refusal, token, system.quotePath(folder))
     const { chosen, notes } = addAccessFiles(project, plan)
     tellFiles(chosen, notes)
-    return { token, project: { ...project, chosen }, plan, planFor }
+    return { token, project: { ...project, chosen }, plan }
   } catch (error) {
     // The plan may have failed for lack of one of these files.
     tellFiles(project.chosen)

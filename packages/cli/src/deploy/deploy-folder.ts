@@ -14,7 +14,7 @@ import { explainUnlisted } from './auto-keep/explain.ts'
 import { warnOfUnsupportedNode } from './check-node.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
-import { makeReleaseOrFallBack, settlePlan } from './fall-back.ts'
+import { refuseReplacement } from './detect/choose-plan.ts'
 import { withFixedDirectory } from './fixed-directory.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
@@ -22,11 +22,12 @@ import { nameHiddenFiles } from './hidden-files.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
 import { fitToPodImages } from './pod-images.ts'
 import { adviseOnData, fitToProduction } from './production/fit-to-production.ts'
-import { composeFor } from './publish.ts'
+import { composeFor, makeRelease } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
 import { markRebuild } from './rebuild.ts'
 import type { Report } from './report.ts'
 import { type DeployOptions, type NewVersion, serve } from './serve.ts'
+import { explainFailedBuild, settlePlan } from './settle-plan.ts'
 import { serveTrial } from './trial.ts'
 import { withVolumes } from './volumes.ts'
 import { explainWindowsLineEnds } from './windows-line-ends.ts'
@@ -44,7 +45,7 @@ export async function deployFolder(
   report: Report,
 ): Promise<number> {
   const { io } = context
-  const { token, project, plan, planFor } = await chooseProject(context, folder, options)
+  const { token, project, plan } = await chooseProject(context, folder, options)
   const isImage = 'dockerfile' in plan.start
   const flagKeys = {
     ...readFlagKeys(options, !isImage && project.file.keys['image'] === undefined),
@@ -77,7 +78,8 @@ export async function deployFolder(
     openTarget(context, token),
     readGitCommit(project.directory, io.environment),
   ])
-  const planned = { ...opened, project, plan: planFor(opened), flagKeys, commit }
+  if (options.detect !== true) refuseReplacement(plan, opened.stored)
+  const planned = { ...opened, project, plan, flagKeys, commit }
   let target = await settlePlan({ ...planned, plan: await fitToProduction(planned, options.detect === true) })
   target = { ...target, plan: fitToPodImages(target) }
   reportPlan(report, target.plan)
@@ -89,9 +91,9 @@ export async function deployFolder(
   const prepare = async (): Promise<NewVersion> => {
     const hidden = await nameHiddenFiles(target, description)
     if (hidden.length > 0) report['hidden-files'] = hidden
-    const [made, used] = await makeReleaseOrFallBack(target)
-    target = used
-    reportPlan(report, target.plan)
+    const made = await makeRelease(target, target.stored).catch(error => {
+      throw explainFailedBuild(error, target.plan)
+    })
     Object.assign(report, made)
     await warnOfUnsupportedNode(target, description, Date.now())
     const compose = withFixedDirectory(target, body => ({
@@ -145,7 +147,7 @@ function describePlan(
 ): string {
   const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(path => system.quotePath(join(folder, path)))
   return [
-    `${token}: Found ${source}${provider === undefined || UNNAMED.includes(provider) ? '' : ` (${provider})`}.`,
+    `${token}: Found ${source}${UNNAMED.includes(provider) ? '' : ` (${provider})`}.`,
     ...(build === undefined ? [] : [`  build: ${build}`]),
     ...Object.entries(start).map(([key, value]) => `  ${key}: ${value}`),
     ...notes.map(note => `${token}: ${note}`),

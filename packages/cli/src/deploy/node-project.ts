@@ -86,7 +86,7 @@ export function choosePackageManager(
   const uses = (name: string, lock: string): boolean => (named ? named === name : !hasNpmLock && folder.has(lock))
   if (uses('pnpm', 'pnpm-lock.yaml')) {
     const fetched = `pnpm@${version ?? choosePnpmMajor(folder)}`
-    return { name: 'pnpm', fetched, install: program => `${program} install --prod=false` }
+    return { name: 'pnpm', fetched, install: program => `${program} install --no-prod` }
   }
   if (uses('yarn', 'yarn.lock')) return chooseYarn(version, folder)
   const install = 'npm install --include=dev --no-audit --no-fund'

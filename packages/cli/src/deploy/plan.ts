@@ -2,19 +2,11 @@ import { embedReleaseLine } from '@waiter/applications'
 import { APP_FILE, type AppFile } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
-import { APACHE_LAUNCHER } from './detect/apache-launcher.ts'
-import {
-  chooseNodeBuild,
-  chooseNodeStart,
-  chooseOutputDirectory,
-  type Folder,
-  findViteBase,
-  scriptOf,
-} from './node-project.ts'
+import { type Folder, findViteBase, scriptOf } from './node-project.ts'
 import { composeProcfileCommand, parseProcfile } from './procfile.ts'
 
 export const RELEASE_CMD = 'release-cmd'
-/** The token key which records that the providers plan its deployments. */
+/** The token key that records the plan's provider. */
 export const PLAN_RECORD = 'deploy-plan'
 
 /** The commands of a server, the directory of a static site, or the path of a Dockerfile. */
@@ -43,10 +35,8 @@ export interface Plan {
   readonly notes: readonly string[]
   /** The note that is repeated if the start fails, because it names the likely reason. */
   readonly doubt?: string | undefined
-  /** The language or framework, unless this is a plan of 0.3.0. */
-  readonly provider?: string
-  /** The value of the token's `deploy-plan`. */
-  readonly record?: string | undefined
+  /** The language or framework. */
+  readonly provider: string
   /** What the host runs, if that is more than `build`: its `PATH` comes before, and a check of its result after it. */
   readonly script?: string | undefined
   /** The least memory for the build in MiB, unless the settings name a limit. */
@@ -57,12 +47,14 @@ export interface Plan {
   readonly python?: string | undefined
   /** What the build needs on the hosts. */
   readonly runtimes?: readonly string[]
-  /** The plan of 0.3.0, if that applies when this build fails or is refused. */
-  readonly fallback?: Plan | undefined
+  /** What the user can do if the build fails. */
+  readonly buildAdvice?: readonly string[]
 }
 
 /** What the providers have chosen. The settings and a Procfile win over it. */
 export interface Found {
+  /** The language or framework, if a provider has recognised one. */
+  readonly name: string | undefined
   readonly source: string | undefined
   readonly start: Start | undefined
   readonly build: string | undefined
@@ -82,8 +74,6 @@ export interface Project {
 }
 
 const PYTHON_BUILD = 'python3 -m venv .venv && .venv/bin/pip install -r requirements.txt'
-/** Files that suggest that a folder with an `index.html` is not a static site. */
-const SERVER_FILES = ['server.js', 'server.mjs', 'server.py', 'app.py', 'main.py', 'manage.py', 'main.go', 'index.php']
 /** Lines to suggest for folders that are not recognised, by a file that is typical of them. */
 const SUGGESTIONS: readonly (readonly [file: string, ...lines: string[]])[] = [
   ['manage.py', 'cmd: gunicorn PROJECT.wsgi'],
@@ -99,35 +89,26 @@ const SUGGESTIONS: readonly (readonly [file: string, ...lines: string[]])[] = [
 /**
  * Chooses how to build and run a folder. Each setting of `waiter-app.yaml` replaces the detected one.
  *
- * @param found without it, the result is the plan of 0.3.0, which existing tokens rely on
  * @throws WaiterError that says which line to write, if the folder is not recognised
  */
-export function planDeployment(project: Project, found?: Found): Plan {
-  const { folder, file, manifest, dockerfile } = project
-  if (dockerfile !== undefined) return planDockerfile(dockerfile)
+export function planDeployment(project: Project, found: Found): Plan {
+  const { folder, file, manifest } = project
   const processes = parseProcfile(folder.has('Procfile') ? folder.read('Procfile') : '')
   const { source, start, withoutStep } = chooseStart(project, processes, found)
-  const build = chooseBuild(project, start, found)
+  const build = file.build === undefined ? found.build : file.build || undefined
   if ('static' in start && build === undefined) requireIndex(folder, start.static)
   const isProcfile = source === 'Procfile'
   const unused = [...processes.keys()].filter(type => isProcfile && type !== 'web' && type !== 'release')
   const base = 'static' in start && file.build === undefined ? findViteBase(folder) : undefined
-  const server = source === 'index.html' ? SERVER_FILES.find(name => folder.has(name)) : undefined
-  const django = found?.djangoDirectory ?? ''
+  const django = found.djangoDirectory ?? ''
   const notes = [
-    server !== undefined && `Visitors can download ${server}. If it is a server, write its cmd in ${APP_FILE}.`,
-    server === 'index.php' && `For PHP, that is:\n  cmd: exec sh ${APACHE_LAUNCHER} .`,
     base !== undefined &&
       `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
-    'cmd' in start &&
-      found === undefined &&
-      file.build === undefined &&
-      folder.has('requirements.txt') &&
-      `The packages of requirements.txt must be on the server. To install them, write in ${APP_FILE}:\n  build: ${PYTHON_BUILD}`,
   ]
   return {
     source,
+    provider: found.name ?? ('static' in start ? 'Site' : 'Command'),
     start,
     ...(withoutStep && { withoutStep }),
     build,
@@ -145,9 +126,10 @@ export const IMAGE_DEFAULTS: JsonObject = {
   'termination-grace-period-secs': 30,
 }
 
-function planDockerfile({ path }: { readonly path: string }): Plan {
+export function planDockerfile({ path }: { readonly path: string }): Plan {
   return {
     source: path,
+    provider: 'Dockerfile',
     start: { dockerfile: path },
     build: undefined,
     defaults: IMAGE_DEFAULTS,
@@ -178,9 +160,9 @@ function startAsWritten(cmd: string, line: unknown, entries: readonly string[]):
   }
 }
 
-function chooseStart(project: Project, processes: ReadonlyMap<string, string>, found: Found | undefined): ChosenStart {
+function chooseStart(project: Project, processes: ReadonlyMap<string, string>, found: Found): ChosenStart {
   const { file, manifest } = project
-  const { path = [], start, source = '' } = found ?? {}
+  const { path, start, source = '' } = found
   const line = file.keys[RELEASE_CMD]
   if (file.cmd !== undefined) return { source: APP_FILE, start: startAsWritten(file.cmd, line, path) }
   if (file.static !== undefined) return { source: APP_FILE, start: { static: file.static } }
@@ -191,19 +173,13 @@ function chooseStart(project: Project, processes: ReadonlyMap<string, string>, f
     const entries = [...tools.filter(tool => typeof tool === 'string'), ...path]
     return startServer('Procfile', exportPath(entries), composeProcfileCommand(web), line ?? processes.get('release'))
   }
-  if (start === undefined) return chooseByScripts(project)
+  if (start === undefined) return chooseSite(project.folder)
   return 'cmd' in start
     ? startServer(source, exportPath(path), start.cmd, path.length === 0 ? undefined : (line ?? start[RELEASE_CMD]))
     : { source, start }
 }
 
-function chooseByScripts({ folder, manifest }: Project): ChosenStart {
-  if (manifest !== undefined) {
-    const cmd = chooseNodeStart(manifest, folder)
-    if (cmd !== undefined) return { source: 'package.json', start: { cmd } }
-    if (scriptOf(manifest, 'build') !== undefined)
-      return { source: 'package.json', start: { static: chooseOutputDirectory(manifest, folder) } }
-  }
+function chooseSite(folder: Folder): ChosenStart {
   if (folder.has('index.html')) return { source: 'index.html', start: { static: '.' } }
   const [, ...lines] = SUGGESTIONS.find(([name]) => folder.has(name)) ?? ['', 'cmd: ./server --port $PORT']
   throw cliError(
@@ -215,14 +191,6 @@ function chooseByScripts({ folder, manifest }: Project): ChosenStart {
       'A server must listen on the port in $PORT.',
     ].join('\n'),
   )
-}
-
-function chooseBuild({ folder, file, manifest }: Project, start: Start, found: Found | undefined): string | undefined {
-  if (file.build !== undefined) return file.build || undefined
-  if (found !== undefined) return found.build
-  const build = manifest && chooseNodeBuild(manifest, folder)
-  // A built site does not need its tools, which are usually a hundred times as large.
-  return build !== undefined && 'static' in start && start.static !== '.' ? `${build} && rm -rf node_modules` : build
 }
 
 function requireIndex(folder: Folder, directory: string): void {

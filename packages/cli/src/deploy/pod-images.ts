@@ -22,7 +22,7 @@ type OpenedTarget = FolderTarget & { readonly stored: JsonObject }
 /**
  * Gives a new token on Kubernetes `build-tools`, and chooses its Python.
  *
- * @throws WaiterError if the build is sure to fail in its image, and the folder has no other plan
+ * @throws WaiterError if the build is sure to fail in its image
  */
 export function fitToPodImages(target: OpenedTarget): Plan {
   const { plan, project, stored, settings, tell } = target
@@ -39,8 +39,7 @@ export function fitToPodImages(target: OpenedTarget): Plan {
   const getsKey = Object.keys(stored).length === 0
   const hasTools = (body[KEY] ?? getsKey) === true
   const lack = explainAbsentRuntime(plan) ?? (hasTools ? undefined : explainAbsentTools(target, body))
-  if (lack !== undefined && plan.fallback === undefined) throw cliError('refused', lack)
-  if (lack !== undefined) tell(lack)
+  if (lack !== undefined) throw cliError('refused', lack)
   if (wish !== undefined && wish.version !== DEFAULT_PYTHON && !(hasTools && wish.version)) {
     const remedy = wish.version ? ADD_KEY : `set image in ${APP_FILE}`
     tell(`${wish.file} asks for Python ${wish.versions}, but the pods get ${DEFAULT_PYTHON}. To change that, ${remedy}`)

@@ -95,7 +95,7 @@ export function composeBody({
   const recorded = listKeys(folderKeys).filter(key => !UNRECORDED.includes(key))
   const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
   const base = withoutImagePort(kept, stored, (folderKeys['image'] ?? kept['image']) !== undefined)
-  const planned = { ...commandOf(plan, wanted), ...(plan.record !== undefined && { [PLAN_RECORD]: plan.record }) }
+  const planned = { ...commandOf(plan, wanted), [PLAN_RECORD]: plan.provider }
   const body = [base, folderKeys, flagKeys, record, planned].reduce(overlay, defaults)
   return settleFixedPort(body, [fileKeys, flagKeys])
 }
@@ -174,9 +174,9 @@ function withoutImagePort(kept: JsonObject, stored: JsonObject, hasImage: boolea
 }
 
 /** Lists the keys that still have the default of a site although the folder is now a server, or the other way round. */
-function listStaleDefaults(stored: JsonObject, { record, start }: Plan): readonly string[] {
+function listStaleDefaults(stored: JsonObject, { start }: Plan): readonly string[] {
   const wasSite = runsSite(stored)
-  if (record === undefined || stored['release'] === undefined || wasSite === 'static' in start) return []
+  if (stored['release'] === undefined || wasSite === 'static' in start) return []
   const defaults = Object.entries(wasSite ? SITE_DEFAULTS : SERVER_DEFAULTS)
   return defaults.flatMap(([key, values]) => (values.includes(Number(stored[key])) ? key : []))
 }

@@ -1,23 +1,31 @@
 import type { Test } from 'tap'
-import { choosePlan, type KnownToken, makePlans } from '../../src/deploy/detect/choose-plan.ts'
+import { choosePlan, refuseReplacement } from '../../src/deploy/detect/choose-plan.ts'
 import { openSource } from '../../src/deploy/detect/open-source.ts'
 import type { Plan } from '../../src/deploy/plan.ts'
 import { readProject } from '../../src/deploy/read-project.ts'
+import type { JsonObject } from '../../src/documents/json-document.ts'
 import { createFolder, type Files } from './folders.ts'
 
-interface Circumstances extends Partial<KnownToken> {
-  readonly detect?: boolean
+interface Circumstances {
+  readonly stored?: JsonObject
 }
 
 /** Returns the plan that `waiter deploy` chooses for a folder, by default for a new token. */
-export async function planFolder(
-  directory: string,
-  { stored = {}, members = [], detect = false }: Circumstances = {},
-): Promise<Plan> {
+export async function planFolder(directory: string, { stored = {} }: Circumstances = {}): Promise<Plan> {
   const project = await readProject(directory, '.')
-  return choosePlan(makePlans(project, openSource(project)), { stored, members }, detect)
+  const plan = choosePlan(project, openSource(project))
+  refuseReplacement(plan, stored)
+  return plan
 }
 
 export function planFiles(t: Test, files: Files, circumstances?: Circumstances): Promise<Plan> {
   return planFolder(createFolder(t, files), circumstances)
+}
+
+/** Returns what the command warns of while it plans a folder. */
+export async function listWarnings(t: Test, files: Files): Promise<readonly string[]> {
+  const project = await readProject(createFolder(t, files), '.')
+  const source = openSource(project)
+  choosePlan(project, source)
+  return [...project.nearMisses, ...source.warnings]
 }

@@ -65,8 +65,7 @@ export const METADATA_ENTRIES = {
     isTokenOnly: true,
     isNotForObjects: true,
     check: nameText(64),
-    about:
-      'What `waiter deploy` has [recognised](detection.md#existing-tokens). Without it, a token keeps the plan of 0.3.0.',
+    about: 'What `waiter deploy` has [recognised](detection.md) in the folder.',
   },
   editor: {
     since: '0.1.0',

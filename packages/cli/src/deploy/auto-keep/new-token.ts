@@ -38,9 +38,5 @@ export async function withAutoKeep(
 }
 
 function addDefaults(plan: Plan, keys: JsonObject): Plan {
-  return {
-    ...plan,
-    defaults: { ...plan.defaults, ...keys },
-    fallback: plan.fallback && addDefaults(plan.fallback, keys),
-  }
+  return { ...plan, defaults: { ...plan.defaults, ...keys } }
 }

@@ -1,6 +1,6 @@
 import { APP_FILE } from '../../documents/app-file.ts'
 import { cliError } from '../../errors.ts'
-import { exportPath, type Found, type Plan, type Project, planDeployment } from '../plan.ts'
+import { exportPath, type Found, type Plan, type Project, planDeployment, planDockerfile } from '../plan.ts'
 import { APACHE_LAUNCHER } from './apache-launcher.ts'
 import { FIND_RUSTUP, findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'
@@ -17,25 +17,16 @@ import { findPython } from './python.ts'
 /** The first provider that finds a start applies. Node is asked apart, because projects of all languages build with it. */
 const PROVIDERS: readonly Provider[] = [findPython, findGo, findRust, findOtherLanguage, findExecutable]
 
-export interface Detected {
-  readonly plan: Plan
-  /** True if the folder may be what 0.3.0 took it for, should this plan's build fail. */
-  readonly mayBeWrong: boolean
-  /** Why the build cannot work in this folder, and what to do instead. */
-  readonly obstacle?: string | undefined
-  /** Why the build must not run. `stopsFormer` is true if the build of 0.3.0 would fetch the same wrong package. */
-  readonly refusal?: { readonly text: string; readonly stopsFormer: boolean } | undefined
-}
+const RUNTIME = /^(?:exec\s+)?(php|java|ruby|bundle|dotnet|deno|bun)\s/
 
 /**
  * Chooses how to build and run a folder by what it depends on. The settings and a Procfile win over the providers.
  *
  * @throws WaiterError that says which lines to write, if the folder is not recognised
  */
-export function detectPlan(project: Project, source: Source): Detected {
+export function detectPlan(project: Project, source: Source): Plan {
   const { file } = project
-  if (project.dockerfile !== undefined)
-    return { plan: { ...planDeployment(project), provider: 'Dockerfile' }, mayBeWrong: false }
+  if (project.dockerfile !== undefined) return planDockerfile(project.dockerfile)
   warnOfExposed(source)
   const isGiven = source.line !== undefined || file.static !== undefined
   const node = findNode(source)
@@ -47,42 +38,52 @@ export function detectPlan(project: Project, source: Source): Detected {
   const site = start !== undefined && 'static' in start ? start.static : undefined
   const build = composeBuild(findings, site, [node?.leftovers, other && '.venv'])
   const path = findings.toReversed().flatMap(one => one.path ?? [])
-  const found = { source: main?.source, start, build, path, djangoDirectory: findDjangoDirectory(source) }
+  const found = {
+    name: main?.name,
+    source: main?.source,
+    start,
+    build,
+    path,
+    djangoDirectory: findDjangoDirectory(source),
+  }
   const base = planDeployment(project, found)
+  if (file.build === undefined) requireBuildable(project, source, findings, found)
   const isOverruled = other === undefined ? isGiven : file.build !== undefined
   const { notes = [], doubt } = (isOverruled ? undefined : main) ?? {}
   const { defaults, serverNotes = [] } = main ?? {}
   const check = site === undefined ? chooseServerCheck(base, main, isGiven) : requireSite(source, site, !isGiven)
-  const plan: Plan = {
+  return {
     ...base,
-    provider: main?.name ?? ('static' in base.start ? 'Site' : 'Command'),
     script: base.build && composeScript(reuseNodeModules(base.build, source), findings, path, check),
     defaults: { ...base.defaults, ...defaults },
     buildMem: main?.buildMem,
     files: Object.assign({}, ...findings.map(({ files }) => files)),
     runtimes: file.build === undefined ? findings.flatMap(({ runtime, build }) => (build && runtime) ?? []) : [],
+    buildAdvice: file.build === undefined ? findings.flatMap(({ buildAdvice }) => buildAdvice ?? []) : [],
+    ...(base.build === undefined && file.keys['image'] === undefined && requireRuntime(source)),
     doubt,
     notes: [...notes.concat(doubt ?? [], serverNotes), ...noteUnbuiltFrontEnd(project, source, base), ...base.notes],
   }
-  const mayBeWrong = other !== undefined || (!isGiven && node?.isTentative === true)
-  const obstacle = main && adviseOuterFolder(project, source, main, found)
-  return { plan, mayBeWrong, obstacle, refusal: findRefusal(project, source, findings, found) }
 }
 
-function findRefusal(
-  project: Project,
-  source: Source,
-  findings: readonly Finding[],
-  found: Found,
-): Detected['refusal'] {
-  if (project.file.build !== undefined || found.build === undefined) return undefined
-  const member = findings.find(({ siblings = [] }) => siblings.length > 0)
-  if (member !== undefined) {
-    const other = `If you have published those packages and want them from the registry, write in this folder's ${APP_FILE}: build: ${found.build}`
-    return { text: `${adviseOuterFolder(project, source, member, found)}\n${other}`, stopsFormer: true }
+/** A plan without a build gets one that only looks for the runtime, so that a host without it stops the deployment. */
+function requireRuntime({ line = '' }: Source): Pick<Plan, 'script' | 'runtimes'> | undefined {
+  const runtime = RUNTIME.exec(line)?.[1]
+  return runtime === undefined ? undefined : { script: `command -v ${runtime} || exit 127`, runtimes: [runtime] }
+}
+
+/** Refuses a detected build that needs files outside the folder, or would take a public package in place of the project's own. */
+function requireBuildable(project: Project, source: Source, findings: readonly Finding[], found: Found): void {
+  if (found.build === undefined) return
+  for (const finding of findings) {
+    if (finding.refusal !== undefined) throw cliError('document', finding.refusal)
+    const advice = adviseOuterFolder(project, source, finding, found)
+    if (advice === undefined) continue
+    const condition = finding.siblings?.length
+      ? 'If you have published those packages and want them from the registry'
+      : 'If the build can do without them'
+    throw cliError('document', `${advice}\n${condition}, write in this folder's ${APP_FILE}: build: ${found.build}`)
   }
-  const text = findings.find(({ refusal }) => refusal !== undefined)?.refusal
-  return text === undefined ? undefined : { text, stopsFormer: false }
 }
 
 /** Whether `package.json` describes the application, and not just the tools for a part of it. */

@@ -1,4 +1,4 @@
-// Reading a file with an almost right name would change what a folder deploys, so the user is only told.
+// The tools of a build do not read a file with an almost right name either, so the user is told to rename it.
 import { APP_FILES } from '../../documents/app-file.ts'
 
 const NAMES = [

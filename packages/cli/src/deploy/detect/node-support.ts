@@ -13,13 +13,6 @@ export interface OfferedNodes {
   readonly 'waiter-version': string
 }
 
-export interface NodeUse {
-  /** The version ranges that the project asks for and that its plan follows. */
-  readonly ranges: readonly NodeRange[]
-  /** True for the plan of 0.3.0, which always takes the host's Node. */
-  readonly needsDetect: boolean
-}
-
 /** Computes the first day without security fixes by Node's release rhythm (https://github.com/nodejs/Release). */
 export function computeSupportEndMs(major: number): number {
   if (major >= FIRST_YEARLY_MAJOR) return Date.parse(`${2003 + major}-05-01`)
@@ -28,7 +21,7 @@ export function computeSupportEndMs(major: number): number {
 
 /** Returns a notice with its remedy, or undefined if the project gets a supported Node on every host. */
 export function describeUnsupportedNode(
-  { ranges, needsDetect }: NodeUse,
+  ranges: readonly NodeRange[],
   hosts: readonly OfferedNodes[],
   nowMs: number,
 ): string | undefined {
@@ -46,6 +39,5 @@ export function describeUnsupportedNode(
   const offers = hosts.map(host => offerOf(host).map(majorOf).filter(isSupported))
   const common = offers[0]!.findLast(major => offers.every(offer => offer.includes(major)))
   if (common === undefined) return `${problem} Install a supported Node on Waiter's hosts, or upgrade Waiter.`
-  const how = needsDetect ? 'write this line in package.json, and run waiter deploy --detect' : 'write in package.json'
-  return `${problem} To get Node ${common}, ${how}:\n  "engines": { "node": "${common}.x" }`
+  return `${problem} To get Node ${common}, write in package.json:\n  "engines": { "node": "${common}.x" }`
 }

@@ -97,7 +97,7 @@ export function usesBun(source: Source, packageManager = String(source.manifest?
 function chooseBun(source: Source, manifest: JsonObject, npm: NodeTools, excludesNpm: boolean): NodeTools {
   const scripts = [scriptOf(manifest, 'build'), scriptOf(manifest, 'start'), source.line]
   const bringsBun = ['dependencies', 'devDependencies'].some(key => 'bun' in mapAt(manifest, key))
-  // Without a script, npm starts `server.js`, as it did for 0.3.0.
+  // Without a script, npm starts `server.js`.
   const hasNoScripts = scripts.every(script => script === undefined) && !source.has('server.js')
   if (!excludesNpm && (bringsBun || !(hasNoScripts || /\bbunx?\b/.test(scripts.join(' ')))))
     return { ...npm, install: npm.install && `if command -v bun >/dev/null; then bun install; else ${npm.install}; fi` }

@@ -53,14 +53,9 @@ export function readNodeRanges(source: Source): readonly NodeRange[] {
   })
 }
 
-/** Following a line that is almost right would change the Node of a running application, so it gets a warning. */
-function readPinned({ read, warn }: Source, path: string): string {
-  const resolve = (word = ''): string => word.replace(/^lts\/(\w+)$/, (all, name) => LTS_MAJORS[name] ?? all)
-  const pinned = resolve(/^[^#\s]\S*/m.exec(read(path))?.[0])
-  const meant = resolve(/[^\s"']+/.exec(read(path).replaceAll(/#.*/g, '').toLowerCase())?.[0])
-  if (parseRange(pinned) === undefined && parseRange(meant) !== undefined)
-    warn(`The version in ${path} is not used. Write only ${meant} on its line, with no blank before it.`)
-  return pinned
+function readPinned({ read }: Source, path: string): string {
+  const [word = ''] = /[^\s"']+/.exec(read(path).replaceAll(/#.*/g, '').toLowerCase()) ?? []
+  return word.replace(/^lts\/(\w+)$/, (all, name) => LTS_MAJORS[name] ?? all)
 }
 
 /** Parses a range of npm. Returns undefined for one that allows everything, and for other text, such as `lts/*`. */

@@ -1,6 +1,6 @@
 import { globSync, readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { decodeLoosely, WaiterError } from '@waiter/base'
+import { decodeLoosely } from '@waiter/base'
 import { toArchivePath } from '@waiter/releases'
 import { parseProcfile } from '../procfile.ts'
 import { type ReadProject, TEXT_BYTES_MAX } from '../read-project.ts'
@@ -12,25 +12,12 @@ const MATCHES_MAX = 2_000
 export interface OpenedSource extends Source {
   /** What the providers have warned of so far. */
   readonly warnings: ReadonlySet<string>
-  /** The files that `read` has passed over so far, each with the reason. */
-  readonly unread: ReadonlyMap<string, string>
-  /** Reads a file in any encoding that includes ASCII, which is all that the providers look for. */
-  readLoosely(path: string): string
 }
 
 /** Gives the providers their view of a folder. */
 export function openSource({ folder, chosen, directory, manifest, file, system }: ReadProject): OpenedSource {
   const warnings = new Set<string>()
-  const unread = new Map<string, string>()
-  const read = (path: string): string => {
-    try {
-      return folder.has(path) ? folder.read(path) : ''
-    } catch (error) {
-      if (!(error instanceof WaiterError)) throw error
-      unread.set(path, error.message)
-      return ''
-    }
-  }
+  // Any encoding that includes ASCII will do, because the providers look for nothing else.
   const readAny = (path: string): string => {
     try {
       const stats = statSync(join(directory, path), { throwIfNoEntry: folder.has(path) })
@@ -44,6 +31,7 @@ export function openSource({ folder, chosen, directory, manifest, file, system }
       return ''
     }
   }
+  const read = (path: string): string => (folder.has(path) ? readAny(path) : '')
   const glob = (top: string, patterns: readonly string[]): readonly string[] =>
     globSync(patterns, { cwd: join(directory, top), exclude: path => basename(path) === 'node_modules' })
       .map(path => toArchivePath(path, system))
@@ -53,9 +41,7 @@ export function openSource({ folder, chosen, directory, manifest, file, system }
   return {
     has: folder.has,
     read,
-    readLoosely: path => (folder.has(path) ? readAny(path) : ''),
     outside: { read: readAny, glob },
-    unread,
     warnings,
     warn: text => void warnings.add(text),
     paths: [...depths.keys()].sort((a, b) => depths.get(a)! - depths.get(b)!),

@@ -17,7 +17,7 @@ export function adviseOuterFolder(project: Project, source: Source, main: Findin
     posix.normalize(`${path}/`).slice(0, -1),
   )
   const outside = [...new Set(paths.filter(path => climbOf(path) > 0))]
-  if (outside.length === 0 || file.build !== undefined) return undefined
+  if (outside.length === 0) return undefined
   // The top of the repository also has what those dependencies need in turn, such as the manifest of a workspace.
   const levels = Math.max(source.depthInRepository, ...outside.map(climbOf))
   const top = resolve(source.directory, '../'.repeat(levels))

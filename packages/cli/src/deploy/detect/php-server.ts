@@ -14,7 +14,7 @@ export function findPhp(source: Source): Finding | undefined {
   const { has, read, line } = source
   // An empty file, or one with only a comment, merely keeps a server from listing its directory.
   const isIndex = (path: string): boolean =>
-    has(path) && (path === 'index.php' || !has('index.php') || !GUARD.test(source.outside.read(path)))
+    has(path) && (path === 'index.php' || !has('index.php') || !GUARD.test(read(path)))
   const index = ['public/index.php', 'web/index.php', 'index.php'].find(isIndex) ?? findOnlyScript(source)
   const vendor = /"vendor-dir"\s*:\s*"([^"]+)"/.exec(read('composer.json'))?.[1] ?? 'vendor'
   const hasPackages =
@@ -59,14 +59,9 @@ export function warnOfExposed(source: Source): void {
   )
 }
 
-function findAccessFiles(
-  { paths, outside }: Source,
-  prefix: string,
-  test: (text: string) => boolean,
-): readonly string[] {
-  // `outside` reads any encoding, so an accent in a comment hides no rule.
+function findAccessFiles({ paths, read }: Source, prefix: string, test: (text: string) => boolean): readonly string[] {
   return paths
-    .filter(path => path.startsWith(prefix) && posix.basename(path) === '.htaccess' && test(outside.read(path)))
+    .filter(path => path.startsWith(prefix) && posix.basename(path) === '.htaccess' && test(read(path)))
     .slice(0, FILES_SHOWN_MAX)
 }
 

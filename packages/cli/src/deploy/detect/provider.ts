@@ -20,10 +20,8 @@ export interface Source extends Folder {
   readonly outside: { read(path: string): string; glob(top: string, patterns: readonly string[]): readonly string[] }
   /** True for a folder that has no plan otherwise. The providers then also look at notebooks and at all imports. */
   readonly isWideSearch?: boolean
-  /** True for an existing token without `--detect`. Any change of its build or its added files would make a new version. */
-  readonly keepsBuild?: boolean
   isExecutable(path: string): boolean
-  /** Tells the user something, whichever plan is chosen, and also if there is none. */
+  /** Tells the user something, even if the folder has no plan. */
   warn(text: string): void
 }
 
@@ -43,6 +41,8 @@ export interface Finding {
   readonly build?: string | undefined
   /** The build's memory limit in MiB, if it needs more than a server. */
   readonly buildMem?: number | undefined
+  /** What the user can do if `build` fails. */
+  readonly buildAdvice?: string | undefined
   /** Shell commands that prepare any build of the folder, also one that the user has written. */
   readonly beforeBuild?: string | undefined
   /** A shell command that checks what the build has made. */

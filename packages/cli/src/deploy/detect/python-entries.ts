@@ -1,6 +1,5 @@
 // Finds the files that may hold a Python application.
 import { posix } from 'node:path'
-import { APP_FILE } from '../../documents/app-file.ts'
 import { isMap, type JsonValue } from '../../documents/json-document.ts'
 import type { Source } from './provider.ts'
 
@@ -40,12 +39,7 @@ export function listEntries(source: Source): readonly string[] {
 export function findScript(source: Source, content: RegExp, place: RegExp): string | undefined {
   const matches = (code: string): boolean => content.test(isMarimoNotebook(code) ? code.replace('app.run()', '') : code)
   const files = listEntries(source).filter(path => place.test(path) && matches(source.read(path)))
-  const [likely] = withHelpersLast(source, files)
-  if (likely !== files[0] && source.line === undefined)
-    source.warn(
-      `The plan starts ${files[0]}, which another script imports. If ${likely} is the application, rename it to main.py, or write its cmd in ${APP_FILE}.`,
-    )
-  return files[0]
+  return withHelpersLast(source, files)[0]
 }
 
 /** Moves the modules that one of the files imports to the end, unless they have one of the usual names. */

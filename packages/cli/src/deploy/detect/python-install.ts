@@ -7,7 +7,7 @@ import { type PythonPackages, readManifestPackages } from './python-packages.ts'
 import { installPublicLock, runTool } from './python-tools.ts'
 
 /** Settings that `--init` has written call this script, too. */
-export const INSTALL_SCRIPT = '.waiter/install-packages.sh'
+const INSTALL_SCRIPT = '.waiter/install-packages.sh'
 const INDEX_OPTION = /^\s*(-i|-f|--index-url|--extra-index-url|--find-links)[ =]*(\S+)/gm
 
 /** Changes how the packages are installed, if pip alone would lose what a lock file or the project's indexes say. */
@@ -22,7 +22,7 @@ export function chooseInstaller(source: Source, packages: PythonPackages): Pytho
     if (source.build !== undefined && !source.build.includes(INSTALL_SCRIPT)) {
       if (own !== undefined && /(?<!\buv )\bpip3? install\b[^&;]* -r/.test(source.build))
         source.warn(
-          `The project has a package index of its own, but its build lets pip take those names from any index. Remove build from the settings, and run waiter deploy --detect.`,
+          `The project has a package index of its own, but its build lets pip take those names from any index. Remove build from the settings.`,
         )
       return packages
     }
@@ -46,7 +46,6 @@ interface Steps {
 }
 
 function listPublicSteps(source: Source, packages: PythonPackages): Steps | undefined {
-  if (source.keepsBuild && !source.build?.includes(INSTALL_SCRIPT)) return undefined
   const found = findLock(source)
   const isListedElsewhere = packages.requirements !== undefined || packages.source === 'setup.py'
   if (found === undefined || isListedElsewhere || packages.pipArguments === '') return undefined

@@ -3,7 +3,6 @@ import { posix } from 'node:path'
 import type { JsonObject, JsonValue } from '../../documents/json-document.ts'
 import type { Source } from './provider.ts'
 import { normalizeName } from './python-indexes.ts'
-import { describeKeptEntry } from './python-kept-requirements.ts'
 import { describeEntry } from './python-requirements.ts'
 import { listOf, mapAt, readToml } from './toml.ts'
 
@@ -79,7 +78,7 @@ function readPyproject(source: Source, project: JsonObject): PythonPackages {
   const tool = mapAt(project, 'tool')
   const { python: _, ...poetry } = mapAt(tool, 'poetry', 'dependencies')
   const standard = listOf(mapAt(project, 'project')['dependencies']).map(String)
-  const lines = standard.length > 0 ? standard : describeEntries(source, poetry)
+  const lines = standard.length > 0 ? standard : describeEntries(poetry)
   const lock = ['uv.lock', 'poetry.lock', 'pdm.lock'].find(source.has)
   const found = { source: lock ?? 'pyproject.toml', names: namesOf(lines) }
   // An export has the paths and URLs of packages, but does not tie a name to an index. `chooseInstaller` does that.
@@ -114,13 +113,13 @@ function readPipfile(source: Source): PythonPackages {
   const pins = [...locked.matchAll(/"([\w.-]+)"\s*:\s*\{[^{}]*"version"\s*:\s*"(==[^"]+)"/g)]
   return withPins(
     found,
-    describeEntries(source, packages),
+    describeEntries(packages),
     pins.map(([, name, version]) => [name!, version!]),
   )
 }
 
-function describeEntries({ keepsBuild }: Source, entries: JsonObject): readonly string[] {
-  return Object.entries(entries).flatMap(keepsBuild ? describeKeptEntry : describeEntry)
+function describeEntries(entries: JsonObject): readonly string[] {
+  return Object.entries(entries).flatMap(describeEntry)
 }
 
 function hasOwnSource(entry: JsonValue): boolean {

@@ -53,17 +53,11 @@ function findNamed({ read, warn }: Source): Wish | undefined {
     '.python-version': read('.python-version'),
     'runtime.txt': read('runtime.txt'),
     Pipfile: /^python_version\s*=.*/m.exec(read('Pipfile'))?.[0] ?? '',
-  })
-  const find = (clean: (text: string) => string): Wish | undefined =>
-    texts.flatMap(([file, text]) => RELEASE.exec(clean(text))?.map(versions => ({ file, versions })) ?? [])[0]
-  const [found, meant] = [find(text => text), find(text => text.replaceAll(/#.*/g, ''))]
-  if (found === undefined) {
-    const [file] = texts.find(([, text]) => /\d\.\d/.test(text)) ?? []
-    if (file !== undefined) warn(`The version in ${file} is not used. Write a version of Python 3, such as 3.13.`)
-  } else if (found.versions !== meant?.versions)
-    warn(
-      `The build prefers Python ${found.versions}, which a comment in ${found.file} names. Remove the comment to get ${meant?.versions ?? "the host's Python"}.`,
-    )
+  }).map(([file, text]) => ({ file, text: text.replaceAll(/#.*/g, '') }))
+  const [found] = texts.flatMap(({ file, text }) => RELEASE.exec(text)?.map(versions => ({ file, versions })) ?? [])
+  const unused = found === undefined ? texts.find(({ text }) => /\d\.\d/.test(text)) : undefined
+  if (unused !== undefined)
+    warn(`The version in ${unused.file} is not used. Write a version of Python 3, such as 3.13.`)
   return found
 }
 

@@ -1,3 +1,4 @@
+import { APP_FILE } from '../../documents/app-file.ts'
 import { refuseUvMember } from './outer-workspace.ts'
 import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
 import { imports } from './python-entries.ts'
@@ -30,7 +31,7 @@ export function findPython(source: Source): Finding | undefined {
   ].filter(Boolean)
   // One hash makes pip demand hashes for all packages of the same call.
   const hasHashes = /^[^#\n]*--(?:hash|require-hashes)\b/m.test(packages.requirements ?? '')
-  const calls = hasHashes && !source.keepsBuild ? wanted : [wanted.join(' ')]
+  const calls = hasHashes ? wanted : [wanted.join(' ')]
   const python = choosePython(source)
   return {
     name,
@@ -44,7 +45,8 @@ export function findPython(source: Source): Finding | undefined {
       'Waiter installs the packages of this Python project, but has not found its server.',
       `cmd: python ${script ?? 'FILE.py'}`,
     ],
-    beforeBuild: source.keepsBuild ? undefined : python.report,
+    beforeBuild: python.report,
+    buildAdvice: `If the hosts have the Python packages already, write in ${APP_FILE}: build: python3 -m venv --system-site-packages .venv`,
     // A command that the user has written may rely on packages of the host.
     build: joinSteps(
       `${python.program} -m venv${line === undefined ? '' : ' --system-site-packages'} .venv`,
@@ -67,7 +69,7 @@ function inferPackages(source: Source, script: string | undefined): PythonPackag
     .matchAll(/^\s*(?:from|import) (django|flask|fastapi|streamlit|gradio|bottle|tornado)\b/gm)
   const names = new Set([...found].map(([, name]) => name!))
   // Further packages must not turn a folder that has another plan, such as a site, into a server.
-  if (!source.keepsBuild && findApp(source, names).app.start !== undefined) {
+  if (findApp(source, names).app.start !== undefined) {
     if (imports(source.read(script), 'dash')) names.add('dash')
     if (names.has('django') && hasImageField(source)) names.add('pillow')
   }

@@ -2,7 +2,6 @@ import { isMap, type JsonObject, mergeDeep } from '../../documents/json-document
 import { ask } from '../../status/status-api.ts'
 import { withAutoKeep } from '../auto-keep/new-token.ts'
 import { openSource } from '../detect/open-source.ts'
-import type { Source } from '../detect/provider.ts'
 import type { Plan } from '../plan.ts'
 import type { FolderTarget } from '../publish.ts'
 import type { ReadProject } from '../read-project.ts'
@@ -28,7 +27,7 @@ export async function fitToProduction(
     isAsked,
   }
   const { start, provider } = target.plan
-  const code = openCode(project)
+  const code = openSource(project)
   const application = openApplication(code, 'cmd' in start ? start.cmd : '', provider)
   const isSetIn = (keys: JsonObject) => (name: string) =>
     secrets.includes(name) || (isMap(keys['env']) && name in keys['env'])
@@ -42,18 +41,13 @@ export async function fitToProduction(
 /** Returns the advice that a new token would get, without asking a cluster. @param cmd the planned or advised command */
 export function adviseNewToken(token: string, project: ReadProject, cmd: string): readonly string[] {
   const circumstances = { token, stored: {}, given: [project.file.keys], secrets: [], routerUrl: '', isAsked: false }
-  return adviseAhead(openCode(project), cmd, circumstances)
+  return adviseAhead(openSource(project), cmd, circumstances)
 }
 
 /** Returns the advice on data for `--init` and `--dry-run`, which do not read the token. */
 export function adviseOnData(project: ReadProject, { start, provider }: Plan): string | undefined {
   if ('static' in start) return undefined
   const { keys } = project.file
-  const application = openApplication(openCode(project), 'cmd' in start ? start.cmd : '', provider)
+  const application = openApplication(openSource(project), 'cmd' in start ? start.cmd : '', provider)
   return adviseKeep(application, keys, name => isMap(keys['env']) && name in keys['env'])
-}
-
-function openCode(project: ReadProject): Source {
-  const source = openSource(project)
-  return { ...source, read: source.readLoosely }
 }

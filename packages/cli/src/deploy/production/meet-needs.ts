@@ -70,7 +70,6 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
       ...applyEdits(plan, taken, deployment, application),
       defaults: mergeDeep(plan.defaults, sessions.defaults ?? {}),
       ...(unseen && { endsGuess: true }),
-      fallback: plan.fallback && meetNeeds(source, plan.fallback, circumstances).plan,
     },
     notes: [
       ...(added.length === 0 ? [] : [`For production, cmd also gets: ${added.join('; ')}.`]),

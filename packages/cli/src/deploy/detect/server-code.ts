@@ -1,0 +1,105 @@
+// A static site runs none of its files, and lets visitors download them all. So only its owner can call a folder with server code a site.
+import { quoteWord } from '@waiter/base'
+import { APP_FILE } from '../../documents/app-file.ts'
+import { cliError } from '../../errors.ts'
+import { nameSome } from '../../output/printable.ts'
+import { APACHE_LAUNCHER } from './apache-launcher.ts'
+import { findOtherLanguage } from './other-languages.ts'
+import type { Source } from './provider.ts'
+
+/** A kind of file that is not meant for browsers. */
+interface Kind {
+  readonly file: RegExp
+  /** What a file must contain to count, if files for browsers have such names too. */
+  readonly text?: RegExp
+  /** What a file must contain to count although the site leaves it out. Without this, it is a tool of the build there. */
+  readonly serves?: RegExp
+  /** Returns the command that would run it. */
+  cmd?(path: string): string
+}
+
+const ALWAYS = /(?:)/
+const NODE_LIBRARIES =
+  'express|fastify|koa|polka|restify|@hapi/hapi|@nestjs/core|@hono/node-server|socket\\.io|mysql2?|pg|mongodb|mongoose|(?:better-)?sqlite3|nodemailer'
+const NODE_SERVER = new RegExp(
+  [
+    String.raw`^(?:import|const|let|var|\}).{0,200}(?:\bfrom |\brequire\()["'](?:${NODE_LIBRARIES})(?:/[\w/-]+)?["']`,
+    String.raw`^[^/*\n]{0,200}\b(?:create(?:Secure)?Server|(?:Deno|Bun)\.serve)\(`,
+    // These are the functions of serverless platforms.
+    String.raw`^(?:(?:module\.)?exports\.handler\b|export (?:async function|const) onRequest)`,
+    String.raw`^(?:export default|module\.exports =).{0,60}\(req(?:uest)?\b.{0,60}, *res(?:ponse)?\b`,
+  ].join('|'),
+  'm',
+)
+
+/** The first kind that the folder has chooses the suggested command. */
+const KINDS: readonly Kind[] = [
+  { file: /\.(?:php\d?|phtml|phar)$/i, serves: ALWAYS, cmd: () => `exec sh ${APACHE_LAUNCHER} .` },
+  { file: /\.(?:jspx?|war|as[pa]x?|as[chm]x|cshtml|cf[mc]|f?cgi|wsgi|psgi|ru)$/i, serves: ALWAYS },
+  { file: /(?:^|\/)(?:cgi-bin|WEB-INF)\// },
+  {
+    file: /\.py[cw]?$/i,
+    serves: /^\s*(?:from|import) (?:django|flask|fastapi|starlette|litestar|quart|bottle|falcon|tornado|sanic)\b/m,
+    cmd: path => `python3 ${path}`,
+  },
+  { file: /\.[cm]?[jt]s$/i, text: NODE_SERVER, serves: NODE_SERVER, cmd: path => `node ${path}` },
+  {
+    file: /\.(?:e?rb|go|rs|java|class|kt|scala|groovy|clj|cs|vb|fs|p[lm]|exs?|erl|hs|lua|r|swift)$|^[^/]+\.jar$/i,
+    serves:
+      /\.ListenAndServe|gin-gonic|labstack\/echo|\b(?:actix_web|axum|rocket|warp)::|sinatra|Rails\.application|SpringApplication|WebApplication\.Create/,
+  },
+  { file: /(?<!\bThumbs)\.(?:db3?|sqlite3?|duckdb|mdb|accdb|sql|sql\.gz)$/i },
+  // Rules within <Files> and rewrite rules are the boilerplate of many plain sites.
+  { file: /(?:^|\/)\.htaccess$/, text: /^(?:[ \t]*AuthType\s|Require\s+(?!all\s+granted)|Deny\s+from)/im },
+]
+/** The static server hides names that begin with a dot, and installed libraries are public anyway. */
+const HARMLESS = /(?:^|\/)(?:\.(?!well-known\/|htaccess$)|(?:node_modules|bower_components)\/)/
+/** The builders of sites copy these directories as they are. */
+const COPIED = /(?:^|\/)(?:public|static)\//
+const TOOL =
+  /(?:^|\/)(?:_*(?:tests?|mocks?|fixtures)_*|e2e|cypress|examples?|docs?(?:_src)?|scripts?|tools?|build|config|vendor)\/|\.(?:config|conf|test|spec|d)\.|(?:gulp|grunt)file|setupProxy|dev-?server/i
+/** A longer script is a bundle for browsers, which may contain a library's code for Node. */
+const CHARS_MAX = 200_000
+const FILES_READ_MAX = 5_000
+const PATHS_SHOWN_MAX = 3
+
+/**
+ * @param site the directory that Waiter would serve
+ * @throws WaiterError that names the lines to choose from, if the folder has server code or a database
+ */
+export function refuseServerCode(source: Source, site: string): void {
+  const isPublished = (path: string): boolean => site === '.' || path.startsWith(`${site}/`) || COPIED.test(path)
+  const paths = source.paths.filter(path => !HARMLESS.test(path) && (isPublished(path) || !TOOL.test(path)))
+  const counts = ({ text = ALWAYS, serves }: Kind, path: string): boolean => {
+    const pattern = isPublished(path) ? text : serves
+    if (pattern === undefined || pattern === ALWAYS) return pattern === ALWAYS
+    const content = source.read(path)
+    return content.length <= CHARS_MAX && pattern.test(content)
+  }
+  const found = KINDS.flatMap(kind =>
+    paths
+      .filter(path => kind.file.test(path))
+      .slice(0, FILES_READ_MAX)
+      .flatMap(path => (counts(kind, path) ? { kind, path } : [])),
+  )
+  if (found[0] === undefined) return
+  const names = [...new Set(found.map(({ path }) => path))]
+  const harm = names.some(isPublished) ? 'A site runs nothing, and lets visitors download' : 'A site would not run'
+  throw cliError(
+    'document',
+    [
+      `This folder looks like a static site, but has files for a server: ${nameSome(names, PATHS_SHOWN_MAX)}. ${harm} them.`,
+      `To run a server that listens on $PORT, write in ${APP_FILE}, for example:`,
+      ...suggestLines(source, found[0].kind, found[0].path).map(line => `  ${line}`),
+      'To publish the site without these files, list them in .waiterignore. To publish it as it is, write:',
+      `  static: ${site}`,
+    ].join('\n'),
+  )
+}
+
+function suggestLines(source: Source, { cmd }: Kind, path: string): readonly string[] {
+  const withoutSite = { ...source, has: (one: string) => one !== 'index.html' && source.has(one) }
+  const { advice, start } = findOtherLanguage(withoutSite) ?? {}
+  if (advice !== undefined) return advice.slice(1)
+  return [`cmd: ${start !== undefined && 'cmd' in start ? start.cmd : (cmd?.(quoteWord(path)) ?? 'COMMAND')}`]
+}

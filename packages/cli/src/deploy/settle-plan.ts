@@ -1,0 +1,25 @@
+import { WaiterError } from '@waiter/base'
+import type { JsonObject } from '../documents/json-document.ts'
+import { lacksProgram } from '../http/causes.ts'
+import type { Plan } from './plan.ts'
+import { composeFor, type FolderTarget, findPlatformRefusal } from './publish.ts'
+import { settleReleaseLine } from './release-line.ts'
+
+type OpenedTarget = FolderTarget & { readonly stored: JsonObject }
+
+/** Fits the plan to the token's platform, before anything is uploaded. */
+export async function settlePlan(target: OpenedTarget): Promise<OpenedTarget> {
+  const { plan } = target
+  const isMereCheck = plan.build === undefined && plan.script !== undefined
+  const isRefused = isMereCheck && (await findPlatformRefusal(target, composeFor(target, target.stored), true))
+  const fitted = isRefused ? { ...target, plan: { ...plan, script: undefined } } : target
+  return { ...fitted, plan: await settleReleaseLine(fitted, target.stored) }
+}
+
+/** Adds to the error of a failed build what the plan knows about its remedy. Other errors stay as they are. */
+export function explainFailedBuild(error: unknown, { runtimes = [], buildAdvice = [] }: Plan): unknown {
+  if (!(error instanceof WaiterError && error.code === 'WTR_BUILD_FAILED')) return error
+  const isMissing = lacksProgram(error) && runtimes.length > 0
+  const need = isMissing ? ` This project needs ${runtimes.join(' and ')} there, or a Dockerfile.` : ''
+  return new WaiterError([error.message + need, ...buildAdvice].join('\n'), { code: error.code, cause: error })
+}
