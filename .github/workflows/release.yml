@@ -14,7 +14,7 @@ jobs:
 
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 300
     container:
       image: node:24-bookworm
       options: --privileged --init
@@ -22,11 +22,20 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+          # The tests of upgrades build the previous release from its commit.
+          fetch-depth: 0
       - uses: ./.github/actions/prepare-debian
       # The packages that the gate installs from Debian stay, and the trials of the release use them.
       - run: .ci/run
       - run: micromamba create -y -q -p /tmp/tools -c conda-forge kubernetes=1.34.3 kubernetes-helm=4.2 etcd=3.4 coredns=1.8
-      - run: PATH="/tmp/tools/bin:$PATH" npm run release -- /tmp/release --tag "$GITHUB_REF_NAME"
+      - name: Install the programs of the long tests
+        run: |
+          apt-get install -y -qq --no-install-recommends php-cli default-jdk-headless python3-flask postgresql python3-psycopg2 \
+            python3-venv wine wine64 apache2 libapache2-mod-php prometheus
+          micromamba install -y -q -p /tmp/tools -c conda-forge traefik=3.7
+          /usr/bin/python3 -m venv /tmp/python
+          /tmp/python/bin/pip install -q uv poetry poetry-plugin-export pdm pipenv
+      - run: PATH="/tmp/tools/bin:$PATH:/tmp/python/bin" npm run release -- /tmp/release --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v7
         with:
           name: release

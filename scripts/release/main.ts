@@ -11,6 +11,7 @@ import { findMissing } from '../../test/support/namespaces/keeper.ts'
 import { buildChart, buildImage, buildPackages, type Workplace, writeChecksums } from './build.ts'
 import { listPublishingCommands, type Plan, planRelease } from './plan.ts'
 import { parseSettings, SETTING_NAMES, SETTINGS_FILE } from './settings.ts'
+import { compareHeadlineFigures, runLongSuites } from './trials/long-suites.ts'
 import { tryChart, tryChecksums, tryImage, tryPackages } from './trials/trials.ts'
 
 const USAGE = `Usage: npm run release -- FOLDER [--tag vVERSION] [--SETTING VALUE]...
@@ -25,6 +26,8 @@ const STEPS: Readonly<Record<string, (workplace: Workplace) => Promise<void>>> =
   'install the package, and deploy the example': tryPackages,
   'run the image on Docker, and deploy the example': tryImage,
   'install the chart on Kubernetes, and wake a service': tryChart,
+  'compare the simulated headline figures with their baselines': compareHeadlineFigures,
+  'run the tests that are too long for CI': runLongSuites,
   'check the checksums': tryChecksums,
 }
 
@@ -54,11 +57,13 @@ function readPlan(options: Readonly<Record<string, string | undefined>>): Plan {
 
 async function release(plan: Plan, target: string): Promise<void> {
   if (existsSync(target)) throw new Error(`${target} exists. Name a new folder.`)
+  if (git('status', '--porcelain') !== '')
+    throw new Error(
+      'the checkout has uncommitted changes, so its tests would not try the release. Commit or remove them.',
+    )
   const obstacle = findClusterObstacle() ?? findEngineObstacle('docker') ?? findMissing(['docker', 'ctr'], [])
   if (obstacle !== undefined) throw new Error(`${obstacle}. See docs/internals/releasing.md#what-it-needs`)
   console.log(`Waiter ${plan.version}, from commit ${plan.commit}`)
-  if (git('status', '--porcelain') !== '')
-    console.log('The checkout has uncommitted changes. The release leaves them out.')
 
   mkdirSync(dirname(target), { recursive: true })
   // The folder gets its name last, so that files that have not passed their trials cannot be taken for a release.

@@ -7,8 +7,7 @@ folder=/run/cluster/$name
 [ -d "$folder" ] || { echo 'A node runs only inside the namespaces of a test cluster.' >&2; exit 1; }
 
 if [ $# -eq 1 ]; then
-  join_new_cgroup "$name"
-  exec nsenter "--net=/run/netns/$name" unshare --mount --uts --cgroup bash "$0" "$name" inside
+  unshare_below "$name" --mount --uts nsenter "--net=/run/netns/$name" bash "$0" "$name" inside
 fi
 
 hostname "$name"

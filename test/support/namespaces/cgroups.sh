@@ -24,6 +24,16 @@ join_new_cgroup() {
   done <<<"$(list_hierarchies)"
 }
 
+# unshare_below NAME ARGUMENT...: replaces this process with `unshare` in a new cgroup namespace, whose top is a new cgroup.
+# With cgroup v2, a cgroup that has processes cannot pass controllers on. So the process moves on into a leaf before
+# `unshare` can fork, because a parent outside a PID namespace could not be moved from inside.
+unshare_below() {
+  join_new_cgroup "$1"
+  is_cgroup_v2 || exec unshare --cgroup "${@:2}"
+  mkdir "/sys/fs/cgroup/$1/daemons"
+  exec unshare --cgroup bash -ec 'echo 0 >"$0/cgroup.procs"; exec unshare "$@"' "/sys/fs/cgroup/$1/daemons" "${@:2}"
+}
+
 # Replaces /sys with a read-only one, in which only the cgroups of this cgroup namespace can be seen and written.
 mount_own_sys() {
   if is_cgroup_v2; then hierarchies=; else hierarchies=$(list_hierarchies | cut -d' ' -f1); fi
@@ -32,8 +42,6 @@ mount_own_sys() {
   mount -o remount,bind,ro /sys
   if [ -z "$hierarchies" ]; then
     mount -t cgroup2 cgroup2 /sys/fs/cgroup
-    # A cgroup that has processes cannot pass controllers on.
-    join_new_cgroup daemons
     sed 's/[a-z_]\+/+&/g' /sys/fs/cgroup/cgroup.controllers >/sys/fs/cgroup/cgroup.subtree_control
     return
   fi

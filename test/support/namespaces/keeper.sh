@@ -23,8 +23,7 @@ done
 
 trap 'rm -f "$pid_file"; remove_cgroups "waiter-isolated-$$"' EXIT
 (
-  join_new_cgroup "waiter-isolated-$$"
-  exec unshare --net --mount --uts --ipc --cgroup --pid --fork --kill-child --mount-proc bash "$here/isolate.sh" "$@"
+  unshare_below "waiter-isolated-$$" --net --mount --uts --ipc --pid --fork --kill-child --mount-proc bash "$here/isolate.sh" "$@"
 ) <&0 &
 child=$!
 trap 'kill -KILL "$child"' TERM INT HUP
