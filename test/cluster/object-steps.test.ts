@@ -75,7 +75,7 @@ t.test('objects migrate, fail, retry and return, and outlast a lost store', LONG
   await kubectl(['wait', '--namespace=team', 'wt/queued', '--for=jsonpath={.status.releaseSteps[0].state}=running'])
   await deploy('three', step)
   const interrupted = await untilStep(3)
-  const loseStore = readCommandsFrom('kubectl -n waiter scale').slice(0, 4)
+  const loseStore = readCommandsFrom('kubectl -n waiter scale').slice(0, 5)
   await run('bash', ['-ec', loseStore.join('\n')], { timeoutMs: 240_000 })
   await untilSettled()
   interrupted.end()

@@ -65,7 +65,7 @@ services:
 control:
   # 3 survive the loss of one, and 1 needs less memory. You can go from 1 to 3, but not back.
   replicas: 3
-  # Whether `waiter-control-0` starts a new cluster if it has no data and reaches no other control pod.
+  # Whether `waiter-control-0` may start the cluster. It does so only once in the life of an installation.
   bootstrap: true
   # Cluster DNS may return the old address of a restarted pod for 30 s. The next pod must not stop before then.
   minReadySeconds: 35

@@ -10,6 +10,36 @@ spec:
   selector:
     matchLabels: { app.kubernetes.io/component: control }
 ---
+# Control pods record in an annotation here that the cluster exists, so that a pod with a lost volume starts no second one.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: waiter-bootstrap
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: waiter-bootstrap
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+rules:
+  - apiGroups: [ "" ]
+    resources: [ configmaps ]
+    resourceNames: [ waiter-bootstrap ]
+    verbs: [ get, patch ]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: waiter-bootstrap
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-bootstrap }
+subjects:
+  - { kind: ServiceAccount, name: waiter-control, namespace: "waiter" }
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -69,6 +99,27 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app.kubernetes.io/component: control }
+      initContainers:
+        - name: bootstrap-once
+          image: "waiter"
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ ALL ] }
+          command: [ node, /etc/waiter/scripts/bootstrap-once.mjs, /var/run/secrets/kubernetes.io/serviceaccount, /var/lib/waiter, $(POD_NAME) ]
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 250m
+              memory: 512Mi
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/waiter }
+            - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
       containers:
         - name: waiter
           image: "waiter"
@@ -80,6 +131,7 @@ spec:
           args:
             - up
             - --bootstrap=waiter-control-0
+            - --bootstrap-if=/var/lib/waiter/may-bootstrap
             - --roles=control
             - --advertise=$(POD_NAME).$(CONTROL_DOMAIN)
             # The kubelet restarts the container.
@@ -129,6 +181,8 @@ spec:
             - { name: users, mountPath: /etc/waiter/users, readOnly: true }
             - { name: access, mountPath: /etc/waiter/access, readOnly: true }
       volumes:
+        - name: scripts
+          configMap: { name: waiter-scripts }
         - name: config
           configMap: { name: waiter-config }
         - name: secret
@@ -137,7 +191,7 @@ spec:
             items:
               - { key: passwords, path: passwords }
               - { key: api-keys, path: api-keys }
-        # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
+        # A kustomization may leave out `waiter-users` and `waiter-access`.
         - name: users
           secret: { secretName: waiter-users, optional: true }
         - name: access

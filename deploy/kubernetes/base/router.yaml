@@ -113,13 +113,11 @@ spec:
               value: /etc/waiter/secret/passwords
             - name: WAITER_AUTHENTICATOR_CONFIG__API_KEYS__KEYS_FILE
               value: /etc/waiter/secret/api-keys
-            # This key and the next are not in the ConfigMap, which pods of the previous release still read during an upgrade.
             - name: WAITER_PUBLIC_PORT
               value: "9080"
             - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__DNS_SERVICE
               value: waiter-internal
           ports:
-            # Pods of 0.3.0 have only 9091, and call it `http`. So they stay behind the Service `waiter` during an upgrade.
             - { name: http, containerPort: 9080 }
             - { name: internal, containerPort: 9091 }
           resources:
@@ -160,7 +158,7 @@ spec:
             items:
               - { key: passwords, path: passwords }
               - { key: api-keys, path: api-keys }
-        # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
+        # A kustomization may leave out `waiter-users` and `waiter-access`.
         - name: users
           secret: { secretName: waiter-users, optional: true }
         - name: access

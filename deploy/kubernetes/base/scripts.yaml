@@ -6,34 +6,54 @@ metadata:
   namespace: "waiter"
   labels: { app.kubernetes.io/name: waiter }
 data:
-  check-ready.sh: |
-    # The readiness probe of releases up to 0.3.0. Their pods still run it during an upgrade, and read it from this ConfigMap.
-    # Usage: bash check-ready.sh POD_IP PORT SERVICE_HOST SERVICE_PORT
-    # A Service without ready pods refuses all connections. So a pod that fails /ready leaves the Service only if another
-    # router there passes it. Release 0.2.0 has no /ready, and is judged by /status alone.
+  bootstrap-once.mjs: |
+    // Lets waiter-control-0 start a new cluster once in the life of an installation, by writing the file of `--bootstrap-if`.
+    // An annotation of the ConfigMap waiter-bootstrap records that there is a cluster. No manifest has it, so upgrades keep it.
+    // Usage: node bootstrap-once.mjs SERVICE-ACCOUNT-DIRECTORY DATA-DIRECTORY POD-NAME
+    import { once } from 'node:events'
+    import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+    import { request } from 'node:https'
+    import { join } from 'node:path'
+    import { text } from 'node:stream/consumers'
 
-    # ask HOST PORT PATH SECONDS prints the status of the response, or nothing if there is none in time.
-    ask() {
-      timeout "$4" bash -c '
-        exec 3<>"/dev/tcp/$0/$1" &&
-          printf "GET %s HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n" "$2" >&3 &&
-          read -r _ status _ <&3 &&
-          echo "$status"' "$1" "$2" "$3" 2>/dev/null
+    const ANNOTATION = 'waiter/bootstrapped'
+    const TIMEOUT_MS = 5_000
+
+    const [account, data, pod] = process.argv.slice(2)
+    const read = name => readFileSync(join(account, name), 'utf8')
+    const permit = join(data, 'may-bootstrap')
+
+    async function call(method, body) {
+      const outgoing = request({
+        host: process.env.KUBERNETES_SERVICE_HOST,
+        port: process.env.KUBERNETES_SERVICE_PORT,
+        ca: read('ca.crt'),
+        method,
+        path: `/api/v1/namespaces/${read('namespace')}/configmaps/waiter-bootstrap`,
+        headers: { authorization: `Bearer ${read('token')}`, 'content-type': 'application/merge-patch+json' },
+        signal: AbortSignal.timeout(TIMEOUT_MS),
+      })
+      const [response] = await once(outgoing.end(JSON.stringify(body)), 'response')
+      const answer = await text(response)
+      if (response.statusCode === 200) return JSON.parse(answer)
+      throw new Error(`Cannot use the ConfigMap waiter-bootstrap: ${response.statusCode} ${answer}`)
     }
 
-    status=$(ask "$1" "$2" /status 7)
-    if [ "$status" != 200 ]; then
-      echo "/status answered ${status:-nothing}"
-      exit 1
-    fi
-    [ "$(ask "$1" "$2" /ready 7)" = 503 ] || exit 0
+    const record = () => call('PATCH', { metadata: { annotations: { [ANNOTATION]: 'true' } } })
 
-    # Each new connection to the Service reaches a random router, which may be this one.
-    others=$(for _ in 1 2 3 4 5 6 7 8; do ask "$3" "$4" /ready 2 & done)
-    if [[ $others == *200* ]]; then
-      echo "/ready answered 503, and other routers are ready"
-      exit 1
-    fi
+    if (existsSync(join(data, 'members.json'))) {
+      // A member must start even while the API server is down.
+      await record().catch(error => console.error(error.message))
+    } else if (pod === 'waiter-control-0') {
+      if (existsSync(permit) || (await call('GET')).metadata.annotations?.[ANNOTATION] === undefined) {
+        writeFileSync(permit, '')
+        await record()
+      } else
+        console.log(
+          'This pod has no data, and waits for the existing cluster. If all volumes are lost, run: ' +
+            `kubectl -n ${read('namespace')} annotate configmap waiter-bootstrap ${ANNOTATION}- and delete this pod.`,
+        )
+    }
   create-secret.mjs: |
     // Usage: node create-secret.mjs SERVICE-ACCOUNT-DIRECTORY
     import { createHash, randomBytes } from 'node:crypto'

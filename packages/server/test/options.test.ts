@@ -12,6 +12,7 @@ const defaults: StartOptions = {
   name: undefined,
   join: [],
   bootstrap: undefined,
+  bootstrapIf: undefined,
   secretFile: undefined,
   roles: 'both',
   hasLauncher: true,

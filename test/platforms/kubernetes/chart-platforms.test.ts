@@ -119,7 +119,7 @@ t.test('the values of earlier charts give the same objects as those of this one'
   const chosen = { ...all, assignedIds: true, backendConfig: { enabled: true } }
   const args = ['--is-upgrade', ENVOY_API]
   const expected = [await render(all, { args }), await render(chosen, { args })]
-  for (const release of ['0.4.0', '0.5.0'] as const) {
+  for (const release of ['0.4.0', '0.5.0', '0.6.0'] as const) {
     const chart = join(directory, release)
     cpSync(CHART, chart, { recursive: true })
     cpSync(chartValuesOf(release), join(chart, 'values.yaml'))

@@ -239,7 +239,7 @@ t.test('every way from outside leads to the public port, and DNS names to the fi
     find(objects, kind, '').spec.template.spec.containers[0].env.find((one: Manifest) => one.name === name).value
   const outside = serviceOf(find(objects, 'Ingress', '').spec.rules[0].http.paths[0].backend.service.name)
   t.equal(outside.type, 'NodePort')
-  t.strictSame(outside.ports, [{ name: 'http', port: 80, targetPort: 'http' }], 'pods of 0.3.0 have this name too')
+  t.strictSame(outside.ports, [{ name: 'http', port: 80, targetPort: 'http' }])
   const { ports } = find(objects, 'Deployment', '').spec.template.spec.containers[0]
   t.equal(
     String(ports.find(({ name }: Manifest) => name === 'http').containerPort),

@@ -1,9 +1,6 @@
 import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { existsSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
@@ -13,7 +10,7 @@ import { toServicesConfig } from '../../../packages/server/src/config/services-c
 import { planNodePorts } from '../../../packages/server/src/host.ts'
 import { overridesOf, parseOptions, type StartOptions } from '../../../packages/server/src/launcher/options.ts'
 import { addAccount } from './double.ts'
-import { deployPath, readManifest, readRules } from './manifests.ts'
+import { deployPath, type Rule, readManifest, readRules } from './manifests.ts'
 
 const POD_IP = '10.0.0.7'
 const POD_VARIABLES: Readonly<Record<string, string>> = {
@@ -26,17 +23,27 @@ const POD_VARIABLES: Readonly<Record<string, string>> = {
 const directory = t.testdir(readManifest('scripts.yaml', 'ConfigMap').data)
 let adminKey = ''
 
-t.test('the Job creates the Secret once', async t => {
-  await using cluster = await startFakeCluster()
-  using client = new KubernetesClient(cluster.kubeconfigPath)
+/** Runs a script of the chart under a service account with these rights. */
+async function runScript(
+  cluster: Awaited<ReturnType<typeof startFakeCluster>>,
+  rules: readonly Rule[],
+  script: string,
+  ...args: readonly string[]
+): Promise<void> {
   const authority = JSON.parse(cluster.kubeconfig()).clusters[0].cluster['certificate-authority-data']
   writeFileSync(join(directory, 'ca.crt'), atob(authority))
   writeFileSync(join(directory, 'namespace'), 'default')
+  writeFileSync(join(directory, 'token'), addAccount(cluster, rules))
   const { hostname, port } = new URL(cluster.url)
   const env = { KUBERNETES_SERVICE_HOST: hostname, KUBERNETES_SERVICE_PORT: port }
+  await promisify(execFile)(process.execPath, [join(directory, script), directory, ...args], { env })
+}
+
+t.test('the Job creates the Secret once', async t => {
+  await using cluster = await startFakeCluster()
+  using client = new KubernetesClient(cluster.kubeconfigPath)
   const runJob = async (rules = readRules('secret-job.yaml')): Promise<Record<string, string>> => {
-    writeFileSync(join(directory, 'token'), addAccount(cluster, rules))
-    await promisify(execFile)(process.execPath, [join(directory, 'create-secret.mjs'), directory], { env })
+    await runScript(cluster, rules, 'create-secret.mjs')
     return JSON.parse((await client.call('GET', '/api/v1/namespaces/default/secrets/waiter')).text).data
   }
 
@@ -72,10 +79,29 @@ for (const [kind, file] of Object.entries({ StatefulSet: 'control.yaml', Deploym
     t.ok(pod.terminationGracePeriodSeconds * 1000 > noticeMs + settings['shutdown-grace-ms'], 'a pod has time to stop')
   })
 
-t.test('the pods of 0.3.0 keep the script of their readiness probe during an upgrade', async t => {
-  const server = createServer((_, response) => response.end())
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  t.teardown(() => void server.close())
-  const place = ['127.0.0.1', String((server.address() as AddressInfo).port)]
-  await t.resolves(promisify(execFile)('bash', [join(directory, 'check-ready.sh'), ...place, ...place]))
+t.test('an installation lets its first pod start a cluster only once', async t => {
+  await using cluster = await startFakeCluster()
+  using client = new KubernetesClient(cluster.kubeconfigPath)
+  const maps = '/api/v1/namespaces/default/configmaps'
+  const install = async (): Promise<void> => {
+    await client.call('DELETE', `${maps}/waiter-bootstrap`)
+    await client.call('POST', maps, { metadata: { name: 'waiter-bootstrap' } })
+  }
+  const volumes = t.testdir({ first: {}, second: {}, third: {}, fourth: {}, member: { 'members.json': '{}' } })
+  const start = async (pod: number, volume: string, rules = readRules('control.yaml')): Promise<boolean> => {
+    await runScript(cluster, rules, 'bootstrap-once.mjs', join(volumes, volume), `waiter-control-${pod}`)
+    return existsSync(join(volumes, volume, 'may-bootstrap'))
+  }
+
+  await install()
+  t.equal(await start(1, 'second'), false, 'another pod never may')
+  await t.rejects(start(0, 'first', []), /waiter-bootstrap: 403/, 'without the record, an empty pod does not start')
+  t.equal(await start(0, 'first'), true)
+  t.equal(await start(0, 'first'), true, 'an interrupted start goes on')
+  t.equal(await start(0, 'third'), false, 'the volume is lost')
+
+  await install()
+  t.equal(await start(2, 'member', []), false, 'a member starts without the record')
+  await start(2, 'member')
+  t.equal(await start(0, 'fourth'), false, 'a member that was upgraded has recorded its cluster')
 })

@@ -70,6 +70,19 @@ spec:
       matchLabelKeys: [pod-template-hash]
       {{- end }}
     {{- end }}
+  {{- if and $isControl $own.bootstrap }}
+  initContainers:
+    - {{ include "waiter.container" $root | replace "name: waiter\n" "name: bootstrap-once\n" | indent 6 | trim }}
+      command: [node, /etc/waiter/scripts/bootstrap-once.mjs, /var/run/secrets/kubernetes.io/serviceaccount, /var/lib/waiter, $(POD_NAME)]
+      env:
+        - name: POD_NAME
+          valueFrom: { fieldRef: { fieldPath: metadata.name } }
+      resources:
+        {{- toYaml $own.resources | nindent 8 }}
+      volumeMounts:
+        - { name: data, mountPath: /var/lib/waiter }
+        - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
+  {{- end }}
   containers:
     - {{ include "waiter.container" $root | indent 6 | trim }}
       args:
@@ -77,6 +90,7 @@ spec:
         {{- if $isControl }}
         {{- if $own.bootstrap }}
         - --bootstrap=waiter-control-0
+        - --bootstrap-if=/var/lib/waiter/may-bootstrap
         {{- end }}
         - --roles=control
         - --advertise=$(POD_NAME).$(CONTROL_DOMAIN)
@@ -111,7 +125,6 @@ spec:
         - name: WAITER_SHUTDOWN_NOTICE_MS
           value: "0"
         {{- else }}
-        # This key and the next are not in the ConfigMap, which pods of the previous release still read during an upgrade.
         - name: WAITER_PUBLIC_PORT
           value: "9080"
         {{- end }}
@@ -136,7 +149,6 @@ spec:
         {{- if $isControl }}
         - { name: http, containerPort: 9091 }
         {{- else }}
-        # Pods of 0.3.0 have only 9091, and call it `http`. So they stay behind the Service `waiter` during an upgrade.
         - { name: http, containerPort: 9080 }
         - { name: internal, containerPort: 9091 }
         {{- end }}
@@ -177,6 +189,10 @@ spec:
     - name: data
       {{- $own.volume | default (dict "emptyDir" (dict "sizeLimit" "5Gi")) | toYaml | nindent 6 }}
     {{- end }}
+    {{- if and $isControl $own.bootstrap }}
+    - name: scripts
+      configMap: { name: waiter-scripts }
+    {{- end }}
     - name: config
       configMap: { name: waiter-config }
     - name: secret
@@ -185,7 +201,7 @@ spec:
         items:
           - { key: passwords, path: passwords }
           - { key: api-keys, path: api-keys }
-    # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
+    # A kustomization may leave out `waiter-users` and `waiter-access`.
     - name: users
       secret: { secretName: waiter-users, optional: true }
     - name: access

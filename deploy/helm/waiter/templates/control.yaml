@@ -51,3 +51,24 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: { app.kubernetes.io/component: control }
+---
+# Control pods record in an annotation here that the cluster exists, so that a pod with a lost volume starts no second one.
+apiVersion: v1
+kind: ConfigMap
+{{ include "waiter.metadata" (list . "waiter-bootstrap") }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+{{ include "waiter.metadata" (list . "waiter-bootstrap") }}
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [waiter-bootstrap]
+    verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+{{ include "waiter.metadata" (list . "waiter-bootstrap") }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-bootstrap }
+subjects:
+  - { kind: ServiceAccount, name: waiter-control, namespace: {{ quote .Release.Namespace }} }

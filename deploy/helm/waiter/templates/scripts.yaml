@@ -2,7 +2,7 @@ apiVersion: v1
 kind: ConfigMap
 {{ include "waiter.metadata" (list . "waiter-scripts") }}
 data:
-  {{- range list "check-ready.sh" "create-secret.mjs" }}
+  {{- range list "bootstrap-once.mjs" "create-secret.mjs" }}
   {{ . }}: |
     {{- $.Files.Get (printf "files/%s" .) | trim | nindent 4 }}
   {{- end }}

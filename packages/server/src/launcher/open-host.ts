@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { type Logger, WaiterError } from '@waiter/base'
 import {
   AddressFile,
@@ -67,7 +68,13 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
       ...(patienceMs === undefined ? { needsAddresses: true } : { patienceMs }),
     })
   let group: string | undefined
-  const mayBootstrap = options.bootstrap === name && stored === undefined && controlIds.length > 0
+  const isFounder = options.bootstrap === name && stored === undefined && controlIds.length > 0
+  const mayBootstrap = isFounder && (options.bootstrapIf === undefined || existsSync(options.bootstrapIf))
+  if (isFounder && !mayBootstrap)
+    log.warn(
+      { missing: options.bootstrapIf },
+      'this host has no data, and may not start a new cluster; see docs/operations/kubernetes-install.md#replace-a-lost-volume',
+    )
   // Routers cannot start without the address of a control node, so a host that has lost them waits for a seed.
   const needsAddresses = options.join.length > 0 && stored?.members.length === 0 && known.others(hostId).length === 0
   if (mayBootstrap) {

@@ -24,6 +24,8 @@ export interface StartOptions {
   readonly join: readonly string[]
   /** The name of the host that founds a new cluster if no seed responds on its first start. */
   readonly bootstrap: string | undefined
+  /** The file that must exist for that. */
+  readonly bootstrapIf: string | undefined
   /** The path of a file with the cluster's secret. */
   readonly secretFile: string | undefined
   /** The roles of this host's nodes. */
@@ -61,6 +63,7 @@ A cluster of several hosts:
   --cluster-port P first port for nodes of other hosts (default 9190 with --advertise)
   --bootstrap NAME the host with this --name starts a new cluster if it has no data and no --join
                    address answers
+  --bootstrap-if F it does so only if this file exists
 
 The processes of this host:
   --nodes N        nodes to start on this machine (default 3, 1 with --join)
@@ -101,6 +104,8 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
   if (values.help) return 'help'
   if (values.bootstrap !== undefined && (values.name === undefined || values.join === undefined))
     throw usage('--bootstrap needs --name and --join')
+  if (values['bootstrap-if'] !== undefined && values.bootstrap === undefined)
+    throw usage('--bootstrap-if needs --bootstrap')
   const roles = parseRoles(values.roles)
   if (values['no-launcher'] && roles === 'both') throw usage('--no-launcher needs --roles router or --roles control')
   const port = values.port === undefined ? undefined : wholeNumber('--port', values.port, 0, PORT_MAX)
@@ -113,6 +118,7 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
     name: parseName('--name', values.name),
     join: parseSeeds(values.join ?? []),
     bootstrap: parseName('--bootstrap', values.bootstrap),
+    bootstrapIf: values['bootstrap-if'],
     secretFile: values['secret-file'] === undefined ? undefined : resolve(values['secret-file']),
     roles,
     hasLauncher: !values['no-launcher'],
@@ -153,6 +159,7 @@ function parseOrExplain(args: readonly string[], command: string) {
         name: { type: 'string' },
         join: { type: 'string', multiple: true },
         bootstrap: { type: 'string' },
+        'bootstrap-if': { type: 'string' },
         'secret-file': { type: 'string' },
         roles: { type: 'string' },
         'no-launcher': { type: 'boolean' },
