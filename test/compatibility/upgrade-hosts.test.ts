@@ -1,6 +1,6 @@
 import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { eventually, request, type StartedWaiter } from '@waiter/testkit'
+import { eventually, request, runWaiter, type StartedWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
@@ -341,5 +341,34 @@ async function skipRelease(t: Test): Promise<void> {
   await Promise.all([upgraded, second, third].map(waiter => waiter.kill9()))
 }
 
+/** A new host has no record of its cluster's release, and a router of that release has no Raft port that would show it. */
+async function joinAcrossReleases(t: Test): Promise<void> {
+  const released = unpackPrograms(LATEST_RELEASE).options
+  const hosts = createHosts(t)
+  const a = await hosts.start('a', [], ['--nodes', '1'], released)
+  await postToken(a, 'before', helloService('before'))
+  const wrongSecret = join(hosts.root, 'wrong-secret')
+  writeFileSync(wrongSecret, 'a'.repeat(64))
+  const stranger = [
+    '--join',
+    a.nodes[0]?.grpc ?? '',
+    '--secret-file',
+    wrongSecret,
+    '--data-dir',
+    hosts.directoryOf('x'),
+  ]
+  t.match(await runWaiter(stranger), { code: 1, stderr: /refuses this host: wrong cluster secret\. Start it/ })
+  await expectJoined(t, await hosts.start('b', [a]), a, `a new host joins ${LATEST_RELEASE}`)
+
+  const others = createHosts(t)
+  const c = await others.start('c', [], ['--nodes', '1'])
+  const d = await others.start('d', [c], ['--roles', 'router'], released)
+  const e = await others.start('e', [c], ['--roles', 'router'])
+  await expectBorrowing(t, { lender: d, borrower: e }, 'from-released', 'only a router is not upgraded')
+  await postToken(c, 'before', helloService('before'))
+  await expectJoined(t, await others.start('f', [c], [], released), c, `a host of ${LATEST_RELEASE} joins`)
+}
+
+t.test(`hosts of ${LATEST_RELEASE} and of this release join each other`, joinAcrossReleases)
 t.test(`three hosts of ${LATEST_RELEASE} are upgraded one after the other under traffic`, upgradeHosts)
 t.test('hosts of 0.5.0 are upgraded only all at once', skipRelease)

@@ -189,7 +189,7 @@ t.test('a proof counts once, and for its own method only', async t => {
     return proof
   })
   t.equal(await refusal(other.call([elsewhere, keep])), 'WTR_NODE_REFUSED: wrong cluster secret')
-  t.match(foreign, /^v1 node-1 \d{13} [0-9a-f]{24} [0-9a-f]{64}$/, 'and the secret is not in it')
+  t.match(foreign, /^v1 node-1 \d{13} tls-[0-9a-f]{24} [0-9a-f]{64}$/, 'and the secret is not in it')
 })
 
 t.test('rejects a proof from before the process started', async t => {

@@ -1,6 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { decodePem, WaiterError } from '@waiter/base'
-import { createNodeAuth, type NodeAuth, type NodeTls } from '@waiter/protocol'
+import {
+  askSeeds,
+  createClusterCalls,
+  createNodeAuth,
+  type ListWitnesses,
+  type NodeAuth,
+  type NodeTls,
+} from '@waiter/protocol'
+import { callerOf } from './cluster-access.ts'
 import type { Settings } from './config/schema.ts'
 import type { ChildContext } from './process/messages.ts'
 
@@ -9,14 +17,27 @@ import type { ChildContext } from './process/messages.ts'
  *
  * @throws WaiterError WTR_CONFIG for a certificate that cannot be read
  */
-export function openNodeAuth({ settings, nodeId, clusterSecrets }: ChildContext): NodeAuth {
+export function openNodeAuth(
+  { settings, nodeId, clusterSecrets }: ChildContext,
+  listWitnesses?: ListWitnesses,
+): NodeAuth {
   const tls = readNodeTls(settings['cluster-config']['node-tls'])
   try {
-    return createNodeAuth({ secrets: clusterSecrets, nodeId, tls })
+    return createNodeAuth({ secrets: clusterSecrets, nodeId, tls, listWitnesses })
   } catch (error) {
     if (tls === undefined) throw error
     throw configError(`certificate and key do not fit together: ${(error as Error).message}`, error)
   }
+}
+
+/** Sets up the authentication of a host whose nodes are not running. */
+export function openHostAuth(context: ChildContext): NodeAuth {
+  const asker = { caller: callerOf(context), hostId: context.host.hostId }
+  const auth: NodeAuth = openNodeAuth(
+    context,
+    askSeeds(asker, plain => createClusterCalls({ ...auth, ...plain })),
+  )
+  return auth
 }
 
 function readNodeTls(config: Settings['cluster-config']['node-tls']): NodeTls | undefined {

@@ -58,12 +58,17 @@ const STATUS_KEY = 'waiter-status'
 /** The gRPC statuses after which a retry may succeed. The call had no effect, or its outcome is unknown. */
 const UNREACHABLE: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.UNAUTHENTICATED])
 
+const REFUSAL = /^(WTR_[A-Z_]+): (.*)$/s
+/** A refusal during the handshake, in the words with which grpc-js reports a failed connection. */
+const REFUSED_CONNECTION = /^No connection established\. Last error: Error: (WTR_[A-Z_]+): (.*)\. Resolution note: /s
+
 /** Rebuilds the error that the remote node sent. */
 export function fromServiceError(error: ServiceError): WaiterError {
   // Failed authentication between nodes counts as unreachable, because the user whose HTTP request caused this call is
   // not at fault and may retry.
   const isUnreachable = error.code !== undefined && UNREACHABLE.has(error.code)
-  const [, code, message] = /^(WTR_[A-Z_]+): (.*)$/s.exec(error.details ?? '') ?? []
+  const details = error.details ?? ''
+  const [, code, message] = REFUSAL.exec(details) ?? REFUSED_CONNECTION.exec(details) ?? []
   if (code !== undefined && message !== undefined)
     return new WaiterError(message, {
       code,

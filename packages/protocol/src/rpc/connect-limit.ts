@@ -1,3 +1,4 @@
+import { addAbortSignal } from 'node:stream'
 import { Http2SubchannelConnector } from '@grpc/grpc-js/build/src/transport.js'
 import { pingOnBeat } from './keepalive-beat.ts'
 
@@ -36,9 +37,11 @@ function limitTime(connect: Connect): Connect {
       waitForReady: () => secureConnector.waitForReady(),
       getCallCredentials: () => secureConnector.getCallCredentials(),
       destroy: () => secureConnector.destroy(),
-      connect: socket => {
+      connect: async socket => {
         limit(options[HANDSHAKE_MS_MAX])
-        return secureConnector.connect(socket)
+        const secured = await secureConnector.connect(socket)
+        if (secured.socket !== socket) addAbortSignal(ending.signal, secured.socket.on('error', reject))
+        return secured
       },
     }
     limit(options[ACCEPT_MS_MAX])

@@ -1,12 +1,8 @@
 import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto'
 import {
-  type ChannelCredentials,
-  type ClientOptions,
-  credentials,
   InterceptingCall,
   type Interceptor,
   Metadata,
-  ServerCredentials,
   ServerInterceptingCall,
   type ServerInterceptor,
   type ServiceError,
@@ -15,8 +11,16 @@ import {
 import type { WaiterError } from '@waiter/base'
 import { BoundedMap, type Clocks, SetClock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import { recognizeSkewMs, saysWrongSecret } from '@waiter/status/diagnosis'
+import { recognizeSkewMs } from '@waiter/status/diagnosis'
 import { CLOCK_SKEW_MS_MAX } from '../clocks/judge-clocks.ts'
+import { type ListWitnesses, NONCE_MARK, PlainNodes } from './plain-nodes.ts'
+import {
+  createCertificateTransport,
+  createSecretTransport,
+  type NodeTls,
+  type Transport,
+  WRONG_SECRET,
+} from './transport.ts'
 
 /** Metadata key of a call's proof that it comes from a node of this cluster. */
 const METADATA_KEY = 'waiter-node-proof'
@@ -29,25 +33,11 @@ const NODE_ID = /^[A-Za-z0-9._-]{1,128}$/
  * method, with a key derived (HKDF) from the cluster secret. The secret itself is never sent. Calls without a valid
  * proof are rejected before their message is read.
  */
-export interface NodeAuth {
+export interface NodeAuth extends Transport {
   /** Adds a proof to every call that a client makes. */
   readonly clientInterceptor: Interceptor
   /** Rejects calls without a valid proof. */
   readonly serverInterceptor: ServerInterceptor
-  /** The client's credentials: plaintext, or mutual TLS. */
-  readonly channelCredentials: ChannelCredentials
-  readonly channelOptions: ClientOptions
-  /** The server's credentials: plaintext, or mutual TLS. */
-  readonly serverCredentials: ServerCredentials
-}
-
-/** The PEM data for mutual TLS between nodes. Both sides present a certificate signed by the cluster's own CA. */
-export interface NodeTls {
-  readonly ca: Buffer
-  readonly cert: Buffer
-  readonly key: Buffer
-  /** The name in the certificates of nodes, when it is not the address by which they are reached. */
-  readonly serverName?: string | undefined
 }
 
 export interface NodeAuthOptions {
@@ -55,7 +45,9 @@ export interface NodeAuthOptions {
   readonly secrets: readonly string[]
   /** The identity of this caller. */
   readonly nodeId: string
+  /** The certificates to use instead of TLS with the cluster secret. */
   readonly tls?: NodeTls | undefined
+  readonly listWitnesses?: ListWitnesses | undefined
   readonly clocks?: Clocks
 }
 
@@ -78,7 +70,7 @@ function badProof(message: string): Refusal {
 export function isWrongSecret({ code, message, cause }: WaiterError): boolean {
   if (code !== 'WTR_NODE_REFUSED') return false
   const [given] = (cause as Partial<ServiceError> | undefined)?.metadata?.get(CAUSE_KEY) ?? []
-  return given === undefined ? saysWrongSecret(message) : given === 'secret'
+  return given === undefined ? message === WRONG_SECRET : given === 'secret'
 }
 
 /** Returns how far another node's clock is ahead of this one's, if it has refused a call for that reason. */
@@ -101,17 +93,29 @@ function describeSkew(skewMs: number): string {
  * the nonces, so proofs from before the restart are rejected. (A node whose clock is some seconds slow is rejected for
  * that long, and retries.) Proofs use the wall clock, the only clock that hosts share.
  */
-export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: NodeAuthOptions): NodeAuth {
-  const keys = secrets.map(deriveKey)
-  const [newest] = keys
-  if (newest === undefined) throw new RangeError('a cluster needs a secret')
+export function createNodeAuth({
+  secrets,
+  nodeId,
+  tls,
+  listWitnesses,
+  clocks = systemClock,
+}: NodeAuthOptions): NodeAuth {
+  const [secret, ...older] = secrets
+  if (secret === undefined) throw new RangeError('a cluster needs a secret')
+  const newest = deriveKey(secret)
+  const keys = [newest, ...older.map(deriveKey)]
+  const readProof = (metadata: Metadata): unknown => metadata.get(METADATA_KEY)[0]
+  const transport =
+    tls === undefined
+      ? createSecretTransport([secret, ...older], new PlainNodes({ secret, listWitnesses, readProof, clocks }))
+      : createCertificateTransport(tls)
   /** The start time of this process, adjusted when the wall clock is set. */
   let startedAtMs = clocks.wallMs()
   const setClock = new SetClock(clocks)
   const seenNonces = new BoundedMap<string, true>(NONCES_MAX)
 
   const prove = (method: string): string => {
-    const claim = `v1 ${nodeId} ${clocks.wallMs()} ${randomBytes(12).toString('hex')}`
+    const claim = `v1 ${nodeId} ${clocks.wallMs()} ${NONCE_MARK}${randomBytes(12).toString('hex')}`
     return `${claim} ${sign(newest, claim, method)}`
   }
   const refusalOf = (proof: unknown, method: string): Refusal | undefined => {
@@ -122,7 +126,7 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
     if (!NODE_ID.test(caller)) return badProof('malformed node id')
     const claim = `v1 ${caller} ${timeText} ${nonce}`
     if (!keys.some(key => isSignature(signature, sign(key, claim, method))))
-      return { cause: 'secret', message: 'wrong cluster secret' }
+      return { cause: 'secret', message: WRONG_SECRET }
     startedAtMs += setClock.takeJumpMs()
     const skewMs = clocks.wallMs() - Number(timeText)
     if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS_MAX)) return { ...badProof(describeSkew(skewMs)), skewMs }
@@ -133,7 +137,7 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
   }
 
   return {
-    ...transportOf(tls),
+    ...transport,
     clientInterceptor: (options, nextCall) =>
       new InterceptingCall(nextCall(options), {
         start: (metadata, listener, next) => {
@@ -146,7 +150,7 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
         start: next => {
           next({
             onReceiveMetadata: (metadata, nextMetadata) => {
-              const refusal = refusalOf(metadata.get(METADATA_KEY)[0], method.path)
+              const refusal = refusalOf(readProof(metadata), method.path)
               if (refusal === undefined) {
                 metadata.remove(METADATA_KEY)
                 nextMetadata(metadata)
@@ -181,22 +185,4 @@ function sign(key: KeyObject, claim: string, method: string): string {
 function isSignature(given: string, expected: string): boolean {
   const bytes = Buffer.from(given)
   return bytes.length === expected.length && timingSafeEqual(bytes, Buffer.from(expected))
-}
-
-type Transport = Pick<NodeAuth, 'channelCredentials' | 'channelOptions' | 'serverCredentials'>
-
-function transportOf(tls: NodeTls | undefined): Transport {
-  if (tls === undefined) {
-    return {
-      channelCredentials: credentials.createInsecure(),
-      channelOptions: {},
-      serverCredentials: ServerCredentials.createInsecure(),
-    }
-  }
-  const { ca, cert, key, serverName } = tls
-  return {
-    channelCredentials: credentials.createSsl(ca, key, cert),
-    channelOptions: serverName === undefined ? {} : { 'grpc.ssl_target_name_override': serverName },
-    serverCredentials: ServerCredentials.createSsl(ca, [{ cert_chain: cert, private_key: key }], true),
-  }
 }

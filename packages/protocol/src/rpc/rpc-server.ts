@@ -16,6 +16,14 @@ import { PENDING_LIMITS, PendingConnections, type PendingLimits } from './pendin
 /** The maximum message size. Data that grows with the number of services is split (`pieces.ts`). */
 export const RPC_MESSAGE_BYTES_MAX: number = 64 * 1024 * 1024
 
+const SERVER_OPTIONS = {
+  'grpc.max_receive_message_length': RPC_MESSAGE_BYTES_MAX,
+  'grpc.max_send_message_length': RPC_MESSAGE_BYTES_MAX,
+  // Detect an unresponsive peer within 15 s. A half-open TCP connection would otherwise look alive for minutes.
+  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_timeout_ms': 5_000,
+}
+
 /** A running control-plane listener. */
 export interface RpcServer {
   /** The address at which other nodes reach this listener, such as `127.0.0.1:41234`. */
@@ -58,17 +66,19 @@ export async function startRpcServer(
   // The log of grpc-js adds nothing to the errors that it returns.
   setLogVerbosity(logVerbosity.NONE)
   const pending = new PendingConnections(pendingLimits)
-  const server = new Server({
-    interceptors: [auth.serverInterceptor, pending.interceptor],
-    'grpc.max_receive_message_length': RPC_MESSAGE_BYTES_MAX,
-    'grpc.max_send_message_length': RPC_MESSAGE_BYTES_MAX,
-    // Detect an unresponsive peer within 15 s. A half-open TCP connection would otherwise look alive for minutes.
-    'grpc.keepalive_time_ms': 10_000,
-    'grpc.keepalive_timeout_ms': 5_000,
+  const servers: Server[] = []
+  const take = auth.accept((credentials, around) => {
+    const checks = around ? [around.before, auth.serverInterceptor, around.after] : [auth.serverInterceptor]
+    const server = new Server({ ...SERVER_OPTIONS, interceptors: [...checks, pending.interceptor] })
+    servers.push(server)
+    pingOnBeat(server)
+    for (const service of services) server.addService(service.definition, service.handlers)
+    const injector = server.createConnectionInjector(credentials)
+    return socket => injector.injectConnection(socket)
   })
-  pingOnBeat(server)
-  for (const service of services) server.addService(service.definition, service.handlers)
-  const injector = server.createConnectionInjector(auth.serverCredentials)
+  const shutDown = (): void => {
+    for (const server of servers) server.forceShutdown()
+  }
   const sockets = new Set<Socket>()
   // Accept connections on a plain TCP server and hand them to grpc-js, because the listener of grpc-js accepts any
   // number of idle connections.
@@ -76,13 +86,13 @@ export async function startRpcServer(
     sockets.add(socket)
     socket.once('close', () => sockets.delete(socket))
     pending.admit(socket)
-    injector.injectConnection(socket)
+    take(socket)
   })
   try {
     listener.listen(bind.port, bind.host)
     await once(listener, 'listening')
   } catch (error) {
-    server.forceShutdown()
+    shutDown()
     throw listenFailed(bind, error as Error)
   }
   const { port } = listener.address() as AddressInfo
@@ -90,7 +100,7 @@ export async function startRpcServer(
     address: formatAddress(bind.advertise ?? bind.host, port),
     close: () => {
       listener.close()
-      server.forceShutdown()
+      shutDown()
       for (const socket of sockets) socket.destroy()
     },
   }

@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { NodeTls } from '../../src/rpc/node-auth.ts'
 import type { Test } from 'tap'
+import type { NodeTls } from '../../src/rpc/transport.ts'
 
 /** Who signs certificates for a test. */
 export interface Authority {

@@ -96,7 +96,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const forwarder = await openOutputForwarder(message, log)
   const { acme } = message.settings
   const keepCertificates = acme && (await (await import('./open-acme.ts')).openAcme(message, acme, log))
-  const auth = openNodeAuth(message)
+  let listMembers = () => message.known
+  const auth = openNodeAuth(message, () => ({ group: message.raft.group, members: listMembers() }))
   const calls = createClusterCalls(auth)
   const [secret] = message.clusterSecrets
   const { advertise } = message.host
@@ -111,6 +112,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     calls,
     log,
   })
+  listMembers = () => member.book.all
   const store = withTokenStore(member.store, tokenStore, message.raft.group)
   const { hostId } = message.host
   const releases = await openHostReleases(message, member, auth, log)

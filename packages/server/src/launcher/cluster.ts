@@ -53,6 +53,8 @@ export interface RunningCluster {
 
 interface HostSpec extends ClusterSpec {
   readonly host: HostContext
+  /** The id of the Raft group. */
+  readonly group: string
   /** The number of router processes of each node. */
   readonly workers: number
   readonly isOneProcess: boolean
@@ -73,7 +75,7 @@ interface NodeRouters {
 export async function startCluster(given: ClusterSpec): Promise<RunningCluster> {
   const opened = await openHostOf(given, (host, nodeId) => contextOf({ ...given, host }, nodeId, 'launcher'))
   const { host, nodeIds, members, known } = opened
-  const spec: HostSpec = { ...given, host, ...planProcesses(given, opened) }
+  const spec: HostSpec = { ...given, host, group: members.file.group, ...planProcesses(given, opened) }
   const { data, log, isOneProcess } = spec
   const left = Promise.withResolvers<void>()
   // Tell the control processes to drain this host only while the routers of all its nodes are draining.
@@ -232,6 +234,7 @@ function createRouters(
         requestLogFile: requestLogFileOf(spec, nodeId, role),
         spoolDirectory: spec.data.paths.logs,
         measuredDirectories: { data: spec.data.paths.path, 'request-log': spec.settings['request-log'].directory },
+        group: spec.group,
         controls: controls().members,
         peerBind: { host: spec.host.listen, port: ports.peers(index * count + worker - 1) },
         gossipBind: { host: spec.host.listen, port: ports.gossip(index * count + worker - 1) },

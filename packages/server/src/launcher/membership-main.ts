@@ -9,7 +9,7 @@ import {
   onlyControl,
   refuseOutdatedCluster,
 } from '@waiter/protocol'
-import { openNodeAuth } from '../node-security.ts'
+import { openHostAuth } from '../node-security.ts'
 import { assist } from '../process/assistant.ts'
 import type { ChildContext } from '../process/messages.ts'
 
@@ -26,9 +26,9 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal
 
 let calls: ClusterCalls
 assist({
-  refuseOutdated: ({ context, addresses }) => refuseOutdatedCluster(openNodeAuth(context), addresses),
+  refuseOutdated: ({ context, addresses }) => refuseOutdatedCluster(openHostAuth(context), addresses),
   open: context => {
-    calls = createClusterCalls(openNodeAuth(context))
+    calls = createClusterCalls(openHostAuth(context))
   },
   join: ({ address, request }) => calls.join(address, request).catch(markWrongSecret),
   leave: ({ address, nodes }) => calls.leave(onlyControl(address), { nodeIds: [...nodes], force: false }),

@@ -89,6 +89,8 @@ export interface RouterStart extends ChildContext {
   readonly spoolDirectory: string
   /** The directories whose disks the metrics show, by the value of their label. */
   readonly measuredDirectories: Readonly<Record<string, string | undefined>>
+  /** The id of the Raft group. */
+  readonly group: string
   /** The current addresses of the control nodes. */
   readonly controls: readonly MemberAddress[]
   /** The address on which this router listens for other routers that want to borrow request slots from it. */

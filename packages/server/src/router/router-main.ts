@@ -65,14 +65,10 @@ const SECS_PER_DAY = 86_400
 
 runChild<RouterStart>('start-router', async (message, log, parent) => {
   const { settings, nodeId, worker, clusterSecrets, bind } = message
-  const auth = openNodeAuth(message)
+  const auth: NodeAuth = openNodeAuth(message, () => ({ group: message.group, members: listControls() }))
   const clients = createRpcClients(auth)
-  const { directory, store, cluster, releases, siblings, measureControl, clocks, closeCluster } = openCluster(
-    message,
-    auth,
-    parent,
-    log,
-  )
+  const { directory, store, cluster, releases, siblings, measureControl, clocks, listControls, closeCluster } =
+    openCluster(message, auth, parent, log)
   const services = toServicesConfig(settings)
   const { routerService: front } = services
   const routerId = createRouterId(message)
@@ -242,6 +238,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     siblings,
     measureControl,
     clocks,
+    listControls: () => controls,
     cluster: {
       members: () => calls.members(directory),
       transferLeader: (node: string) => calls.transferLeader(directory, node),

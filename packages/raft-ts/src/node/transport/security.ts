@@ -183,6 +183,7 @@ function serverOptions({ group, security, handshakeTimeoutMs }: SecureServerOpti
     minVersion: 'TLSv1.2',
     maxVersion: 'TLSv1.2',
     handshakeTimeout: handshakeTimeoutMs,
+    ALPNProtocols: [IDENTITY],
     pskCallback: (_socket, identity) => (identity === IDENTITY ? psk : null),
   }
 }
