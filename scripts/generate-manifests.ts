@@ -23,7 +23,7 @@ const VALUES = {
   objectNamespaces: [EXAMPLE],
   // The same files serve for a namespace that an access rule names.
   access: [{ users: ['*'], namespaces: [EXAMPLE] }],
-  serviceMonitor: { enabled: true },
+  serviceMonitor: { enabled: true, apiKeySecret: 'waiter-scraper' },
   prometheusRule: { enabled: true },
 }
 

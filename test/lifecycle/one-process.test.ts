@@ -25,23 +25,25 @@ t.test('a control node and a router run in one process each', async t => {
   await postToken(router, 'greeter', helloService('greeter', { 'run-as-user': 'admin', 'min-instances': 1 }))
   t.equal((await router.request({ headers: { 'x-waiter-token': 'greeter' } })).status, 200)
 
-  await t.test('the control node answers probes and scrapes, and names tokens only to users', async t => {
+  await t.test('the control node answers probes and scrapes, which need a login by default', async t => {
     t.equal((await control.request({ port, path: '/status' })).status, 200)
     t.match(await control.request({ port, path: '/tokens' }), { status: 404, text: /no router/ })
-    const scrape = async (waiter: StartedWaiter) => (await waiter.request({ port, path: '/metrics' })).text
-    t.match(await scrape(actAs('admin', control)), /^waiter_service_tokens\{.*token="greeter"\} 1$/m)
-    const page = await scrape(control)
+    const page = (await actAs('admin', control).request({ port, path: '/metrics' })).text
+    t.match(page, /^waiter_service_tokens\{.*token="greeter"\} 1$/m)
     t.match(page, /^waiter_control_leader\{node="a-1"\} 1$/m)
     t.match(page, /^waiter_disk_free_bytes\{directory="data"\} \d/m)
-    t.notMatch(page, 'waiter_service_tokens')
+    t.equal((await control.request({ port, path: '/metrics' })).status, 401)
+    t.equal((await router.request({ path: '/metrics', headers: { authorization: '' } })).status, 401)
   })
 
   await t.test('both stop in order, and the control node starts again with its data', async t => {
     t.equal(await control.interrupt('SIGTERM'), 0)
     t.strictSame(control.instanceProcesses(), [])
-    const hidden = { 'authenticator-config': { ...Object(config['authenticator-config']), 'public-metrics': false } }
-    const again = await hosts.start('a', [], args, { config: { ...config, ...hidden } })
-    t.equal((await again.request({ port, path: '/metrics' })).status, 401)
+    const open = { 'authenticator-config': { ...Object(config['authenticator-config']), 'public-metrics': true } }
+    const again = await hosts.start('a', [], args, { config: { ...config, ...open } })
+    const page = await again.request({ port, path: '/metrics' })
+    t.equal(page.status, 200)
+    t.notMatch(page.text, 'waiter_service_tokens')
     const ask = async () => (await router.request({ headers: { 'x-waiter-token': 'greeter' } })).status === 200
     await eventually(async () => (await ask()) || undefined, 'the service to answer again')
     t.equal(await router.interrupt('SIGTERM'), 0)

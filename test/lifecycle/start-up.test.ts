@@ -175,25 +175,31 @@ t.test('a missing certificate is reported, and nothing else is printed', async t
   t.match(stderr, /^waiter: [^\n]*\/no\/such\.pem[^\n]*\n$/)
 })
 
-t.test('a public address without logins is refused at first, unless it is allowed; later starts warn', async t => {
+t.test('a public address without logins is refused at every start, unless it is allowed', async t => {
   // Only this machine reaches that address, but Waiter cannot know it.
   const host = '127.1'
   const dataDirectory = join(scratch, 'open-access')
   const refused = await runWaiter(['--port', '0', '--host', host, '--data-dir', dataDirectory])
   t.match(refused, { code: 1, stderr: /^waiter: refusing to start: anyone .*allow-remote-access/s })
-  t.notOk(existsSync(dataDirectory), 'a second attempt does not count as an existing installation')
+  t.notOk(existsSync(dataDirectory), 'the refusal comes before any change')
 
   const environment = { WAITER_AUTHENTICATOR_CONFIG__ONE_USER__ALLOW_REMOTE_ACCESS: 'true' }
   const waiter = await startWaiter({ args: ['--host', host], dataDirectory, environment })
   t.teardown(() => waiter.stop())
   t.equal((await waiter.request({ path: '/status' })).status, 200)
   t.match(waiter.log(), /"level":40.*anyone who can reach this Waiter \(host: 127\.1\) can run commands/)
+  const check = ['--check', '--data-dir', dataDirectory]
+  t.match(await runWaiter([...check, '--host', host]), refused, 'a check beside the running Waiter says the same')
+  t.match(await runWaiter(check), { code: 0, stdout: /accepts the configuration/ })
   await waiter.stop()
+  t.match(await runWaiter(['--port', '0', '--host', host, '--data-dir', dataDirectory]), refused, 'a later start')
 
   const guard = startGuard(dataDirectory, false)
   t.teardown(() => guard.dismiss())
   const args = ['scripts/start.mjs', '--nodes', '1', '--workers', '1', '--port', '0', '--host', host]
-  const child = spawn(process.execPath, [...args, '--data-dir', dataDirectory])
+  const child = spawn(process.execPath, [...args, '--data-dir', dataDirectory], {
+    env: { ...process.env, ...environment },
+  })
   const ended = new Promise(resolve => child.once('close', resolve))
   const printed = { stdout: '', stderr: '' }
   for (const name of ['stdout', 'stderr'] as const)
@@ -204,7 +210,7 @@ t.test('a public address without logins is refused at first, unless it is allowe
   child.kill('SIGINT')
   t.equal(await ended, 0)
   t.match(printed.stdout, /Waiter is ready/)
-  t.match(printed.stderr, /^\nWARNING: anyone who can reach this Waiter .*\n.*\n {2}- .*authenticator-config\.kind/)
+  t.match(printed.stderr, /^\nWARNING: anyone who can reach this Waiter .*authenticator-config\.kind/)
 })
 
 t.test('a start checks that its port is free before it installs anything', async t => {

@@ -31,6 +31,7 @@ const waiter = await startWaiter({
   config: {
     'authenticator-config': {
       kind: 'api-keys',
+      'public-metrics': true,
       'api-keys': { keys: [{ user: userInfo().username, sha256: hash('sha256', 'key') }] },
     },
     tracing: { ...endpoint, 'otlp-headers': { 'x-key': 'of-the-collector' } },

@@ -27,6 +27,7 @@ const waiter = await startWaiter({
     'entitlement-config': { simple: { administrators: ['alice'] } },
     'authenticator-config': {
       kind: 'jwt',
+      'trusted-domain': 'example.com',
       jwt: {
         'jwks-url': `${provider.url}/keys`,
         issuer: provider.issuer,

@@ -5,3 +5,10 @@ kind: Component
 resources:
   - service-monitor.yaml
   - prometheus-rule.yaml
+# Prometheus logs in with an API key. Add its digest to users.yaml, and save the key, without a line break, in this file.
+secretGenerator:
+  - name: waiter-scraper
+    namespace: waiter
+    files:
+      - key=api-key-of-prometheus
+    options: { disableNameSuffixHash: true }

@@ -13,6 +13,8 @@ spec:
       path: /metrics
       params:
         format: [ prometheus ]
+      authorization:
+        credentials: { name: "waiter-scraper", key: key }
       relabelings:
         # The alerts and dashboards need one job for routers and control nodes.
         - { action: replace, sourceLabels: [ __meta_kubernetes_namespace ], targetLabel: job }

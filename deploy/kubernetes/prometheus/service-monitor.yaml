@@ -13,3 +13,5 @@ spec:
       path: /metrics
       params:
         format: [prometheus]
+      authorization:
+        credentials: { name: waiter-scraper, key: key }

@@ -94,7 +94,7 @@ t.test(
         for (const step of planContainers(machine, wanted).files) if (!step.text.includes('systemctl')) await step.run()
       t.equal(
         machine.read('/etc/waiter/waiter.yaml'),
-        `port: 80\nscheduler-config:\n  containers:\n    socket: ${PODMAN}\n    allow-commands: ${hasRun}\n${hasRun ? '' : '    separate-owners: true\n'}`,
+        `port: 80\nscheduler-config:\n  containers:\n    socket: ${PODMAN}\n    allow-commands: ${hasRun}\n    separate-owners: true\n`,
       )
       t.throws(() => planContainers(machine, '/run/other.sock'), /already has a section scheduler-config/)
       const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/'), '--undo'])

@@ -7,6 +7,7 @@
  *   `control/applications/` builds those of the application half.
  * - `process/`: starts and supervises child processes, and defines their messages to the launcher.
  * - `config/`: the schema of the configuration, and its translation into the options of other packages.
+ * - `decisions/`: refuses a start or an upgrade that needs a decision of the operator.
  * - `tls/`: reads certificates from files.
  */
 export { findEngineSocket } from './config/engine-socket.ts'

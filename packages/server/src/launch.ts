@@ -4,13 +4,14 @@ import { noteLeft } from '@waiter/cluster/host'
 import { isStartedByNohup, requireMachine } from '@waiter/drivers/machine'
 import { findSocketWarnings } from './config/engine-socket.ts'
 import { listPlatforms } from './config/platforms.ts'
+import { recordSettled } from './decisions/settled-file.ts'
 import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
 import { takeChildFlags } from './launcher/become-child.ts'
 import { type RunningCluster, startCluster } from './launcher/cluster.ts'
-import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory.ts'
+import { openDataDirectory } from './launcher/data-directory.ts'
 import { finishStart } from './launcher/finish-start.ts'
 import { refuseLostSecret } from './launcher/lost-secret.ts'
-import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
+import { findOpenAccess } from './launcher/open-access.ts'
 import { parseOptions, renderUsage } from './launcher/options.ts'
 import { refuseOutdatedPeers } from './launcher/outdated-cluster.ts'
 import { readConfiguration } from './launcher/read-configuration.ts'
@@ -56,17 +57,23 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
     process.stdout.write(renderUsage(command))
     return
   }
+  if (options.isCheck && supervisor !== undefined)
+    throw new WaiterError('--check needs waiter up', { code: 'WTR_USAGE' })
   if (!options.hasLauncher) {
     if (supervisor !== undefined) throw new WaiterError('--no-launcher needs waiter up', { code: 'WTR_USAGE' })
     takeChildFlags(options.roles)
   }
-  const { settings, shownSettings, warnings } = await readConfiguration(options)
-  if (isNewDataDirectory(options.dataDirectory)) refuseOpenAccess(settings)
+  const { settings, shownSettings, warnings, settled } = await readConfiguration(options)
   const hasSecret = settings['password-store-config'].configured.passwords.length > 0
   if (!hasSecret && options.secretFile === undefined) refuseLostSecret(options.dataDirectory)
   if (options.roles !== 'router') requireMachine()
   const predecessor = await supervisor?.prepare(settings, options.port ?? settings.port)
   await refuseOutdatedPeers(options, settings, predecessor !== undefined)
+  if (options.isCheck) {
+    for (const problem of warnings) process.stderr.write(`waiter: ${problem}\n`)
+    process.stdout.write('This release of Waiter accepts the configuration.\n')
+    return
+  }
   await supervisor?.waitForTurn()
   const data = openDataDirectory(options.dataDirectory, {
     secretFile: options.secretFile,
@@ -77,6 +84,7 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
     ? { kind: 'stderr' }
     : { kind: 'file', path: join(data.paths.logs, 'waiter.log'), bytesMax: settings.log['file-bytes-max'] }
   const log = createLogger('waiter', settings.log.level, logTarget)
+  recordSettled(data.paths.path, settled, log)
   if (!options.isJson) process.stdout.write(`Starting Waiter in ${data.paths.path} …\n`)
 
   let cluster: RunningCluster | undefined
@@ -112,8 +120,8 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   }
   const openAccess = findOpenAccess(settings)
   if (openAccess !== undefined) {
-    log.warn({ mends: openAccess.mends }, openAccess.problem)
-    if (!options.isJson) warnOfOpenAccess(openAccess)
+    log.warn({}, openAccess.problem)
+    if (!options.isJson) warnOfOpenAccess(openAccess.problem)
   }
   await cluster.left
   noteLeft(data.paths.host)

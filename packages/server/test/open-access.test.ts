@@ -21,8 +21,8 @@ t.test('warns about remote access without authentication', t => {
   ]
   for (const [story, environment, isOpen] of rows)
     t.equal(findOpenAccess(loadSettings(undefined, environment)) !== undefined, isOpen, story)
-  const { problem, mends } = findOpenAccess(loadSettings(undefined, { WAITER_HOST: '0.0.0.0' })) ?? {}
+  const { problem, choices } = findOpenAccess(loadSettings(undefined, { WAITER_HOST: '0.0.0.0' })) ?? {}
   t.match(problem, /anyone who can reach this Waiter \(host: 0\.0\.0\.0\) can run commands/)
-  t.match(mends?.join('\n'), /authenticator-config\.kind.*--host 127\.0\.0\.1/s)
+  t.match(choices?.join('\n'), /authenticator-config\.kind.*--host 127\.0\.0\.1/s)
   t.end()
 })

@@ -39,7 +39,7 @@ export {
   ruleFor,
 } from './access/cors.ts'
 export { mayOperate } from './access/editor-access.ts'
-export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
+export { createSimpleEntitlements, createUserNames, domainOf, type Entitlements } from './access/entitlements.ts'
 export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
 export {
   type Credential,

@@ -3,18 +3,20 @@ import t from 'tap'
 import { complete, post, posted, record } from './fixtures.ts'
 
 t.test('U1 maps principals to user names', async t => {
-  const rows: [principal: string, anyDomain: string, ofCorp: string][] = [
-    ['alice', 'alice', 'alice'],
-    ['alice@corp.example', 'alice', 'alice'],
-    ['alice@CORP.example', 'alice', 'alice'],
-    ['alice@other.example', 'alice', 'alice@other.example'],
-    ['http/host@corp.example', 'http', 'http/host@corp.example'],
-    ['root@other.example', 'root@other.example', 'root@other.example'],
-    ['root@corp.example', 'root@corp.example', 'root'],
-    ['@corp.example', '@corp.example', '@corp.example'],
+  const rows: [principal: string, ofCorp: string][] = [
+    ['alice', 'alice'],
+    ['alice@corp.example', 'alice'],
+    ['alice@CORP.example', 'alice'],
+    ['alice@other.example', 'alice@other.example'],
+    ['alice@other.example@corp.example', 'alice@other.example@corp.example'],
+    ['http/host@corp.example', 'http/host@corp.example'],
+    ['root@other.example', 'root@other.example'],
+    ['root@corp.example', 'root'],
+    ['*@corp.example', '*@corp.example'],
+    ['@corp.example', '@corp.example'],
   ]
-  for (const [principal, anyDomain, ofCorp] of rows) {
-    t.equal(createUserNames(undefined)(principal), anyDomain, principal)
+  for (const [principal, ofCorp] of rows) {
+    t.equal(createUserNames(undefined)(principal), principal, `${principal} keeps the whole name`)
     t.equal(createUserNames('corp.example')(principal), ofCorp, `${principal}, with a trusted domain`)
   }
 })
@@ -41,12 +43,12 @@ t.test('U2 recognizes administrators', async t => {
   }
 })
 
-t.test('with a trusted domain, users of other domains are distinct', async t => {
+t.test('users of other domains are distinct, with or without a trusted domain', async t => {
   const owned = record({ ...complete, owner: 'alice' })
   const body = { ...complete, version: 'v2' }
   const change = (requester: string, domain?: string) =>
     post({ existing: owned, body, requester, entitlements: createSimpleEntitlements([], domain) })
-  t.ok(change('alice@corp.example').ok)
+  t.match(change('alice@other.example'), { ok: false, error: { status: 403 } })
   t.ok(change('alice@corp.example', 'corp.example').ok)
   t.match(change('alice@other.example', 'corp.example'), { ok: false, error: { status: 403 } })
 })
@@ -57,7 +59,7 @@ t.test("sharing an administrator's user name grants no privileges", async t => {
   const body = { ...complete, 'run-as-user': 'robot', cmd: 'other' }
   t.equal(posted({ existing: hers, body, requester: 'ada', entitlements }).kind, 'updated')
   const refusal = post({ existing: hers, body, requester: 'ada@evil.example', entitlements })
-  t.match(refusal, { ok: false, error: { status: 403, message: /'ada' cannot run as user 'robot'/ } })
+  t.match(refusal, { ok: false, error: { status: 403, message: /is owned by ada;/ } })
 })
 
 t.test('W10 a user who gives a token away cannot make it run as the new owner', async t => {

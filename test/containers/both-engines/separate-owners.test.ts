@@ -73,15 +73,15 @@ const BLOCKED = 'registry: reached, Alice: blocked\n'
 const ALL_BLOCKED = { build: BLOCKED, instance: BLOCKED, task: BLOCKED }
 
 t.test("no container reaches another owner's instance", async t => {
-  t.strictSame(await probe(t, { 'separate-owners': true }), ALL_BLOCKED)
+  t.strictSame(await probe(t, {}), ALL_BLOCKED)
 })
 
 if (process.env['TEST_LONG'] !== undefined) {
   t.test('nor does one if ports are published on loopback', async t => {
-    t.strictSame(await probe(t, { 'separate-owners': true, 'publish-ports': true }), ALL_BLOCKED)
+    t.strictSame(await probe(t, { 'publish-ports': true }), ALL_BLOCKED)
   })
 
-  t.test('without the key, instances reach each other', async t => {
-    t.equal((await probe(t, {}))['instance'], 'registry: reached, Alice: reached\n')
+  t.test('with the key off, instances reach each other', async t => {
+    t.equal((await probe(t, { 'separate-owners': false }))['instance'], 'registry: reached, Alice: reached\n')
   })
 }

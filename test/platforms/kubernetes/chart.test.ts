@@ -35,10 +35,26 @@ t.test('the chart installs the alerts, with links to the given address', { skip 
 t.test('the component prometheus scrapes as in 0.2.0, so that its series keep their labels', async t => {
   const read = (name: string) => parse(readFileSync(`deploy/kubernetes/prometheus/${name}.yaml`, 'utf8'))
   t.strictSame(read('kustomization').resources, ['service-monitor.yaml'])
+  const authorization = { credentials: { name: read('kustomization').secretGenerator[0].name, key: 'key' } }
   t.strictSame(read('service-monitor').spec, {
     selector: { matchLabels: { 'app.kubernetes.io/name': 'waiter' } },
-    endpoints: [{ port: 'http', path: '/metrics', params: { format: ['prometheus'] } }],
+    endpoints: [{ port: 'http', path: '/metrics', params: { format: ['prometheus'] }, authorization }],
   })
+})
+
+t.test('the chart asks for the decisions that a pod cannot ask for', { skip }, async t => {
+  const login = (keys: object) => ({ config: { 'authenticator-config': keys } })
+  const serviceMonitor = { enabled: true }
+  const users = [{ name: 'ada@example.com', sha256: DIGEST }]
+  const rows: [values: object, refusal: RegExp][] = [
+    [{ serviceMonitor }, /serviceMonitor\.apiKeySecret.*public-metrics=true/],
+    [{ serviceMonitor, ...login({ 'public-metrics': true }) }, /^$/],
+    [{ users }, /trusted-domain=/],
+    [login({ kind: 'trusted-header' }), /trusted-domain=/],
+    [{ users, ...login({ kind: 'trusted-header', 'trusted-domain': 'none' }) }, /^$/],
+  ]
+  for (const [values, refusal] of rows)
+    t.match((await template(values, { args: ['--is-upgrade'] })).stderr, refusal, JSON.stringify(values))
 })
 
 t.test('the chart has the version of Waiter, and its schema has all grants', async t => {

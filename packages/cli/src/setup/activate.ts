@@ -1,14 +1,16 @@
 import { lstatSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
+import { SERVER_CONFIG } from './first-files.ts'
 import { execute, type Machine, type Step } from './machine.ts'
 
 export const CURRENT = '/opt/waiter/current'
 export const PREVIOUS = '/opt/waiter/previous'
+const DATA = '/var/lib/waiter'
 /**
  * Waiter's supervisor process recreates this socket when Waiter is ready, so setup watches it to detect a successful
  * start.
  */
-const RELOAD_SOCKET = '/var/lib/waiter/run/reload'
+const RELOAD_SOCKET = `${DATA}/run/reload`
 /** How long to wait for Waiter to start. This is twice as long as Waiter itself waits for its first leader. */
 const START_MS_MAX = 60_000
 const LOOK_MS = 250
@@ -42,6 +44,8 @@ async function startOrReload(restarts: boolean): Promise<void> {
     execute('systemctl', 'reload', 'waiter.service')
     return
   }
+  // A reload checks the configuration by itself. A restart would do so only after it has stopped the instances.
+  if (isActive()) execute(`${CURRENT}/bin/waiter`, 'up', '--check', '--config', SERVER_CONFIG, '--data-dir', DATA)
   const lookAtSocket = (): number | undefined => lstatSync(RELOAD_SOCKET, { throwIfNoEntry: false })?.ctimeMs
   const stale = lookAtSocket()
   execute('systemctl', 'restart', 'waiter.service')

@@ -101,8 +101,7 @@ function planGroupGrant(machine: Machine, socket: string): readonly Step[] {
 }
 
 function sectionStep(machine: Machine, socket: string, allowsCommands: boolean): Step {
-  const separation = machine.has(SIGN_OF_USE) ? '' : '    separate-owners: true\n'
-  const section = `  containers:\n    socket: ${socket}\n    allow-commands: ${allowsCommands}\n${separation}`
+  const section = `  containers:\n    socket: ${socket}\n    allow-commands: ${allowsCommands}\n    separate-owners: true\n`
   return {
     text: `add scheduler-config.containers to ${SERVER_CONFIG}: images run on ${socket}`,
     run: () => {

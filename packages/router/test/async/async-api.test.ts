@@ -49,7 +49,7 @@ async function start(t: Test, token: Record<string, unknown> = {}): Promise<Worl
   backend.pages.set('/request', { status: 202, location: '/status?id=1', body: 'accepted' })
   backend.pages.set('/status', { status: 200, body: 'working' })
   const open = (routerId: string) =>
-    startTestRouter(t, { routerId, authentication, entitlements: createSimpleEntitlements(['root']) })
+    startTestRouter(t, { routerId, authentication, entitlements: createSimpleEntitlements(['root'], 'X') })
   const first = await open('router-1')
   const second = await open('router-2')
   const { isDisabled, ...changes } = { isDisabled: false, ...token }

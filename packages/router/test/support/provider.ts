@@ -84,7 +84,7 @@ export async function startWithProvider(
   const router = await startTestRouter(t, {
     authentication,
     services: createServicesConfig({ waiterHostnames: ['localhost', '127.0.0.1', 'waiter.example.com'] }),
-    entitlements: createSimpleEntitlements(['root']),
+    entitlements: createSimpleEntitlements(['root'], 'example.com'),
     trustedProxies: ['127.0.0.1'],
     log: options.log ?? silentLogger,
   })

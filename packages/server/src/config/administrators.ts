@@ -1,11 +1,11 @@
 import { createSimpleEntitlements, type Entitlements } from '@waiter/services'
 import { ownUserName } from '../own-user.ts'
 import type { Settings } from './schema.ts'
-import { oneUserOf } from './services-config.ts'
+import { oneUserOf, trustedDomainOf } from './services-config.ts'
 
 /** Builds the entitlements from the configuration. */
 export function toEntitlements(settings: Settings): Entitlements {
-  const domain = settings['authenticator-config']['trusted-domain']
+  const domain = trustedDomainOf(settings)
   return createSimpleEntitlements([...ownAdministrators(settings), ...entriesOf(settings)], domain, {
     administratorsActForOthers: actForOthers(settings),
   })
@@ -26,7 +26,7 @@ function actForOthers(settings: Settings): boolean {
 /** Returns a warning for each configured administrator that, judging by the configuration alone, matches no user. */
 export function findIdleAdministrators(settings: Settings): readonly string[] {
   const config = settings['authenticator-config']
-  const domain = config['trusted-domain']
+  const domain = trustedDomainOf(settings)
   const known = knownPrincipals(settings)
   return entriesOf(settings).flatMap(entry => {
     const { mayAdminister } = createSimpleEntitlements([entry], domain)

@@ -14,8 +14,10 @@ export const containers = z
       .describe('The socket of Docker or Podman (`--containers`). Leave it out on a host that has no engine.'),
     'allow-commands': z
       .boolean()
-      .default(true)
-      .describe("Whether services without an `image` may run. Under Waiter's account they can open the socket, too."),
+      .optional()
+      .describe(
+        "Whether services without an `image` may run. Under Waiter's account they can open the socket, too. Default: only with `one-user`.",
+      ),
     'publish-ports': z
       .boolean()
       .default(false)
@@ -24,9 +26,9 @@ export const containers = z
       ),
     'separate-owners': z
       .boolean()
-      .default(false)
+      .optional()
       .describe(
-        'Containers of different owners [cannot connect to each other](../operations/containers.md#separate-owners).',
+        'Containers of different owners [cannot connect to each other](../operations/containers.md#separate-owners). Default: `true` with logins.',
       ),
     'pids-max': z
       .int()

@@ -17,7 +17,7 @@ export const ALGORITHMS = {
 export const DEFAULT_ALGORITHMS = ['eddsa', 'rs256'] as const
 export const DEFAULT_SCOPES = 'openid profile email'
 /**
- * Matches email addresses (RFC 5322 §3.2.3), except those that contain `/`. Waiter cuts a user name at the first slash,
- * so `ada/x@example.com` would act as `ada`. The range `^-~` covers the lowercase letters and seven symbols.
+ * Matches email addresses (RFC 5322 §3.2.3), except those that contain `/`. Waiter takes all that follows a slash for the
+ * domain. The range `^-~` covers the lowercase letters and seven symbols.
  */
 export const DEFAULT_SUBJECT_PATTERN = "[A-Z0-9!#$%&'*+=?^-~.-]+@[a-zA-Z0-9.-]+"

@@ -109,13 +109,18 @@ const authenticator = section('How Waiter recognises users ([security.md](../ope
     .describe(
       'How Waiter recognises users: everybody is the same user, or by API keys, by a proxy in front, or by an identity provider.',
     ),
-  'public-metrics': z.boolean().default(true).describe('Whether `/metrics` can be read without a login.'),
+  'public-metrics': z
+    .boolean()
+    .optional()
+    .describe('Whether `/metrics` can be read without a login. Default: only with `one-user`.'),
   'one-user': section('Everybody is the same user.', {
     'run-as-user': userName.optional().describe('This user. Default: the user who started Waiter.'),
     'allow-remote-access': z
       .boolean()
       .default(false)
-      .describe('Start although other machines can reach `host`. Anyone who reaches it can run commands.'),
+      .describe(
+        'Let other machines manage Waiter, at a public `host` or through a proxy. Anyone who reaches it can run commands.',
+      ),
   }),
   'api-keys': apiKeys,
   'trusted-header': section('A proxy in front of Waiter has authenticated the user and names the user in a header.', {
@@ -133,8 +138,8 @@ const authenticator = section('How Waiter recognises users ([security.md](../ope
     .describe(
       'The domain of your users. With `example.com`, the user `alice@example.com` has the name `alice`, also ' +
         'in the list of administrators. Users of other domains keep their whole name, such as ' +
-        '`alice@other.example`. Without this key, the name of each user is the part before `@`, whatever the ' +
-        'domain.',
+        '`alice@other.example`. Without this key, or with `none`, all users keep their whole name. An identity ' +
+        'provider that names users by their addresses requires the key.',
     ),
   jwt: identityProvider.optional(),
   cookie: section('The login cookie `x-waiter-auth`, for browsers.', {

@@ -7,12 +7,15 @@ import type { CapacityConfig } from '@waiter/scaling'
 import {
   compilePattern,
   createServicesConfig,
+  createUserNames,
+  domainOf,
   type ServicesConfig,
   validateServicesConfig,
   worksOn,
 } from '@waiter/services'
 import { hostsOfService } from '@waiter/services/cluster-names'
 import { ownUserName } from '../own-user.ts'
+import { allowsCommands } from './login-defaults.ts'
 import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
 import type { PlatformSettings } from './scheduler-schema.ts'
 import type { Settings } from './schema.ts'
@@ -172,9 +175,12 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     defaultPlatform: settings['scheduler-config']['default-platform'] ?? listPlatforms(settings)[0]?.[0],
     platformKinds: Object.fromEntries(listPlatforms(settings).map(([name, { kind }]) => [name, kind])),
     imagePlatform: imagePlatformOf(settings),
-    containers: containers && { allowsCommands: containers['allow-commands'] },
+    containers: containers && { allowsCommands: allowsCommands(settings) },
     platformsWithReleases: listPlatforms(settings).flatMap(([name, one]) => (releaseUrlOf(one) ? [name] : [])),
-    oneUser: settings['authenticator-config'].kind === 'one-user' ? oneUserOf(settings) : undefined,
+    oneUser:
+      settings['authenticator-config'].kind === 'one-user'
+        ? createUserNames(trustedDomainOf(settings))(oneUserOf(settings))
+        : undefined,
     hasSharedNamespaces: listPlatforms(settings).some(([, { kind }]) => kind === 'kubernetes'),
     // A token may have the fields of any platform. Each driver checks its own list again.
     extraPodFields: listPlatforms(settings).flatMap(([, { kind, kubernetes }]) =>
@@ -194,6 +200,13 @@ function imagePlatformOf(settings: Settings): string | undefined {
 /** The user of all requests in one-user mode. */
 export function oneUserOf(settings: Settings): string {
   return settings['authenticator-config']['one-user']['run-as-user'] ?? ownUserName()
+}
+
+/** Returns the domain that users' names drop. The one user has no namesakes, so that user's domain needs no setting. */
+export function trustedDomainOf(settings: Settings): string | undefined {
+  const { kind, 'trusted-domain': chosen } = settings['authenticator-config']
+  if (chosen !== undefined) return chosen === 'none' ? undefined : chosen
+  return kind === 'one-user' ? domainOf(oneUserOf(settings)) : undefined
 }
 
 /** The router's settings for authentication. */

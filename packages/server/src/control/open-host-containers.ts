@@ -3,6 +3,7 @@ import { type HostEngine, type HostImages, openHostEngine, prepareContainers } f
 import type { BuildOffer, FileNotes, ReleaseRunner, TaskDriver } from '@waiter/drivers/host-applications'
 import type { OpenContainers, StartStep } from '@waiter/drivers/process'
 import type { ContainerSettings } from '../config/containers-schema.ts'
+import { allowsCommands, separatesOwners } from '../config/login-defaults.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { type ImageParts, openHostImages } from './open-host-images.ts'
 
@@ -28,7 +29,7 @@ export function openHostContainers(
   const engine = openHostEngine(settings.socket, {
     hostId: message.host.hostId,
     directory: message.schedulerDirectory,
-    separatesOwners: settings['separate-owners'],
+    separatesOwners: separatesOwners(message.settings),
   })
   const images = openHostImages(message, settings, engine, parts)
   const [{ host }, { notes }, dataDir] = [parts.runner, parts, message.schedulerDirectory]
@@ -42,7 +43,7 @@ export function openHostContainers(
   })
   const options = { pulls: images, pidsMax: settings['pids-max'] }
   const { builder, startStep } = openImageBuilds(engine, parts.runner.host, options)
-  const buildOffer = { builder, allowsCommands: settings['allow-commands'] }
+  const buildOffer = { builder, allowsCommands: allowsCommands(message.settings) }
   const tasks = new ContainerTasks(engine, settings['pids-max'])
   return { engine, images, open, buildOffer, tasks, keepStep, startSteps: [images.startStep, startStep] }
 }

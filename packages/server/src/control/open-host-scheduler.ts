@@ -9,6 +9,7 @@ import {
 } from '@waiter/drivers/process'
 import type { Fence, HostScheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
+import { allowsCommands } from '../config/login-defaults.ts'
 import { instanceNetworkOf } from '../host.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
@@ -65,7 +66,7 @@ export async function openHostScheduler(
     startSteps,
     observer,
     openContainers: containers?.open ?? null,
-    allowsCommands: settings['scheduler-config'].containers?.['allow-commands'] ?? true,
+    allowsCommands: allowsCommands(settings),
     portRange: { first, last },
     portQuarantineMs: processSettings['port-grace-period-ms'],
     memoryCheckIntervalMs: processSettings['memory-check-interval-ms'],

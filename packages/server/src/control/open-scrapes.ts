@@ -5,6 +5,7 @@ import { type Exchange, renderHeader } from '@waiter/proxy'
 import { STORE_PREFIXES } from '@waiter/services'
 import { toEntitlements } from '../config/administrators.ts'
 import { openKeyFiles } from '../config/key-files.ts'
+import { hasPublicMetrics } from '../config/login-defaults.ts'
 import { toAuthentication } from '../config/services-config.ts'
 import { createDiskProbe } from '../telemetry/disk-probe.ts'
 import type { ControlHttpParts } from './http-parts.ts'
@@ -34,7 +35,7 @@ export async function openScrapes(parts: ControlHttpParts): Promise<(exchange: E
   }
   return async exchange => {
     const isUser = (await authentication.authenticate(exchange, undefined, undefined)).kind === 'known'
-    if (isUser || settings['authenticator-config']['public-metrics'])
+    if (isUser || hasPublicMetrics(settings))
       await sendControlMetrics(exchange, { nodeId, measure, readDisks, listFullDisks, log }, isUser)
     else exchange.respond(UNAUTHORIZED)
   }

@@ -4,7 +4,6 @@ import { styleText } from 'node:util'
 import type { RunningCluster } from './cluster.ts'
 import type { DataPaths } from './data-directory.ts'
 import { EXAMPLE, suggestFirstStep } from './first-step.ts'
-import type { OpenAccess } from './open-access.ts'
 
 type Platforms = readonly (readonly [name: string, settings: { readonly kind: string }])[]
 
@@ -71,8 +70,7 @@ export function describeInstances(
 }
 
 /** Prints the warning after all other startup output, so that it is not overlooked. */
-export function warnOfOpenAccess({ problem, mends }: OpenAccess): void {
+export function warnOfOpenAccess(problem: string): void {
   const title = styleText(['bold', 'red'], 'WARNING', { stream: process.stderr })
-  const lines = mends.map(mend => `  - ${mend}`)
-  process.stderr.write(`\n${title}: ${problem}\nTo change this, do one of these:\n${lines.join('\n')}\n\n`)
+  process.stderr.write(`\n${title}: ${problem}\n\n`)
 }

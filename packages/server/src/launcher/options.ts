@@ -39,6 +39,8 @@ export interface StartOptions {
   readonly dataDirectory: string
   readonly configFile: string | undefined
   readonly isJson: boolean
+  /** If true, Waiter only checks whether it would start with these options. */
+  readonly isCheck: boolean
 }
 
 const DEFAULT_COMMAND = 'npm start --'
@@ -74,6 +76,7 @@ The processes of this host:
 
 Output:
   --json           print one line of JSON when ready; logs go to stderr
+  --check          start nothing, and only say whether this release accepts the configuration
   --help           this text
 
 Examples:
@@ -130,6 +133,7 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
     dataDirectory: resolve(values['data-dir'] ?? '.waiter'),
     configFile: values.config === undefined ? undefined : resolve(values.config),
     isJson: values.json ?? false,
+    isCheck: values.check ?? false,
   }
 }
 
@@ -168,6 +172,7 @@ function parseOrExplain(args: readonly string[], command: string) {
         'data-dir': { type: 'string' },
         config: { type: 'string' },
         json: { type: 'boolean' },
+        check: { type: 'boolean' },
         help: { type: 'boolean' },
       },
     }).values

@@ -3,7 +3,7 @@ import { overridesOf, type StartOptions } from './options.ts'
 import type { Configuration, SettingsFunctions } from './settings-main.ts'
 
 /**
- * Loads and validates the configuration in an assistant.
+ * Loads and validates the configuration in an assistant, and requires the decisions that are the operator's.
  *
  * @throws WaiterError WTR_CONFIG
  */
@@ -13,7 +13,12 @@ export async function readConfiguration(options: StartOptions): Promise<Configur
   const paths = [file, ...valueFiles].filter(path => path !== undefined)
   const assistant = new Assistant<SettingsFunctions>(new URL('./settings-main.ts', import.meta.url), paths)
   try {
-    return await assistant.call('read', { file, overrides: overridesOf(options) })
+    return await assistant.call('read', {
+      file,
+      overrides: overridesOf(options),
+      dataDirectory: options.dataDirectory,
+      hasRouters: options.roles !== 'control',
+    })
   } finally {
     assistant.close()
   }

@@ -2,8 +2,12 @@
 import { findIdleAdministrators } from '../config/administrators.ts'
 import type { Override } from '../config/environment.ts'
 import { loadSettings } from '../config/load-settings.ts'
+import { withLoginDefaults } from '../config/login-defaults.ts'
 import type { Settings } from '../config/schema.ts'
 import { showSettings } from '../config/show-settings.ts'
+import { requireDecisions } from '../decisions/decision.ts'
+import { GUARDS } from '../decisions/guards.ts'
+import { readInstallation } from '../decisions/read-installation.ts'
 import { withUsableAddresses } from '../listening.ts'
 import { assist } from '../process/assistant.ts'
 
@@ -12,15 +16,26 @@ export interface Configuration {
   /** The content of `/settings`. */
   readonly shownSettings: Readonly<Record<string, unknown>>
   readonly warnings: readonly string[]
+  /** The keys of the guards that apply to this start. */
+  readonly settled: readonly string[]
+}
+
+interface Sources {
+  readonly file: string | undefined
+  readonly overrides: readonly Override[]
+  readonly dataDirectory: string
+  readonly hasRouters: boolean
 }
 
 export type SettingsFunctions = {
-  read(sources: { readonly file: string | undefined; readonly overrides: readonly Override[] }): Promise<Configuration>
+  read(sources: Sources): Promise<Configuration>
 }
 
 assist({
-  read: async ({ file, overrides }) => {
+  read: async ({ file, overrides, dataDirectory, hasRouters }) => {
     const settings = await withUsableAddresses(loadSettings(file, process.env, overrides))
-    return { settings, shownSettings: showSettings(settings), warnings: findIdleAdministrators(settings) }
+    const settled = await requireDecisions(GUARDS, readInstallation(settings, dataDirectory, hasRouters))
+    const shownSettings = showSettings(withLoginDefaults(settings))
+    return { settings, shownSettings, warnings: findIdleAdministrators(settings), settled }
   },
 } satisfies SettingsFunctions)

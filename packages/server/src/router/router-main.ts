@@ -1,4 +1,5 @@
 /** The entry point of a router process. */
+
 import { randomBytes } from 'node:crypto'
 import { devNull } from 'node:os'
 import { type Logger, silentLogger } from '@waiter/base'
@@ -36,6 +37,7 @@ import {
 import type { KeyValueStore } from '@waiter/store/port'
 import { toEntitlements } from '../config/administrators.ts'
 import { openKeyFiles } from '../config/key-files.ts'
+import { hasPublicMetrics } from '../config/login-defaults.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
 import { isLoopback } from '../host.ts'
@@ -95,7 +97,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     cors: toCors(settings),
     consentMaxAgeSecs: settings['consent-expiry-days'] * SECS_PER_DAY,
     trustedProxies: settings['trusted-proxies'],
-    hasPrivateMetrics: !settings['authenticator-config']['public-metrics'],
+    hasPrivateMetrics: !hasPublicMetrics(settings),
     httpsPort,
     insidePort: () => insidePort,
     hasCertificate: tls && (host => tls.files.covers(host) || tls.acme?.find(host) !== undefined),

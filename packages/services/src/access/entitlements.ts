@@ -17,31 +17,28 @@ export interface Entitlements {
 }
 
 /**
- * The account with every privilege on a host. A principal such as `root@example.com`, which anyone could have, must not
- * get this name merely by losing its domain.
- */
-const SUPERUSER = 'root'
-/**
  * The wildcard that means every user in a service description. Stripping the domain from a principal such as
  * `*@example.com` must never produce it.
  */
 const EVERY_USER = '*'
 
+/** Returns what follows the first `@` or `/` of a principal, in lower case, or undefined if it has no such part. */
+export function domainOf(principal: string): string | undefined {
+  const at = principal.search(/[@/]/)
+  return at <= 0 ? undefined : principal.slice(at + 1).toLowerCase()
+}
+
 /**
  * Creates a function that maps a principal to a user name.
  *
- * @param domain the trusted domain, which is stripped from its users' names; other users keep their domain. If
- * undefined, every domain is stripped, unless the name would become root.
+ * @param domain the trusted domain, which is stripped from its users' names; all other users keep their domain
  */
 export function createUserNames(domain: string | undefined): (principal: string) => string {
   const trusted = domain?.toLowerCase()
   const withoutDomain = (principal: string): string => {
-    const at = principal.search(/[@/]/)
-    if (at <= 0) return principal
-    const name = principal.slice(0, at)
-    if (name === EVERY_USER) return principal
-    if (trusted === undefined) return name === SUPERUSER ? principal : name
-    return principal.slice(at + 1).toLowerCase() === trusted ? name : principal
+    if (trusted === undefined || domainOf(principal) !== trusted) return principal
+    const name = principal.slice(0, principal.search(/[@/]/))
+    return name === EVERY_USER ? principal : name
   }
   // A login never gets the name of a namespace's user, even if the configuration gives it to an API key.
   return principal => (namespaceOfUser(principal) === undefined ? withoutDomain(principal) : `login:${principal}`)
@@ -59,7 +56,6 @@ export function createSimpleEntitlements(
   { administratorsActForOthers = false }: { readonly administratorsActForOthers?: boolean } = {},
 ): Entitlements {
   const nameOf = createUserNames(domain)
-  // Without a trusted domain, users of different domains may share a name, so compare whole principals.
   const identify = domain === undefined ? withDomainInLowerCase : nameOf
   const known = new Set(administrators.map(identify))
   const isAdministrator = (subject: string): boolean => known.has(identify(subject))

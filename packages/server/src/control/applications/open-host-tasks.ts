@@ -6,6 +6,7 @@ import {
   StepFiles,
 } from '@waiter/drivers/host-applications'
 import { computeInstanceEnvironment, containerPortsOf } from '@waiter/services'
+import { allowsCommands } from '../../config/login-defaults.ts'
 import type { ControlStart } from '../../process/messages.ts'
 import { createPasswordFor } from '../../service-password.ts'
 import type { HostParts } from '../open-host-scheduler.ts'
@@ -19,14 +20,13 @@ export function openHostTasks(
 ): HostTaskRunner {
   const { settings, schedulerDirectory: dataDir } = message
   const passwordFor = createPasswordFor(message.clusterSecrets[0])
-  const allowsCommands = settings['scheduler-config'].containers?.['allow-commands'] ?? true
   return new HostTaskRunner({
     host,
     dataDir,
     startSteps: parts.startSteps,
     processes: new ProcessTasks(host, dataDir, labeller),
     containers: parts.containers?.tasks,
-    allowsCommands,
+    allowsCommands: allowsCommands(settings),
     files: new StepFiles(host),
     environmentFor: definition =>
       computeInstanceEnvironment({

@@ -1,0 +1,12 @@
+{{- /* A router's pod has no past from which it could tell that an upgrade needs a decision, so the chart asks. */ -}}
+{{- $login := get (include "waiter.config" . | fromYaml) "authenticator-config" }}
+{{- if and .Values.serviceMonitor.enabled (not .Values.serviceMonitor.apiKeySecret) (ne $login.kind "one-user") (not (get $login "public-metrics")) }}
+{{- fail "Prometheus needs a login to read /metrics. Add a user for it, put that user's API key into the entry `key` of a Secret, and set serviceMonitor.apiKeySecret to the Secret's name. Or let everybody read the metrics: --set config.authenticator-config.public-metrics=true" }}
+{{- end }}
+{{- $hasDomains := and .Release.IsUpgrade (or (eq $login.kind "trusted-header") (hasKey $login "jwt")) }}
+{{- range .Values.users }}
+{{- $hasDomains = or $hasDomains (regexMatch "[@/]" .name) }}
+{{- end }}
+{{- if and $hasDomains (not (get $login "trusted-domain")) }}
+{{- fail "Waiter must know the domain of your users, because ada@example.com and ada@other.example are two people: --set config.authenticator-config.trusted-domain=YOUR-DOMAIN. If names have no domain, or all should keep it, set the value none." }}
+{{- end }}

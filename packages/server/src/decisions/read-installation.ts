@@ -1,0 +1,66 @@
+import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'
+import { join } from 'node:path'
+import { apiKeyList } from '../config/api-keys-schema.ts'
+import type { Settings } from '../config/schema.ts'
+import { readWatchedFile } from '../config/watched-file.ts'
+import { isNewDataDirectory } from '../launcher/data-directory.ts'
+import type { Installation, LoggedRequest } from './decision.ts'
+import { readSettled } from './settled-file.ts'
+
+const REQUEST_LOG = /-requests\.log(?:\.1)?$/
+const LOGS_MAX = 32
+const TAIL_BYTES = 2 * 1024 * 1024
+
+/** Looks at a host without changing or locking anything, because a Waiter may be running there. */
+export function readInstallation(settings: Settings, dataDirectory: string, hasRouters: boolean): Installation {
+  let requests: readonly LoggedRequest[] | undefined
+  return {
+    settings,
+    hasRouters,
+    isNew: isNewDataDirectory(dataDirectory),
+    settled: readSettled(dataDirectory),
+    listRequests: () => (requests ??= readRequests(settings['request-log'].directory ?? join(dataDirectory, 'logs'))),
+    listKeyUsers: () => readKeyUsers(settings),
+  }
+}
+
+async function readKeyUsers({ 'authenticator-config': config }: Settings): Promise<readonly string[]> {
+  if (config.kind !== 'api-keys') return []
+  const { keys, 'key-files': paths } = config['api-keys']
+  const key = 'authenticator-config.api-keys.key-files'
+  const files = await Promise.all(paths.map(path => readWatchedFile({ path, key, schema: apiKeyList })))
+  return [...keys, ...files.flat()].map(({ user }) => user)
+}
+
+function readRequests(directory: string): readonly LoggedRequest[] {
+  const names = orNothing(() => readdirSync(directory)).filter(name => REQUEST_LOG.test(name))
+  return names
+    .slice(0, LOGS_MAX)
+    .flatMap(name => orNothing(() => readTail(join(directory, name)).split('\n')))
+    .flatMap(line =>
+      orNothing(() => {
+        const { path, status, principal } = JSON.parse(line) as LoggedRequest
+        return [{ path, status, principal }]
+      }),
+    )
+}
+
+function readTail(path: string): string {
+  const file = openSync(path, 'r')
+  try {
+    const { size } = fstatSync(file)
+    const bytes = Buffer.alloc(Math.min(size, TAIL_BYTES))
+    return bytes.toString('utf8', 0, readSync(file, bytes, { position: size - bytes.length }))
+  } finally {
+    closeSync(file)
+  }
+}
+
+/** A log may be missing or just being rotated, and the first and last lines of its tail may be cut. */
+function orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
+  try {
+    return read()
+  } catch {
+    return []
+  }
+}
