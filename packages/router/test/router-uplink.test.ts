@@ -1,7 +1,7 @@
 import t from 'tap'
 import { RouterUplink } from '../src/agent/router-uplink.ts'
 
-function world({ takesNeedBatches = true } = {}) {
+function world() {
   const written = []
   const callbacks = []
   const host = {
@@ -18,7 +18,7 @@ function world({ takesNeedBatches = true } = {}) {
   const drain = () => {
     while (callbacks.length > 0) callbacks.shift()?.()
   }
-  return { host, written, drain, uplink: new RouterUplink({ write }, host, { term: 1, takesNeedBatches }) }
+  return { host, written, drain, uplink: new RouterUplink({ write }, host, { term: 1 }) }
 }
 
 const needsIn = written => written.flatMap(({ $case, value }) => ($case === 'needed' ? value : (value.needs ?? [])))
@@ -94,13 +94,4 @@ t.test('sends start requests before a later report', async t => {
   for (const need of NEEDS) uplink.need(need)
   uplink.report()
   t.strictSame([needsIn(written), written.at(-1).$case], [NEEDS, 'report'])
-})
-
-t.test('a leader of an earlier release gets no batch', async t => {
-  const { written, uplink } = world({ takesNeedBatches: false })
-  for (const need of NEEDS) uplink.need(need)
-  t.strictSame(
-    written,
-    NEEDS.map(value => ({ $case: 'needed', value })),
-  )
 })

@@ -171,11 +171,11 @@ async function answer<T>(callback: sendUnaryData<T>, log: Logger, work: () => Pr
 
 /**
  * Encodes a scheduler event for the leader. An event that lists all services of the host can be large, so it is split
- * into pieces if the leader can join them (`joinsPieces`).
+ * into pieces.
  */
-function* renderEvent(event: SchedulerEvent, joinsPieces: boolean): Iterable<WatchHostResponse> {
+function* renderEvent(event: SchedulerEvent): Iterable<WatchHostResponse> {
   const json = formatEvent(event)
-  if (!joinsPieces || json.length <= PIECE_SIZE) {
+  if (json.length <= PIECE_SIZE) {
     yield { news: { $case: 'eventJson', value: json } }
     return
   }
@@ -200,7 +200,7 @@ async function* watchHost(
     if (!call.writableNeedDrain && !signal.aborted) call.write(signOfLife())
   })
   try {
-    for await (const event of scheduler.watch(signal)) yield* renderEvent(event, call.request.joinsPieces)
+    for await (const event of scheduler.watch(signal)) yield* renderEvent(event)
   } finally {
     cancelSigns()
   }

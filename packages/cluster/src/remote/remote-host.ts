@@ -6,7 +6,6 @@ import {
   callUnary,
   channelOptions,
   fromServiceError,
-  isUnimplemented,
   type NodeAuth,
 } from '@waiter/protocol'
 import {
@@ -201,9 +200,7 @@ export class RemoteHost implements FleetHost, Scheduler {
 
   async prefetch(definition: ServiceDefinition): Promise<void> {
     const request = { order: this.#order(), definitionJson: JSON.stringify(definition) }
-    await this.#call((client, ...rest) => client.prefetchHosted(request, ...rest), PREFETCH_MS_MAX).catch(error => {
-      if (!isUnimplemented(error)) throw error
-    })
+    await this.#call((client, ...rest) => client.prefetchHosted(request, ...rest), PREFETCH_MS_MAX)
   }
 
   async scale(serviceId: ServiceId, to: number, fence: Fence): Promise<void> {
@@ -213,17 +210,10 @@ export class RemoteHost implements FleetHost, Scheduler {
 
   async lower(serviceId: ServiceId, to: number, fence: Fence): Promise<boolean> {
     const request = { order: this.#order(fence), serviceId, to }
-    try {
-      const { isLowered } = await this.#call<LowerHostedResponse>((client, ...rest) =>
-        client.lowerHosted(request, ...rest),
-      )
-      return isLowered
-    } catch (error) {
-      // A host that runs an earlier release does not implement this call, so report that its wanted instance count was
-      // not lowered. Such a host lowers the count only when it is told to stop instances.
-      if (isUnimplemented(error)) return false
-      throw error
-    }
+    const { isLowered } = await this.#call<LowerHostedResponse>((client, ...rest) =>
+      client.lowerHosted(request, ...rest),
+    )
+    return isLowered
   }
 
   async kill({ serviceId, instanceId, graceMs, reason }: KillRequest, fence: Fence): Promise<KillResult> {
@@ -247,26 +237,16 @@ export class RemoteHost implements FleetHost, Scheduler {
 
   async setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
     const request = { order: this.#order(fence), serviceId, instanceId, noteJson: JSON.stringify(note) }
-    try {
-      const { isAccepted } = await this.#call<SetHostedStandbyResponse>((client, ...rest) =>
-        client.setHostedStandby(request, ...rest),
-      )
-      return isAccepted
-    } catch (error) {
-      if (isUnimplemented(error)) return false
-      throw error
-    }
+    const { isAccepted } = await this.#call<SetHostedStandbyResponse>((client, ...rest) =>
+      client.setHostedStandby(request, ...rest),
+    )
+    return isAccepted
   }
 
   async takeUsage(): Promise<readonly ServiceUsage[]> {
     const request = { order: this.#order() }
-    try {
-      return (await this.#call<TakeHostedUsageResponse>((client, ...rest) => client.takeHostedUsage(request, ...rest)))
-        .services
-    } catch (error) {
-      if (isUnimplemented(error)) return []
-      throw error
-    }
+    return (await this.#call<TakeHostedUsageResponse>((client, ...rest) => client.takeHostedUsage(request, ...rest)))
+      .services
   }
 
   async logs({ serviceId, instanceId }: InstanceRef, path: string): Promise<readonly LogEntry[]> {
@@ -284,17 +264,10 @@ export class RemoteHost implements FleetHost, Scheduler {
 
   async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
     const request = { order: this.#order(), queryJson: JSON.stringify(query) }
-    try {
-      const { answersJson } = await this.#call<ReadHostedOutputResponse>((client, ...rest) =>
-        client.readHostedOutput(request, ...rest),
-      )
-      return JSON.parse(answersJson) as OutputAnswer[]
-    } catch (error) {
-      if (!isUnimplemented(error)) throw error
-      return [
-        { warning: `Host ${this.hostId} runs a release that keeps no logs. Read the files of its instances instead.` },
-      ]
-    }
+    const { answersJson } = await this.#call<ReadHostedOutputResponse>((client, ...rest) =>
+      client.readHostedOutput(request, ...rest),
+    )
+    return JSON.parse(answersJson) as OutputAnswer[]
   }
 
   async *#read(

@@ -29,20 +29,9 @@ t.test('an obstacle keeps its cause on the way to the leader, whatever its words
     for (const event of eventsWith({ startTrouble })) t.strictSame(parseEvent(formatEvent(event)), event)
 })
 
-t.test('a released leader gets an obstacle as the text that it expects', async t => {
+t.test('a leader of 0.6.0 gets an obstacle as the text that it expects', async t => {
   t.strictSame(
     eventsWith({ startTrouble: NO_PORTS }).map(event => JSON.parse(formatEvent(event))),
     eventsWith({ startTrouble: AS_TEXT, obstacle: NO_PORTS }),
   )
-})
-
-t.test('the events of a released host get their causes', async t => {
-  const receive = (event: object) => parseEvent(JSON.stringify(event))
-  t.strictSame(eventsWith({ startTrouble: AS_TEXT }).map(receive), eventsWith({ startTrouble: NO_PORTS }))
-  const instance = { message: 'Exited with code 0' }
-  const typed = { endCause: { kind: 'exit' } }
-  t.has(receive({ kind: 'instance', instance }), { instance: typed })
-  t.has(receive({ kind: 'listing', services: [{ ...SERVICE, instances: [instance] }] }), {
-    services: [{ instances: [typed] }],
-  })
 })

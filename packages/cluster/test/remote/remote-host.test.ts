@@ -170,48 +170,40 @@ t.test('fails over to another process if one accepts connections but never respo
   })
 })
 
-for (const [release, isLowered] of [
-  ['this', true],
-  ['earlier', false],
-] as const)
-  t.test(`lowers the requested count on a host of ${release} release`, async test => {
-    const control = await openControl('a', release)
-    test.teardown(() => control.close())
-    const scheduler = new FakeScheduler(Date.now)
-    scheduler.startFailure = {}
-    await scheduler.create(SERVICE, 3, FENCE)
-    control.kept = scheduler
-    const host = openHost(test, [control.address])
-    const abort = new AbortController()
-    test.teardown(() => abort.abort())
-    await host.watch(abort.signal)[Symbol.asyncIterator]().next()
-    test.equal(await host.lower('s', 1, FENCE), isLowered)
-    test.equal(scheduler.services.get('s')?.requested, isLowered ? 1 : 3)
-  })
+t.test('lowers the requested count on a host', async test => {
+  const control = await openControl('a')
+  test.teardown(() => control.close())
+  const scheduler = new FakeScheduler(Date.now)
+  scheduler.startFailure = {}
+  await scheduler.create(SERVICE, 3, FENCE)
+  control.kept = scheduler
+  const host = openHost(test, [control.address])
+  const abort = new AbortController()
+  test.teardown(() => abort.abort())
+  await host.watch(abort.signal)[Symbol.asyncIterator]().next()
+  test.equal(await host.lower('s', 1, FENCE), true)
+  test.equal(scheduler.services.get('s')?.requested, 1)
+})
 
-for (const [release, isAccepted] of [
-  ['this', true],
-  ['earlier', false],
-] as const)
-  t.test(`asks a host of ${release} release for standby and usage`, async test => {
-    const control = await openControl('a', release)
-    test.teardown(() => control.close())
-    const scheduler = new FakeScheduler(Date.now)
-    await scheduler.create(SERVICE, 1, FENCE)
-    const usage = [{ serviceId: 's', measuredMs: 10_000, cpuMs: 30, cpuWaitMs: 7, memMbMs: 5e12, peakMemMb: 64 }]
-    control.kept = Object.assign(scheduler, { takeUsage: async () => usage })
-    const host = openHost(test, [control.address])
-    const abort = new AbortController()
-    test.teardown(() => abort.abort())
-    await host.watch(abort.signal)[Symbol.asyncIterator]().next()
-    test.strictSame(await host.takeUsage(), isAccepted ? usage : [])
-    const instance = scheduler.running('s')[0]!
-    const note = { sinceMs: 1, lastRequestMs: 2, wakes: 0.5, sleptSeconds: 4 }
-    test.equal(await host.setStandby(instance, note, FENCE), isAccepted)
-    test.strictSame(scheduler.running('s')[0]?.standby?.note, isAccepted ? note : undefined)
-    await host.setStandby(instance, null, FENCE)
-    test.equal(scheduler.running('s')[0]?.standby, undefined)
-  })
+t.test('asks a host for standby and usage', async test => {
+  const control = await openControl('a')
+  test.teardown(() => control.close())
+  const scheduler = new FakeScheduler(Date.now)
+  await scheduler.create(SERVICE, 1, FENCE)
+  const usage = [{ serviceId: 's', measuredMs: 10_000, cpuMs: 30, cpuWaitMs: 7, memMbMs: 5e12, peakMemMb: 64 }]
+  control.kept = Object.assign(scheduler, { takeUsage: async () => usage })
+  const host = openHost(test, [control.address])
+  const abort = new AbortController()
+  test.teardown(() => abort.abort())
+  await host.watch(abort.signal)[Symbol.asyncIterator]().next()
+  test.strictSame(await host.takeUsage(), usage)
+  const instance = scheduler.running('s')[0]!
+  const note = { sinceMs: 1, lastRequestMs: 2, wakes: 0.5, sleptSeconds: 4 }
+  test.equal(await host.setStandby(instance, note, FENCE), true)
+  test.strictSame(scheduler.running('s')[0]?.standby?.note, note)
+  await host.setStandby(instance, null, FENCE)
+  test.equal(scheduler.running('s')[0]?.standby, undefined)
+})
 
 t.test('a command fails immediately if no process runs the scheduler', async test => {
   const host = openHost(test, [])

@@ -19,8 +19,8 @@ export interface FakeControl {
   close(): void
 }
 
-/** Serves what `kept` is set to, on a port of its own; an earlier release lacks the three newest calls. */
-export async function openControl(hostId: string, release: 'this' | 'earlier' = 'this'): Promise<FakeControl> {
+/** Serves what `kept` is set to, on a port of its own. */
+export async function openControl(hostId: string): Promise<FakeControl> {
   const own: { address: string; kept: Kept | undefined; drains: boolean; close(): void } = {
     address: '',
     kept: undefined,
@@ -39,9 +39,7 @@ export async function openControl(hostId: string, release: 'this' | 'earlier' = 
     },
     current: () => ({ capacity, scheduler: keptNow(), drains: () => own.drains }),
   }
-  const all = createHostSchedulerHandlers(hostId, provider, silentLogger)
-  const { lowerHosted: _lower, setHostedStandby: _standby, takeHostedUsage: _usage, ...known } = all
-  const handlers = release === 'this' ? all : known
+  const handlers = createHostSchedulerHandlers(hostId, provider, silentLogger)
   const server: RpcServer = await startRpcServer(
     { host: '127.0.0.1', port: 0 },
     [{ definition: HostSchedulerServiceService, handlers: { ...handlers } }],

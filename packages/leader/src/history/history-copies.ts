@@ -1,5 +1,5 @@
 import { type CancelTimer, type Clock, computeRetryMs, type Logger } from '@waiter/base'
-import { type HistoryFolder, type HistoryHosts, type HistoryPeer, isUnimplemented } from '@waiter/protocol'
+import type { HistoryFolder, HistoryHosts, HistoryPeer } from '@waiter/protocol'
 import { free } from './bytes.ts'
 import { chooseKept, type HistoryFile, parseNames } from './file-plan.ts'
 import { DamagedFile, readSegment } from './segment.ts'
@@ -74,8 +74,7 @@ export class HistoryCopies {
         exchange.failures = 0
       }
     } catch (error) {
-      // A host of an earlier release keeps no history.
-      if (this.#isStopped || isUnimplemented(error)) return
+      if (this.#isStopped) return
       exchange.failures += 1
       if (exchange.failures > RETRIES_MAX) return
       if (exchange.failures === RETRIES_MAX)

@@ -30,11 +30,6 @@ export interface RouterIntroduction extends RegisteredRouter {
   readonly gossipAddress?: string
   /** The routers that this router has lent slots to or borrowed slots from. */
   readonly relatedRouterIds?: readonly RouterId[]
-  /** True if the router accepts assignments that are split into several messages. */
-  readonly joinsPieces?: boolean
-  /** True if the router accepts dormant services after its full assignment. */
-  readonly keepsDeferred?: boolean
-  readonly obeysPermits?: boolean
   readonly beliefs: readonly ServiceSlotsRow[]
 }
 

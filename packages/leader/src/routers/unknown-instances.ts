@@ -8,9 +8,6 @@ import type { RouterSession } from '../state/router-session.ts'
 const ANSWER_MS_MAX = 2_000
 /** The scheduler's news reaches the leader within a few turns of the event loop. */
 const TURNS_MAX = 10
-/** A router of an earlier release cannot describe its instances, so it waits for their host until the leader is this old. */
-const SLOW_HOST_MS_MAX = 1_000
-const SLOW_HOST_CHECK_MS = 50
 
 type Question = LeaderQuestions['instances-in-use']
 
@@ -36,8 +33,6 @@ export async function adoptUnknownInstances(
   const { answers } = await state.askRouters([session], question, ANSWER_MS_MAX)
   const described = JSON.parse(answers[0]?.answerJson ?? 'null') as Question['answer'] | null
   const areKnown = (): boolean => unknown.every(instance => isKnown(state, instance))
-  while (described === null && !areKnown() && state.clock.nowMs() < state.startedAtMs + SLOW_HOST_MS_MAX)
-    await new Promise<void>(resolve => state.clock.schedule(SLOW_HOST_CHECK_MS, resolve))
   if (described === null || state.isStopped) return
   state.scheduler.keepInUse?.(
     described.map(({ definitionJson, instances }) => ({ definition: parseDefinition(definitionJson), instances })),

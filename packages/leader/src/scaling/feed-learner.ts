@@ -34,11 +34,11 @@ export function feedLearner(
   const { effective } = service.definition
   const seconds = service.learner === undefined ? 0 : scaler.secondsSinceDecision(nowMs)
   const sorted = loads.takeRoutes(nowMs)
-  const unsorted = loads.work.take(loads, traffic?.arrivals ?? 0, seconds)
+  loads.heads.reset()
   const isTuned = isAutoTuned(service)
   // Without `auto-tune`, there is nothing to remember through a sleep.
   const isUsed = isTuned || requested + loads.outstanding > 0
-  if (scaler.policyName !== 'adaptive' || traffic === undefined || !loads.isWorkKnown || !isUsed) {
+  if (scaler.policyName !== 'adaptive' || traffic === undefined || !isUsed) {
     service.learner = undefined
     return
   }
@@ -56,7 +56,7 @@ export function feedLearner(
       fullest = Math.max(fullest, inUse - (sockets.get(instanceId) ?? 0))
   service.learner.observe({
     seconds,
-    routes: loads.areRoutesKnown ? sorted : [unsorted],
+    routes: sorted,
     outstanding: Math.max(outstanding, loads.waiting),
     waiting: loads.waiting,
     fullest,
@@ -74,8 +74,7 @@ export function feedLearner(
     hasSessions: effective.affinity !== undefined,
     isTuned,
   })
-  // Routers that know no routes would starve the oldest requests while the newest go first.
-  const routes = isTuned && loads.areRoutesKnown ? sorted : []
+  const routes = isTuned ? sorted : []
   service.overtaking = decideOvertaking(service.overtaking, { routes, healthy, requested, isWarmingUp, nowMs })
 }
 

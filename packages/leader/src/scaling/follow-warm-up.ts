@@ -13,7 +13,7 @@ export function followWarmUp(
 ): void {
   let pending = 0
   for (const { work } of loads.rows()) pending += work?.pending ?? 0
-  scaler.noteHeads({ ...loads.work.peek(), pending }, healthy, nowMs)
+  scaler.noteHeads({ ...loads.heads.read(), pending }, healthy, nowMs)
   const { foundSeconds, isUnderWay } = scaler.warmUp
   if (foundSeconds !== undefined) journal.coldStarts.noteFirstAnswer(foundSeconds * MS_PER_SECOND)
   // The requests that were lost during a warm-up are losses of the cold start, although an instance was healthy.

@@ -1,12 +1,9 @@
-import { countOf, type InstanceId, type Millis, NO_ENTRIES, withEntry } from '@waiter/base'
+import { type InstanceId, type Millis, NO_ENTRIES, withEntry } from '@waiter/base'
 import type { SickInstances } from '@waiter/scaling'
 import type { ServiceDefinition } from '@waiter/services'
 import type { LoggedDecision } from './decision-log.ts'
 import type { Accusation, ServiceLoads } from './service-loads.ts'
 import type { TrackedInstance } from './tracked-instance.ts'
-
-/** A router that cannot say how its requests have failed is overruled by another one's good answer within this time. */
-const VOUCHES_MS = 10_000
 
 /** What these judgements read of a service. */
 interface JudgedService {
@@ -62,9 +59,6 @@ function judgeAccusation(accusation: Accusation, { service, record, failuresMin,
   const { loads, sick, definition } = service
   const { instanceId } = record
   switch (accusation) {
-    case 'unknown':
-      if (nowMs < sick.answeredAtMs(instanceId) + VOUCHES_MS) return undefined
-      return `it has failed ${countOf(failuresMin, 'request')} in a row`
     case 'unreachable':
       // The health check connects to the same port, so it tells a closed port from a router's broken network.
       if (definition.effective['health-check-port-index'] === 0) return undefined

@@ -2,7 +2,6 @@ import type { Millis, RouterId } from '@waiter/base'
 import { LIMITED_ROUTES_MAX, type RouteOrders } from '@waiter/protocol'
 import type { RouteLimit } from '@waiter/scaling'
 import { dealPermits } from '@waiter/slots'
-import { enforcedLimitOf } from './enforced-limit.ts'
 import type { ManagedService } from './managed-service.ts'
 import { slowStartOf } from './slow-start-of.ts'
 import type { Subscriber } from './subscriber.ts'
@@ -11,7 +10,7 @@ const NOBODY: readonly RouterId[] = []
 const NO_DEMAND = { inFlight: 0, waiting: 0 }
 
 /** The routers that are attached to the leader. */
-type Attached = ReadonlyMap<RouterId, { readonly obeysPermits: boolean }>
+type Attached = ReadonlyMap<RouterId, unknown>
 
 /**
  * Returns one router's part of a limit that has no evidence yet. It is rounded up and at least 1, so that no router
@@ -29,7 +28,7 @@ export function updateRouteOrders(service: ManagedService, attached: Attached, n
   if (definition.effective['auto-tune'] !== true) return NOBODY
   const hasOtherPolicy = scaler.isChosen && scaler.policyName !== 'adaptive'
   const described = definition.effective['concurrency-level']
-  const { slots, routeLimit: limit } = enforcedLimitOf(service)
+  const { slots = Number.POSITIVE_INFINITY, routeLimit: limit } = service.limitingLearner ?? {}
   const hasFewerInAll = slots < service.healthyCount * described
   const hasFewerSlots = hasFewerInAll || (service.healthyCount > 0 && service.slotsEach < described)
   const limitedRoutes = limit?.routes.slice(0, LIMITED_ROUTES_MAX) ?? []
@@ -73,9 +72,7 @@ function computeParts(
       raisedAtMs,
     }))
   const inAll = holders.reduce((sum, { inFlight, waiting }) => sum + inFlight + waiting, 0)
-  // Routers that take a permit unasked would leave none for those that obey.
-  const isExact = limit.isExact && holders.every(({ routerId }) => attached.get(routerId)!.obeysPermits)
-  const parts = isExact
+  const parts = limit.isExact
     ? dealPermits(limit.inFlight, holders, nowMs)
     : holders.map(({ inFlight, waiting }) => splitLimit(limit.inFlight, inFlight + waiting, inAll, holders.length))
   return new Map(holders.map(({ routerId }, at) => [routerId, parts[at]!]))

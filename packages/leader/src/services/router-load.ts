@@ -42,7 +42,6 @@ export class RouterLoad implements LoadFigures {
   runningCall = ''
   slowestSuccessMs = 0
   work: WorkRow | undefined = undefined
-  knowsRoutes = false
   reportedAtMs: Millis = 0
   latencyCounts: number[] = NONE
   delayCounts: number[] = NONE
@@ -69,7 +68,6 @@ export class RouterLoad implements LoadFigures {
     this.runningCall = row.runningCall ?? ''
     this.slowestSuccessMs = row.slowestSuccessMs ?? 0
     this.work = row.work && Object.assign(this.work ?? createWork(), row.work)
-    this.knowsRoutes = row.knowsRoutes === true
     this.reportedAtMs = nowMs
     this.latencyCounts = copyInto(this.latencyCounts, row.latencyCounts)
     this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)

@@ -9,13 +9,13 @@ import {
 } from '@waiter/base'
 import type { ServiceLoadRow, WorkRow } from '@waiter/protocol'
 import { type Hang, RouterLag, type RouteWork } from '@waiter/scaling'
+import { HeadTotals } from './head-totals.ts'
 import { type RouteDemand, RouteTotals } from './route-totals.ts'
 import { countFailuresInRow, type KnownInstances, type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
-import { WorkTotals } from './work-totals.ts'
 
-/** How requests have failed in a row. Routers of releases before 0.4.0 do not say whether they could connect. */
-export type Accusation = 'failing' | 'unreachable' | 'unknown'
+/** How requests have failed in a row. */
+export type Accusation = 'failing' | 'unreachable'
 
 const NO_ROUTES: never[] = []
 /** Twice the highest `max-instances`. Instances that have ended are the first to be dropped. */
@@ -30,13 +30,9 @@ export class ServiceLoads {
   /** The routers whose last request to some instance failed. */
   #failing: Set<RouterId> | undefined
   readonly #meter = new TrafficMeter()
-  readonly work: WorkTotals = new WorkTotals()
+  readonly heads: HeadTotals = new HeadTotals()
   /** Undefined until a router has been late with the service's answers. */
   lag: RouterLag | undefined
-  /** The routers that do not report their work, because they run a release before 0.4.0. */
-  #unmeasured = 0
-  /** The routers that report no routes, because they run a release before 0.5.0. */
-  #unsorted = 0
   /** Undefined while no route has requests or news. */
   #routes: RouteTotals | undefined
   /** The routers that have hanging requests. Every review asks for those, and there are rarely any. */
@@ -48,16 +44,6 @@ export class ServiceLoads {
   #waitingSinceMs: Millis = 0
   #total = 0
   #lastRequestMs: Millis = 0
-
-  /** True if `work` covers all requests. */
-  get isWorkKnown(): boolean {
-    return this.#unmeasured === 0
-  }
-
-  /** True if all routers sort their requests into routes, and obey a limit on routes. */
-  get areRoutesKnown(): boolean {
-    return this.#unsorted === 0
-  }
 
   get outstanding(): number {
     return this.#outstanding
@@ -160,10 +146,8 @@ export class ServiceLoads {
     this.#meter.advance(this, nowMs)
     if (known === undefined) this.#meter.addFirst(row, clocks.wallMs())
     else this.#meter.add(known, row, elapsedMs)
-    if (row.work !== undefined) this.work.add(known?.work, row.work, row.isFirst === true)
+    if (row.work !== undefined) this.heads.add(known?.work, row.work, row.isFirst === true)
     if (row.work !== undefined && known?.work !== undefined) this.#noteLag(known.work, row.work, nowMs)
-    this.#unmeasured += Number(row.work === undefined) - Number(known !== undefined && known.work === undefined)
-    this.#unsorted += Number(row.knowsRoutes !== true) - Number(known?.knowsRoutes === false)
     if (row.routes?.length) this.#routes ??= new RouteTotals()
     this.#routes?.set(routerId, row.routes ?? NO_ROUTES, nowMs)
     this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
@@ -207,8 +191,6 @@ export class ServiceLoads {
     if (row.hangs.length > 0) this.#hanging -= 1
     for (const { instanceId, sessionIdleMs } of row.instances)
       if (sessionIdleMs === 0) this.#noteSession(instanceId, nowMs)
-    if (row.work === undefined) this.#unmeasured -= 1
-    if (!row.knowsRoutes) this.#unsorted -= 1
     this.#routes?.drop(routerId, nowMs)
     this.#outstanding -= row.outstanding
     this.#waiting -= row.waiting
@@ -266,8 +248,7 @@ export class ServiceLoads {
       for (const { instanceId, consecutiveFailures, isListening } of this.#rows.get(routerId)?.instances ?? []) {
         // A router that reaches the instance knows the most about it.
         if (consecutiveFailures < afterFailures || found.get(instanceId) === 'failing') continue
-        const accusation = isListening ? 'failing' : 'unreachable'
-        found = withEntry(found, instanceId, isListening === undefined ? 'unknown' : accusation)
+        found = withEntry(found, instanceId, isListening ? 'failing' : 'unreachable')
       }
     return found
   }

@@ -1,7 +1,6 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import { slotsOfInstance } from '@waiter/scaling'
 import type { LedgerInstance } from '@waiter/slots'
-import { enforcedLimitOf } from './enforced-limit.ts'
 import { findFreeSockets } from './free-sockets.ts'
 import { findFullInstances } from './full-instances.ts'
 import type { Expired } from './instance-expiry.ts'
@@ -12,7 +11,7 @@ import type { TrackedInstance } from './tracked-instance.ts'
 /** Tells one service's slot ledger which instances may get requests, and with how many slots, if that has changed. */
 export function shareInstances(service: ManagedService, expired: Expired, nowMs: Millis): void {
   const { definition, loads, sick, lost, ledger, slotsEach } = service
-  const slotsInAll = enforcedLimitOf(service).slots
+  const slotsInAll = service.limitingLearner?.slots ?? Number.POSITIVE_INFINITY
   const sockets = findFreeSockets(service)
   const full = findFullInstances(service, expired.ids, sockets)
   const level = definition.effective['concurrency-level']

@@ -11,7 +11,7 @@ import {
   type VersionTraffic,
   type VersionVerdict,
 } from '@waiter/services'
-import { countAdmitted } from './enforced-limit.ts'
+import { countAdmitted } from './count-admitted.ts'
 import { hashCommand } from './known-work.ts'
 import type { ManagedService } from './managed-service.ts'
 import type { Migrations } from './migrations.ts'

@@ -1,5 +1,5 @@
 import type { Clock, InstanceId, RouterId, ServiceId, Term } from '@waiter/base'
-import { fillPiece, fromServiceLeases, PIECE_SIZE, type ServiceLeases, WHOLE_SIZE } from '@waiter/protocol'
+import { fillPiece, fromServiceLeases, PIECE_SIZE, type ServiceLeases } from '@waiter/protocol'
 import type {
   Assignment,
   AttachResponse,
@@ -103,10 +103,6 @@ export class RouterSession {
   readonly #stream: SessionStream
   readonly #source: SessionSource
   readonly #term: Term
-  readonly #joinsPieces: boolean
-  readonly #keepsDeferred: boolean
-  /** False for a router before 0.6.0, which takes at least one permit of any limit on routes. */
-  readonly obeysPermits: boolean
   readonly #turns: Clock
   readonly #pending = new PendingServices()
   /** The dormant services that this session has not sent yet. */
@@ -134,10 +130,6 @@ export class RouterSession {
     readonly peerAddress: string
     readonly gossipAddress: string
     readonly processMark?: string
-    /** True if the router accepts assignments that are split into several messages. */
-    readonly joinsPieces?: boolean
-    readonly keepsDeferred?: boolean
-    readonly obeysPermits?: boolean
     readonly stream: SessionStream
     readonly source: SessionSource
     readonly term: Term
@@ -159,9 +151,6 @@ export class RouterSession {
     this.#source = options.source
     this.#term = options.term
     this.#isIntroduced = options.isUnregistered !== true
-    this.#joinsPieces = options.joinsPieces ?? false
-    this.#keepsDeferred = options.keepsDeferred ?? false
-    this.obeysPermits = options.obeysPermits ?? false
     this.#turns = options.turns
   }
 
@@ -178,7 +167,7 @@ export class RouterSession {
    * follow the full assignment, so that thousands of them do not keep the router from getting slots.
    */
   defer(serviceId: ServiceId): void {
-    if (!this.#keepsDeferred || !this.#source.mayDefer(serviceId)) this.markDirty(serviceId)
+    if (!this.#source.mayDefer(serviceId)) this.markDirty(serviceId)
     else {
       this.#pending.remove(serviceId)
       this.#deferred.add(serviceId)
@@ -312,8 +301,8 @@ export class RouterSession {
     this.#streamVersion += 1
     if (!this.#isSplit) this.#releaseDeferred()
     const services = this.#takeServices()
-    // The router applies a split assignment when its last part arrives. Routers without that feature apply each part.
-    const moreFollows = this.#joinsPieces && this.#pending.due.size > 0
+    // The router applies a split assignment when its last part arrives.
+    const moreFollows = this.#pending.due.size > 0
     this.#isSplit = moreFollows
     const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
     const unreachable = moreFollows ? NO_INSTANCES : this.#takeUnreachable()
@@ -353,7 +342,7 @@ export class RouterSession {
       subscriber.noteSent(this.key, leases.definition, { streamVersion: this.#streamVersion, version })
       return fromServiceLeases(leases, isKnown)
     }
-    const taken = fillPiece(this.#pending.due, take, sizeOf, this.#joinsPieces ? PIECE_SIZE : WHOLE_SIZE)
+    const taken = fillPiece(this.#pending.due, take, sizeOf, PIECE_SIZE)
     return { upserts: [...taken].filter(service => service !== undefined), removals }
   }
 

@@ -9,52 +9,33 @@ import { SETTINGS, service } from '../support/leader-world.ts'
 import { NO_WORK } from '../support/model-routes.ts'
 import { begin, NEW_TOKEN } from '../support/scaling-world.ts'
 
-/** @param work undefined for a router of 0.3.0 */
-function report(loads: ServiceLoads, routerId: string, atMs: number, work?: Partial<WorkRow>, isFirst = false): void {
-  const counts = { outstanding: work?.pending ?? 0, waiting: 0, total: 0, finished: 0, failed: 0, lastRequestMs: 0 }
-  const row = { ...counts, latencyCounts: [], instances: [], isFirst, work: work && { ...NO_WORK, ...work } }
+function report(loads: ServiceLoads, routerId: string, atMs: number, work: Partial<WorkRow>, isFirst = false): void {
+  const counts = { outstanding: work.pending ?? 0, waiting: 0, total: 0, finished: 0, failed: 0, lastRequestMs: 0 }
+  const row = { ...counts, latencyCounts: [], instances: [], isFirst, work: { ...NO_WORK, ...work } }
   loads.set(routerId, row, { nowMs: () => atMs, wallMs: () => atMs })
 }
 
-const LOAD = { outstanding: 9, waiting: 6 }
-
-t.test('the totals of all routers are added up to one route, and each is taken once', async t => {
+t.test('the heads of all routers are added up until a decision', async t => {
   const loads = new ServiceLoads()
-  report(loads, 'a', 0, { answers: 3, answerMs: 3_000, left: 2 }, true)
-  report(loads, 'b', 0, { answers: 1, answerMs: 5_000, left: 1, dropped: 1 }, true)
-  const work = { route: 'other', inFlight: 3, streams: 0, waiting: 6, inFlightSeconds: 6, arrivals: 7 }
-  t.hasStrict(loads.work.take(LOAD, 7, 2), { ...work, answers: 4, quickestSeconds: 2, left: 2, dropped: 1 })
-  t.hasStrict(loads.work.take(LOAD, 7, 2), { ...work, answers: 0, logSeconds: 0, left: 0, dropped: 0 })
+  report(loads, 'a', 0, { answers: 3, answerMs: 3_000 }, true)
+  report(loads, 'b', 0, { answers: 1, answerMs: 5_000 }, true)
+  t.strictSame(loads.heads.read(), { answers: 4, answerSeconds: 8 })
+  loads.heads.reset()
+  t.strictSame(loads.heads.read(), { answers: 0, answerSeconds: 0 })
 })
 
 t.test('totals from the time of another leader are only a baseline', async t => {
   const loads = new ServiceLoads()
-  report(loads, 'a', 0, { answers: 1e6, answerMs: 1e8, dropped: 500 })
-  report(loads, 'a', 1_000, { answers: 1e6 + 50, answerMs: 1e8 + 5_000, dropped: 500 })
-  t.hasStrict(loads.work.take(LOAD, 0, 1), { answers: 50, quickestSeconds: 0.1, dropped: 0 })
+  report(loads, 'a', 0, { answers: 1e6, answerMs: 1e8 })
+  report(loads, 'a', 1_000, { answers: 1e6 + 50, answerMs: 1e8 + 5_000 })
+  t.strictSame(loads.heads.read(), { answers: 50, answerSeconds: 5 })
 })
 
 t.test('totals that begin again count from zero', async t => {
   const loads = new ServiceLoads()
   report(loads, 'a', 0, { answers: 100, answerMs: 1_000 })
   report(loads, 'a', 1_000, { answers: 2, answerMs: 500 }, true)
-  t.hasStrict(loads.work.take(LOAD, 0, 1), { answers: 2, quickestSeconds: 0.25 })
-})
-
-t.test('the work is known only while every router reports its own', async t => {
-  const loads = new ServiceLoads()
-  const steps = [
-    () => report(loads, 'new', 0, {}),
-    () => report(loads, 'old', 0),
-    () => report(loads, 'old', 1),
-    () => loads.drop('new', 2),
-    () => loads.drop('old', 3),
-  ]
-  const known = steps.map(step => {
-    step()
-    return loads.isWorkKnown
-  })
-  t.strictSame(known, [true, false, false, false, true])
+  t.strictSame(loads.heads.read(), { answers: 2, answerSeconds: 0.5 })
 })
 
 const CLIENTS = 400
@@ -116,18 +97,6 @@ t.test('the limit holds when a router restarts and its clients come back', async
   w.front.crash()
   w.front = Object.assign(w.router('restarted'), { sourceTokens })
   w.clients = new Clients(w.front, w.clients.definition, CLIENTS)
-  await requireLimited(t, w)
-})
-
-t.test('a service gets all its slots while a router of 0.3.0 reports on it', async t => {
-  const w = await overload(t, PAIR)
-  const old = Object.assign(w.router('old'), { sourceTokens: w.front.sourceTokens })
-  old.request(w.clients.definition)
-  await w.load(5_000)
-  t.equal(w.slots(), 2 * LEVEL)
-  old.crash()
-  await w.load(10_000)
-  Object.assign(w.clients, WORSE)
   await requireLimited(t, w)
 })
 
@@ -261,27 +230,6 @@ t.test('routers get the hold with its routes, and no sentence of the leader name
     key === 'facts' ? undefined : value,
   )
   t.notMatch(told, 'GET /report')
-})
-
-t.test('with a router of 0.4.0, the service is learned as one route and limited by its slots', async t => {
-  const w = await beginWith(t, PAIR, CLIENTS)
-  w.front.knowsRoutes = false
-  await w.load(3_000)
-  const slots: number[] = []
-  w.afterStep = () => slots.push(w.slots())
-  await requireLimited(t, w)
-  t.ok(Math.max(...slots) < 2 * LEVEL, 'the limit holds all the time')
-  t.strictSame(statusOf(w).facts?.capacity?.hold?.routes, ['other'])
-})
-
-t.test('a limit on a route ends when a router of 0.4.0 joins', async t => {
-  const { w, pages } = await fillOneRoute(t)
-  const { definition } = w.clients
-  const old = Object.assign(w.router('old'), { sourceTokens: w.front.sourceTokens, knowsRoutes: false })
-  w.others = [pages, new Clients(old, definition, 0)]
-  pages.count = 0
-  await w.load(1_000)
-  t.strictSame(w.front.routeOrders.get(definition.id)?.limitedRoutes ?? [], [])
 })
 
 t.test('explain names the deciding rule, and the status that routers follow does not', async t => {

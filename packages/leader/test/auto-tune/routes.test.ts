@@ -3,7 +3,6 @@ import { type Observation, ServiceLearner } from '@waiter/scaling'
 import t from 'tap'
 import { splitLimit } from '../../src/services/route-orders.ts'
 import { LEADER_ROUTES_MAX, RouteTotals } from '../../src/services/route-totals.ts'
-import { ServiceLoads } from '../../src/services/service-loads.ts'
 import { service } from '../support/leader-world.ts'
 import type { ModelRouter } from '../support/model-router.ts'
 import { begin } from '../support/scaling-world.ts'
@@ -38,31 +37,6 @@ t.test('routes beyond the limit count as `other`', async t => {
   const totals = new RouteTotals()
   for (let at = 0; at < LEADER_ROUTES_MAX + 5; at++) totals.set(`r${at}`, [rowOf(`GET /${at}`, { waiting: 1 })], 0)
   t.strictSame(totals.take(0).slice(LEADER_ROUTES_MAX), [rowOf('other', { waiting: 5 })])
-})
-
-t.test('routes are unknown while a router of an earlier release reports', async t => {
-  const loads = new ServiceLoads()
-  const clocks = { nowMs: () => 0, wallMs: () => 0 }
-  const row = {
-    outstanding: 0,
-    waiting: 0,
-    total: 0,
-    lastRequestMs: 0,
-    instances: [],
-    finished: 0,
-    failed: 0,
-    latencyCounts: [],
-  }
-  const steps = [
-    () => loads.set('new', { ...row, knowsRoutes: true }, clocks),
-    () => loads.set('old', row, clocks),
-    () => loads.set('old', row, clocks),
-    () => loads.drop('old', 0),
-  ]
-  t.strictSame(
-    steps.map(step => [step(), loads.areRoutesKnown][1]),
-    [true, false, false, true],
-  )
 })
 
 t.test("a router's part of a limit follows its demand, is rounded up, and is at least 1", async t => {
@@ -121,10 +95,8 @@ t.test('the learner sees the routes, and its limit reaches the routers and ends 
   t.strictSame(await partsAfter(0, 5), [0, 1], 'a limit with evidence is exact')
   routers[1]!.disconnect()
   t.equal((await partsAfter(1, 5))[0], 1, 'a lost router keeps no permit')
-  routers[1]!.obeysPermits = false
   routers[1]!.attach()
   await w.quiesce()
-  t.strictSame(await partsAfter(1, 5), [1, 1], 'beside a router of 0.5.0, each has a permit')
   limit = undefined
   t.strictSame(await partsAfter(0, 5), ['none', 'none'])
 })

@@ -7,14 +7,14 @@ const LAST = DORMANT.at(-1)!
 const AWAKE = service('awake')
 
 /** A router attaches to a new leader, and reads one message at a time. */
-async function attach(t: Test, keepsDeferred = true) {
+async function attach(t: Test) {
   const w = new LeaderWorld()
   for (const definition of DORMANT) w.scheduler.add(definition, 0)
   w.scheduler.add(AWAKE, 1)
   await w.start()
   t.teardown(() => w.stop())
   const router = w.router('r1')
-  Object.assign(router, { keepsDeferred, isSlow: true })
+  router.isSlow = true
   router.attach()
   const next = async () => {
     await w.clock.settle()
@@ -56,9 +56,4 @@ t.test('a deferred service that is deleted is removed at once', async t => {
     assignments.flatMap(({ removals }) => removals),
     [LAST.id],
   )
-})
-
-t.test('a router of an earlier release gets all dormant services in its full assignment', async t => {
-  const { full, ids, deferredServiceIds } = await (await attach(t, false)).next()
-  t.strictSame([full, ids.length, deferredServiceIds], [true, DORMANT.length + 1, []])
 })

@@ -62,7 +62,7 @@ t.test('the later part wins if two parts list the same service', async t => {
 })
 
 /** What a session sends to a router that has to hear of all services. */
-function assign(joinsPieces: boolean): Assignment[] {
+function assign(): Assignment[] {
   const sent: Assignment[] = []
   const tasks: (() => void)[] = []
   const leasesFor = (id: string): ReturnType<SessionSource['leasesFor']> => {
@@ -78,7 +78,6 @@ function assign(joinsPieces: boolean): Assignment[] {
     peerAddress: '',
     gossipAddress: '',
     term: 1,
-    joinsPieces,
     source: { leasesFor, peersOf: () => [{ routerId: 'r2', address: 'a:2', gossipAddress: '' }], awaitedRouterIds: [] },
     stream: {
       write: ({ message }: AttachResponse) => message?.$case === 'assignment' && sent.push(message.value) > 0,
@@ -94,18 +93,12 @@ function assign(joinsPieces: boolean): Assignment[] {
 }
 
 t.test('a large assignment is split into parts, and the last one carries its metadata', async t => {
-  const sent = assign(true)
+  const sent = assign()
   t.strictSame(
     sent.map(({ moreFollows, full, peers }) => [moreFollows, full, peers.length]),
     [...Array(3).fill([true, false, 0]), [false, true, 1]],
   )
   t.strictSame(sent.flatMap(({ upserts }) => upserts.map(({ serviceId }) => serviceId)).sort(), ALL)
-})
-
-t.test('a router of an earlier release gets an unsplit assignment', async t => {
-  const sent = assign(false)
-  t.match(sent, [{ full: true, moreFollows: false, peers: [{ routerId: 'r2' }] }])
-  t.equal(sent[0]?.upserts.length, COUNT)
 })
 
 t.test('a joining router applies its whole assignment atomically, whatever its size', async t => {

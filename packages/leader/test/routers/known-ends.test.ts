@@ -55,7 +55,6 @@ const SECOND_LOSSES = [
   { second: 'uses no slot of the first', lenderIds: [], atMs: 8_000, freeAtMs: 10_000 },
   { second: 'hangs when the first is declared dead', lenderIds: [], atMs: 11_000, freeAtMs: 11_000 },
   { second: 'uses a slot of the first', lenderIds: ['r1'], atMs: 8_000, freeAtMs: 18_000 },
-  { second: 'runs an earlier release', lenderIds: null, atMs: 8_000, freeAtMs: 18_000 },
 ]
 for (const { second, lenderIds, atMs, freeAtMs } of SECOND_LOSSES)
   t.test(`P10 a lost router's slots are free after ${freeAtMs} ms if a second lost one ${second}`, async t => {

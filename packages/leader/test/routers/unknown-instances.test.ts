@@ -168,23 +168,6 @@ t.test('a router that returns just before its host is not told that the instance
   )
 })
 
-t.test('a router of an earlier release attaches, and loses the instance', async t => {
-  const { world, routers, slots, elect } = await openWorld(t, {})
-  for (const router of routers) router.describesInstances = false
-  await elect()
-  t.strictSame([slots(), world.leader.view().routers.length], [0, 3])
-})
-
-t.test('a router of an earlier release keeps the instance of a host that is only slow', async t => {
-  const { world, east, routers, slots, elect } = await openWorld(t, {})
-  for (const router of routers) router.describesInstances = false
-  await elect(routers, 200)
-  t.equal(slots(), 1)
-  east.restore()
-  await world.pass(600)
-  t.strictSame([slots(), world.leader.view().routers.length], [1, 3])
-})
-
 t.test('a router that was declared dead is not believed', async t => {
   const { world, routers, slots, elect } = await openWorld(t, {})
   routers[0].disconnect()

@@ -146,9 +146,3 @@ t.test('a health check on another port does not speak against refused connection
   const { fail } = await runFailing(t, { 'min-instances': 2, ports: 2, 'health-check-port-index': 1 })
   t.equal(await fail(20, { faults: 1 }, { isListening: false }), true)
 })
-
-t.test('a router of 0.3.0 gets an instance replaced by failures in a row, unless it answers another', async t => {
-  const { fail } = await runFailing(t, {})
-  const old = { isListening: undefined }
-  t.strictSame([await fail(9, {}, old), await fail(9, {}, old)], [false, true])
-})

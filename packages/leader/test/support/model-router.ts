@@ -6,7 +6,7 @@ import type { Leader } from '../../src/leader/leader.ts'
 import type { RouterSession } from '../../src/state/router-session.ts'
 import { ModelRoutes, type Visit } from './model-routes.ts'
 
-const NO_TRAFFIC = { finished: 0, failed: 0, latencyCounts: [], knowsRoutes: true }
+const NO_TRAFFIC = { finished: 0, failed: 0, latencyCounts: [] }
 
 /** The token through which model routers reach services, whatever they are. */
 export const TOKEN = 'a-token'
@@ -35,7 +35,7 @@ interface ModelService {
   total: number
   lastRequestMs: number
   /** What came of its requests, as the test wants it. */
-  traffic: Pick<ServiceLoadRow, 'finished' | 'failed' | 'latencyCounts' | 'work' | 'routes' | 'knowsRoutes'>
+  traffic: Pick<ServiceLoadRow, 'finished' | 'failed' | 'latencyCounts' | 'work' | 'routes'>
   /** Set once requests have come with a route. */
   routes?: ModelRoutes
 }
@@ -81,16 +81,8 @@ export class ModelRouter {
   relatedRouterIds: readonly string[] = []
   /** The routers whose ended processes it can see. A router's id is also the mark of its process. */
   readonly seesEnded = new Set<string>()
-  /** The routers whose slots it says it uses. Null for a router of 0.5.0 or earlier, which cannot say. */
-  lenderIds: readonly string[] | null = []
-  /** False for a router of 0.3.0 or earlier. */
-  keepsDeferred = true
-  /** False for a router of 0.5.0 or earlier. */
-  obeysPermits = true
-  /** False for a router of 0.4.0 or earlier, which neither reports routes nor obeys a limit on them. */
-  knowsRoutes = true
-  /** False for a router of 0.5.0 or earlier. */
-  describesInstances = true
+  /** The routers whose slots it says it uses. */
+  lenderIds: readonly string[] = []
   isAlive = true
   session: RouterSession | undefined
   /** Tells the leader that it must wait before it writes again. */
@@ -154,8 +146,6 @@ export class ModelRouter {
       {
         ...introduction,
         processMark: this.id,
-        keepsDeferred: this.keepsDeferred,
-        obeysPermits: this.obeysPermits,
         relatedRouterIds: this.relatedRouterIds,
         beliefs,
       },
@@ -272,7 +262,7 @@ export class ModelRouter {
       const { questionId, argumentJson } = message.value
       const { session, lenderIds } = this
       const endedMarks = JSON.parse(argumentJson).processMarks.filter((mark: string) => this.seesEnded.has(mark))
-      const answer = JSON.stringify(lenderIds && { endedMarks, lenderIds })
+      const answer = JSON.stringify({ endedMarks, lenderIds })
       this.outbox.push(() => session && this.#leader.answered(session, questionId, answer))
     }
     if (message?.$case === 'question' && message.value.topic === 'instances-in-use') {
@@ -281,7 +271,7 @@ export class ModelRouter {
         const { definition, assigned, sole } = this.services.get(id)!
         return { definitionJson: JSON.stringify(definition), instances: sole ? [sole] : assigned }
       })
-      const answer = JSON.stringify(this.describesInstances ? described : null)
+      const answer = JSON.stringify(described)
       this.#post(session => this.#leader.answered(session, questionId, answer))
     }
     if (message?.$case === 'assignment') {
@@ -388,7 +378,7 @@ export class ModelRouter {
 
   #serve(service: ModelService): void {
     const { routes, definition } = service
-    const orders = this.knowsRoutes ? this.routeOrders.get(definition.id) : undefined
+    const orders = this.routeOrders.get(definition.id)
     const isNewestFirst = this.isNewestFirst.get(definition.id) === true
     while (service.waiting > 0) {
       const instanceId = this.#choose(service)
@@ -427,7 +417,6 @@ export class ModelRouter {
       runningCall: this.calls.get(service.definition.id) ?? '',
       ...service.traffic,
       ...(service.routes && { work: service.routes.work, routes: service.routes.take() }),
-      ...(!this.knowsRoutes && { knowsRoutes: false, routes: [] }),
       instances: [...new Set([...service.inUse.keys(), ...service.sessionUsedAtMs.keys()])].map(instanceId => ({
         instanceId,
         inUse: service.inUse.get(instanceId) ?? 0,

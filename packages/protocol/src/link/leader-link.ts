@@ -202,8 +202,6 @@ export interface ServiceLoadRow {
   readonly work?: WorkRow | undefined
   /** The instances at which requests have ended since the last report, or hang. */
   readonly outcomes?: readonly OutcomeRow[]
-  /** True if the router sorts requests into routes under pressure. Routers of releases before 0.5.0 do not. */
-  readonly knowsRoutes?: boolean
   /** The routes that have requests, or news since the last report. */
   readonly routes?: readonly RouteRow[]
 }

@@ -1,7 +1,6 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import { withEndCause } from '@waiter/status/diagnosis'
 import type * as proto from '../generated/waiter/v1/coordinator.ts'
 import type { InstancesChange, ServiceView } from './leader-api.ts'
 import type {
@@ -130,7 +129,7 @@ export function toServiceView(message: proto.ServiceView): ServiceView {
   return {
     definition: parseDefinition(message.definitionJson),
     summary: toSummary(message.summary),
-    instances: (JSON.parse(message.instancesJson) as InstanceRecord[]).map(withEndCause),
+    instances: JSON.parse(message.instancesJson) as InstanceRecord[],
     scaling: JSON.parse(message.scalingJson) as Record<string, unknown>,
     ...(message.otherReferencesJson !== '' && {
       otherReferences: JSON.parse(message.otherReferencesJson) as SourceToken[][],
@@ -191,7 +190,8 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
     outstandingMs: row.outstandingMs ?? 0,
     work: row.work,
     outcomes: [...(row.outcomes ?? [])],
-    knowsRoutes: row.knowsRoutes ?? false,
+    // Leaders of 0.6.0 read this.
+    knowsRoutes: true,
     routes: [...(row.routes ?? [])],
   }
 }

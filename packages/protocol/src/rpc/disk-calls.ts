@@ -6,7 +6,7 @@ import {
   type DiskServiceServer,
   DiskServiceService,
 } from '../generated/waiter/v1/disks.ts'
-import { callUnary, isUnimplemented, toServiceError } from './call-unary.ts'
+import { callUnary, toServiceError } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
@@ -66,7 +66,6 @@ export class DiskClients {
           )
           return JSON.parse(resultJson) as Result
         } catch (error) {
-          if (isUnimplemented(error)) throw outdated()
           if (!(error instanceof WaiterError && error.retryable)) throw error
         }
       }

@@ -9,7 +9,6 @@ import {
   EntryPacker,
   type KeyValueStore,
   type Outcome,
-  storeUnavailable,
   VALUE_BYTES_MAX,
   type Versioned,
 } from '@waiter/store/port'
@@ -21,7 +20,7 @@ import type {
   RecoverSharedResponse,
   WatchResponse,
 } from '../generated/waiter/v1/key_value.ts'
-import { callUnary, fromServiceError, isUnimplemented } from './call-unary.ts'
+import { callUnary, fromServiceError } from './call-unary.ts'
 import { ClientPool } from './client-pool.ts'
 import { createRpcClients } from './clients.ts'
 import type { ControlLocator } from './control-locator.ts'
@@ -101,35 +100,18 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
       }
     },
     describeShared: async () => {
-      try {
-        const { health } = await calls.call<DescribeSharedResponse>(
-          (client, ...rest) => client.describeShared({}, ...rest),
-          error => !isUnimplemented(error) && mayDoElsewhere(error),
-        )
-        return health
-      } catch (error) {
-        if (isUnimplemented(error)) return undefined
-        throw error
-      }
+      const { health } = await calls.call<DescribeSharedResponse>(
+        (client, ...rest) => client.describeShared({}, ...rest),
+        mayDoElsewhere,
+      )
+      return health
     },
     recoverShared: async how => {
-      try {
-        const { tokens } = await callUnary<RecoverSharedResponse>(
-          (...rest) => clients.get(locator.any()).recoverShared({ how }, ...rest),
-          WRITE_ALL_MS,
-        )
-        return tokens
-      } catch (error) {
-        if (!isUnimplemented(error)) throw error
-        // A leader of an earlier release cannot confirm a restore of the tokens in Redis, but the restore itself is
-        // done, so report success. Other clusters that share the Redis adopt the restored tokens, unless some of their
-        // own tokens are missing from the restored data.
-        if (how === 'confirm') return 0
-        throw storeUnavailable(
-          'The leader runs an earlier release, which cannot recover tokens. Move the leadership to an upgraded node with ' +
-            '`waiter cluster transfer-leader`.',
-        )
-      }
+      const { tokens } = await callUnary<RecoverSharedResponse>(
+        (...rest) => clients.get(locator.any()).recoverShared({ how }, ...rest),
+        WRITE_ALL_MS,
+      )
+      return tokens
     },
     close: async () => clients.close(),
   }

@@ -1,12 +1,10 @@
-import { type ServiceError, status } from '@grpc/grpc-js'
-import { WaiterError } from '@waiter/base'
 import { type OnceOutcome, type Outcome, type Write, WriteSession } from '@waiter/store/port'
 import type { CompareAndSetResponse, OpenSessionResponse } from '../generated/waiter/v1/key_value.ts'
 import { type LedCalls, mayDoElsewhere, wasNeverSent } from './led-calls.ts'
 
 /**
  * The session id that a control node returns if it has no write sessions (which make retried writes apply only once),
- * because it runs an earlier release or has its own store.
+ * because it has its own store.
  */
 const NO_SESSION = 0
 
@@ -48,20 +46,11 @@ export class RemoteWrites {
   }
 
   async #openSession(): Promise<number> {
-    try {
-      // Opening a session twice does no harm, because unused sessions are dropped.
-      const response = await this.#calls.call<OpenSessionResponse>(
-        (client, ...rest) => client.openSession({}, ...rest),
-        error => !isUnknownMethod(error) && mayDoElsewhere(error),
-      )
-      return response.session
-    } catch (error) {
-      if (isUnknownMethod(error)) return NO_SESSION
-      throw error
-    }
+    // Opening a session twice does no harm, because unused sessions are dropped.
+    const response = await this.#calls.call<OpenSessionResponse>(
+      (client, ...rest) => client.openSession({}, ...rest),
+      mayDoElsewhere,
+    )
+    return response.session
   }
-}
-
-function isUnknownMethod(error: unknown): boolean {
-  return error instanceof WaiterError && (error.cause as ServiceError | undefined)?.code === status.UNIMPLEMENTED
 }

@@ -21,7 +21,7 @@ import {
   type TaskServiceServer,
   TaskServiceService,
 } from '../generated/waiter/v1/tasks.ts'
-import { callUnary, isUnimplemented, toServiceError } from './call-unary.ts'
+import { callUnary, toServiceError } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
@@ -129,7 +129,6 @@ export class TaskClients {
         if (platformOfPlace(hostId) !== undefined) this.#leaderAddress = address
         return JSON.parse(resultJson) as Result
       } catch (error) {
-        if (isUnimplemented(error)) throw outdated(hostId)
         if (!(error instanceof WaiterError && error.retryable)) throw error
         failure = error
       }

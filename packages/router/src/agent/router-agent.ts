@@ -236,6 +236,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
       ...where,
       processMark: this.#options.processMark ?? '',
       relatedRouterIds,
+      // Leaders of 0.6.0 read these three.
       joinsPieces: true,
       keepsDeferred: true,
       obeysPermits: true,

@@ -25,7 +25,6 @@ export class RouterUplink {
   readonly #stream: UplinkStream
   readonly #host: AgentHost
   readonly #term: Term
-  readonly #batchMax: number
   readonly #needs: ServiceNeeded[] = []
   #unsentNeeds = 0
   /** The services whose assignments have been applied but not yet acknowledged. */
@@ -41,11 +40,10 @@ export class RouterUplink {
   #isSendingSessions = false
   #isClosed = false
 
-  constructor(stream: UplinkStream, host: AgentHost, { term, takesNeedBatches }: Welcome) {
+  constructor(stream: UplinkStream, host: AgentHost, { term }: Pick<Welcome, 'term'>) {
     this.#stream = stream
     this.#host = host
     this.#term = term
-    this.#batchMax = takesNeedBatches ? BATCH_NEEDS_MAX : 1
   }
 
   /** The version of the last assignment that was applied. */
@@ -54,7 +52,7 @@ export class RouterUplink {
   }
 
   need(need: ServiceNeeded): void {
-    const batchSize = Math.min(this.#batchMax, 1 + Math.floor(this.#unsentNeeds / NEEDS_PER_STEP))
+    const batchSize = Math.min(BATCH_NEEDS_MAX, 1 + Math.floor(this.#unsentNeeds / NEEDS_PER_STEP))
     if (this.#needs.push(need) >= batchSize) this.#sendNeeds()
   }
 

@@ -1,20 +1,6 @@
-import { type ServiceError, status } from '@grpc/grpc-js'
 import type { Logger } from '@waiter/base'
-import {
-  callUnary,
-  createRpcClients,
-  type MetricFamily,
-  type NodeAuth,
-  serveStream,
-  toServiceError,
-} from '@waiter/protocol'
-import type {
-  MeasureInPiecesResponse,
-  MeasureRequest,
-  MeasureResponse,
-  RouterServiceClient,
-  RouterServiceServer,
-} from '@waiter/protocol/messages'
+import { createRpcClients, type MetricFamily, type NodeAuth, serveStream } from '@waiter/protocol'
+import type { MeasureInPiecesResponse, RouterServiceClient, RouterServiceServer } from '@waiter/protocol/messages'
 
 /** The timeout for collecting a worker's metrics. It is below Prometheus's default scrape timeout of ten seconds. */
 const MEASURE_TIMEOUT_MS = 8_000
@@ -34,13 +20,8 @@ export interface SiblingMeasures {
 /** Serves this worker's metrics to the other workers of its node. */
 export function createMeasureHandler(
   measure: () => AsyncIterable<Measures>,
-): Pick<RouterServiceServer, 'measure' | 'measureInPieces'> {
+): Pick<RouterServiceServer, 'measureInPieces'> {
   return {
-    measure: (_call, callback) =>
-      void Array.fromAsync(measure()).then(
-        pieces => callback(null, { families: pieces.flat() }),
-        error => callback(toServiceError(error)),
-      ),
     measureInPieces: call => void serveStream(call, () => inPieces(measure())),
   }
 }
@@ -73,7 +54,7 @@ export class Siblings {
   }
 
   async measure(): Promise<SiblingMeasures> {
-    const answers = await Promise.allSettled(this.#clients.map(askFor))
+    const answers = await Promise.allSettled(this.#clients.map(askInPieces))
     const pages: Measures[] = []
     let silent = 0
     for (const answer of answers) {
@@ -90,21 +71,6 @@ export class Siblings {
   close(): void {
     for (const client of this.#clients) client.close()
     this.#clients = []
-  }
-}
-
-async function askFor(client: RouterServiceClient): Promise<readonly Measures[]> {
-  try {
-    return await askInPieces(client)
-  } catch (error) {
-    // A worker that runs an older release supports only the unary call.
-    if ((error as ServiceError).code !== status.UNIMPLEMENTED) throw error
-    const request: MeasureRequest = {}
-    const { families } = await callUnary<MeasureResponse>(
-      (metadata, options, callback) => client.measure(request, metadata, options, callback),
-      SILENCE_MS_MAX,
-    )
-    return [families]
   }
 }
 

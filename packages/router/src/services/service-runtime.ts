@@ -603,7 +603,6 @@ export class ServiceRuntime implements SharedService {
       refused: this.refused,
       work: (this.#work ?? new WorkMeter()).read(nowMs, lagMs),
       outcomes: this.outcomes.take(nowMs),
-      knowsRoutes: true,
       ...(this.routes !== undefined && { routes: this.routes.take(nowMs) }),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),
