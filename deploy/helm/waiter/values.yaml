@@ -25,8 +25,7 @@ objectNamespaces: []
 # Whoever creates one gives Waiter its rights there (docs/reference/kubernetes-objects.md#choose-namespaces-by-a-label).
 objectNamespaceSelector: ""
 
-# Gives `auto-tune: true` and `concurrency-level: 250` to objects that set neither (docs/reference/kubernetes-objects.md#auto-tune).
-# A change restarts the control pods, and replaces the pods of those objects.
+# Objects get `auto-tune` also while a node runs Waiter 0.6.0 (docs/reference/kubernetes-objects.md#after-an-upgrade).
 objectAutoTune: false
 
 # Any keys of docs/reference/configuration.md. They are merged into files/waiter.yaml, and a change restarts the pods.

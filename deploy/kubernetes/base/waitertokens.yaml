@@ -75,7 +75,7 @@ spec:
                   type: string
                   maxLength: 256
                 auto-tune:
-                  description: "With adaptive: Waiter limits routes whose requests queue, and tests if more instances help. Default: false."
+                  description: "Waiter finds how many requests a pod can take at once. Default: true with the scaling policy adaptive."
                   type: boolean
                 backend-proto:
                   description: "What instances speak: http, https, or HTTP/2 with TLS (h2) or without (h2c). Default: http."
@@ -93,7 +93,7 @@ spec:
                   type: string
                   maxLength: 16384
                 concurrency-level:
-                  description: "How many requests an instance gets at a time. Default: 1."
+                  description: "How many requests a pod gets at a time, at most. Default: 250 with auto-tune, else 80."
                   type: integer
                   minimum: 1
                   maximum: 10000
@@ -137,7 +137,7 @@ spec:
                   description: "Processors that each pod requests. Default: 0.1."
                   type: number
                 data-directory:
-                  description: The pod gets a persistent volume in $WAITER_DATA, which outlives the object. It needs single-instance.
+                  description: The pod gets a persistent volume in $WAITER_DATA, which outlives the object. It implies single-instance.
                   type: boolean
                 env:
                   description: Environment variables, as a map of names to strings. PORT also tells Waiter where the image listens.
@@ -422,7 +422,7 @@ spec:
                   description: "When scaling up, the fraction of the gap to the wanted number that is closed each second. Default: 0.1."
                   type: number
                 scaling-policy:
-                  description: adaptive, kpa or waiter. The default depends on the token.
+                  description: "adaptive, kpa or waiter. Default: adaptive."
                   type: string
                   enum:
                     - adaptive
@@ -513,7 +513,7 @@ spec:
                   minimum: 0
                   maximum: 3600000
                 termination-grace-period-secs:
-                  description: "Time between SIGTERM and SIGKILL, at least 3 s. Default: 0."
+                  description: "Time between SIGTERM and SIGKILL, at least 3 s. Default: 30."
                   type: integer
                   minimum: 0
                   maximum: 300

@@ -156,6 +156,7 @@ export {
 } from './config.ts'
 export { isBypassService } from './description/bypass.ts'
 export { containerPortsOf } from './description/container-ports.ts'
+export { chooseDeployedDefaults, IMAGE_SERVER_DEFAULTS } from './description/deployed-defaults.ts'
 export { DEPLOYMENT_MESSAGES, suggestGraceSecs } from './description/deployment-messages.ts'
 export {
   computeEffectiveDescription,
@@ -194,10 +195,7 @@ export {
   WAITER_SCALING,
 } from './description/scaling-choice.ts'
 export { computeServiceId } from './description/service-id.ts'
-export {
-  isSingleInstance,
-  stopsBeforeStart,
-} from './description/single-instance.ts'
+export { isSingleInstance, stopsBeforeStart } from './description/single-instance.ts'
 export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'
 export {
   findStatusPage,

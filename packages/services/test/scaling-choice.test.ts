@@ -39,6 +39,10 @@ function rewrite(token: TokenRecord, times: number): TokenRecord {
 t.test('M9 chooses the scaling policy of a service', async t => {
   const defaults = { ...createServicesConfig().defaults, 'scaling-policy': 'kpa' }
   const profiles = { web: { defaults: { 'scale-up-factor': 0.5 } } }
+  const tuned = {
+    defaults: { ...createServicesConfig().defaults, 'auto-tune': true },
+    chosenDefaults: ['auto-tune', 'idle-timeout-mins'],
+  }
   const rows: [story: string, given: Given, policy: string][] = [
     ['a new token', {}, 'adaptive'],
     ['an old token', { tokens: [old] }, 'waiter'],
@@ -48,6 +52,13 @@ t.test('M9 chooses the scaling policy of a service', async t => {
     ['a factor in an override', { overrides: { 'scale-factor': 2 } }, 'waiter'],
     ['a factor in a profile', { said: { profile: 'web' }, cluster: { profiles } }, 'waiter'],
     ['a factor of the cluster', { cluster: { chosenDefaults: ['scale-down-factor'] } }, 'waiter'],
+    ['auto-tune and a time-out', { said: { 'auto-tune': true, 'idle-timeout-mins': 60 } }, 'adaptive'],
+    ['auto-tune and an override', { said: { 'auto-tune': true }, overrides: { 'scale-factor': 2 } }, 'adaptive'],
+    ['auto-tune and a profile', { said: { 'auto-tune': true, profile: 'web' }, cluster: { profiles } }, 'adaptive'],
+    ['auto-tune in a header', { said: { 'auto-tune': true }, tokens: [] }, 'adaptive'],
+    ['auto-tune and a time-out of the cluster', { cluster: tuned }, 'adaptive'],
+    ['those, and a token that turns auto-tune off', { said: { 'auto-tune': false }, cluster: tuned }, 'waiter'],
+    ["those, and a token with the original's key", { said: { 'scale-factor': 2 }, cluster: tuned }, 'waiter'],
     ['the policy of the cluster', { tokens: [old], cluster: { defaults } }, 'kpa'],
     ['its own policy', { said: { 'scaling-policy': 'adaptive' }, tokens: [old], cluster: { defaults } }, 'adaptive'],
   ]
@@ -69,6 +80,12 @@ t.test('M10 writes do not change the policy of a token', async t => {
   const deleted = { ...old, deleted: true, previous: old }
   for (const times of [1, 12])
     t.equal(choose({ tokens: [rewrite(deleted, times)] }).policy, 'adaptive', 'created again')
+})
+
+t.test('a write names a factor that the policy ignores', async t => {
+  const warningsOf = (more: object) => posted({ body: { ...complete, 'scale-factor': 2, ...more } }).body.warnings
+  t.match(warningsOf({ 'auto-tune': true }), [/^scale-factor has no effect.*set scaling-policy: waiter/])
+  t.equal(warningsOf({}), undefined)
 })
 
 t.test('M11 decides whether a service may scale to zero', async t => {

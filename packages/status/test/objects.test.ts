@@ -9,8 +9,8 @@ import {
   nextRollout,
   type RolloutObservation,
   type RolloutRecord,
-  tokenEtag,
   type TokenRecord,
+  tokenEtag,
   validateOverrides,
   type WithdrawalCode,
 } from '@waiter/services'
@@ -24,7 +24,6 @@ import {
   type ObjectStatus,
 } from '@waiter/status/objects'
 import t from 'tap'
-import type { Settings } from '../src/diagnosis/facts.ts'
 import {
   config as base,
   complete,
@@ -35,6 +34,7 @@ import {
   resolved,
   root,
 } from '../../services/test/fixtures.ts'
+import type { Settings } from '../src/diagnosis/facts.ts'
 
 const config = {
   ...base,
@@ -74,7 +74,13 @@ t.test('an image is enough, and the token is bound to the namespace', async t =>
   const { version, ...rest } = bodyOf(IMAGE)
   t.match(version, /^1\.2-[0-9a-f]{8}$/)
   const bound = { owner: USER, 'run-as-user': USER, namespace: 'team', scheduler: 'pods' }
-  t.strictSame(rest, { ...IMAGE, ...bound, name: 'shop', cpus: 0.1, mem: 256, 'permitted-user': '*' })
+  const deployed = {
+    'own-paths': true,
+    'auto-tune': true,
+    'concurrency-level': 250,
+    'termination-grace-period-secs': 30,
+  }
+  t.strictSame(rest, { ...IMAGE, ...bound, ...deployed, name: 'shop', cpus: 0.1, mem: 256, 'permitted-user': '*' })
   t.equal(bodyOf({ ...IMAGE, hosts: ['shop.example'] })['version'], version, 'metadata makes no new version')
   t.not(bodyOf({ ...IMAGE, env: { A: 'b' } })['version'], version)
   t.match(bodyOf({ image: 'registry.example:5000/shop@sha256:ab' })['version'], /^[0-9a-f]{8}$/)
@@ -92,7 +98,6 @@ t.test('an image is enough, and the token is bound to the namespace', async t =>
 })
 
 t.test('the next step for an object and its token', async t => {
-  const beside = (release: string) => ({ members: [{ nodeId: 'node-2', release }] })
   const spec = (more: object) => ({ object: objectOf({ ...IMAGE, ...more }) })
   const foreignKeys = ['owner', 'editor', 'run-as-user', 'namespace', 'scheduler', 'profile', 'release', 'secrets-id']
   const rows: [string, Partial<ObjectPlanInput>, RegExp][] = [
@@ -109,8 +114,6 @@ t.test('the next step for an object and its token', async t => {
     ["the name of a user's token", { stored: record() }, /^NameTaken: .*belongs to alice/],
     ['a token that was handed to the namespace', { stored: record({ owner: USER, scheduler: 'pods' }) }, /^NameTaken/],
     ["the name of another cluster's object", { stored: { ...own, cluster: 'west' } }, /^NameTaken: .*cluster west/],
-    ['an earlier release', beside('0.1.0'), /^WaitingForUpgrade: node-2 runs Waiter 0\.1\.0/],
-    ['a release that knows objects', { ...beside('0.3.0'), ...spec({ 'keep-warm-secs': 9 }) }, /^write$/],
     ['no grant', { findDenial: () => 'No.' }, /^NotAllowed: No\.$/],
     ['no image', { object: objectOf({ cmd: 'x' }) }, /^InvalidSpec: The spec needs an image/],
     ['a bad value keeps the token', { ...spec({ cpus: 99 }), stored: own }, /^InvalidSpec: .*cpus is 99/],
@@ -322,18 +325,55 @@ t.test('a withdrawn version has recovered only if it did not start, and has a he
   t.equal(recovers('error-rate', true, 1), false)
 })
 
-t.test('object-auto-tune gives both keys to an object that has neither, if they would work', async t => {
-  const tuningOf = (spec: object, input: Partial<ObjectPlanInput> = {}): string => {
-    const body = bodyOf({ ...IMAGE, ...spec }, { tunesObjects: true, ...input })
-    return [body['auto-tune'], body['concurrency-level']].join()
+t.test('an object gets the defaults of waiter deploy, unless its spec or the operator has chosen', async t => {
+  const operator = (defaults: object) => ({
+    config: { ...config, defaults: { ...config.defaults, ...defaults }, chosenDefaults: Object.keys(defaults) },
+  })
+  const constrained = { config: { ...config, constraints: { 'concurrency-level': { max: 100 } } } }
+  const rows: [spec: object, expected: string, input?: Partial<ObjectPlanInput>][] = [
+    [{}, 'true,250,'],
+    [{ affinity: 'cookie' }, 'true,250,'],
+    [{ 'concurrency-level': 1 }, 'true,1,'],
+    [{ 'idle-timeout-mins': 5 }, 'true,250,adaptive'],
+    [{ 'auto-tune': false }, 'false,80,adaptive'],
+    [{ 'scaling-policy': 'kpa' }, ',80,kpa'],
+    [{}, 'true,8,', operator({ 'concurrency-level': 8 })],
+    [{}, ',80,', operator({ 'scaling-policy': 'waiter' })],
+    [{}, 'true,100,', constrained],
+  ]
+  for (const [spec, expected, input] of rows) {
+    const body = bodyOf({ ...IMAGE, ...spec }, input)
+    t.equal(
+      [body['auto-tune'], body['concurrency-level'], body['scaling-policy']].join(),
+      expected,
+      JSON.stringify(spec),
+    )
   }
-  t.equal(tuningOf({}), 'true,250')
-  t.equal(tuningOf({ 'min-instances': 1 }), 'true,250')
-  t.equal(tuningOf({ 'concurrency-level': 1 }), ',1')
-  t.equal(tuningOf({ 'auto-tune': false }), 'false,')
-  for (const spec of [{ 'scaling-policy': 'kpa' }, { 'scale-factor': 0.5 }, { affinity: 'cookie' }])
-    t.equal(tuningOf(spec), ',', JSON.stringify(spec))
-  t.equal(tuningOf({}, { members: [{ nodeId: 'node-2', release: '0.4.0' }] }), ',')
+  t.equal(bodyOf({ ...IMAGE, 'own-paths': false })['own-paths'], false)
+  t.equal(bodyOf({ ...IMAGE, 'data-directory': true })['single-instance'], true)
+})
+
+t.test('an upgrade rewrites no token, and leaders of two releases write the same one', async t => {
+  const { version } = bodyOf(IMAGE)
+  const bound = { owner: USER, 'run-as-user': USER, namespace: 'team', scheduler: 'pods' }
+  const plain = { ...IMAGE, ...bound, version, name: 'shop', cpus: 0.1, mem: 256, 'permitted-user': '*' }
+  const tuned = { ...plain, 'auto-tune': true, 'concurrency-level': 250 }
+  const mixed = { members: [{ nodeId: 'node-2', release: '0.6.0' }] }
+  t.strictSame(bodyOf(IMAGE, mixed), plain)
+  t.strictSame(bodyOf(IMAGE, { ...mixed, tunesObjects: true }), tuned)
+  t.equal(bodyOf({ ...IMAGE, affinity: 'cookie' }, { ...mixed, tunesObjects: true })['auto-tune'], undefined)
+  for (const body of [plain, tuned, bodyOf(IMAGE)]) {
+    const stored = posted({
+      objectUid: 'u1',
+      requester: USER,
+      entitlements: OBJECT_ENTITLEMENTS,
+      token,
+      body,
+      config,
+    }).record
+    for (const input of [{}, mixed, { tunesObjects: true }]) t.equal(plan({ stored, ...input }).kind, 'keep')
+    t.has(bodyOf({ ...IMAGE, mem: 64 }, { stored }), { 'own-paths': true, 'auto-tune': true }, 'the next spec')
+  }
 })
 
 t.test('the status of an overloaded object gives the lines to add before any other advice', async t => {

@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { type JsonObject, localAddress } from '@waiter/services'
+import { leavesSharingOpen } from '@waiter/services/data'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { checkDocument } from '../documents/check-document.ts'
 import { readDocuments } from '../documents/read-documents.ts'
@@ -128,10 +129,11 @@ async function applyOne(context: CommandContext, document: TokenDocument, isDryR
   }
 }
 
-/** Builds the body to write. It keeps the stored owner unless the file names one, and keeps the maintenance state. */
+/** Builds the body to write. It keeps the stored owner unless the file names one, the maintenance state, and an implied `single-instance`. */
 function toBody({ body }: TokenDocument, stored: StoredToken | undefined): JsonObject {
   const maintenance = stored?.body.maintenance
-  return maintenance === undefined || Object.hasOwn(body, 'maintenance') ? body : { ...body, maintenance }
+  const isSingle = stored?.body['single-instance'] === true && leavesSharingOpen(body)
+  return { ...(maintenance !== undefined && { maintenance }), ...(isSingle && { 'single-instance': true }), ...body }
 }
 
 function toComparable({ body }: TokenDocument, stored: StoredToken | undefined): JsonObject {

@@ -109,7 +109,7 @@ const kubernetes = section('Instances as pods.', {
   'object-auto-tune': z
     .boolean()
     .default(false)
-    .describe('Give [`auto-tune`](kubernetes-objects.md#auto-tune) to objects that set neither it nor a level.'),
+    .describe('Objects get `auto-tune` also [while a node runs 0.6.0](kubernetes-objects.md#after-an-upgrade).'),
   'pin-images': z
     .boolean()
     .default(true)

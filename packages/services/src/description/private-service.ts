@@ -29,11 +29,11 @@ export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
 /**
  * The parameters that make a token private unless they are false. Headers, profiles and defaults cannot set them. Messages
- * name the first that a token has, which is `single-instance` rather than `data-directory`.
+ * name the first that a token has, which is `data-directory` rather than the `single-instance` that it implies.
  */
-export const PRIVATE_PARAMETERS: readonly ParameterName[] = PARAMETERS.filter(key => key.makesPrivate)
-  .map(key => key.name)
-  .reverse()
+export const PRIVATE_PARAMETERS: readonly ParameterName[] = PARAMETERS.filter(key => key.makesPrivate).map(
+  key => key.name,
+)
 
 /** The token that a private service belongs to, and the owner that the token had in this version. */
 export interface PrivateIdentity {

@@ -4,13 +4,14 @@ import type { ServiceDefinition, ServiceDescription } from '../model/description
 import type { DefaultedParameters, ScalingPolicyName } from '../model/parameters.ts'
 import { datesFromFirstRelease, previousOf, type TokenRecord } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
+import type { JsonObject } from '../values/json.ts'
 import { isBypassService } from './bypass.ts'
 import { profileParameters, type ServiceOverrides } from './effective-description.ts'
 
-/**
- * The tuning parameters of the scaling policy `waiter`. A service that sets one of them was written for that policy.
- */
-const WAITER_SETTINGS = ['scale-factor', 'scale-up-factor', 'scale-down-factor', 'idle-timeout-mins'] as const
+/** The parameters that only the scaling policy `waiter` reads. */
+export const SCALE_FACTORS = ['scale-factor', 'scale-up-factor', 'scale-down-factor'] as const
+/** The original's settings for scaling. A service that has one of them, and no `auto-tune`, was written for `waiter`. */
+const WAITER_SETTINGS = [...SCALE_FACTORS, 'idle-timeout-mins'] as const
 
 /** How a service is scaled. This is not part of its description, so it changes no id, etag or response. */
 export interface ScalingChoice {
@@ -56,9 +57,25 @@ export function isParameterSet(
   return value !== undefined || config.chosenDefaults?.includes(name) === true
 }
 
-/** The policy of a new token that does not set `scaling-policy`. */
+/** Returns the defaults that the cluster's configuration sets, without the built-in ones. */
+export function operatorsDefaults({ defaults, chosenDefaults = [] }: ServicesConfig): JsonObject {
+  return Object.fromEntries(Object.entries(defaults).filter(([name]) => chosenDefaults.includes(name)))
+}
+
+export function hasWaiterSetting(keys: JsonObject): boolean {
+  return WAITER_SETTINGS.some(name => keys[name] !== undefined)
+}
+
+/**
+ * The policy of a token that does not set `scaling-policy`. The first of the description, its profile and the cluster's
+ * defaults that has `auto-tune` or one of the original's settings decides, and there `auto-tune` wins.
+ */
 export function chooseDefaultPolicy(description: ServiceDescription, config: ServicesConfig): ScalingPolicyName {
-  return WAITER_SETTINGS.some(name => isParameterSet(name, description, config)) ? 'waiter' : 'adaptive'
+  const sources = [description, profileParameters(description.profile, config), operatorsDefaults(config)]
+  const tuning = sources.find(keys => keys['auto-tune'] !== undefined)
+  const isTuning = (keys: JsonObject): boolean => keys === tuning && keys['auto-tune'] === true
+  const deciding = sources.find(keys => isTuning(keys) || hasWaiterSetting(keys))
+  return deciding === undefined || isTuning(deciding) ? 'adaptive' : 'waiter'
 }
 
 /** The policy of a service with these tokens that does not set `scaling-policy`. */
@@ -68,7 +85,7 @@ export function chooseUnsetPolicy(
   config: ServicesConfig,
 ): ScalingPolicyName {
   const isNew = tokens.length > 0 && !tokens.some(datesFromFirstRelease)
-  return isNew ? chooseDefaultPolicy(description, config) : 'waiter'
+  return isNew || description['auto-tune'] === true ? chooseDefaultPolicy(description, config) : 'waiter'
 }
 
 /** Chooses the scaling policy of a service (rules M9 to M11). */

@@ -74,6 +74,8 @@ export const PARAMETER_ENTRIES = {
     check: booleanValue,
     about:
       'With `adaptive`: Waiter [limits routes whose requests queue](scaling-policies.md#auto-tune), and tests if more instances help. Default: `false`.',
+    aboutInObjects:
+      'Waiter finds how many requests a pod can take at once. Default: true with the scaling policy adaptive.',
   },
   'automatic-keys': {
     since: '0.6.0',
@@ -109,6 +111,7 @@ export const PARAMETER_ENTRIES = {
     check: integerBetween(1, 10_000),
     default: 1,
     about: 'How many requests an instance gets at a time.',
+    aboutInObjects: 'How many requests a pod gets at a time, at most. Default: 250 with auto-tune, else 80.',
   },
   'config-maps': {
     since: '0.2.0',
@@ -130,7 +133,7 @@ export const PARAMETER_ENTRIES = {
     check: booleanValue,
     about: 'Instances get a [directory that outlives them](../guides/data.md) in `$WAITER_DATA`.',
     aboutInObjects:
-      'The pod gets a persistent volume in $WAITER_DATA, which outlives the object. It needs single-instance.',
+      'The pod gets a persistent volume in $WAITER_DATA, which outlives the object. It implies single-instance.',
   },
   'distribution-scheme': {
     since: '0.1.0',
@@ -408,6 +411,7 @@ export const PARAMETER_ENTRIES = {
     ...OVERRIDABLE,
     check: oneOf(SCALING_POLICIES),
     about: '`adaptive`, `kpa` or `waiter`. The [default](scaling-policies.md#the-default-policy) depends on the token.',
+    aboutInObjects: 'adaptive, kpa or waiter. Default: adaptive.',
   },
   'scaling-priority': {
     since: '0.2.0',
@@ -470,6 +474,7 @@ export const PARAMETER_ENTRIES = {
     check: integerBetween(0, 300),
     default: 0,
     about: 'Time between SIGTERM and SIGKILL, at least 3 s.',
+    aboutInObjects: 'Time between SIGTERM and SIGKILL, at least 3 s. Default: 30.',
   },
   tolerations: {
     since: '0.2.0',

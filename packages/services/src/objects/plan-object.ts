@@ -2,10 +2,8 @@ import { err, md5, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
-import { chooseDefaultPolicy, TUNED_LEVEL } from '../description/scaling-choice.ts'
 import { hostEntriesOf, isWildcard } from '../keys/checks/host-entry.ts'
 import { listed } from '../keys/checks/map-checks.ts'
-import { FEATURES_SINCE, findMemberLacking, type MemberRelease } from '../keys/releases.ts'
 import type { EffectiveDescription, ServiceDescription } from '../model/description.ts'
 import type { PreviousToken, TokenRecord } from '../model/token.ts'
 import { pickParameters } from '../request/discover-service.ts'
@@ -18,13 +16,10 @@ import { parseTokenBody } from '../writes/token-body.ts'
 import { validateTokenBody } from '../writes/validate-token-body.ts'
 import { explainUnknown, findUnknown, listNovelties } from '../writes/version-gate.ts'
 import { type DeclaredTag, readDeclaredTags } from './declared-tags.ts'
+import { chooseObjectDefaults, type DefaultsContext } from './object-defaults.ts'
 import { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './spec-keys.ts'
 
 const VERSION_HASH_CHARS = 8
-/** An earlier leader would write the token again without the tuning, so each election would start a new version. */
-const TUNING_SINCE = '0.5.0'
-/** An earlier leader would refuse a spec with `release-cmd`, and remove the results of its steps from the status. */
-const STEPS_SINCE = '0.5.0'
 
 /** The rights with which objects write tokens: each namespace acts for itself, and none is an administrator. */
 export const OBJECT_ENTITLEMENTS: Entitlements = {
@@ -47,15 +42,12 @@ export interface ObjectContext {
   readonly config: ServicesConfig
 }
 
-export interface ObjectPlanInput extends ObjectContext {
+export interface ObjectPlanInput extends ObjectContext, DefaultsContext {
   readonly token: string
   /** Undefined if a successful list of the namespace did not have the object. */
   readonly object: TokenObject | undefined
   /** The stored token, even if it is marked as deleted. */
   readonly stored: TokenRecord | undefined
-  readonly members: readonly MemberRelease[]
-  /** The setting `object-auto-tune`. */
-  readonly tunesObjects?: boolean | undefined
   /** Returns the reason why the platform would not run the service. */
   readonly findDenial: (effective: EffectiveDescription) => string | undefined
 }
@@ -85,7 +77,7 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
   if (ownUid !== undefined && ownUid !== object?.uid) return { kind: 'delete', uid: ownUid }
   if (object === undefined) return { kind: 'keep', tags: [] }
   if (live !== undefined && ownUid === undefined) return refuse('NameTaken', describeHolder(token, live))
-  const spec = readSpec(object, input)
+  const spec = readSpec(object, live, input)
   if (!spec.ok) return refuse('InvalidSpec', spec.error)
   const { body, tags } = spec.value
   const record = { ...body, 'kubernetes-object': object.uid } as PreviousToken
@@ -93,25 +85,13 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
   if (!resolved.ok) return refuse('InvalidSpec', resolved.error.message)
   const denial = input.findDenial(resolved.value.effective)
   if (denial !== undefined) return refuse('NotAllowed', denial)
-  if (live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body)) return { kind: 'keep', tags }
-  const waiting = explainWait(body, live, input)
-  return waiting === undefined ? { kind: 'write', body, tags } : refuse('WaitingForUpgrade', waiting)
+  if (hasBody(live, body)) return { kind: 'keep', tags }
+  const [unknown] = findUnknown(listNovelties(body, live && editableOf(live), input.config), input.members)
+  return unknown === undefined ? { kind: 'write', body, tags } : refuse('WaitingForUpgrade', explainUnknown(unknown))
 }
 
-/** Explains why the token of an object cannot be written before all members are upgraded. Returns undefined if it can. */
-function explainWait(
-  body: JsonObject,
-  live: TokenRecord | undefined,
-  { members, config }: ObjectPlanInput,
-): string | undefined {
-  const earlier = findMemberLacking(members, FEATURES_SINCE.objects)
-  if (earlier !== undefined)
-    return `${earlier.nodeId} runs Waiter ${earlier.release}, which does not know objects. Upgrade all hosts.`
-  const member = body['release-cmd'] === undefined ? undefined : findMemberLacking(members, STEPS_SINCE)
-  if (member !== undefined)
-    return explainUnknown({ member, effect: 'reject', name: 'release-cmd in an object', since: STEPS_SINCE })
-  const [unknown] = findUnknown(listNovelties(body, live && editableOf(live), config), members)
-  return unknown && explainUnknown(unknown)
+function hasBody(live: TokenRecord | undefined, body: JsonObject): boolean {
+  return live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body)
 }
 
 /**
@@ -142,6 +122,7 @@ function describeHolder(token: string, live: TokenRecord): string {
 /** Returns the validated body and the tags of the object's token, or a message for the user. */
 function readSpec(
   object: TokenObject,
+  live: TokenRecord | undefined,
   context: ObjectPlanInput,
 ): Result<{ readonly body: JsonObject; readonly tags: readonly DeclaredTag[] }, string> {
   if (!OBJECT_NAME.test(object.name))
@@ -158,20 +139,12 @@ function readSpec(
   if (spec.image === undefined) return err('The spec needs an image.')
   if (hostEntriesOf(spec).some(entry => isWildcard(entry.name)))
     return err('hosts cannot have a wildcard, because only an administrator may write one.')
-  const body = { ...findTuning(spec, context), ...completeSpec(spec, object, context) }
-  const validated = validateTokenBody(body, context.config)
+  const completed = completeSpec(spec, object, context)
+  const validate = (defaults: JsonObject) => validateTokenBody({ ...defaults, ...completed }, context.config)
+  const { next, possible } = chooseObjectDefaults(spec, context)
+  const validated = possible.map(validate).find(one => one.ok && hasBody(live, one.value)) ?? validate(next)
   if (!validated.ok) return err(String(validated.error.details['friendly-error-message']))
   return ok({ body: validated.value, tags: tags.value })
-}
-
-/** Returns the keys that `object-auto-tune` adds. The high level is safe only where `auto-tune` can lower it. */
-function findTuning(spec: ServiceDescription, { tunesObjects, members, config }: ObjectPlanInput): JsonObject {
-  if (!tunesObjects || findMemberLacking(members, TUNING_SINCE) !== undefined) return {}
-  if (spec['auto-tune'] !== undefined || spec['concurrency-level'] !== undefined) return {}
-  const wanted = { ...mergeDefaults({}, config), ...spec }
-  const policy = wanted['scaling-policy'] ?? chooseDefaultPolicy(spec, config)
-  const isTunable = policy === 'adaptive' && wanted.affinity === undefined
-  return isTunable ? { 'auto-tune': true, 'concurrency-level': TUNED_LEVEL } : {}
 }
 
 /** Adds the defaults, and the keys that bind the token to its namespace. */

@@ -30,8 +30,8 @@ export function explainRefusedKey(
   description: ServiceDescription,
   { name, kind }: { readonly name: string; readonly kind: string },
 ): string | undefined {
-  // Take the last, so that the message names `single-instance` rather than `data-directory`.
-  const found = listUsedKeys(description, kind).findLast(({ state }) => state === 'refused')
+  // The first is `data-directory` rather than the `single-instance` that it implies.
+  const found = listUsedKeys(description, kind).find(({ state }) => state === 'refused')
   if (found?.state !== 'refused') return undefined
   return `${found.name} is not available on the platform ${name}. ${found.reason}`
 }
@@ -42,7 +42,7 @@ export function findPlatformProblems(token: ServiceDescription, config: Services
   const { image, scheduler } = mergeDefaults(token, config)
   const platform = findPlatform(token, config)
   if (image !== undefined && config.imagePlatform === undefined && platform.name !== scheduler) {
-    const key = (['single-instance', 'data-directory', 'release'] as const).find(name => token[name])
+    const key = (['data-directory', 'single-instance', 'release'] as const).find(name => token[name])
     if (key !== undefined)
       return [`${key} is not available with an image, because no platform of this cluster runs images.`]
   }

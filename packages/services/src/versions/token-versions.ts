@@ -141,7 +141,8 @@ function restore(target: PreviousToken, latest: TokenRecord, keptKeys: ReadonlyS
     ([key]) => !keptKeys.has(key) && key !== 'traffic-split',
   )
   const kept = Object.entries(editableOf(latest)).filter(([key]) => keptKeys.has(key))
-  return Object.fromEntries([...restored, ...kept])
+  // Without `own-paths`, the application's requests for `/token` would read and replace the token again.
+  return { ...(latest['own-paths'] === true && { 'own-paths': true }), ...Object.fromEntries([...restored, ...kept]) }
 }
 
 /** A rollback never makes a service public. */

@@ -5,6 +5,7 @@ import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
+import { chooseDefaultPolicy, SCALE_FACTORS } from '../description/scaling-choice.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
 import type { HostClaim } from '../hosts/host-claims.ts'
@@ -28,6 +29,7 @@ import {
 } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import { checkHostOwnership } from './host-ownership.ts'
+import { type CompletedBody, implySingleInstance } from './imply-single-instance.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
 import { protectKeptPaths } from './protect-kept-paths.ts'
 import { keepTags } from './tag-write.ts'
@@ -90,12 +92,12 @@ export interface TokenPostDecision {
 }
 
 const SPLIT_WITH_SINGLE_INSTANCE =
-  'traffic-split would run this version beside the previous one, which has single-instance. Remove single-instance in a write of its own first.'
+  'traffic-split would run this version beside the previous one, which has single-instance. Set single-instance: false in a write of its own first.'
 
 /** Decides a `POST /token` in this order: mode, writer, keys, validation, authorization, version, no-op. */
 export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision, TokenError> {
   const live = given.existing?.deleted === true ? undefined : given.existing
-  const { body, warnings } = completeBody(given, live)
+  const { body, warnings, problems = [] } = completeBody(given, live)
   const input = withObjectOfRetry({ ...given, body })
   const { updateMode, config } = input
   if (updateMode !== undefined && updateMode !== 'admin') {
@@ -123,7 +125,7 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
   })
   if (unmet !== undefined) return err(unmet)
   const written: PreviousToken = { ...edited, ...keepSecrets(live, owner) }
-  const changeProblems = findChangeProblems(live, written, config)
+  const changeProblems = [...problems, ...findChangeProblems(live, written, config)]
   if (changeProblems.length > 0) return err(tokenError(400, changeProblems.join('\n'), { token: input.token }))
   // Check only a new token's name for conflicts with other host names. Writes in admin mode are exempt, because they
   // copy existing tokens.
@@ -158,10 +160,11 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
 
 /** An administrator's write and a retry store what they are given. */
 function completeBody(
-  { body, updateMode, isRetry }: TokenPostInput,
+  { body, updateMode, isRetry, config }: TokenPostInput,
   live: TokenRecord | undefined,
-): ReturnType<typeof protectKeptPaths> {
-  return updateMode !== undefined || isRetry ? { body, warnings: [] } : protectKeptPaths(body, live)
+): CompletedBody {
+  if (updateMode !== undefined || isRetry) return { body, warnings: [] }
+  return implySingleInstance(protectKeptPaths(body, live), live, config)
 }
 
 /** A copy confirms nothing. Its own history decides. */
@@ -322,6 +325,10 @@ function describe(
   const { 'run-as-user': user = '*', ...merged } = mergeDefaults(description, config)
   if (description['session-idle-secs'] !== undefined && merged.affinity === undefined)
     warnings.push('session-idle-secs has no effect without affinity. Set affinity, or use keep-warm-secs instead.')
+  const factor = SCALE_FACTORS.find(name => description[name] !== undefined)
+  const policy = merged['scaling-policy'] ?? chooseDefaultPolicy(description, config)
+  if (factor !== undefined && policy === 'adaptive')
+    warnings.push(`${factor} has no effect with the scaling policy adaptive. To use it, set scaling-policy: waiter.`)
   const oversize = describeOversize(merged, user === '*' ? record.owner : user, config.resourceLimits)
   if (oversize !== undefined) warnings.push(oversize)
   return {

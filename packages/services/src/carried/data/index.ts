@@ -5,6 +5,7 @@ export {
   hasOnlyAutomaticData,
   isAutomatic,
   KEEP_SWITCHES,
+  leavesSharingOpen,
   listAutomaticPaths,
   movesFiles,
   warnOfSharedFiles,

@@ -63,6 +63,11 @@ export function findWishForInstances(body: JsonObject): string | undefined {
   return Number(Object(body['traffic-split']).percent) < 100 ? 'traffic-split' : undefined
 }
 
+/** Returns true for a token with a data directory that does not say whether several instances may share it. */
+export function leavesSharingOpen(keys: JsonObject): boolean {
+  return keys['data-directory'] === true && keys[SINGLE] === undefined && findWishForInstances(keys) === undefined
+}
+
 /** Lets a `single-instance` that Waiter chose give way to the owner's keys. */
 export function fitSingleInstance<Body extends JsonObject>(body: Body): Body {
   if (!isAutomatic(body, SINGLE)) return body
