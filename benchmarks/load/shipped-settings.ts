@@ -1,6 +1,6 @@
 /** The settings that users get. The main contestant of a benchmark takes them from here. */
 import type { ServiceDescription } from '@waiter/services'
-import { withAutoTune, withTunedLevel } from '../../packages/cli/src/deploy/auto-tune.ts'
+import { withDeployedDefaults } from '../../packages/cli/src/deploy/deployed-defaults.ts'
 import { IMAGE_DEFAULTS } from '../../packages/cli/src/deploy/plan.ts'
 import type { JsonObject } from '../../packages/cli/src/documents/json-document.ts'
 
@@ -12,8 +12,9 @@ const DEFAULT_CLUSTER = {}
  * @param chosen keys that win over the defaults, as the command's flags do
  */
 export function shippedSettings(chosen: object = {}): ServiceDescription & JsonObject {
-  const body = withAutoTune({ ...IMAGE_DEFAULTS, ...chosen }, DEFAULT_CLUSTER)
-  return withTunedLevel(body, [{ ...chosen }], DEFAULT_CLUSTER) as ServiceDescription & JsonObject
+  const origin = { stored: {}, given: [{ ...chosen }], untunedLevel: undefined }
+  const { 'own-paths': _, ...keys } = withDeployedDefaults({ ...IMAGE_DEFAULTS, ...chosen }, origin, DEFAULT_CLUSTER)
+  return keys as ServiceDescription & JsonObject
 }
 
 /** The shipped resources of an instance, and the rest, in which the contestants of a scaling benchmark differ. */

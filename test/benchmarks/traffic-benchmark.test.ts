@@ -28,7 +28,7 @@ void t.test('the shipped settings are those that waiter deploy writes', async t 
   const files = { 'waiter-app.yaml': { cmd: fastKitchenCommand(), 'health-check-url': '/status' } }
   await runCommands(waiter, [['deploy', 'application', '--name', 'shipped', '--watch-secs', '0']], files)
   const ofThisFolder =
-    /^(?:cmd|health-check-url|release|version|owner|run-as-user|deploy-.*|auto-keep|automatic-keys|fixed-directory)$/
+    /^(?:cmd|health-check-url|release|version|owner|run-as-user|deploy-.*|own-paths|auto-keep|automatic-keys|fixed-directory)$/
   const keys = Object.entries(await waiter.api('/token?token=shipped')).filter(([key]) => !ofThisFolder.test(key))
   t.strictSame(Object.fromEntries(keys), shippedSettings())
 })

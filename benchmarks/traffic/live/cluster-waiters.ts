@@ -51,7 +51,7 @@ function toStage({ namespace, team, key, routers, createObject }: Installation):
       const program = { image: IMAGE, cmd: `exec bash -c ${quote(command)}` }
       // An object with `min-instances` would start before the load does.
       const asleep = 'min-instances' in settings && { 'always-on': false }
-      const object = await createObject(name, { ...program, ...asleep, 'auto-tune': undefined, ...settings })
+      const object = await createObject(name, { ...program, ...asleep, 'auto-tune': false, ...settings })
       const token = `${name}.${team}`
       const question = { path: '/service-id', headers: { ...headers, 'x-waiter-token': token } }
       const { status, text } = await request({ ...routers[0]!, ...question, signal: AbortSignal.timeout(CALL_MS_MAX) })

@@ -48,7 +48,7 @@ t.test('a new token gets auto-keep, and keeps a database that it will write', as
   ] as const) {
     const directory = createFolder(t, { ...FLASK, ...files })
     const [plan, project] = await Promise.all([planFolder(directory, TARGET), readProject(directory, '.')])
-    const { defaults } = await fitToProduction({ ...TARGET, plan, project, ...more } as never, false)
+    const { defaults } = await fitToProduction({ ...TARGET, plan, project, ...more } as never)
     t.strictSame([defaults['auto-keep'] ?? [], defaults['keep'] ?? []].flat(), expected, name)
   }
 })

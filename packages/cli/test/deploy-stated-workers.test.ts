@@ -23,7 +23,7 @@ async function planStart(t: Test, files: Files, stored: JsonObject = {}) {
     error => ({ 'waiter-app.yaml': error.message.match(/(?<=^ {2}).*/gm).join('\n') }),
   )
   const directory = createFolder(t, { ...files, ...printed })
-  const known = { token: 'shop', stored, secrets: [], routerUrl: 'https://waiter.test', isAsked: false, given: [] }
+  const known = { token: 'shop', stored, secrets: [], routerUrl: 'https://waiter.test', given: [] }
   const { plan } = meetNeeds(openSource(await readProject(directory, '.')), await planFolder(directory, known), known)
   return { cmd: 'cmd' in plan.start ? plan.start.cmd : '', withReleaseLine: plan.withoutStep?.cmd }
 }
@@ -33,7 +33,7 @@ function count(cmd: string, env: Record<string, string> = {}): number | undefine
   return findStatedWorkers(computeEffectiveDescription(core, createServicesConfig()))?.count
 }
 
-t.test('the commands of new tokens state their workers', async t => {
+t.test('the planned commands state their workers', async t => {
   const rows: readonly (readonly [Files, number | undefined, Record<string, string>?])[] = [
     [FLASK, 8],
     [FLASK, 16, { WEB_CONCURRENCY: '2' }],
@@ -66,8 +66,8 @@ t.test("Apache's launcher has the default that the leader assumes", async t => {
   t.match(APACHE_FILES[APACHE_LAUNCHER], /APACHE_WORKERS:-\$\(\(\$\{mem%\.\*\} \/ 32 \+ 4\)\)/)
 })
 
-t.test('an existing Rails token keeps its command, and a new one keeps its pool of connections', async t => {
+t.test('an existing Rails token gets the command of a new one, and keeps its pool of connections', async t => {
   const stored = { cmd: 'bundle exec rails server', release: 'r', 'deploy-plan': 'Rails' }
-  t.match((await planStart(t, rails(THREE), stored)).cmd, /^bundle exec rails server /)
+  t.strictSame(await planStart(t, rails(THREE), stored), await planStart(t, rails(THREE)))
   t.notMatch((await planStart(t, rails(THREE))).cmd, /RAILS_MAX_THREADS=/)
 })

@@ -32,7 +32,7 @@ const EXISTING = { cmd: 'serve', release: 'r', 'deploy-plan': 'Node' }
 
 async function deploy(t: Test, files: Files, fileKeys: JsonObject = {}, more: Partial<Circumstances> = {}) {
   const directory = createFolder(t, files)
-  const known = { token: 'shop', stored: {}, secrets: [], routerUrl: 'https://waiter.test', isAsked: false, ...more }
+  const known = { token: 'shop', stored: {}, secrets: [], routerUrl: 'https://waiter.test', ...more }
   const before = await planFolder(directory, known)
   const source = openSource(await readProject(directory, '.'))
   const { plan, notes } = meetNeeds(source, before, { ...known, given: [fileKeys] })
@@ -67,17 +67,23 @@ t.test('servers get their variables for production, unless the user has set them
   t.equal(run(cmd, 'FORWARDED_ALLOW_IPS', { HOST: '127.0.0.1' }), '', 'a server on loopback trusts nobody else')
 })
 
-t.test('an existing token keeps its plan until --detect, and then keeps the new one', async t => {
+t.test('an existing token gets the command and the keys of a new one', async t => {
   const files = { ...DJANGO, 'requirements.txt': 'django\nchannels[daphne]\npython-socketio' }
-  const kept = await deploy(t, files, {}, { stored: EXISTING })
-  t.strictSame([kept.plan.start, kept.plan.files], [kept.before.start, kept.before.files])
-  t.equal(kept.body['affinity'], undefined)
-  t.match(kept.said, /--detect would mend this: .*WebSockets.*HTTPS.*Write affinity: cookie/s)
-  const mended = await deploy(t, files, {}, { stored: EXISTING, isAsked: true })
-  t.match(mended.body, { affinity: 'cookie', cmd: /daphne -b/ })
-  const again = await deploy(t, files, {}, { stored: mended.body, routerUrl: 'http://127.0.0.1:9091' })
-  t.strictSame([again.body, again.plan.files], [mended.body, mended.plan.files])
-  t.notMatch(again.said, /--detect/)
+  const fresh = await deploy(t, files)
+  t.match(fresh.body, { affinity: 'cookie', cmd: /daphne -b/ })
+  for (const stored of [EXISTING, { cmd: 'serve' }, fresh.body]) {
+    const { body, plan } = await deploy(t, files, {}, { stored })
+    t.strictSame([body, plan.files], [fresh.body, fresh.plan.files], JSON.stringify(stored))
+  }
+  const local = await deploy(t, files, {}, { stored: fresh.body, routerUrl: 'http://127.0.0.1:9091' })
+  t.strictSame(local.body, fresh.body)
+})
+
+t.test('an affinity that the owner has removed does not come back', async t => {
+  const { affinity: _, ...stored } = (await deploy(t, node('express-session'))).body
+  const { body, said } = await deploy(t, node('express-session'), {}, { stored })
+  t.equal(body['affinity'], undefined)
+  t.match(said, 'Write affinity: cookie')
 })
 
 t.test('a new token gets what its sessions need', async t => {
@@ -183,7 +189,7 @@ t.test('a guess ends when the owner writes affinity, or when the application nee
   ])
     t.strictSame([body['affinity'], body['metadata']], ['cookie', { 'secrets-wait': 'new-instances' }])
   t.match(grown.said, 'With socket.io, affinity now binds every client')
-  const earlier = await deploy(t, files, {}, { stored: grown.body, isAsked: true })
+  const earlier = await deploy(t, files, {}, { stored: grown.body })
   t.equal(guessOf(earlier.body), undefined, 'an affinity without the record counts as chosen by the owner')
 })
 
@@ -356,7 +362,6 @@ t.test('an application starts in its subdirectory if only that has its templates
     plan: { doubt: '-r api/requirements.txt' },
   })
   t.match((await deploy(t, { ...files, 'pages/a.html': '' })).body['cmd'], '--app-dir api')
-  t.match((await deploy(t, files, {}, { stored: EXISTING })).body['cmd'], '--app-dir api')
 })
 
 t.test("a Procfile's Panel accepts WebSockets from the token's hosts", async t => {

@@ -50,6 +50,6 @@ t.test('the write of a token warns if its platform will not run it', async t => 
 t.test('with containers, an image may have what only own hosts offer', async t => {
   const token = { image: 'shop', 'single-instance': true, 'data-directory': true }
   t.strictSame(findPlatformProblems(token, configOf({ containers: { socket: '/e' } })), [])
-  t.match(findPlatformProblems(token, configOf({})).join(), /single-instance is not available with an image/)
+  t.match(findPlatformProblems(token, configOf({})).join(), /data-directory is not available with an image/)
   t.throws(() => configOf({ kind: 'kubernetes', containers: {} }), /needs Waiter's own hosts as a platform/)
 })

@@ -1,6 +1,6 @@
 import { createServicesConfig, findUnknown, listNovelties, type ServiceDescription } from '@waiter/services'
 import t from 'tap'
-import { complete, config as base, posted, postRefused } from './fixtures.ts'
+import { config as base, complete, posted, postRefused } from './fixtures.ts'
 
 const platformKinds = { hosts: 'process', pods: 'kubernetes', tasks: 'mesos', apps: 'marathon' } as const
 const config = createServicesConfig({
@@ -34,7 +34,7 @@ t.test('on Kubernetes a data directory needs a single instance, and a release ke
   const refusal = (keys: object): string => postRefused({ body: { ...body, ...keys }, config }).message
   t.match(refusal({ 'single-instance': false }), /data-directory needs single-instance: true on the platform pods/)
   t.match(refusal({ keep: ['uploads'] }), /an image needs the whole path/)
-  t.match(refusal({ scheduler: 'tasks' }), /single-instance is not available on the platform tasks/)
+  t.match(refusal({ scheduler: 'tasks' }), /data-directory is not available on the platform tasks/)
   const release = `sha256:${'0'.repeat(64)}`
   t.equal(posted({ body: { ...body, release, keep: ['uploads', '/data'] }, config }).kind, 'created')
 })

@@ -4,7 +4,6 @@ import {
   createSimpleEntitlements,
   decideTokenDelete,
   type JsonObject,
-  listLaterKeys,
   listVersions,
   nextRollout,
   type RolloutObservation,
@@ -90,11 +89,6 @@ t.test('an image is enough, and the token is bound to the namespace', async t =>
   t.strictSame(bodyOf({ ...IMAGE, wakes: ['cart', 'a'] })['wakes'], ['cart.team', 'a.team'])
   const defaults = { ...config.defaults, mem: 64 }
   t.equal(bodyOf(IMAGE, { config: { ...config, defaults } })['mem'], 64)
-  t.strictSame(
-    listLaterKeys({ ...own }).map(({ name }) => name),
-    ['kubernetes-object'],
-    'an earlier release cannot join',
-  )
 })
 
 t.test('the next step for an object and its token', async t => {

@@ -80,7 +80,7 @@ export async function deployFolder(
   ])
   if (options.detect !== true) refuseReplacement(plan, opened.stored)
   const planned = { ...opened, project, plan, flagKeys, commit }
-  let target = await settlePlan({ ...planned, plan: await fitToProduction(planned, options.detect === true) })
+  let target = await settlePlan({ ...planned, plan: await fitToProduction(planned) })
   target = { ...target, plan: fitToPodImages(target) }
   reportPlan(report, target.plan)
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })

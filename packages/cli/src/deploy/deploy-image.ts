@@ -1,4 +1,4 @@
-import type { Symptom } from '@waiter/services'
+import { IMAGE_SERVER_DEFAULTS, type Symptom } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { checkImage } from './build.ts'
@@ -26,7 +26,11 @@ export async function deployImage(
   const { api, user, tell } = target
   report['cluster'] = api.cluster.name
   const composeFor = (input: Omit<ImageBodyInput, 'flagKeys' | 'user'>): JsonObject =>
-    target.fitToCluster(composeImageBody({ ...input, flagKeys, user }), { stored: input.stored, given: [flagKeys] })
+    target.fitToCluster(composeImageBody({ ...input, flagKeys, user }), {
+      stored: input.stored,
+      given: [flagKeys],
+      untunedLevel: IMAGE_SERVER_DEFAULTS['concurrency-level'],
+    })
   const description = composeFor({ image: given, version: '1', stored: target.stored })
   const prepare = async (): Promise<NewVersion> => {
     const {

@@ -1,4 +1,5 @@
 import { embedReleaseLine } from '@waiter/applications'
+import { IMAGE_SERVER_DEFAULTS } from '@waiter/services'
 import { APP_FILE, type AppFile } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
@@ -119,12 +120,7 @@ export function planDeployment(project: Project, found: Found): Plan {
 }
 
 /** The values for an image's keys that neither a flag, the folder nor the token sets. */
-export const IMAGE_DEFAULTS: JsonObject = {
-  'concurrency-level': 80,
-  cpus: 0.5,
-  mem: 512,
-  'termination-grace-period-secs': 30,
-}
+export const IMAGE_DEFAULTS: JsonObject = { ...IMAGE_SERVER_DEFAULTS, cpus: 0.5, mem: 512 }
 
 export function planDockerfile({ path }: { readonly path: string }): Plan {
   return {

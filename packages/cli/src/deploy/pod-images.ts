@@ -4,7 +4,7 @@ import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
 import { type Json, objectOf, textOf } from '../http/waiter-api.ts'
-import { inherit } from './auto-tune.ts'
+import { inherit } from './cluster-settings.ts'
 import { openSource } from './detect/open-source.ts'
 import { choosePodPython } from './detect/python-version.ts'
 import type { Plan } from './plan.ts'
@@ -20,7 +20,7 @@ const NEEDS_TOOLS = /^(?:(psycopg2|mysqlclient)(?![\w.-])[^;@\n]*|(?:-e +|[\w.-]
 type OpenedTarget = FolderTarget & { readonly stored: JsonObject }
 
 /**
- * Gives a new token on Kubernetes `build-tools`, and chooses its Python.
+ * Gives a token on Kubernetes `build-tools`, and chooses its Python.
  *
  * @throws WaiterError if the build is sure to fail in its image
  */
@@ -36,15 +36,14 @@ export function fitToPodImages(target: OpenedTarget): Plan {
   const isOfficial =
     platform['release-image'] === RELEASE_IMAGE && !objectOf(platform, 'language-images')[language ?? '']
   if (!isOfficial) return fitted
-  const getsKey = Object.keys(stored).length === 0
-  const hasTools = (body[KEY] ?? getsKey) === true
+  const hasTools = body[KEY] !== false
   const lack = explainAbsentRuntime(plan) ?? (hasTools ? undefined : explainAbsentTools(target, body))
   if (lack !== undefined) throw cliError('refused', lack)
   if (wish !== undefined && wish.version !== DEFAULT_PYTHON && !(hasTools && wish.version)) {
     const remedy = wish.version ? ADD_KEY : `set image in ${APP_FILE}`
     tell(`${wish.file} asks for Python ${wish.versions}, but the pods get ${DEFAULT_PYTHON}. To change that, ${remedy}`)
   }
-  return getsKey ? { ...fitted, defaults: { ...plan.defaults, [KEY]: true } } : fitted
+  return { ...fitted, defaults: { ...plan.defaults, [KEY]: true } }
 }
 
 /** Returns the `kubernetes` settings of the platform of a token without an image, if it is of that kind. */

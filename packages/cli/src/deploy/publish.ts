@@ -94,6 +94,8 @@ export function composeFor(
   return fitToCluster(withOwnersKeys(withStoredPaths(body, stored), given), {
     stored,
     given,
+    isFolder: true,
     isStatic: 'static' in plan.start,
+    untunedLevel: plan.defaults['concurrency-level'],
   })
 }

@@ -3,7 +3,7 @@ import { WaiterError } from '@waiter/base'
 import type { JsonObject } from '../documents/json-document.ts'
 import { type Json, listOf, objectOf, textOf } from '../http/waiter-api.ts'
 import { ask } from '../status/status-api.ts'
-import { inherit } from './auto-tune.ts'
+import { inherit } from './cluster-settings.ts'
 import type { Target } from './target.ts'
 
 /** The page comes after two seconds, and a visitor should see it for at least another one. */

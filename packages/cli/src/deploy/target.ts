@@ -1,5 +1,5 @@
 import type { MemberRelease } from '@waiter/services'
-import type { JsonObject } from '../documents/json-document.ts'
+import type { JsonObject, JsonValue } from '../documents/json-document.ts'
 import type { Json, WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 
@@ -14,7 +14,11 @@ export interface Target {
   readonly settings: Json
   /** Prints one line of progress. */
   tell(text: string): void
-  /** Settles the defaults that depend on the cluster, and tells the user once about each that it leaves out. */
+  /**
+   * Settles the defaults that depend on the cluster, and tells the user once about each that it leaves out.
+   *
+   * @throws WaiterError if a default would take instances from the token
+   */
   fitToCluster(body: JsonObject, origin: BodyOrigin): JsonObject
 }
 
@@ -24,5 +28,8 @@ export interface BodyOrigin {
   readonly stored: JsonObject
   /** The keys of the file and of the flags. */
   readonly given: readonly JsonObject[]
+  readonly isFolder?: boolean
   readonly isStatic?: boolean
+  /** The server's default for `concurrency-level` without `auto-tune`. */
+  readonly untunedLevel: JsonValue | undefined
 }

@@ -11,7 +11,9 @@ import { type Change, computeChanges, renderChange } from '../output/changes.ts'
 import { isPlaceholder } from '../secrets/placeholder.ts'
 import { ask, mayPass } from '../status/status-api.ts'
 import { progressOf } from '../status/wait.ts'
-import { readClusterSettings, withAutoTune, withTunedLevel } from './auto-tune.ts'
+import { readClusterSettings } from './cluster-settings.ts'
+import { withDeployedDefaults } from './deployed-defaults.ts'
+import { requireSameInstances } from './keep-instances.ts'
 import { withRetries } from './retry.ts'
 import type { Target } from './target.ts'
 import type { Turn } from './turn.ts'
@@ -41,14 +43,14 @@ export async function openTarget(
   const tell = progressOf(io, token)
   const told = new Set<string>()
   const fitToCluster: Target['fitToCluster'] = (composed, origin) => {
-    const chosen = [origin.stored, ...origin.given]
-    const wanted = Object.keys(origin.stored).length === 0 ? withAutoTune(composed, settings) : composed
-    const { body, notes } = keepKnownDefaults(wanted, chosen, members)
+    requireSameInstances(token, composed, origin)
+    const wanted = withDeployedDefaults(composed, origin, settings)
+    const { body, notes } = keepKnownDefaults(wanted, [origin.stored, ...origin.given], members)
     for (const note of notes.filter(one => !told.has(one))) {
       told.add(note)
       tell(note)
     }
-    return origin.isStatic === true ? body : withTunedLevel(body, chosen, settings)
+    return body
   }
   return { io, api, token, user, members, settings, tell, fitToCluster, stored: bodyOf(stored, user) ?? {} }
 }

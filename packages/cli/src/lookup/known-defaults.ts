@@ -27,10 +27,9 @@ export function keepKnownDefaults(
   const unknown = new Map(findUnknown([...keys, ...parts], members).map(({ key, member }) => [key, member]))
   return {
     body: Object.fromEntries(Object.entries(body).filter(([key]) => !unknown.has(key))),
-    // Only new tokens get `auto-tune`, so a later deployment would not add it.
     notes: [...unknown].map(
       ([key, { nodeId, release }]) =>
-        `The default for ${key} is left out, because ${nodeId} runs Waiter ${release}. ${key === 'auto-tune' ? 'Set it' : 'Deploy again'} when all hosts are upgraded.`,
+        `The default for ${key} is left out, because ${nodeId} runs Waiter ${release}. Deploy again when all hosts are upgraded.`,
     ),
   }
 }

@@ -78,15 +78,6 @@ t.test('the status gives its runs back to an empty store, even after a refused s
   t.equal(world.starts, 0)
 })
 
-t.test('an object with a step waits for the last node of 0.4.0', async t => {
-  using world = new StepWorld()
-  world.members = [{ nodeId: 'node-2', release: '0.4.0' }]
-  t.equal(await world.begin(), 'Reconciling WaitingForUpgrade')
-  t.equal(world.tokens.size, 0)
-  world.members = []
-  t.equal(await world.settle(), 'Reconciling Progressing')
-})
-
 t.test('a version whose step ran when the store was lost is started again', async t => {
   using world = new StepWorld()
   await world.begin()

@@ -108,15 +108,21 @@ t.test("an object's URL is its first host name, or else its DNS name", async t =
   t.strictSame(urls, ['http://shop.team.svc.cluster.local/', 'https://shop.example/api'])
 })
 
-t.test('an object waits for the last upgrade', async t => {
+t.test('an object that was written beside a node of 0.6.0 keeps its token until its next spec', async t => {
   using world = await openWorld()
-  world.members = [{ nodeId: 'node-2', release: '0.1.0' }]
+  world.members = [{ nodeId: 'node-2', release: '0.6.0' }]
   world.put('new', SPEC)
   await world.clock.advance(1_000)
-  t.strictSame([world.reasonOf('new'), world.tokens.has('new.team')], ['WaitingForUpgrade', false])
-  world.members = [{ nodeId: 'node-2', release: '0.3.0' }]
+  const written = world.tokens.get('new.team')
+  world.members = []
   await world.clock.advance(LONG_MS)
-  t.equal(world.reasonOf('new'), 'Idle')
+  t.strictSame(
+    [world.reasonOf('new'), world.tokens.get('new.team'), written?.['own-paths']],
+    ['Idle', written, undefined],
+  )
+  world.put('new', { ...SPEC, mem: 64 })
+  await world.clock.advance(1_000)
+  t.equal(world.tokens.get('new.team')?.['own-paths'], true)
 })
 
 t.test('objects above the limit wait for room, and push out none that has a token', async t => {

@@ -13,7 +13,7 @@ import { APP_FILE } from '../../documents/app-file.ts'
 import type { JsonObject } from '../../documents/json-document.ts'
 import { type Json, objectOf, textOf } from '../../http/waiter-api.ts'
 import { readPlatforms } from '../../lookup/platforms.ts'
-import { inherit } from '../auto-tune.ts'
+import { inherit } from '../cluster-settings.ts'
 import type { Target } from '../target.ts'
 import { keepOf } from '../temporary-files.ts'
 

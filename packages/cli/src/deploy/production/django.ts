@@ -36,8 +36,8 @@ export const DJANGO_NEEDS: readonly Need[] = [
     file: MANAGE,
     cmd: WRAPPED,
     edit: {
+      // Otherwise Django refuses the token's host names unless ALLOWED_HOSTS lists them.
       name: `the token's host names in ${HOSTS}`,
-      problem: "Django refuses the token's host names unless ALLOWED_HOSTS lists them",
       mark: HOSTS,
       apply: (cmd, deployment) => exportDefault(HOSTS, listHosts(deployment).join(',')) + cmd,
       files: application => ({
@@ -50,8 +50,8 @@ export const DJANGO_NEEDS: readonly Need[] = [
     cmd: OWN_COMMAND,
     when: servesPagesByAsgi,
     edit: {
+      // Otherwise Gunicorn serves no WebSockets.
       name: 'Daphne in place of Gunicorn',
-      problem: 'Gunicorn serves no WebSockets',
       mark: 'waiter_channels',
       apply: (cmd, _, application) => {
         const path = `${quoteWord(`.waiter:./${findDjangoDirectory(application)}`)}\${PYTHONPATH:+:$PYTHONPATH}`
@@ -68,8 +68,7 @@ export const DJANGO_NEEDS: readonly Need[] = [
     unlessPackage: /^daphne$/,
     cmd: OWN_COMMAND,
     code: ASGI,
-    advise: () =>
-      "Gunicorn serves no WebSockets. Add daphne to the project's packages, and run waiter deploy --detect.",
+    advise: () => "Gunicorn serves no WebSockets. Add daphne to the project's packages.",
   },
   {
     package: /^channels$/,
@@ -77,7 +76,7 @@ export const DJANGO_NEEDS: readonly Need[] = [
     code: ASGI,
     when: application => !servesPagesByAsgi(application),
     advise: () =>
-      'For WebSockets, Waiter needs Channels 3 or later, and "http": get_asgi_application() in the router that ASGI_APPLICATION names. Then run waiter deploy --detect.',
+      'For WebSockets, Waiter needs Channels 3 or later, and "http": get_asgi_application() in the router that ASGI_APPLICATION names.',
   },
   { file: MANAGE, package: /^django$/, advise: adviseHosts },
   {

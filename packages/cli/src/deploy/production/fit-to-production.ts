@@ -10,10 +10,7 @@ import { adviseKeep, listDatabases, listSurePaths } from './data-paths.ts'
 import { adviseAhead, type Circumstances, meetNeeds } from './meet-needs.ts'
 
 /** Adds the defaults for production to a plan, and tells the user what no default can mend. */
-export async function fitToProduction(
-  target: FolderTarget & Pick<Circumstances, 'stored'>,
-  isAsked: boolean,
-): Promise<Plan> {
+export async function fitToProduction(target: FolderTarget & Pick<Circumstances, 'stored'>): Promise<Plan> {
   const { api, token, project, flagKeys, tell } = target
   if ('static' in target.plan.start) return target.plan
   // A new token has no list. Without one, the command only names secrets that may be set already.
@@ -24,7 +21,6 @@ export async function fitToProduction(
     given: [project.file.keys, flagKeys],
     secrets,
     routerUrl: api.cluster.url,
-    isAsked,
   }
   const { start, provider } = target.plan
   const code = openSource(project)
@@ -40,7 +36,7 @@ export async function fitToProduction(
 
 /** Returns the advice that a new token would get, without asking a cluster. @param cmd the planned or advised command */
 export function adviseNewToken(token: string, project: ReadProject, cmd: string): readonly string[] {
-  const circumstances = { token, stored: {}, given: [project.file.keys], secrets: [], routerUrl: '', isAsked: false }
+  const circumstances = { token, stored: {}, given: [project.file.keys], secrets: [], routerUrl: '' }
   return adviseAhead(openSource(project), cmd, circumstances)
 }
 

@@ -40,8 +40,8 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     cmd: /\b(?:panel|bokeh) serve /,
     when: ({ cmd }) => !cmd.includes('BOKEH_ALLOW_WS_ORIGIN') && listOrigins(cmd).every(one => /^[\w.:-]+$/.test(one)),
     edit: {
+      // Otherwise the page stays empty at host names that --allow-websocket-origin does not list.
       name: 'BOKEH_ALLOW_WS_ORIGIN',
-      problem: 'the page stays empty at host names that --allow-websocket-origin does not list',
       mark: 'BOKEH_ALLOW_WS_ORIGIN-',
       // The variable replaces the origins of the command.
       apply: (cmd, { hosts }) =>
@@ -52,8 +52,8 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     package:
       /^(?:gunicorn|uvicorn|gradio|nicegui|python-fasthtml|fastapi|(?:fast)?mcp|shiny|marimo|datasette|chainlit)$/,
     edit: {
+      // Otherwise the server takes HTTPS for HTTP if a router has another address.
       name: 'FORWARDED_ALLOW_IPS=* (trusts the forwarding headers from any address, unless $HOST is 127.0.0.1)',
-      problem: 'the server takes HTTPS for HTTP if a router has another address',
       mark: 'FORWARDED_ALLOW_IPS',
       // Both servers trust 127.0.0.1 anyway, and Uvicorn finds the client more strictly without the star.
       apply: cmd => `[ "$HOST" = 127.0.0.1 ] || ${exportDefault('FORWARDED_ALLOW_IPS', '*')}${cmd}`,
@@ -63,29 +63,27 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     package: /^flask-sock(?:etio)?$/,
     cmd: OWN_THREADS,
     edit: {
+      // Otherwise eight WebSockets take all of Gunicorn's threads.
       name: '256 threads',
-      problem: "eight WebSockets take all of Gunicorn's threads",
       mark: '--threads 256',
       apply: cmd => cmd.replace('--threads 8 ', '--threads 256 '),
     },
   },
-  { package: /^(?:dash|@astrojs\/node)$/, edit: setVariable('HOST', '0.0.0.0', 'the server is unreachable in a pod') },
+  // Otherwise the server is unreachable in a pod.
+  { package: /^(?:dash|@astrojs\/node)$/, edit: setVariable('HOST', '0.0.0.0') },
   {
     package: /^@angular\/ssr$/,
+    // Otherwise Angular refuses the token's host names.
     edit: setVariable(
       'NG_ALLOWED_HOSTS',
       // Health checks ask for localhost.
       ({ hosts }) => [...hosts, 'localhost'].join(','),
-      "Angular refuses the token's host names",
     ),
   },
   {
     package: /^@angular\/ssr$/,
-    edit: setVariable(
-      'NG_TRUST_PROXY_HEADERS',
-      'x-forwarded-for,x-forwarded-host,x-forwarded-proto',
-      "Angular ignores the routers' headers",
-    ),
+    // Otherwise Angular ignores the routers' headers.
+    edit: setVariable('NG_TRUST_PROXY_HEADERS', 'x-forwarded-for,x-forwarded-host,x-forwarded-proto'),
   },
   {
     package: /^@sveltejs\/adapter-node$/,
@@ -113,7 +111,8 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
   {
     package: AUTH_JS,
     when: application => !mayMailLinks(application),
-    edit: setVariable('AUTH_TRUST_HOST', 'true', 'Auth.js trusts no host'),
+    // Otherwise Auth.js trusts no host.
+    edit: setVariable('AUTH_TRUST_HOST', 'true'),
   },
   { package: AUTH_JS, when: mayMailLinks, advise: askForUrl('Auth.js', 'AUTH_URL', 'NEXTAUTH_URL') },
   {
@@ -135,7 +134,8 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
     cmd: /\bjava /,
     code: /org\.springframework\.boot/,
     unlessCode: /forward-headers-strategy/,
-    edit: setVariable('SERVER_FORWARD_HEADERS_STRATEGY', 'native', 'Spring Boot redirects from HTTPS to HTTP'),
+    // Otherwise Spring Boot redirects from HTTPS to HTTP.
+    edit: setVariable('SERVER_FORWARD_HEADERS_STRATEGY', 'native'),
   },
   {
     file: /^bin\/rails$/,

@@ -1,4 +1,4 @@
-// Fits a plan to production. A new token gets the defaults, and an existing one is told what `--detect` would mend.
+// Fits a plan to production: adds the defaults that the application needs, and advises where no default can help.
 import { embedReleaseLine } from '@waiter/applications'
 import { quoteWord } from '@waiter/base'
 import { GUESSED_AFFINITY, hostEntriesOf, tokenUrls } from '@waiter/services'
@@ -7,7 +7,7 @@ import { isMap, type JsonObject, mergeDeep } from '../../documents/json-document
 import { SECRETS_WAIT } from '../../status/secrets-wait.ts'
 import type { Source } from '../detect/provider.ts'
 import type { Plan } from '../plan.ts'
-import { isNewToken, withoutFolderKeys } from '../token-body.ts'
+import { withoutFolderKeys } from '../token-body.ts'
 import { openApplication } from './application.ts'
 import { adviseKeep } from './data-paths.ts'
 import { DJANGO_NEEDS } from './django.ts'
@@ -39,8 +39,6 @@ export interface Circumstances {
   /** The names of the token's secrets. */
   readonly secrets: readonly string[]
   readonly routerUrl: string
-  /** True with `--detect`. */
-  readonly isAsked: boolean
 }
 
 export interface MetNeeds {
@@ -50,32 +48,24 @@ export interface MetNeeds {
 
 export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstances): MetNeeds {
   if ('static' in plan.start) return { plan, notes: [] }
-  const { stored, isAsked } = circumstances
   const application = openApplication(source, 'cmd' in plan.start ? plan.start.cmd : '', plan.provider)
   const deployment = describeDeployment(circumstances, plan.defaults)
   const variables = listVariables(deployment, circumstances)
   const needs = findNeeds(application, variables)
-  const isFresh = isAsked || isNewToken(stored)
   const edits = needs.flatMap(({ edit }) =>
     edit && 'cmd' in plan.start && !plan.start.cmd.includes(edit.mark) ? edit : [],
   )
-  const taken = edits.filter(({ mark }) => isFresh || String(stored['cmd']).includes(mark))
-  const effective = edits.filter(({ mark }) => !variables.includes(mark.replaceAll(/\W/g, '')))
-  const added = effective.filter(edit => taken.includes(edit)).map(({ name }) => name)
-  const problems = effective.filter(edit => !taken.includes(edit)).map(({ problem }) => problem)
-  const sessions = keepSessions(needs, deployment.keys, isFresh)
+  const added = edits.filter(({ mark }) => !variables.includes(mark.replaceAll(/\W/g, ''))).map(({ name }) => name)
+  const sessions = keepSessions(needs, deployment.keys, circumstances.stored)
   const unseen = findEndOfGuess(needs, circumstances)
   return {
     plan: {
-      ...applyEdits(plan, taken, deployment, application),
+      ...applyEdits(plan, edits, deployment, application),
       defaults: mergeDeep(plan.defaults, sessions.defaults ?? {}),
       ...(unseen && { endsGuess: true }),
     },
     notes: [
       ...(added.length === 0 ? [] : [`For production, cmd also gets: ${added.join('; ')}.`]),
-      ...(problems.length === 0
-        ? []
-        : [`The token keeps its plan. waiter deploy --detect would mend this: ${problems.join('; ')}.`]),
       ...sessions.notes,
       ...(unseen ? [`With ${unseen.name}, affinity now binds every client from its first request.`] : []),
       ...advise(needs, application, deployment, circumstances),
@@ -154,24 +144,27 @@ interface KeptSessions {
   readonly notes: readonly string[]
 }
 
-function keepSessions(needs: readonly Need[], keys: JsonObject, isFresh: boolean): KeptSessions {
+function keepSessions(needs: readonly Need[], keys: JsonObject, stored: JsonObject): KeptSessions {
   const { name, sessions } = needs.find(need => need.sessions !== undefined) ?? {}
   const notes = isSingle(keys) ? [] : warnOfCommonState(needs, sessions?.affinity)
   if (sessions === undefined || keys['affinity'] !== undefined) return { notes }
   const { affinity, idleSecs } = sessions
   // A key of the token would override what its profile has chosen.
   const mayChoose = keys['profile'] === undefined
-  const level = needs.some(need => need.sessions?.hasStreams) && {
-    'concurrency-level': Math.max(SESSION_LEVEL, Number(keys['concurrency-level']) || 0),
-  }
+  const raisesLevel = needs.some(need => need.sessions?.hasStreams) && stored['concurrency-level'] === undefined
+  const level = raisesLevel && { 'concurrency-level': SESSION_LEVEL }
   if (isSingle(keys))
     return {
       notes,
-      ...(isFresh && mayChoose && { defaults: { ...level, 'keep-warm-secs': keys['keep-warm-secs'] ?? idleSecs } }),
+      ...(mayChoose && { defaults: { ...level, 'keep-warm-secs': keys['keep-warm-secs'] ?? idleSecs } }),
     }
-  if (!(isFresh && mayChoose)) {
-    const other = mayChoose ? ', or run waiter deploy --detect' : ''
-    const split = `${SEVERAL}, and with ${name} only one of them knows a session. Write affinity: ${affinity} in ${APP_FILE}${other}.`
+  // This entry comes with the default, so a token that has it without `affinity` has lost that key on purpose.
+  const isRemoved =
+    isMap(stored['metadata']) &&
+    stored['metadata'][SECRETS_WAIT.name] === SECRETS_WAIT.value &&
+    stored['affinity'] === undefined
+  if (!mayChoose || isRemoved) {
+    const split = `${SEVERAL}, and with ${name} only one of them knows a session. Write affinity: ${affinity} in ${APP_FILE}.`
     return { notes: [...notes, split] }
   }
   const isGuess = findUnseenSessions(needs, affinity) === undefined

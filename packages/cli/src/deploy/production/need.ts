@@ -33,9 +33,7 @@ export interface Deployment {
 export interface Edit {
   /** How messages call it. */
   readonly name: string
-  /** A clause that names the fault which this edit mends. */
-  readonly problem: string
-  /** A text that the changed command contains. A token whose command has it gets the change at every deployment. */
+  /** A text that the changed command contains. A command that has it needs no change. */
   readonly mark: string
   apply(cmd: string, deployment: Deployment, application: Application): string
   /** Further files of the upload, which the changed command needs. */
@@ -80,10 +78,9 @@ export function exportDefault(name: string, value: string): string {
   return `export ${name}="\${${name}-${value}}"; `
 }
 
-export function setVariable(name: string, value: string | ((deployment: Deployment) => string), problem: string): Edit {
+export function setVariable(name: string, value: string | ((deployment: Deployment) => string)): Edit {
   return {
     name: typeof value === 'string' ? `${name}=${value}` : name,
-    problem,
     mark: `\${${name}-`,
     apply: (cmd, deployment) => exportDefault(name, typeof value === 'string' ? value : value(deployment)) + cmd,
   }

@@ -15,8 +15,8 @@ export const PUMA_NEED: Need = {
   cmd: /\b(?:puma|rails (?:server|s))(?:\s|$)/,
   when: application => findThreads(application) !== undefined,
   edit: {
+    // Otherwise auto-tune cannot see Puma's threads.
     name: `${VARIABLE} (repeats Puma's threads for auto-tune)`,
-    problem: "auto-tune cannot see Puma's threads",
     mark: `\${${VARIABLE}-`,
     apply: (cmd, _, application) => exportDefault(VARIABLE, findThreads(application)!) + cmd,
   },

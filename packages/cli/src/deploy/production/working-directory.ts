@@ -19,8 +19,8 @@ export function findWorkingDirectory({ cmd, paths, searchAll }: Application): st
 export const WORKING_DIRECTORY_NEED: Need = {
   when: application => findWorkingDirectory(application) !== undefined,
   edit: {
+    // Otherwise the application does not find its templates or static files.
     name: "a change to the application's directory",
-    problem: 'the application does not find its templates or static files',
     mark: 'cd ./',
     apply: cmd => cmd.replace(SERVER, 'cd ./$2 && $1'),
   },

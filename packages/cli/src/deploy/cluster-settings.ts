@@ -1,0 +1,25 @@
+import { WaiterError } from '@waiter/base'
+import { findKey } from '@waiter/services'
+import type { JsonObject } from '../documents/json-document.ts'
+import { type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+
+/** Reads `/settings`. If the cluster does not answer, they are empty, and the write reports why. */
+export async function readClusterSettings(api: WaiterApi): Promise<Json> {
+  try {
+    return await api.readSettings()
+  } catch (error) {
+    if (error instanceof WaiterError) return {}
+    throw error
+  }
+}
+
+/** Adds what the token's profile and the cluster's configuration set. `/settings` also lists the built-in defaults. */
+export function inherit(body: JsonObject, settings: Json): Json {
+  const defaults = Object.entries(objectOf(settings, 'service-description-defaults'))
+  const profile = objectOf(objectOf(settings, 'profile-config'), textOf(body, 'profile'))
+  return {
+    ...Object.fromEntries(defaults.filter(([name, value]) => value !== findKey(name)?.default)),
+    ...objectOf(profile, 'defaults'),
+    ...body,
+  }
+}
