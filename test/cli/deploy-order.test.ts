@@ -9,6 +9,7 @@ import { BIN, createCommandLine } from '../../packages/cli/test/support/command-
 import { type Files, writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { long } from '../support/long-tests.ts'
 import { missing } from '../support/programs.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 const USERS = ['alice', 'bob', 'sam'] as const
 type User = (typeof USERS)[number]
@@ -42,7 +43,7 @@ const get = async (token: string): Promise<string> =>
 /** Writes the folder `text`, whose server answers with that text. Bob is the token's editor. */
 function write(token: string, text: string, settings: object = {}, files: Files = {}): string {
   writeFiles(join(directory, text), {
-    'server.js': `console.log('runs ${text}'); require('http').createServer((q, s) => s.end('${text}')).listen(process.env.PORT)`,
+    'server.js': `console.log('runs ${text}'); ${webAppSource('/')}((q, s) => s.end('${text}')).listen(process.env.PORT)`,
     'waiter-app.yaml': { token, cmd: 'exec "$WAITER_NODE" server.js', editor: 'bob', ...settings },
     ...files,
   })

@@ -6,6 +6,7 @@ import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { configureLogins, keyOf } from '../support/logins.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 const USERS = ['owner', 'editor', 'caller']
 /** Answers with the text of its release. `PUT` and `POST` write a file, whose content then follows the text. `DELETE` gets its pid. */
@@ -13,11 +14,11 @@ const SERVER = `const fs = require('fs')
 const text = fs.readFileSync('text.txt', 'utf8')
 console.log('runs ' + text)
 if (text === 'broken') throw new Error('It cannot start')
-require('http').createServer(({ method, url }, response) => {
+if (text === 'sick') require('http').createServer(({ url }, response) => response.writeHead(url === '/' ? 500 : 200).end()).listen(process.env.PORT)
+else ${webAppSource('/')}(({ method }, response) => {
   if (method === 'PUT') { fs.mkdirSync('uploads', { recursive: true }); fs.writeFileSync('uploads/photo.jpg', ' and a photo') }
   if (method === 'POST') { fs.mkdirSync('uploads', { recursive: true }); fs.writeFileSync('uploads/photo.jpg', ' and a test') }
   if (method === 'DELETE') return response.end(String(process.pid))
-  if (text === 'sick') response.statusCode = url === '/' ? 500 : 200
   response.end(text + (fs.existsSync('uploads/photo.jpg') ? fs.readFileSync('uploads/photo.jpg') : ''))
 }).listen(process.env.PORT)`
 

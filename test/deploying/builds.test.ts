@@ -9,13 +9,14 @@ import { eventually, type StartedWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { readStat } from '../../packages/drivers/src/process/process-table.ts'
 import { createHosts, untilVoters } from '../support/several-hosts.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 const isRoot = process.getuid?.() === 0
 /** A Waiter that root has started runs this user's services under the account of that name. */
 const USER = isRoot ? 'nobody' : userInfo().username
 const key = randomBytes(24).toString('base64url')
 const headers = { authorization: `Bearer ${key}` }
-const SERVER = `require('node:http').createServer((_, response) => response.end(require('node:fs').readFileSync('built'))).listen(process.env.PORT)`
+const SERVER = `${webAppSource('/')}((_, response) => response.end(require('node:fs').readFileSync('built'))).listen(process.env.PORT)`
 const description = { cmd: 'exec "$WAITER_NODE" server.js', cpus: 0.1, mem: 256, version: '1', 'run-as-user': USER }
 
 const hosts = createHosts(t)

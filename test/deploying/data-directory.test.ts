@@ -8,10 +8,11 @@ import { createCommandLine } from '../../packages/cli/test/support/command-line.
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { describeService, postToken } from '../support/services.ts'
 import { createHosts, untilVoters } from '../support/several-hosts.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 /** Adds a byte to a file for each request for `/count`, and answers with the size of that file. */
 const COUNTER = `const fs = require('fs'), path = process.env.WAITER_DATA, file = path + '/count'
-require('http').createServer((request, response) => {
+${webAppSource('/', '/count')}((request, response) => {
   fs.appendFileSync(file, request.url === '/count' ? 'x' : '')
   response.end(JSON.stringify({ count: fs.statSync(file).size, path, version: process.env.V }))
 }).listen(process.env.PORT)`
@@ -20,7 +21,7 @@ const NOTES = `const fs = require('fs'), { HOME, AT, PORT } = process.env
 for (const name of ['var', HOME + '/.cache']) fs.mkdirSync(name, { recursive: true })
 for (const file of [HOME + '/.cache/a', 'bundle.js']) fs.writeFileSync(file, 'a')
 const read = file => fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : ''
-require('http').createServer(({ url }, response) => {
+${webAppSource('/', '/add', '/other')}(({ url }, response) => {
   for (const file of { '/add': [HOME + '/notes', 'var/notes'], '/other': ['late.db'] }[url] ?? []) fs.appendFileSync(file, 'x')
   response.end(JSON.stringify({ home: read(HOME + '/notes'), beside: read('var/notes'), at: AT }))
 }).listen(PORT)`
@@ -40,8 +41,14 @@ const listLeft = async (token: string): Promise<AsideRow[]> =>
   JSON.parse((await run(`data recover ${token} --json`)).stdout).entries
 
 function write(token: string, version: string, more: object = {}) {
-  const keys = { 'data-directory': true, 'single-instance': true, 'permitted-user': '*', version, env: { V: version } }
-  return postToken(a, token, describeService(`exec '${process.execPath}' -e "${COUNTER}"`, { ...keys, ...more }))
+  const keys = {
+    'data-directory': true,
+    'single-instance': true,
+    'permitted-user': '*',
+    version,
+    env: { V: version, SERVER: COUNTER },
+  }
+  return postToken(a, token, describeService(`exec '${process.execPath}' -e "$SERVER"`, { ...keys, ...more }))
 }
 
 const get = (token: string, path = '/') => a.request({ path, headers: { host: token, accept: 'application/json' } })
@@ -245,7 +252,7 @@ t.test('on several hosts, a token stays with its directory', async t => {
   t.match(await run('data assign blog --node c-1'), { code: 0, stdout: /on c-1/ })
   await run('maintenance stop blog')
   t.match(await look('blog'), { count: 1, path: on('c') }, 'it is moved by hand')
-  const [dump] = await listLeft('blog')
+  const dump = (await listLeft('blog')).find(({ examples }) => examples.includes('~/dump'))
   t.match(dump, { node: 'a-1', state: 'set-aside', examples: ['~/dump'] }, 'the HOME of a task is set aside')
   t.match(await run(`data recover blog ${dump?.id}`), { code: 0 })
   t.equal(statSync(join(on('c'), '.kept/HOME/dump')).size, 3_000_000, 'files come back from another host')

@@ -7,13 +7,14 @@ import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { createHosts, untilVoters } from '../support/several-hosts.ts'
 import { startTraffic } from '../support/traffic.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 /** The three hosts take the deployments in turn. */
 const DEPLOYMENTS = 10
 const HEADERS = { 'x-waiter-token': 'shop' }
 /** Serves a file that only the build makes. */
 const SERVER = `const text = require('fs').readFileSync('built.txt')
-require('http').createServer((_, response) => response.end(text)).listen(process.env.PORT)`
+${webAppSource('/')}((_, response) => response.end(text)).listen(process.env.PORT)`
 
 /** In CI, release-steps.test.ts deploys on three hosts, and versions.test.ts under traffic. */
 const LONG = { skip: SKIPS_LONG_TESTS }

@@ -5,16 +5,17 @@ import { createCommandLine } from '../../packages/cli/test/support/command-line.
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { describeService, postToken } from '../support/services.ts'
 import { createHosts } from '../support/several-hosts.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 /** Adds a byte to a file in its HOME for each request for `/add`, and answers with the size of that file. */
 const COUNTER = `const fs = require('fs'), file = process.env.HOME + '/count'
-require('http').createServer((request, response) => {
+${webAppSource('/', '/add')}((request, response) => {
   fs.appendFileSync(file, request.url === '/add' ? 'x' : '')
   response.end(JSON.stringify({ count: fs.statSync(file).size, path: process.env.WAITER_DATA }))
 }).listen(process.env.PORT)`
 /** The same with a file beside the code, which is saved by renaming. */
 const STORE = `const fs = require('fs'), read = () => (fs.existsSync('todos.json') ? fs.readFileSync('todos.json', 'utf8') : '')
-require('http').createServer((request, response) => {
+${webAppSource('/', '/add')}((request, response) => {
   if (request.url === '/add') fs.writeFileSync('todos.tmp', read() + 'x'), fs.renameSync('todos.tmp', 'todos.json')
   response.end(JSON.stringify({ count: read().length, path: process.env.WAITER_DATA }))
 }).listen(process.env.PORT)`
@@ -28,7 +29,11 @@ const run = (line: string) => cli.runHere(line.split(' '))
 const snapshot = `${t.testdir()}/snapshot`
 
 async function create(keys: object): Promise<string> {
-  const description = describeService(`exec '${process.execPath}' -e "${COUNTER}"`, { 'permitted-user': '*', ...keys })
+  const description = describeService(`exec '${process.execPath}' -e "$SERVER"`, {
+    'permitted-user': '*',
+    env: { SERVER: COUNTER },
+    ...keys,
+  })
   return (await postToken(waiter, 'preview', description)).text
 }
 

@@ -7,10 +7,11 @@ import { createCommandLine } from '../../packages/cli/test/support/command-line.
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { controlPidOf, untilLed } from '../support/control-nodes.ts'
 import { createHosts, untilVoters } from '../support/several-hosts.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 /** Serves a file that only the step makes. */
 const SERVER = `const text = require('fs').readFileSync('made.txt')
-require('http').createServer((_, response) => response.end(text)).listen(process.env.PORT)`
+${webAppSource('/')}((_, response) => response.end(text)).listen(process.env.PORT)`
 
 const hosts = createHosts(t)
 const a = await hosts.start('a')

@@ -3,10 +3,11 @@ import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 /** `/save/PATH` writes a file, `/read/PATH` reads one, `/list/DIRECTORY` lists some, and `/hold` answers once the file `pics/go` exists. */
 const SERVER = `const fs = require('fs'), { dirname } = require('path')
-require('http').createServer(async ({ url }, response) => {
+${webAppSource('/', '/save*', '/hold*', '/list*', '/read*')}(async ({ url }, response) => {
   const [, verb, path] = /^.(\\w*).?(.*)/.exec(url)
   if (verb === 'save') fs.mkdirSync(dirname(path), { recursive: true }), fs.writeFileSync(path, 'x')
   while (verb === 'hold' && !fs.existsSync('pics/go')) await new Promise(resolve => setTimeout(resolve, 20))

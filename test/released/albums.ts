@@ -2,6 +2,7 @@
 import { eventually, type StartedWaiter } from '@waiter/testkit'
 import type { Test } from 'tap'
 import { type Client, deployApp, describeApp, runCommand } from '../support/deployed-app.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 /** Nobody has told this token to keep its uploads. Its second deployment does so, with a link. */
 const LINKED_ALBUM = 'linked-album'
@@ -17,7 +18,7 @@ const SERVER = `const fs = require('fs')
 const { dirname } = require('path')
 const files = { photo: 'uploads/photo.txt', draft: '${DRAFT}' }
 const read = file => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined)
-require('http').createServer((request, response) => {
+${webAppSource('/')}((request, response) => {
   for (const [name, file] of request.method === 'PUT' ? Object.entries(files) : []) {
     fs.mkdirSync(dirname(file), { recursive: true })
     fs.writeFileSync(file, 'a ' + name)

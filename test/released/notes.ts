@@ -4,6 +4,7 @@ import { deployApp, describeApp, runCommand } from '../support/deployed-app.ts'
 import { actAs } from '../support/logins.ts'
 import type { RecordedSteps } from '../support/released.ts'
 import { type Description, postToken } from '../support/services.ts'
+import { webAppSource } from '../support/web-app.ts'
 
 /** An application with a release step and two kept paths. */
 export const NOTES = 'notes'
@@ -17,7 +18,7 @@ const SERVER = `const fs = require('fs')
 const { HOME, PORT, WAITER_DATA } = process.env
 const kept = { home: HOME + '/note.txt', upload: 'uploads/note.txt' }
 const files = { ...kept, byTask: 'uploads/task.txt', stepped: 'stepped.txt', steps: WAITER_DATA + '/steps.txt' }
-require('http').createServer((request, response) => {
+${webAppSource('/')}((request, response) => {
   if (request.method === 'PUT') for (const file of Object.values(kept)) fs.writeFileSync(file, '${KEPT_NOTES.upload}')
   const found = Object.entries(files).filter(([, file]) => fs.existsSync(file))
   response.end(JSON.stringify(Object.fromEntries(found.map(([name, file]) => [name, fs.readFileSync(file, 'utf8')]))))

@@ -5,7 +5,7 @@ import { describeService, helloService, postToken } from '../support/services.ts
 const waiter = await startWaiter({ config: { scaling: { capacity: { cpus: 1 } } } })
 t.teardown(() => waiter.stop())
 
-const ask = (token: string, path = '/hello') =>
+const ask = (token: string, path = '/') =>
   waiter.request({ path, headers: { 'x-waiter-token': token, 'x-waiter-debug': '1' } })
 
 t.test('a new token scales to zero and back by default; one with an idle timeout keeps its instance', async t => {

@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { keyOf } from './logins.ts'
 import type { Description } from './services.ts'
+import { webAppSource } from './web-app.ts'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const COMMAND_MS_MAX = 120_000
@@ -16,7 +17,7 @@ const SERVER = `const fs = require('fs')
 const { API_KEY: secret, PORT, WAITER_DATA } = process.env
 const built = fs.readFileSync('built.txt', 'utf8')
 const file = WAITER_DATA + '/kept.txt'
-require('http').createServer(async (request, response) => {
+${webAppSource('/')}(async (request, response) => {
   if (request.method === 'PUT') await fs.promises.writeFile(file, request)
   response.end(JSON.stringify({ built, secret, kept: fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined }))
 }).listen(PORT)`
@@ -59,6 +60,10 @@ export async function runCommand(
   const args = [join(programs, 'packages/cli/bin/waiter.mjs'), ...words]
   const options = { cwd: home, env: { PATH: process.env.PATH, HOME: home }, timeout: COMMAND_MS_MAX }
   const { promise, resolve, reject } = Promise.withResolvers<string>()
-  execFile(process.execPath, args, options, (error, stdout) => (error === null ? resolve(stdout) : reject(error)))
+  execFile(process.execPath, args, options, (error, stdout, stderr) =>
+    error === null
+      ? resolve(stdout)
+      : reject(new Error(`waiter ${words.join(' ')} ended with ${error.code ?? error.signal}:\n${stderr}`)),
+  )
   return await promise.finally(() => rmSync(home, { recursive: true, force: true }))
 }

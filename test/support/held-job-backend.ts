@@ -1,9 +1,9 @@
 /** Answers with `$VERSION`. `/begin` begins a job, `/end` ends it, and `/busy` says whether it runs. */
-import { createServer } from 'node:http'
+import { createWebApp } from './web-app.ts'
 
 let isBusy = false
 
-createServer(({ url }, response) => {
+createWebApp(['/', '/begin', '/end', '/busy'], ({ url }, response) => {
   if (url === '/begin' || url === '/end') isBusy = url === '/begin'
   if (url === '/busy' && isBusy) response.statusCode = 409
   response.end(process.env.VERSION)

@@ -1,9 +1,10 @@
 /** Answers with its user and process id. `/hold` is answered only after `/release`, and `/holds` says whether it has arrived. */
-import { createServer, type ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import { userInfo } from 'node:os'
+import { createWebApp } from './web-app.ts'
 
 let held: ServerResponse | undefined
-createServer(({ url }, response) => {
+createWebApp(['/', '/hold', '/holds', '/release'], ({ url }, response) => {
   if (url === '/release') held?.end('released')
   if (url === '/hold') held = response
   else response.end(url === '/holds' ? String(held !== undefined) : `${userInfo().username} ${process.pid}`)

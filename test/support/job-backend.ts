@@ -3,8 +3,8 @@
  * that no test depends on the speed of the machine. Events go to the file in `$LOG`.
  */
 import { appendFileSync } from 'node:fs'
-import { createServer } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
+import { createWebApp } from './web-app.ts'
 
 const note = (event: string): void => appendFileSync(process.env.LOG!, `${event}\n`)
 const asked = Promise.withResolvers<void>()
@@ -17,7 +17,7 @@ async function work(): Promise<void> {
   note('finished')
 }
 
-createServer(({ url, headers }, response) => {
+createWebApp(['/', '/job', '/busy'], ({ url, headers }, response) => {
   if (url === '/job') void work()
   if (url === '/busy') {
     response.statusCode = isBusy ? 409 : 200

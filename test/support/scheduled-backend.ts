@@ -2,11 +2,12 @@
  * Appends each request for `/jobs/…` to the file of its first argument. `/jobs/moved` gets a redirect, and `/jobs/held`
  * ends when a request for `/release` arrives.
  */
-const { createServer } = process.getBuiltinModule('node:http')
+import { createWebApp } from './web-app.ts'
+
 const { appendFileSync } = process.getBuiltinModule('node:fs')
 
 const released = Promise.withResolvers<void>()
-createServer(async ({ method, url = '', headers }, response) => {
+createWebApp(['/', '/jobs/*', '/release'], async ({ method, url = '', headers }, response) => {
   if (url.startsWith('/jobs/')) appendFileSync(process.argv[2]!, `${JSON.stringify({ method, url, headers })}\n`)
   if (url === '/release') released.resolve()
   if (url === '/jobs/held') await released.promise

@@ -1,7 +1,8 @@
 import type { StartedWaiter } from '@waiter/testkit'
+import { webAppSource } from './web-app.ts'
 
 /** Answers with its `NAME` and the host that it got. `/away` redirects to that host. */
-const SERVER = `require('http').createServer(({ url, headers: { host } }, response) => {
+const SERVER = `${webAppSource('/', '/away')}(({ url, headers: { host } }, response) => {
   if (url === '/away') response.writeHead(302, { location: 'http://' + host + '/there' })
   response.end(process.env.NAME + ' ' + host)
 }).listen(process.env.PORT)`

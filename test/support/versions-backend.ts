@@ -3,8 +3,7 @@
  * `errors` (every second answer is a 500), `slow` (25 s per answer) or `dies` (ends after some requests).
  */
 
-// An import would also load Node's WebSocket client, which doubles the cost of a start.
-const { createServer } = process.getBuiltinModule('node:http')
+import { createWebApp } from './web-app.ts'
 
 const GOOD_MS = 5
 const SLOW_MS = 25_000
@@ -16,11 +15,7 @@ if (mode === 'crash') {
   process.exit(3)
 }
 let requests = 0
-createServer((request, response) => {
-  if (request.url === '/status') {
-    response.end('well\n')
-    return
-  }
+createWebApp(['/'], (_, response) => {
   requests += 1
   if (mode === 'dies' && requests > REQUESTS_BEFORE_DEATH) process.exit(4)
   response.statusCode = mode === 'errors' && requests % 2 === 0 ? 500 : 200

@@ -2,23 +2,18 @@
  * A backend that bears witness: appends to a file, one line each, when it starts, when it is asked to stop and how many
  * requests it was serving then, and the most it ever served at once. Usage: node witness.ts PORT FILE
  *
- * `x-delay-ms` says how long an answer takes; `/status` is not counted. The answer is the process id.
+ * `x-delay-ms` says how long an answer takes. The answer is the process id.
  */
 import { appendFileSync } from 'node:fs'
 
-// An import would also load Node's WebSocket client, which doubles the cost of a start.
-const { createServer } = process.getBuiltinModule('node:http')
+import { createWebApp } from './web-app.ts'
 
 const [port, file] = process.argv.slice(2) as [string, string]
 const tell = (word: string, count: number): void => appendFileSync(file, `${word} ${process.pid} ${count}\n`)
 let serving = 0
 let servedMost = 0
 
-const server = createServer((request, response) => {
-  if (request.url === '/status') {
-    response.end('well\n')
-    return
-  }
+const server = createWebApp(['/'], (request, response) => {
   serving += 1
   if (serving > servedMost) {
     servedMost = serving

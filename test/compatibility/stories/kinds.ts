@@ -1,5 +1,6 @@
 // Twelve kinds of application. All answer the same requests, and differ in the files that they write.
 import type { Files } from '../../../packages/cli/test/support/folders.ts'
+import { webAppSource } from '../../support/web-app.ts'
 
 export interface Kind {
   /** Returns the folder of a version. Its page `/` has that version twice: from the code, and from another file. */
@@ -38,7 +39,7 @@ const read = (file, otherwise) => (fs.existsSync(file) ? fs.readFileSync(file, '
 const names = folder => (fs.existsSync(folder) ? fs.readdirSync(folder) : [])
 const save = (file, text) => (fs.mkdirSync(path.dirname(file), { recursive: true }), fs.writeFileSync(file, text))
 ${start}
-require('node:http').createServer((request, response) => {
+${webAppSource('/', '/work', '/add/*')}((request, response) => {
   const [, action, item] = request.url.split('/')
   ${onRequest}
   if (action === 'work') return setTimeout(() => response.end(String(process.pid)), ${WORK_MS})

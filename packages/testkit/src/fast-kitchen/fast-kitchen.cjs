@@ -1,6 +1,16 @@
 // The same as fast-kitchen.pl where there is no Perl or no Linux. CommonJS and JavaScript on purpose: it starts
-// twice as fast as a typed module. Usage: node fast-kitchen.cjs PORT
+// twice as fast as a typed module. Usage: node fast-kitchen.cjs PORT [web-app]
 const HEAD_BYTES_MAX = 65536
+const isWebApp = process.argv[3] !== undefined
+
+/** Returns the status, and the headers that a framework would add. */
+function startAsWebApp(head) {
+  const line = /^\S+ \/(?=[? ])/.exec(head)
+  if (line === null) return '404 Not Found\r\n'
+  require('node:fs').appendFile('access.log', `${line}\n`, () => undefined)
+  const cookie = /^cookie:.*visitor=/im.test(head) ? '' : `set-cookie: visitor=${process.pid}; Path=/\r\n`
+  return `200 OK\r\nlink: <http://${/^host:\s*(\S*)/im.exec(head)?.[1]}/>; rel="home"\r\n${cookie}`
+}
 
 const server = require('node:net').createServer({ noDelay: true }, socket => {
   let held = ''
@@ -21,7 +31,8 @@ const server = require('node:net').createServer({ noDelay: true }, socket => {
       const isLast = /^connection:\s*close|^transfer-encoding:|^\S+ \S+ HTTP\/1\.0/im.test(head)
       const body = head.startsWith('HEAD ') ? '' : 'Hello World'
       const connection = isLast ? 'connection: close\r\n' : ''
-      socket.write(`HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: 11\r\n${connection}\r\n${body}`)
+      const start = isWebApp ? startAsWebApp(head) : '200 OK\r\n'
+      socket.write(`HTTP/1.1 ${start}content-type: text/plain\r\ncontent-length: 11\r\n${connection}\r\n${body}`)
       if (isLast) return socket.end()
     }
     if (held.length > HEAD_BYTES_MAX) socket.destroy()

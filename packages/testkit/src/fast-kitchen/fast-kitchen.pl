@@ -1,8 +1,11 @@
 # A minimal backend for measuring cold starts. It responds to every request with "Hello World".
+# With "web-app", it has only the path /, links to its own address, sets a cookie, and writes a log file.
 # Linux's socket constants are hard-coded, so no module is loaded and a start takes a few milliseconds.
-# Usage: perl fast-kitchen.pl PORT
+# Usage: perl fast-kitchen.pl PORT [web-app]
 use strict;
 my $port = shift or die "usage: perl fast-kitchen.pl PORT\n";
+my $is_web_app = shift;
+open(my $log, '>>', $is_web_app ? 'access.log' : '/dev/null');
 my ($AF_INET, $SOCK_STREAM, $TCP, $SOL_SOCKET, $SO_REUSEADDR, $TCP_NODELAY) = (2, 1, 6, 1, 2, 1);
 my $HEAD_BYTES_MAX = 65536;
 $SIG{PIPE} = 'IGNORE';
@@ -49,7 +52,18 @@ sub serve {
     my $is_last = $head =~ /^connection:\s*close/mi || $head =~ /^transfer-encoding:/mi || $head =~ /^\S+ \S+ HTTP\/1\.0/;
     my $body = $head =~ /^HEAD / ? '' : 'Hello World';
     my $connection = $is_last ? "connection: close\r\n" : '';
-    syswrite $client{$fd}, "HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\ncontent-length: 11\r\n$connection\r\n$body";
+    my $start = $is_web_app ? start_as_web_app($head) : "200 OK\r\n";
+    syswrite $client{$fd}, "HTTP/1.1 ${start}content-type: text/plain\r\ncontent-length: 11\r\n$connection\r\n$body";
     return 0 if $is_last;
   }
+}
+
+# Returns the status, and the headers that a framework would add.
+sub start_as_web_app {
+  my $head = shift;
+  return "404 Not Found\r\n" unless $head =~ m{^(\S+ /)[? ]};
+  syswrite $log, "$1\n" if fileno $log;
+  my ($host) = $head =~ /^host:\s*(\S*)/mi;
+  my $cookie = $head =~ /^cookie:.*visitor=/mi ? '' : "set-cookie: visitor=$$; Path=/\r\n";
+  return "200 OK\r\nlink: <http://$host/>; rel=\"home\"\r\n$cookie";
 }

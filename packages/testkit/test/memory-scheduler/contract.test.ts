@@ -1,8 +1,8 @@
 import t from 'tap'
-import { type Behaviour, createExampleDefinition, schedulerContract } from '../../src/schedulers/contract.ts'
-import { schedulerClock } from '../../../schedulers/src/clock.ts'
-import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '../../src/schedulers/memory/index.ts'
 import { SCRIPTS } from '../../../drivers/test/support/scripts.ts'
+import { schedulerClock } from '../../../schedulers/src/clock.ts'
+import { type Behaviour, createExampleDefinition, schedulerContract } from '../../src/schedulers/contract.ts'
+import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '../../src/schedulers/memory/index.ts'
 
 const cases = schedulerContract({
   open: async () => {
