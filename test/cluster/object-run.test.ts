@@ -7,18 +7,17 @@ import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { describeProofPod } from '../../packages/cli/src/run/namespace-proof.ts'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
-import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { apply, createNamespace, findWaiter, get, IMAGES, kubectl } from './fixture.ts'
 
-const LONG = { skip: SKIPS_LONG_TESTS, timeout: 400_000 }
+const PATIENT = { timeout: 400_000 }
 const WAIT = { everyMs: 1_000, timeoutMs: 150_000 }
 const TEAM = '--namespace=team'
 const token = 'ledger.team'
 /** The resources that each account may create. */
 const ACCOUNTS = { both: 'pods,pods/exec', 'only-pods': 'pods', 'only-exec': 'pods/exec' }
 
-t.setTimeout(LONG.timeout)
-t.test('only a caller who may create pods and use exec runs a command for an object', LONG, async t => {
+t.setTimeout(PATIENT.timeout)
+t.test('only a caller who may create pods and use exec runs a command for an object', PATIENT, async t => {
   const { url, key } = await findWaiter()
   const cli = createCommandLine(url)
   t.teardown(() => kubectl(['delete', TEAM, '--ignore-not-found', 'wt/ledger']).finally(cli.remove))

@@ -1,5 +1,4 @@
-// Too long for CI, which has test/compatibility/upgrade.test.ts and test/deploying/data-directory.test.ts.
-// Plays whole stories against 0.4.0, 0.5.0 and this checkout, and prints a table of each. These variables choose a part:
+// Plays whole stories, and prints a table of each. CI plays those with an upgrade from the latest release. These variables choose a part:
 //   STORY_KIND=log-file,json-store   the kinds of application
 //   STORY_RELEASE=main               the columns of the table
 //   STORY_PLOT=upgrade               the plots; with STORY_KIND, they are played with any kind
@@ -7,17 +6,16 @@
 import t, { type Test } from 'tap'
 import { long } from '../support/long-tests.ts'
 import { MAY_ISOLATE } from '../support/other-user.ts'
+import { LATEST_RELEASE } from '../support/released.ts'
 import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { KINDS, type Kind, type KindName } from './stories/kinds.ts'
 import { playStory, type Scene, type StepName } from './stories/play.ts'
 import { type Programs, Stage } from './stories/stage.ts'
 
-/** The release with which a column begins, and the one that the step `upgrade` brings. */
+/** The programs with which a column begins, and those that the step `upgrade` brings. */
 const COLUMNS = {
-  '0.4.0': ['0.4.0'],
-  '0.5.0': ['0.5.0'],
   main: ['main'],
-  upgraded: ['0.5.0', 'main'],
+  upgraded: [LATEST_RELEASE, 'main'],
 } as const satisfies Record<string, readonly [Programs, Programs?]>
 type Column = keyof typeof COLUMNS
 type Played = Partial<Record<Column, readonly Scene[]>>
@@ -26,6 +24,7 @@ interface Plot {
   readonly steps: readonly StepName[]
   readonly columns: readonly Column[]
   readonly kinds: readonly KindName[]
+  readonly runsInCi?: true
 }
 
 const ALL_KINDS = Object.keys(KINDS) as KindName[]
@@ -33,63 +32,47 @@ const BEGINNING = ['deploy', 'use', 'deploy', 'use'] as const
 const END = ['load', 'use', 'roll back', 'use', 'reboot', 'use', 'delete', 'deploy', 'take over'] as const
 
 const PLOTS: Readonly<Record<string, Plot>> = {
-  whole: { steps: [...BEGINNING, ...END], columns: ['0.4.0', '0.5.0', 'main'], kinds: ALL_KINDS },
+  whole: { steps: [...BEGINNING, ...END], columns: ['main'], kinds: ALL_KINDS },
   'second-token': {
     steps: [...BEGINNING, 'delete', ...BEGINNING, 'reboot', 'take over'],
-    columns: ['0.4.0', '0.5.0', 'main'],
+    columns: ['main'],
     kinds: ['sqlite-shop', 'public-uploads', 'json-store'],
   },
   'same-code': {
     steps: [...BEGINNING, 'delete', 'deploy same', 'use', 'deploy', 'use', 'take over'],
-    columns: ['0.4.0', '0.5.0', 'main'],
+    columns: ['main'],
     kinds: ['sqlite-shop', 'json-store'],
   },
   upgrade: {
     steps: [...BEGINNING, 'upgrade', 'use', 'deploy', ...END],
-    columns: ['0.5.0', 'upgraded'],
+    columns: ['upgraded'],
     kinds: ['sqlite-shop', 'public-uploads'],
+    runsInCi: true,
   },
   'early-upgrade': {
     steps: ['deploy', 'use', 'upgrade', 'use', 'deploy', ...END],
-    columns: ['0.5.0', 'upgraded'],
+    columns: ['upgraded'],
     kinds: ['json-store'],
+    runsInCi: true,
   },
   backup: {
     steps: [...BEGINNING, 'back up', 'upgrade', 'use', 'deploy', 'restore', 'use', 'deploy', 'roll back', 'reboot'],
-    columns: ['0.5.0', 'upgraded', 'main'],
+    columns: ['upgraded', 'main'],
     kinds: ['sqlite-shop', 'public-uploads'],
   },
 }
 
 const isRight = ({ content, version }: Scene): boolean => content === (version ? `${version}/${version}` : 'none')
 
-/** Lists where a column is worse than a release. */
-function compare(kind: Kind, ours: readonly Scene[], theirs: readonly Scene[], isUpgraded: boolean): string[] {
-  return ours.flatMap((scene, at) => {
-    const other = theirs[at]!
-    // A new token starts without the items of a deleted one by design, unless 0.5.0 has created their directory.
-    const wanted = other.items.filter(item => isUpgraded || scene.saved.includes(item))
-    const lost = wanted.filter(item => !scene.items.includes(item))
-    const mustScale = isUpgraded || kind.scales
-    return [
-      other.exit === 0 && (scene.exit ?? 0) !== 0 && `exits with ${scene.exit}`,
-      isRight(other) && !isRight(scene) && `serves ${scene.content}`,
-      lost.length > 0 && `lacks ${lost.join(', ')}`,
-      other.scales && !scene.scales && mustScale && 'does not scale',
-    ].flatMap(problem => (problem ? `step ${at + 1}, ${scene.step}: ${problem}` : []))
-  })
-}
-
-/** Lists where a column falls short of what the present release promises. A token of 0.5.0 keeps its restrictions. */
-function check(kind: Kind, scenes: readonly Scene[], isUpgraded: boolean): string[] {
+/** Lists where a column falls short of what Waiter promises. */
+function check(kind: Kind, scenes: readonly Scene[]): string[] {
   return scenes.flatMap((scene, at) => {
-    const isDeleted = scenes.slice(0, at + 1).some(({ step }) => step === 'delete')
     const wanted = scene.version === undefined ? [] : scene.saved
     return [
       (scene.exit ?? 0) !== 0 && `exits with ${scene.exit}: ${scene.output}`,
-      !isUpgraded && !isRight(scene) && `serves ${scene.content}`,
-      !(isUpgraded && isDeleted) && String(scene.items) !== String(wanted) && `has [${scene.items}], not [${wanted}]`,
-      !isUpgraded && scene.step === 'load' && scene.scales !== kind.scales && `scales: ${scene.scales}`,
+      !isRight(scene) && `serves ${scene.content}`,
+      String(scene.items) !== String(wanted) && `has [${scene.items}], not [${wanted}]`,
+      scene.step === 'load' && scene.scales !== kind.scales && `scales: ${scene.scales}`,
     ].flatMap(problem => (problem ? `step ${at + 1}, ${scene.step}: ${problem}` : []))
   })
 }
@@ -128,15 +111,8 @@ async function tell(t: Test, kind: Kind, steps: readonly StepName[], columns: re
   }
   const played: Played = Object.fromEntries(await Promise.all(columns.map(play)))
   printTable(t, steps, played)
-  for (const column of ['main', 'upgraded'] as const) {
-    const [ours, isUpgraded] = [played[column], column === 'upgraded']
-    if (ours === undefined) continue
-    t.strictSame(check(kind, ours, isUpgraded), [], `${column} keeps its promises`)
-    for (const release of ['0.4.0', '0.5.0'] as const) {
-      const theirs = played[release]
-      if (theirs) t.strictSame(compare(kind, ours, theirs, isUpgraded), [], `${column} is no worse than ${release}`)
-    }
-  }
+  for (const [column, scenes] of Object.entries(played))
+    t.strictSame(check(kind, scenes), [], `${column} keeps the promises`)
 }
 
 /** Returns the names in a variable, or undefined if it is not set. @throws Error for an unknown name */
@@ -156,7 +132,7 @@ for (const plotName of chosenPlots ?? Object.keys(PLOTS)) {
   const kinds = (chosenPlots && chosenKinds) ?? plot.kinds.filter(name => chosenKinds?.includes(name) ?? true)
   const columns = plot.columns.filter(column => chosenColumns?.includes(column) ?? true)
   for (const name of columns.length === 0 ? [] : kinds) {
-    const skip = long().skip || (!MAY_ISOLATE && 'a reboot needs root and mount namespaces')
+    const skip = (!plot.runsInCi && long().skip) || (!MAY_ISOLATE && 'a reboot needs root and mount namespaces')
     t.test(`${plotName}: ${name}`, { skip, timeout: TEST_MS_MAX }, t => tell(t, KINDS[name], plot.steps, columns))
   }
 }

@@ -18,7 +18,7 @@ const BY_TOOL = /^(?!.*Trying pip).*\nprivate$/s
 t.setTimeout(TIMEOUT_MS)
 
 for (const { name, lock, files } of TOOLS)
-  t.test(`a project of ${name} gets its private package`, needing(name, SKIPS_LONG_TESTS), async t => {
+  t.test(`a project of ${name} gets its private package`, needing(name, false), async t => {
     const { real, twin, owned, own, open, withLock, build } = await setUp(t, name)
     const locked = await withLock(files(own, open), lock)
     t.match(await build(locked), BY_TOOL, 'with a lock file')

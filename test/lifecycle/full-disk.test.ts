@@ -226,7 +226,7 @@ for (const kind of ['tmpfs', 'ext4'] as const) {
     recoverOneHost(t, kind),
   )
   t.test(`${kind}: one of three hosts has a full disk`, { skip: usual }, t => recoverOneOfThree(t, kind))
-  t.test(`${kind}: a write survives with its only copy on a full disk`, { skip: long }, t => keepTheOnlyCopy(t, kind))
+  t.test(`${kind}: a write survives with its only copy on a full disk`, { skip: usual }, t => keepTheOnlyCopy(t, kind))
   t.test(`${kind}: a host whose reserve is used up says so, and loses no write`, { skip: long }, t =>
     outlastTheReserve(t, kind),
   )

@@ -82,7 +82,7 @@ const STEPS = {
     if (!play.kind.isAskedFor) play.saved = play.left
     return words === undefined ? {} : await command(play, words.split(' '))
   },
-  // These two steps follow "Back it up" in docs/guides/data.md of 0.5.0.
+  // These two steps follow "Back it up" in docs/guides/data.md.
   'back up': async (play: Play): Promise<Outcome> => {
     const [{ path: directory }] = await play.stage.waiter.api(`/data-directories?token=${TOKEN}`)
     play.backup = { directory, saved: [...play.saved] }
