@@ -8,6 +8,7 @@ import t from 'tap'
 import { LATEST_RELEASE, RECORDED_CONFIG, unpackPrograms } from '../support/released.ts'
 import { COMMANDS } from './commands.ts'
 import { CORRECTIONS, type Correction } from './corrections.ts'
+import { readManual } from './documented.ts'
 import { LIBRARIES } from './libraries.ts'
 import { LOGS } from './logs.ts'
 import type { Probe, Subject } from './probe.ts'
@@ -30,9 +31,10 @@ const programs = unpackPrograms(LATEST_RELEASE)
 const startBoth = (config: Record<string, unknown>) =>
   Promise.all([start({ config, ...programs.options }), start({ config })])
 const [oneUser, severalUsers] = await Promise.all([startBoth(RECORDED_CONFIG), startBoth(TEAM_CONFIG)])
+const isDocumented = readManual((await oneUser[0].waiter.request({ path: '/openapi.json' })).text)
 const needed = new Set<Correction>()
 
-/** Returns the facts of the release that are gone without a correction, and what has taken their place. */
+/** Returns the documented facts of the release that are gone without a correction, and what has taken their place. */
 async function compare(
   probe: Probe,
   [released, today]: readonly [Subject, Subject],
@@ -40,7 +42,7 @@ async function compare(
   const observe = async (subject: Subject) => new Set(await probe.observe(subject))
   const [before, after] = await Promise.all([observe(released), observe(today)])
   const gone = [...before].filter(fact => {
-    if (after.has(fact)) return false
+    if (after.has(fact) || !isDocumented(fact)) return false
     const correction = CORRECTIONS.find(one => one.probe === probe.name && one.facts.test(fact))
     if (correction !== undefined) needed.add(correction)
     return correction === undefined
@@ -69,6 +71,29 @@ for (const [title, probes] of Object.entries({
       t.strictSame(difference.gone, [], probe.name, { added: difference.added })
     }
   })
+
+t.test('only what the manual names is compared', async t => {
+  const promised = [
+    'status 200',
+    'exit code 1',
+    'header x-cid',
+    'key .env.A[].owner = anna',
+    'line 1: waiter-service-1',
+  ]
+  promised.push(
+    'metric waiter_instances_healthy',
+    'waiter logs takes --file',
+    '. exports RaftNode',
+    'line 1: Ping successful.',
+  )
+  const others = [
+    'header x-unheard-of = 1',
+    'key .owner.unheard-of: string',
+    'line 2: Nobody wrote this.',
+    '. member A.unheardOf',
+  ]
+  t.strictSame([...promised, ...others].filter(isDocumented), promised)
+})
 
 t.test('every correction names a real difference', async t => {
   t.strictSame(

@@ -7,14 +7,16 @@ import { join } from 'node:path'
 import { eventually, request, type StartedWaiter, startWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { ALBUMS, describeAlbum, expectPhotos, expectRecovery } from '../released/albums.ts'
+import { CATALOG, expectCatalog, expectPromotion } from '../released/catalog.ts'
 import { KIOSK, readLevel } from '../released/kiosk.ts'
 import { describeAnnasNotes, KEPT_NOTES, LEDGER, NOTES, readNotes, untilStep } from '../released/notes.ts'
 import { BLOG, configureTeam, describeBlog, KEPT, readFingerprint, SECRET, WIKI } from '../released/team.ts'
-import { deployApp, runCommand } from '../support/deployed-app.ts'
+import { type Deployment, deployApp, runCommand } from '../support/deployed-app.ts'
 import { actAs } from '../support/logins.ts'
 import { listTasks, openTask } from '../support/open-task.ts'
 import {
   type Answers,
+  hasTags,
   hasTasks,
   RECORDED_CONFIG,
   RECORDED_USER,
@@ -22,7 +24,6 @@ import {
   type RecordedFindings,
   type RecordedSteps,
   type RecordedTeam,
-  type Release,
   type ReleasedData,
   unpackData,
   unpackPrograms,
@@ -40,6 +41,12 @@ async function expectAnswers(t: Test, waiter: StartedWaiter, answers: Answers): 
     if (status === recorded.status && recorded.body !== undefined)
       t.has(JSON.parse(text), recorded.body, `GET ${path} has the recorded body`)
   }
+}
+
+/** The recorded code of the early releases answers `/status`, so Waiter would expect that page from today's code too. */
+function deployAgain({ files, ...deployment }: Deployment): Promise<void> {
+  const settings = { ...(files['waiter-app.yaml'] as object), 'health-check-url': '/' }
+  return deployApp({ ...deployment, files: { ...files, 'waiter-app.yaml': settings } })
 }
 
 const ask = (waiter: StartedWaiter, token: string) =>
@@ -127,7 +134,7 @@ async function open(t: Test, { dataDirectory, team }: ReleasedData): Promise<Sta
 }
 
 /** Checks what `recordTeam` has stored, and that its users can go on working. */
-async function expectTeam(t: Test, waiter: StartedWaiter, team: RecordedTeam, release: Release): Promise<void> {
+async function expectTeam(t: Test, waiter: StartedWaiter, team: RecordedTeam): Promise<void> {
   const [anna, ben] = [actAs('anna', waiter), actAs('ben', waiter)]
   const { totals } = await anna.api(`/history?token=${BLOG}`)
   t.ok(totals.requests >= team.requests, 'the history has the recorded requests', { totals })
@@ -147,13 +154,12 @@ async function expectTeam(t: Test, waiter: StartedWaiter, team: RecordedTeam, re
   t.equal((await ben.request(rollBack)).status, 403, 'ben may not roll the blog back')
   t.equal((await anna.request(rollBack)).status, 200, 'anna may')
   await expectBlog('first', 'the release before it')
-  const programs = unpackPrograms(release).path
-  await deployApp({ url: waiter.url, programs, user: 'anna', token: BLOG, files: describeBlog('third') })
-  await expectBlog('third', `what the command of ${release} deploys`)
+  await deployAgain({ url: waiter.url, user: 'anna', token: BLOG, files: describeBlog('third') })
+  await expectBlog('third', 'a new deployment')
 }
 
 /** Checks that the steps of `recordSteps` run again only when asked, and that the kept paths have their files. */
-async function expectSteps(t: Test, waiter: StartedWaiter, steps: RecordedSteps, release: Release): Promise<void> {
+async function expectSteps(t: Test, waiter: StartedWaiter, steps: RecordedSteps): Promise<void> {
   const [anna, ben] = [actAs('anna', waiter), actAs('ben', waiter)]
   const expectNotes = async (stepped: string, steps: string, what: string): Promise<void> =>
     void t.strictSame(await readNotes(anna, stepped), { ...KEPT_NOTES, stepped, steps }, what)
@@ -161,11 +167,11 @@ async function expectSteps(t: Test, waiter: StartedWaiter, steps: RecordedSteps,
   t.equal(await untilStep(anna, NOTES, 'succeeded'), steps.succeeded, 'the recorded step is the newest')
   t.equal((await anna.request({ method: 'POST', path: `/token-rollback?token=${NOTES}` })).status, 200)
   await expectNotes('first', 'first\nsecond\n', 'a rollback repeats no step')
-  const client = { url: waiter.url, programs: unpackPrograms(release).path, user: 'anna' }
-  await deployApp({ ...client, token: NOTES, files: describeAnnasNotes('third') })
-  await expectNotes('third', 'first\nsecond\nthird\n', `what the command of ${release} deploys has one step`)
+  const client = { url: waiter.url, user: 'anna' }
+  await deployAgain({ ...client, token: NOTES, files: describeAnnasNotes('third') })
+  await expectNotes('third', 'first\nsecond\nthird\n', 'a new deployment has one step')
   const output = await runCommand(client, ['run', NOTES, '--beside', '--', 'cat uploads/task.txt'])
-  t.equal(output, KEPT_NOTES.byTask, `the command of ${release} runs a task, which finds the kept files`)
+  t.equal(output, KEPT_NOTES.byTask, 'a task finds the kept files')
 
   t.equal((await ask(ben, LEDGER)).status, 503, 'a version whose step has failed gets no instance')
   t.equal(await untilStep(ben, LEDGER, 'failed'), steps.failed, 'that step has not run again')
@@ -178,21 +184,16 @@ async function expectSteps(t: Test, waiter: StartedWaiter, steps: RecordedSteps,
 }
 
 /** Checks the learned level and the set-aside file, and that the albums keep their files whichever code runs. */
-async function expectFindings(
-  t: Test,
-  waiter: StartedWaiter,
-  findings: RecordedFindings,
-  release: Release,
-): Promise<void> {
+async function expectFindings(t: Test, waiter: StartedWaiter, findings: RecordedFindings): Promise<void> {
   const anna = actAs('anna', waiter)
-  const client = { url: waiter.url, programs: unpackPrograms(release).path, user: 'anna' }
+  const client = { url: waiter.url, user: 'anna' }
   t.equal(await readLevel(anna), findings.level, 'the learned level applies')
   await expectPhotos(t, anna, 'second', 'after the upgrade')
   for (const token of ALBUMS)
     t.equal((await anna.request({ method: 'POST', path: `/token-rollback?token=${token}` })).status, 200)
   await expectPhotos(t, anna, 'first', 'after a rollback')
-  await Promise.all(ALBUMS.map(token => deployApp({ ...client, token, files: describeAlbum(token, 'third') })))
-  await expectPhotos(t, anna, 'third', `after a deployment by the command of ${release}`)
+  await Promise.all(ALBUMS.map(token => deployAgain({ ...client, token, files: describeAlbum(token, 'third') })))
+  await expectPhotos(t, anna, 'third', 'after a new deployment')
   await expectRecovery(t, anna, client, findings.draftId, 'third')
 }
 
@@ -231,9 +232,13 @@ for (const release of RELEASES) {
       for (const [user, own] of Object.entries(team?.answers ?? {})) await expectAnswers(t, actAs(user, waiter), own)
     }
     await expectAllAnswers()
-    if (team !== undefined) await expectTeam(t, waiter, team, release)
-    if (steps !== undefined) await expectSteps(t, waiter, steps, release)
-    if (findings !== undefined) await expectFindings(t, waiter, findings, release)
+    if (team !== undefined) await expectTeam(t, waiter, team)
+    if (steps !== undefined) await expectSteps(t, waiter, steps)
+    if (findings !== undefined) await expectFindings(t, waiter, findings)
+    if (hasTags(release)) {
+      await expectCatalog(t, waiter, 'after the upgrade')
+      await expectPromotion(t, actAs('anna', waiter), { url: waiter.url, user: 'anna' })
+    }
 
     t.match((await ask(waiter, 'paused')).text, /suspended/, 'a suspended service stays suspended')
     t.match((await ask(waiter, 'closed')).text, /Back at noon/, 'a token in maintenance stays so')
@@ -242,6 +247,7 @@ for (const release of RELEASES) {
     const recorded = [...Object.keys(STATUSES), ...(team === undefined ? [] : [BLOG, WIKI])]
     if (steps !== undefined) recorded.push(NOTES, LEDGER)
     if (findings !== undefined) recorded.push(...ALBUMS, KIOSK)
+    if (hasTags(release)) recorded.push(CATALOG)
     t.strictSame(tokens.map(({ token }) => token).sort(), recorded.sort())
     await expectRollouts(t, waiter)
     for (const [token, status] of Object.entries(STATUSES)) {
@@ -260,6 +266,7 @@ for (const release of RELEASES) {
       t.strictSame(await readNotes(actAs('anna', waiter), 'second'), expected, 'a restore repeats no step')
     }
     if (findings !== undefined) await expectPhotos(t, actAs('anna', waiter), 'second', 'after a restore')
+    if (hasTags(release)) await expectCatalog(t, waiter, 'after a restore')
   })
 
   t.test(`${release} is killed, and the current release takes over its services`, async t => {
@@ -269,7 +276,7 @@ for (const release of RELEASES) {
     const before = await startWaiter({ dataDirectory, ...programs.options })
     t.teardown(() => before.stop())
     const named = { 'x-waiter-token': 'named' }
-    const unnamed = onTheFly(helloService('unnamed'))
+    const unnamed = onTheFly(helloService('unnamed', { 'health-check-url': '/' }))
     await postToken(before, 'named', echoService('named', { 'min-instances': 1 }))
     const see = async (waiter: StartedWaiter, headers: Record<string, string>) => {
       t.equal((await waiter.request({ headers })).status, 200)

@@ -18,7 +18,10 @@ import {
   canDeploy,
   chartValuesOf,
   hasAutoKeep,
+  hasTags,
   hasTasks,
+  LATEST_RELEASE,
+  MANUAL,
   RECORDED_CONFIG,
   RECORDED_USER,
   RELEASES,
@@ -28,6 +31,7 @@ import {
 } from '../support/released.ts'
 import { type Description, postToken, serviceIdOf } from '../support/services.ts'
 import { fillAlbums } from './albums.ts'
+import { fillCatalog } from './catalog.ts'
 import { teachLevel } from './kiosk.ts'
 import { recordSteps } from './notes.ts'
 import { configureTeam, recordTeam } from './team.ts'
@@ -39,6 +43,10 @@ const PROGRAMS = [
   ...['package.json', 'scripts', ':(exclude)scripts/docs', 'packages', ':(exclude)packages/testkit'],
   ...['packages/*/test/**', 'packages/*/benchmarks/**', 'packages/*/simulation/**', '**/chaos/**'].map(exclude),
   ...['**/*.md', '**/tsconfig*.json'].map(exclude),
+]
+const USER_PAGES = [
+  ...['README.md', 'docs/guides', 'docs/operations', 'docs/reference'],
+  ...['raft-ts', 'proxy', 'gossip'].map(library => `packages/${library}/README.md`),
 ]
 
 const SERVER: Description = {
@@ -58,6 +66,10 @@ mkdirSync(dirname(archiveOf(release, 'programs')), { recursive: true })
 save('programs', run('git', ['archive', '--format=tar', COMMITS[release], '--', ...PROGRAMS]))
 const chartValues = `${COMMITS[release]}:deploy/helm/waiter/values.yaml`
 if (hasTasks(release)) writeFileSync(chartValuesOf(release), run('git', ['show', chartValues]))
+if (release === LATEST_RELEASE) {
+  const pages = run('git', ['grep', '-h', '', COMMITS[release], '--', ...USER_PAGES])
+  writeFileSync(MANUAL, brotliCompressSync(pages, { params: COMPRESSION }))
+}
 const programs = unpackPrograms(release)
 const folder = mkdtempSync(join(tmpdir(), 'waiter-record-'))
 // Services may run as another user, who must reach their working directories.
@@ -115,6 +127,7 @@ async function fill(dataDirectory: string): Promise<Answers> {
     const draftId = await fillAlbums(anna, { url: three.url, programs: programs.path, user: 'anna' })
     write('findings.json', { level, draftId } satisfies RecordedFindings)
   }
+  if (hasTags(release)) await fillCatalog({ url: three.url, programs: programs.path, user: 'anna' })
   if (hasTasks(release)) write('steps.json', await recordSteps(three, programs.path))
   if (pebble !== undefined) write('team.json', await recordTeam(three, programs.path))
   const answers = await ask(three, services)

@@ -36,6 +36,8 @@ export const canDeploy = (release: Release): boolean => RELEASES.indexOf(release
 export const hasTasks = (release: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf('0.4.0')
 /** Whether a release has `auto-keep`, fixed directories, set-aside files and stored levels. */
 export const hasAutoKeep = (release: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf('0.5.0')
+/** Whether a release has tags, trials and `automatic-keys`. */
+export const hasTags = (release: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf('0.6.0')
 
 export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url))
 /** Git ignores this folder. It cannot be in `node_modules`, where Node does not strip types. */
@@ -85,6 +87,9 @@ export interface Unpacked {
 
 export const archiveOf = (release: Release, name: 'programs' | 'data'): string =>
   join(ROOT, 'test', 'released', release, `${name}.tar.br`)
+
+/** The pages of the latest release's manual, as one text. */
+export const MANUAL: string = join(ROOT, 'test', 'released', 'manual.md.br')
 
 /** Names the defaults of a release's chart. They are recorded since 0.4.0. */
 export const chartValuesOf = (release: Release): string => join(ROOT, 'test', 'released', release, 'chart-values.yaml')
