@@ -118,7 +118,7 @@ const FLOORS = {
     'access|platforms',
     'description|hosts',
     'tokens',
-    'config',
+    'config|migrations',
     'model',
     'keys',
     'values|causes|store-keys',
@@ -130,7 +130,7 @@ const FLOORS = {
   acme: ['leader|router', 'dns', 'client', 'decide'],
   protocol: ['link|releases', 'journal|rpc', 'clocks'],
   cluster: ['group|leading|host|data|history', 'releases', 'decide|remote'],
-  drivers: ['applications', 'marathon|containers', 'process|kubernetes|mesos', 'release-download|images|tasks'],
+  drivers: ['applications', 'marathon|containers', 'process|kubernetes|mesos', 'release-download|images|tasks|migrations'],
   router: [
     'stop-serving',
     'pipeline',

@@ -12,11 +12,6 @@ Parameters:
     Description: The security group of Waiter's hosts
   CertificateArn:
     Type: String
-  HealthCheckPath:
-    Type: String
-    Default: /ready
-    AllowedValues: [/ready, /status]
-    Description: Choose /status while any host runs a release before 0.3.0. Those have no /ready.
 
 Resources:
   SecurityGroup:
@@ -56,7 +51,7 @@ Resources:
       Port: 9091
       # Two failed checks take 10 s, which is less than shutdown-notice-ms.
       # If all targets fail the check, the load balancer uses all of them.
-      HealthCheckPath: !Ref HealthCheckPath
+      HealthCheckPath: /ready
       HealthCheckIntervalSeconds: 5
       HealthCheckTimeoutSeconds: 3
       UnhealthyThresholdCount: 2

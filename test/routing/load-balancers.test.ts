@@ -89,11 +89,10 @@ t.test(
 )
 
 t.test('HAProxy avoids routers that fail /ready, unless all do', { skip: missing('haproxy') }, async t => {
-  // Releases before 0.3.0 answer /ready with 404, or with 401 if they have logins.
   const routers = {
     east: { status: 200, ready: 200 },
-    west: { status: 200, ready: 404 },
-    north: { status: 200, ready: 401 },
+    west: { status: 200, ready: 200 },
+    north: { status: 200, ready: 200 },
   }
   const ports: number[] = []
   for (const [name, checks] of Object.entries(routers)) {
@@ -119,9 +118,9 @@ t.test('HAProxy avoids routers that fail /ready, unless all do', { skip: missing
   }
 
   routers.east.ready = 503
-  await expectServing('north west', 'a router that is cut off is avoided, and earlier releases are used')
+  await expectServing('north west', 'a router that is cut off is avoided')
   routers.west.status = 503
-  await expectServing('north', 'a draining router of an earlier release is avoided')
+  await expectServing('north', 'a draining router is avoided')
   routers.north.ready = 503
   await expectServing('east north', 'without a ready router, all are used that do not drain')
   routers.east.ready = 200

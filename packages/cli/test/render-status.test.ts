@@ -61,11 +61,11 @@ t.test('only a terminal shows the delay, as the first figure', async t => {
 
 t.test('only a terminal suggests waiter deploy, for a token that has no version yet', async t => {
   const invalid = { ...ROW, cause: 'invalid-token', remedy: 'Set them.' }
-  const empty = { ...invalid, 'wanted-version': null, reason: 'cmd must be a non-empty string.' }
+  const empty = { ...invalid, 'wanted-version': null, 'missing-parameters': ['cmd'] }
   const screen = { columns: 100, style: (_: string, text: string) => text, nowMs: 0, linesMax: Infinity }
   const fixOf = (row: ShownRow) => renderStatus({ services: [row], total: 1, warnings: [] }, screen).at(-1)
   t.match(fixOf(empty), /Fix: Run waiter deploy/)
-  t.equal(fixOf({ ...empty, reason: 'version must be a non-empty string.' }), '    Fix: Set them.')
+  t.equal(fixOf({ ...empty, 'missing-parameters': ['version'] }), '    Fix: Set them.')
   t.equal(fixOf(invalid), '    Fix: Set them.')
   t.equal(render([empty], Infinity).at(-1), '    Fix: Set them.')
 })

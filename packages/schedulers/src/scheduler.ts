@@ -269,7 +269,7 @@ export interface ServiceRecord {
   readonly startTrouble?: Obstacle | null
   /** Set if waiting will not help. While no instance runs, requests get this deployment error. */
   readonly startError?: StartError | null
-  /** Set if stopping other instances may help. The leader then redistributes capacity. Hosts on 0.1.0 never set it. */
+  /** Set if stopping other instances may help. The leader then redistributes capacity. */
   readonly noRoom?: NoRoom | undefined
   /** Set if missing instances have been waiting for a free core for a while. That passes by itself. */
   readonly waitsForCpu?: true
@@ -362,7 +362,7 @@ export interface InstanceRecord extends InstanceRef {
   readonly isPlatformDown?: true
   /** Set if the host is about to stop and other hosts are available. The instance should be replaced, then stopped. */
   readonly hostDrains?: true
-  /** Set once the instance has grown near its `mem`. Only Waiter's own hosts set it, from release 0.4.0 on. */
+  /** Set once the instance has grown near its `mem`. Only Waiter's own hosts set it. */
   readonly nearMemory?: { readonly usedMb: number; readonly limitMb: number }
   /** Set while the instance is on standby, and kept if it ends there. */
   readonly standby?: StandbyRecord

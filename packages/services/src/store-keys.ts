@@ -134,21 +134,21 @@ const KINDS = {
   podTasks: { prefix: 'pod-tasks/', content: 'the pods of tasks, and their outcomes', writers: ['leader'] },
   /** Token name → `ScheduleRecord`. */
   schedules: { prefix: 'schedules/', content: 'the last and next calls of schedules', writers: ['routers', 'leader'] },
-  /** Token name → `UseRecord`. Leaders up to 0.5.0 ignore these keys. */
+  /** Token name → `UseRecord`. */
   versionUse: {
     prefix: 'version-use/',
     content: 'the recent callers of versions, and for how long tags have had no request',
     writers: ['routers', 'leader'],
   },
-  /** Service id → `HistoryRecord` of `@waiter/leader`. Leaders of 0.1.0 ignore these keys. */
+  /** Service id → `HistoryRecord` of `@waiter/leader`. */
   scalingHistory: { prefix: 'scaling-history/', content: 'what scaling policies have learnt', writers: ['leader'] },
-  /** Service id → `StoredHandover` of `@waiter/leader`. Leaders up to 0.4.0 ignore these keys. */
+  /** Service id → `StoredHandover` of `@waiter/leader`. */
   learnedLevels: {
     prefix: 'learned-levels/',
     content: 'how many requests one instance takes, as `auto-tune` has found, and a limit that is at work',
     writers: ['leader'],
   },
-  /** Token name → `RememberedExperience` of `@waiter/leader`. Leaders up to 0.5.0 ignore these keys. */
+  /** Token name → `RememberedExperience` of `@waiter/leader`. */
   experience: {
     prefix: 'experience/',
     content: 'what the instances of a token have shown `auto-tune`, for its later instances',

@@ -93,7 +93,7 @@ async function serveCall(
   const runtime = parts.table.open(place.definition)
   runtime.touch()
   const { backendFields } = parts
-  const mode = ticket.authorizationMode ?? (ticket.forwardsAuthorization ? 'client' : 'waiter')
+  const mode = ticket.authorizationMode ?? 'waiter'
   const authorization = await backendFields.authorizationIn(mode, exchange)
   // With tracing on, the proxy drops the client's trace headers in order to send its own. Waiter creates no span for
   // calls to an async request's URL, so forward the client's headers unchanged.

@@ -59,7 +59,7 @@ export function changeStepRun(
  * `waiter deploy` also retries a failed step or a withdrawn version. So a run whose host does not answer is given up only
  * by a retry that has no other purpose.
  *
- * @param isChecked whether a user has asked for the retry. The `waiter deploy` of 0.3.0 sends one without knowing of steps.
+ * @param isChecked whether a user has asked for the retry.
  */
 export function retryStep(
   record: StepRecord | undefined,

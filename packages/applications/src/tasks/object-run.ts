@@ -10,7 +10,6 @@ export const PROOF_LABEL = 'waiter/proof'
 /** The caller creates this file in `$WAITER_TASK_DIR` of the task's pod. Until then, the command does not begin. */
 export const APPROVAL_FILE = 'approved'
 
-/** Routers of 0.4.0 accept no id with this prefix, so nobody can use them to avoid the key. */
 const ID_PREFIX = 'exec-'
 
 /** The id is public, because it is in logs and labels. It does not reveal the key. */
@@ -34,6 +33,6 @@ export function demandProof(object: ObjectName, details: object = {}): TokenErro
   const message =
     `The token ${token} is managed by the WaiterToken ${namespace}/${name}. To run a command, you must prove that ` +
     `your Kubernetes credential may create pods and pods/exec in the namespace ${namespace}. ` +
-    'waiter run does that with your kubectl, if the waiter command is newer than 0.4.0.'
+    'waiter run does that with your kubectl.'
   return tokenError(409, message, { ...details, token, object: `${namespace}/${name}` })
 }

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { explainMissedChoice, isAnsweredBy, isSurelyMissed } from '@waiter/applications'
-import { findMemberLacking, readVolumePlace } from '@waiter/services'
+import { readVolumePlace } from '@waiter/services'
 import { findWishForInstances, liesIn, warnOfSharedFiles } from '@waiter/services/data'
 import type { CommandContext } from '../context.ts'
 import { AUTO_KEEP, AUTOMATIC, withOwnersKeys } from '../deploy/auto-keep/keys.ts'
@@ -9,7 +9,6 @@ import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { chooseTarget } from '../lookup/find.ts'
-import { readMemberReleases } from '../lookup/known-defaults.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { ask } from '../status/status-api.ts'
@@ -90,8 +89,8 @@ export async function addKeptPaths(
 }
 
 /**
- * A new path replaces the kept paths that lie in it, if their files can move into it. They cannot in an image, in a pod
- * or on a host of 0.4.0, so there both paths stay in the list, and the server refuses it.
+ * A new path replaces the kept paths that lie in it, if their files can move into it. They cannot in an image or in a
+ * pod, so there both paths stay in the list, and the server refuses it.
  */
 async function joinPaths(
   api: WaiterApi,
@@ -100,8 +99,7 @@ async function joinPaths(
   added: readonly string[],
 ): Promise<readonly string[]> {
   const staying = kept.filter(path => path.startsWith('/') || !added.some(one => liesIn(path, one)))
-  if (staying.length === kept.length || findMemberLacking(await readMemberReleases(api), '0.5.0'))
-    return [...kept, ...added]
+  if (staying.length === kept.length) return [...kept, ...added]
   const directories = await ask(api, 'GET /data-directories', { token })
   const isInPod = directories.some(({ host }) => readVolumePlace(host) !== undefined)
   return [...(isInPod ? kept : staying), ...added]

@@ -36,7 +36,7 @@ export async function listTasks(context: CommandContext, options: FormatOptions)
   else if (rows.length > 0) io.out(renderTable(HEADINGS, rows))
   else if (!hasFailed) io.err('No build or task is running.')
   for (const host of answers.flatMap(({ value }) => value['silent-hosts']))
-    io.err(printable(`The builds of the host ${host} are missing. It does not answer, or runs a release before 0.4.0.`))
+    io.err(printable(`The builds of the host ${host} are missing, because it does not answer.`))
   return hasFailed ? EXIT.failed : EXIT.ok
 }
 

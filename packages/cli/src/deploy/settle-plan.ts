@@ -1,9 +1,11 @@
 import { WaiterError } from '@waiter/base'
 import type { JsonObject } from '../documents/json-document.ts'
-import { lacksProgram } from '../http/causes.ts'
 import type { Plan } from './plan.ts'
 import { composeFor, type FolderTarget, findPlatformRefusal } from './publish.ts'
 import { settleReleaseLine } from './release-line.ts'
+
+/** The exit code of a shell that has not found a program. */
+const EXIT_NOT_FOUND = 127
 
 type OpenedTarget = FolderTarget & { readonly stored: JsonObject }
 
@@ -19,7 +21,7 @@ export async function settlePlan(target: OpenedTarget): Promise<OpenedTarget> {
 /** Adds to the error of a failed build what the plan knows about its remedy. Other errors stay as they are. */
 export function explainFailedBuild(error: unknown, { runtimes = [], buildAdvice = [] }: Plan): unknown {
   if (!(error instanceof WaiterError && error.code === 'WTR_BUILD_FAILED')) return error
-  const isMissing = lacksProgram(error) && runtimes.length > 0
+  const isMissing = error.details['exit-code'] === EXIT_NOT_FOUND && runtimes.length > 0
   const need = isMissing ? ` This project needs ${runtimes.join(' and ')} there, or a Dockerfile.` : ''
   return new WaiterError([error.message + need, ...buildAdvice].join('\n'), { code: error.code, cause: error })
 }

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { TASK_KEY_HEADER } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
 import type { TaskEnd, TaskInput, TaskOutput, TaskState, TerminalSize } from '@waiter/services'
-import { cliError, ERRORS } from '../errors.ts'
+import { ERRORS } from '../errors.ts'
 import type { ApiRequest } from '../http/messages.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 
@@ -50,10 +50,7 @@ export class TaskClient {
 
   static async open(api: WaiterApi, body: object, key?: string): Promise<TaskClient> {
     const request = { method: 'POST', path: '/tasks', headers: headersOf(key), body: JSON.stringify(body) } as const
-    const answer = await api.call(request).catch(error => {
-      if (!(error instanceof WaiterError) || error.status !== 404 || 'token' in (error.details ?? {})) throw error
-      throw cliError('refused', 'This Waiter cannot run commands. That needs release 0.4.0.', error)
-    })
+    const answer = await api.call(request)
     const { id } = answer as { id: string }
     return new TaskClient(api, key === undefined ? id : `${key}@${id}`)
   }

@@ -1,5 +1,4 @@
 import type { StatusState } from '@waiter/status'
-import { lacksCommand } from '../http/causes.ts'
 import type { Io, Style } from '../io.ts'
 import { renderAge } from '../output/format.ts'
 import { printableLine } from '../output/printable.ts'
@@ -116,7 +115,8 @@ function renderCell(ms: number | null): string {
 
 /** A token without a command and a version may only hold secrets. Piped output keeps the released text. */
 function verdictOf(row: ShownRow, { columns }: Screen): Pick<ShownRow, 'reason' | 'remedy' | 'command'> {
-  const isUndeployed = lacksCommand(row) && row['wanted-version'] === null
+  const lacksCommand = row.cause === 'invalid-token' && row['missing-parameters']?.includes('cmd') === true
+  const isUndeployed = lacksCommand && row['wanted-version'] === null
   if (!isUndeployed || columns === undefined) return row
   return {
     reason: 'Nothing is deployed yet.',

@@ -1,6 +1,6 @@
 import { warnOfUnkeptPaths } from '@waiter/applications'
 import { countOf } from '@waiter/base'
-import { findMemberLacking, type GitCommit, shortCommitId } from '@waiter/services'
+import { type GitCommit, shortCommitId } from '@waiter/services'
 import type { HistoryEntry, VersionAddress } from '@waiter/status'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -9,7 +9,6 @@ import { cliError, EXIT } from '../errors.ts'
 import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { type Copy, findToken } from '../lookup/find.ts'
-import { readMemberReleases } from '../lookup/known-defaults.ts'
 import { nameAddress } from '../output/address.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable, printableLine } from '../output/printable.ts'
@@ -134,13 +133,6 @@ export async function retry(
   options: WaitOptions & { readonly releaseStep?: boolean },
 ): Promise<number> {
   const { api } = await findToken(context, token)
-  // An earlier router would ignore the option, and an earlier leader would skip a `release` line.
-  const old = options.releaseStep ? findMemberLacking(await readMemberReleases(api), '0.5.0') : undefined
-  if (old !== undefined)
-    throw cliError(
-      'refused',
-      printable(`${old.nodeId} runs Waiter ${old.release}, which lacks --release-step. Upgrade it.`),
-    )
   const step = options.releaseStep ? { 'release-step': 'true' } : {}
   const { etag, version } = await ask(api, 'POST /token-retry', { token, 'unknown-step': 'true', ...step })
   context.io.out(printable(`Successfully wrote version ${version} of ${token} again.`))

@@ -99,17 +99,18 @@ t.test('a release is built and runs without dots, and its earlier path leads to 
   t.notOk(host.runner.host.directories.folders.listNames().includes(basename(path)), 'the link goes with it')
 })
 
-t.test('beside earlier hosts, a build keeps the earlier path, and later starts there if it depends on it', async t => {
+t.test('a build of 0.4.0 starts in the data directory if it depends on that path', async t => {
   const { dataDir } = makeHost(t)
   const releases = new FakeReleases(t)
-  let isMixed = true
-  const host = openHost(t, releases, { dataDir, hasEarlierHosts: () => isMixed })
+  const host = openHost(t, releases, { dataDir })
   const order = { source: await releases.upload({ a: '' }), command: 'echo "#!$PWD/a" > run; chmod +x run' }
   const { release } = await host.build(order)
-  const path = releases.records.get(release)!.build!.path!
-  t.equal(path, join(dataDir, 'releases', basename(path)))
-  isMixed = false
-  rmSync(path, { recursive: true })
+  const record = releases.records.get(release)!
+  const built = record.build!.path!
+  const path = join(dataDir, 'releases', basename(built))
+  releases.records.set(release, { ...record, build: { ...record.build!, path } })
+  rmSync(path)
+  rmSync(built, { recursive: true })
   t.equal((await host.prepare(release)).workingDirectory, path)
   t.equal((await host.build(order)).cached, true)
 })

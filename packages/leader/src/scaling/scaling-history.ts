@@ -24,7 +24,7 @@ const RETRY_MS = 5_000
 
 interface HistoryRecord {
   readonly learned: readonly number[]
-  /** Absent unless a first answer was slow. Leaders before 0.6.0 ignore it. */
+  /** Absent unless a first answer was slow. */
   readonly 'warm-up'?: readonly number[] | undefined
   /** When the service was last used, by the wall clock. */
   readonly 'used-at': Millis

@@ -98,7 +98,7 @@ export interface ServiceSummary {
   readonly startProgress?: string | null
   /** True if the single instance of an earlier version has a job, and serves in this one's place until that has ended. */
   readonly awaitsJob?: boolean
-  /** True if no instance is healthy, but one that has served still runs, as under overload. Absent before 0.6.0. */
+  /** True if no instance is healthy, but one that has served still runs, as under overload. */
   readonly isUnresponsive?: boolean
   /** The most relevant output line of a failed instance. Only users who manage the service may see it. */
   readonly startOutput?: string | null
@@ -187,7 +187,7 @@ export interface ServiceLoadRow {
   readonly clientErrors?: number
   /** True if no leader has got these totals or earlier ones. */
   readonly isFirst?: boolean
-  /** The requests that went wrong, indexed like `FAILURE_KINDS`. Routers of releases before 0.3.0 report none. */
+  /** The requests that went wrong, indexed like `FAILURE_KINDS`. */
   readonly failureCounts?: readonly number[]
   /** Requests that wait for the instance of their session. `outstanding` and `waiting` leave them out. */
   readonly sessionWaiting?: number
@@ -198,7 +198,6 @@ export interface ServiceLoadRow {
    * the router does not measure it.
    */
   readonly outstandingMs?: number
-  /** Routers of releases before 0.4.0 report none. */
   readonly work?: WorkRow | undefined
   /** The instances at which requests have ended since the last report, or hang. */
   readonly outcomes?: readonly OutcomeRow[]
@@ -219,7 +218,7 @@ export interface OutcomeRow {
   readonly hangingMs: number
   /** True if another instance has since answered a request for the same URL as one of them. */
   readonly isOvertaken: boolean
-  /** The failures that a full instance would cause too: 503, or a failure after a wait. Absent before 0.5.0. */
+  /** The failures that a full instance would cause too: 503, or a failure after a wait. */
   readonly overloads?: number | undefined
   /**
    * The requests that were refused, broke off, timed out, or got 503 without `Retry-After`, also within sessions. It
@@ -258,9 +257,9 @@ export interface InstanceLoadRow {
   readonly instanceId: InstanceId
   readonly inUse: number
   readonly consecutiveFailures: number
-  /** True if none of those failures was a refused connection. Routers of releases before 0.4.0 never set it. */
+  /** True if none of those failures was a refused connection. */
   readonly isListening?: boolean | undefined
-  /** The upgraded connections, also those on borrowed slots. Routers of releases before 0.6.0 never set it. */
+  /** The upgraded connections, also those on borrowed slots. */
   readonly sockets?: number | undefined
   /** Likewise the event streams whose body has begun. Routers count them only for a service with `auto-tune`. */
   readonly streams?: number | undefined

@@ -24,16 +24,16 @@ export interface LeaderQuestions {
     readonly argument: { readonly processMarks: readonly string[] }
     readonly answer: { readonly endedMarks: readonly string[]; readonly lenderIds: readonly string[] }
   }
-  /** Describes the instances of these services of which this router has slots, or their `soleInstance`. Routers before 0.6.0 return null. */
+  /** Describes the instances of these services of which this router has slots, or their `soleInstance`. */
   'instances-in-use': {
     readonly argument: { readonly serviceIds: readonly string[] }
     readonly answer: readonly { readonly definitionJson: string; readonly instances: readonly InstanceLease[] }[]
   }
-  /** Returns true once this router answers an HTTP-01 challenge. Routers of 0.2.0 return null. */
+  /** Returns true once this router answers an HTTP-01 challenge. */
   'acme-challenge': { readonly argument: { readonly name: string; readonly token: string }; readonly answer: boolean }
-  /** Returns true if this router has begun the scheduled call. Routers of 0.2.0 return null. */
+  /** Returns true if this router has begun the scheduled call. */
   'scheduled-call': { readonly argument: CallOrder; readonly answer: boolean }
-  /** Returns the ids of the suspects that have sent a request which waits for the service. Routers of 0.2.0 return null. */
+  /** Returns the ids of the suspects that have sent a request which waits for the service. */
   callers: {
     readonly argument: { readonly serviceId: string; readonly suspects: readonly CallSuspect[] }
     readonly answer: readonly string[]

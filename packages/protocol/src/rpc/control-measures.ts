@@ -7,7 +7,7 @@ export type FailureReason = 'memory' | 'start-timeout' | 'start-failed' | 'exite
 /** The instance starts and failures of one service under the current leader. */
 export interface InstanceCounts {
   readonly serviceId: ServiceId
-  /** The tokens that lead to the service. A control process of an earlier release does not report them. */
+  /** The tokens that lead to the service. */
   readonly tokens?: readonly string[]
   readonly starts: Record<StartReason, number>
   readonly failures: Partial<Record<FailureReason, number>>

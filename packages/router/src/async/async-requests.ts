@@ -92,7 +92,6 @@ export class AsyncRequests {
       isOpen,
       isPreauthorized,
       token,
-      forwardsAuthorization: authorizationMode !== 'waiter',
       authorizationMode,
     }
     return {

@@ -24,8 +24,6 @@ export interface AsyncTicket {
   readonly isPreauthorized: boolean
   /** The name of the token if it is the service's only source; otherwise empty. Absent in tickets up to 0.2.0. */
   readonly token?: string
-  /** Release 0.2.0 uses this field instead of `authorizationMode`. Tickets of 0.1.0 have neither field. */
-  readonly forwardsAuthorization?: boolean
   readonly authorizationMode?: AuthorizationMode
 }
 

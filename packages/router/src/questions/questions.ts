@@ -14,15 +14,15 @@ export interface Questions extends LeaderQuestions {
   metrics: { readonly argument: { readonly serviceId: string }; readonly answer: Record<string, unknown> | null }
   /** Returns the core description of a service, or null if this router does not know it. */
   description: { readonly argument: { readonly serviceId: string }; readonly answer: ServiceDescription | null }
-  /** Returns the tokens through which requests reached a service on this router. Routers of 0.1.0 return null. */
+  /** Returns the tokens through which requests reached a service on this router. */
   references: { readonly argument: { readonly serviceId: string }; readonly answer: TokenSets | null }
-  /** Returns the senders whose requests have found a service quiet. Routers of earlier releases return null. */
+  /** Returns the senders whose requests have found a service quiet. */
   'quiet-senders': { readonly argument: { readonly serviceId: string }; readonly answer: readonly QuietSender[] | null }
   /** Routers of releases without internal services return null. */
   'guards-internal': { readonly argument: null; readonly answer: true | null }
   /** Routers of releases without version addresses return null. */
   'knows-addresses': { readonly argument: null; readonly answer: true | null }
-  /** Returns this router's requests per second, averaged over a minute. Routers up to 0.4.0 return null. */
+  /** Returns this router's requests per second, averaged over a minute. */
   'request-rate': { readonly argument: null; readonly answer: number | null }
   /** Returns this router's counters, one row per service. */
   usage: { readonly argument: null; readonly answer: Readonly<Record<string, UsageRow>> }

@@ -155,7 +155,7 @@ export function serviceFailureError(runtime: ServiceRuntime, failure: ServiceFai
   }
 }
 
-/** Returns the leader's explanation. A leader of an earlier release gives less detail. */
+/** Returns the leader's explanation. */
 function explanationOf(details: ServiceFailure['details']): string {
   return [details?.cause, details?.advice].filter(text => typeof text === 'string').join(' ')
 }

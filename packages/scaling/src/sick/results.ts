@@ -14,9 +14,9 @@ export interface Outcomes {
   readonly failed: number
   /** The good answers within sessions, and late ones. They speak for their instance, but against no other. */
   readonly otherAnswers: number
-  /** The failures in `failed` that a full instance would cause too. Routers of 0.4.0 report none. */
+  /** The failures in `failed` that a full instance would cause too. */
   readonly overloads?: number | undefined
-  /** The failures that count without a comparison. For routers of 0.4.0, `failed` stands in. */
+  /** The failures that count without a comparison. */
   readonly faults?: number | undefined
 }
 

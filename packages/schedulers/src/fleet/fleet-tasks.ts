@@ -38,7 +38,7 @@ export function createFleetTasks(
       let full: string | undefined
       for (const hostId of placement.rankHosts(definition).filter(one => !avoided.includes(one))) {
         try {
-          if (!(await hosts.check(hostId, definition))?.isFull) return hostId
+          if (!(await hosts.check(hostId, definition)).isFull) return hostId
           full ??= hostId
         } catch (error) {
           refusal ??= error

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, sleep, WaiterError, WorkQueue } from '@waiter/base'
+import { type Clock, type Logger, sleep, WorkQueue } from '@waiter/base'
 import type { NotedTask } from '@waiter/services'
 import type { HostTasks } from '../tasks.ts'
 import type { HostFollower } from './host-follower.ts'
@@ -31,7 +31,7 @@ export class TaskSurvey {
   async run(adopt: (task: NotedTask) => Promise<void>): Promise<void> {
     const { followers, clock, log } = this.#options
     const work = async (hostId: string): Promise<void> => {
-      if (followers.get(hostId)?.isReachable) await Promise.all((await this.#list(hostId)).map(adopt))
+      if (followers.get(hostId)?.isReachable) await Promise.all((await this.#hosts.list(hostId)).map(adopt))
       this.#awaited.delete(hostId)
       if (this.#awaited.size === 0) this.#answered.abort()
     }
@@ -53,15 +53,5 @@ export class TaskSurvey {
   stop(): void {
     this.#stopped.abort()
     this.#answered.abort()
-  }
-
-  async #list(hostId: string): Promise<readonly NotedTask[]> {
-    try {
-      return await this.#hosts.list(hostId)
-    } catch (error) {
-      // Hosts up to 0.4.0 do not know the question.
-      if (error instanceof WaiterError && error.code === 'WTR_UNFIT_HOST') return []
-      throw error
-    }
   }
 }

@@ -12,6 +12,7 @@ t.test('a task goes to the emptiest host that can run it, and gets the refusal i
   const hostTasks = Object.assign(hosts[0]!.machine.tasks, {
     check: async (place: string) => {
       if (unfit.has(place)) throw schedulerError('WTR_NO_ACCOUNT', `no account on ${place}`)
+      return { isFull: false }
     },
   })
   const fleet = new FleetScheduler({ hostTasks })
@@ -39,11 +40,8 @@ t.test('a full host is the last choice for a task, and no choice for one that mo
 })
 
 t.test('every host is asked what it runs, also one that comes later', async t => {
-  const hosts = ['old', 'h1', 'late'].map(id => new MemoryHost(id))
-  const list = async (id: string) => {
-    if (id === 'old') throw schedulerError('WTR_UNFIT_HOST', 'Upgrade it.')
-    return [{ id, note: '' }]
-  }
+  const hosts = ['idle', 'h1', 'late'].map(id => new MemoryHost(id))
+  const list = async (id: string) => (id === 'idle' ? [] : [{ id, note: '' }])
   const fleet = new FleetScheduler({ hostTasks: Object.assign(hosts[0]!.machine.tasks, { list }) })
   t.teardown(() => fleet.stop())
   fleet.setHosts(hosts.slice(0, 2))

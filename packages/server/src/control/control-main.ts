@@ -133,13 +133,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const hostData = new HostData({ hostId, folder, show, records: dataRecords, clock: epochClock, log })
   const peek = (key: string) => member.store.peek(key)
   const fileRecords = new TemporaryFileRecords(store, peek, log)
-  const runner = openHostRunner(
-    message,
-    releases.store,
-    { store: member.store, peek },
-    { listMembers: () => member.listReleases(), listData: () => dataRecords.all() },
-    log,
-  )
+  const runner = openHostRunner(message, releases.store, { store: member.store, peek }, () => dataRecords.all(), log)
   const secrets = new SecretsReader({
     store,
     peek,

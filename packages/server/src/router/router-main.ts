@@ -231,8 +231,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
   const remote = createRemoteStore(directory, auth)
   const describeShared = async () => {
     if (message.settings['kv-config'].kind !== 'redis') return undefined
-    // A leader on 0.2.0 does not report the Redis status, so fall back to this node's control process.
-    return (await remote.describeShared?.()) ?? (await measureControl()?.catch(() => undefined))?.redis
+    return await remote.describeShared?.()
   }
   return {
     directory,

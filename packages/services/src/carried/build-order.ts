@@ -15,7 +15,7 @@ export interface BuildOrder {
   /** The secrets that the user has named for the build. They travel encrypted, and the host decrypts them. */
   readonly secrets?: SecretsRecord
   readonly memMb: number
-  /** The id of the folder's Git commit. It is no input of the build. Releases up to 0.4.0 ignore it. */
+  /** The id of the folder's Git commit. It is no input of the build. */
   readonly commit?: string
 }
 
@@ -32,7 +32,7 @@ export interface PodBuildOrder extends BuildOrder {
 export interface DockerfileOrder extends Omit<BuildOrder, 'command'> {
   /** The text of the Dockerfile. */
   readonly dockerfile: string
-  /** The build uses only layers that were cached under the same value. Releases up to 0.4.0 ignore it. */
+  /** The build uses only layers that were cached under the same value. */
   readonly rebuiltAt?: string
 }
 
@@ -61,7 +61,7 @@ export type BuildResult =
       readonly code: string
       readonly message: string
       readonly retryable: boolean
-      /** Present if the build's command has exited by itself. Releases up to 0.4.0 omit it. */
+      /** Present if the build's command has exited by itself. */
       readonly 'exit-code'?: number
     }
 

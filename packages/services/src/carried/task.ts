@@ -12,7 +12,7 @@ export interface TaskOrder {
   readonly definition: ServiceDefinition
   /** A shell command, which takes the place of `cmd`. */
   readonly command: string
-  /** Repeats `isExclusive` of the request for the host. Release steps, and routers before 0.5.0, omit it. */
+  /** Repeats `isExclusive` of the request for the host. Release steps omit it. */
   readonly isExclusive?: boolean
   readonly timeMsMax: number
   /** Without a client, the task has no input, and only the end of a long output is kept. */
@@ -29,8 +29,8 @@ export interface NotedTask {
   readonly note: string
 }
 
-/** The answer of a host that can run a task. Hosts of 0.4.0 answer null. */
-export type TaskRoom = { readonly isFull: boolean } | null
+/** The answer of a host that can run a task. */
+export type TaskRoom = { readonly isFull: boolean }
 
 /** An image and resources with which a namespace admits the pod by which a caller proves the right to create pods. */
 export interface ProofContainer {

@@ -6,9 +6,9 @@ export type LevelSource = 'stated' | 'measured' | 'refusals' | 'memory'
 
 /** What the leader has seen of the effect of more instances, and of more requests at once. */
 export interface CapacityFinding {
-  /** The requests that `auto-tune` gives one instance at once. Leaders before 0.6.0 do not report it. */
+  /** The requests that `auto-tune` gives one instance at once. */
   readonly level?: { readonly value: number; readonly source: LevelSource }
-  /** The rule of `auto-tune` that decides now, with a sentence about it. Leaders before 0.6.0 do not report it. */
+  /** The rule of `auto-tune` that decides now, with a sentence about it. */
   readonly rule?: { readonly name: string; readonly reason: string }
   /** The last growth in instances that was measured while requests waited. */
   readonly growth?: {
@@ -30,7 +30,7 @@ export interface CapacityFinding {
      * its `level`, or answers further requests with `refusals`.
      */
     readonly evidence: 'opening' | 'queue' | 'stall' | 'level' | 'refusals'
-    /** Set with a limit on each instance. Routers before 0.6.0 know only `evidence`. */
+    /** Set with a limit on each instance. */
     readonly source?: LevelSource
     /** The routes with the most waiting requests come first. Their names are users' data. */
     readonly routes: readonly string[]

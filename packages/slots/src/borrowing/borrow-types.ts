@@ -28,7 +28,7 @@ export interface NeedingRequest {
   readonly flow: number
   /** The time left until the request's queue timeout, or `Infinity` if it has none. */
   readonly leftMs: number
-  /** Absent unless the request takes turns by route and client. Routers of releases before 0.5.0 send none. */
+  /** Absent unless the request takes turns by route and client. */
   readonly standing?: (Omit<Standing, 'turnSinceMs'> & { readonly turnAgeMs: number }) | undefined
 }
 

@@ -67,7 +67,7 @@ function cpuShareOf(steps: readonly Step[]): number {
   return cpuSecs / sumOf(steps, 'busy-seconds')
 }
 
-/** On a full host, a program that only computes gets little CPU time. Leaders up to 0.3.0 send no such column. */
+/** On a full host, a program that only computes gets little CPU time. */
 function cpuWaitShareOf(steps: readonly Step[]): number {
   return (sumOf(steps, 'cpu-wait-seconds') || 0) / sumOf(steps, 'busy-seconds')
 }

@@ -11,7 +11,6 @@ const SAME_SHARE = 0.05
 const REMEDIES = {
   bottleneck:
     'More instances or slots do not help. Make requests cheaper, or speed up what the instances share, such as a database or the cores of a machine.',
-  /** A leader of 0.5.0 reports a ceiling before it has tried further instances. */
   ceiling: 'More slots do not help. Make requests cheaper, or give the application more workers.',
   stalled: 'Find out in the logs what the application waits for.',
 } as const

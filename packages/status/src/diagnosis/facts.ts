@@ -61,7 +61,7 @@ export interface TroubleFacts {
   readonly obstacle?: Fault | undefined
   /** How late the routers are with the service's requests, if that is notable. */
   readonly routerLagMs?: number | undefined
-  /** Only `auto-tune` measures it. A leader of release 0.4.0 does so without the key too, and reports no `hold`. */
+  /** Only `auto-tune` measures it. */
   readonly capacity?: CapacityFinding | undefined
   /** Absent if the service has turned `auto-tune` off, or its policy does not support the key. */
   readonly autoTune?: 'on' | 'possible' | undefined

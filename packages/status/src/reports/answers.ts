@@ -22,13 +22,13 @@ export interface StatusRow {
   /** True if the service is failing, its newest version was withdrawn, or it lacks or is losing instances. */
   readonly 'needs-attention': boolean
   readonly reason: string
-  /** True if the state is `running`, but many requests fail. Releases before 0.3.0 omit this and the next three. */
+  /** True if the state is `running`, but many requests fail. */
   readonly degraded?: boolean
   /** These three belong to the most important `Finding`, which `reason` describes. They are null if all is well. */
   readonly cause?: string | null
   readonly remedy?: string | null
   readonly command?: string | null
-  /** The required parameters that an invalid token lacks. Absent for a valid token, and in releases up to 0.4.0. */
+  /** The required parameters that an invalid token lacks. */
   readonly 'missing-parameters'?: readonly string[]
   /** The `version` parameter of the service that serves requests. Null if no instance is healthy. */
   readonly 'serving-version': string | null
@@ -135,7 +135,7 @@ export interface Deployment {
   readonly reason: string
   /** The version that gets the requests instead of the current one, if any. */
   readonly instead: string | null
-  /** Present while an update or a restart waits for the job of a single instance. Releases before 0.4.0 omit it. */
+  /** Present while an update or a restart waits for the job of a single instance. */
   readonly 'awaits-job'?: true
 }
 
@@ -154,7 +154,7 @@ export interface Explanation {
   readonly status: StatusRow
   /** The token's rollout state. Null if a service is being explained. */
   readonly deployment: Deployment | null
-  /** All causes of trouble, the most important first. Releases before 0.3.0 omit it. */
+  /** All causes of trouble, the most important first. */
   readonly findings?: readonly Finding[]
   /** The remedy of the first finding. */
   readonly advice: string | null
@@ -164,13 +164,13 @@ export interface Explanation {
   readonly decisions: readonly ExplainedDecision[]
   readonly events: readonly ExplainedEvent[]
   readonly 'cold-starts': readonly ExplainedColdStart[]
-  /** Where starts have failed lately. Releases before 0.3.0 omit it. */
+  /** Where starts have failed lately. */
   readonly 'failed-places'?: readonly ExplainedFailedPlace[]
-  /** The requests that `auto-tune` gives one instance at once, if it has such a level. Releases before 0.6.0 omit it. */
+  /** The requests that `auto-tune` gives one instance at once, if it has such a level. */
   readonly level?: { readonly requests: number; readonly source: LevelSource; readonly reason: string }
-  /** The rule of `auto-tune` that decides now, if any does. Releases before 0.6.0 omit it. */
+  /** The rule of `auto-tune` that decides now, if any does. */
   readonly rule?: { readonly name: string; readonly reason: string }
-  /** Why new requests overtake in the queue, if they do. Releases before 0.6.0 omit it. */
+  /** Why new requests overtake in the queue, if they do. */
   readonly order?: { readonly cause: NewestFirstCause; readonly reason: string }
   /** The reasons why the explanation is incomplete. */
   readonly warnings: readonly string[]
@@ -257,7 +257,6 @@ export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice'
   readonly elsewhere?: readonly string[]
   /** Healthy instances of the version. */
   readonly instances: number
-  /** Absent if the leader runs a release before 0.4.0. */
   readonly symptom?: Symptom | null | undefined
   /** The user whose service the report is about, if `for-owner` has chosen another one than the caller. */
   readonly 'started-for'?: string | undefined

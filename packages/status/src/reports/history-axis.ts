@@ -39,7 +39,7 @@ export interface HistoryQuery {
   readonly period: HistoryPeriod
   readonly tokens?: readonly string[] | undefined
   readonly serviceId?: string | undefined
-  /** Who asks. Users take turns. Releases before 0.4.0 leave it out. */
+  /** Who asks. Users take turns. */
   readonly user?: string | undefined
 }
 

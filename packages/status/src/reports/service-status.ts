@@ -36,11 +36,10 @@ export interface ServiceStatus {
   /** The reason of the most important trouble, or a plain sentence if there is none. */
   readonly reason: string
   readonly needsAttention: boolean
-  /** Absent if the leader runs a release before 0.4.0. */
   readonly symptom?: Symptom | null | undefined
   /** The only port on which a starting process listens, if that is not `$PORT0`. */
   readonly otherPort?: number | undefined
-  /** Present while the service has trouble. Leaders of earlier releases omit it. */
+  /** Present while the service has trouble. */
   readonly facts?: TroubleFacts | undefined
   /** The other users whose variables the service has. Present only if `facts` names routes, to decide who sees them. */
   readonly envOwners?: readonly string[] | undefined
@@ -103,15 +102,14 @@ export interface ServiceHistory {
 export interface ServiceDetails extends ServiceHistory {
   readonly status: ServiceStatus
   readonly instances: readonly Timed<ExplainedInstance>[]
-  /** Leaders of earlier releases omit it. */
   readonly failedPlaces?: readonly Timed<ExplainedFailedPlace>[]
-  /** Present if `auto-tune` has a level. With `affinity`, it limits no requests. Releases before 0.6.0 omit it. */
+  /** Present if `auto-tune` has a level. With `affinity`, it limits no requests. */
   readonly level?: NonNullable<CapacityFinding['level']> & { readonly hasAffinity?: boolean }
-  /** Present while a rule of `auto-tune` decides. Releases before 0.6.0 omit it. */
+  /** Present while a rule of `auto-tune` decides. */
   readonly rule?: CapacityFinding['rule']
-  /** Present while new requests may overtake in the queue. Releases before 0.6.0 omit it. */
+  /** Present while new requests may overtake in the queue. */
   readonly newestFirst?: NewestFirstCause
-  /** Present for a superseded version. Whatever runs on it ends at `endsAtMs`. Releases before 0.4.0 omit it. */
+  /** Present for a superseded version. Whatever runs on it ends at `endsAtMs`. */
   readonly remains?:
     | { readonly endsAtMs: Millis; readonly sessions?: { readonly instances: number; readonly idleSecs: number } }
     | undefined

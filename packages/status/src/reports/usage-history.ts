@@ -70,6 +70,6 @@ export interface UsageHistory {
   readonly totals: { readonly [Name in keyof HistoryColumns]: number | null }
   /** The deployments within the period, oldest first. Only the history of a token has any. */
   readonly deployments: readonly DeploymentMark[]
-  /** The reasons why the history is incomplete. With a leader of an earlier release, all values are null. */
+  /** The reasons why the history is incomplete. */
   readonly warnings: readonly string[]
 }

@@ -10,14 +10,7 @@ import type { Logger } from '@waiter/base'
 import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/host-applications'
 import type { HostReleases, ReleaseRecord } from '@waiter/releases'
 import { schedulerError } from '@waiter/schedulers'
-import {
-  CONFIG_TOKEN_VARIABLE,
-  type DataRecord,
-  findMemberLacking,
-  type MemberRelease,
-  type ServiceDefinition,
-  STORE_PREFIXES,
-} from '@waiter/services'
+import { CONFIG_TOKEN_VARIABLE, type DataRecord, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import { toServicesConfig } from '../../config/services-config.ts'
 import type { ControlStart } from '../../process/messages.ts'
 import { openSecretSealer } from '../../secret-sealer.ts'
@@ -30,7 +23,7 @@ export function openHostRunner(
   message: ControlStart,
   releases: HostReleases,
   records: StoreWithCopy,
-  { listMembers, listData }: { listMembers(): readonly MemberRelease[]; listData(): readonly DataRecord[] },
+  listData: () => readonly DataRecord[],
   log: Logger,
 ): ReleaseRunner {
   const settings = message.settings['scheduler-config'].process
@@ -48,7 +41,6 @@ export function openHostRunner(
     listServing: token => listServingReleases(records, token, config, Date.now()),
     readPreference: (token, confirms) => readPreference(records, token, confirms, config, Date.now()),
     listFormerData: () => listData().flatMap(({ token, name }) => (readFormerName(token) === undefined ? [] : name)),
-    hasEarlierHosts: () => findMemberLacking(listMembers(), '0.5.0') !== undefined,
     secretSealer: openSecretSealer(message),
     findIdentity: createFindIdentity(message),
     buildMsMax: settings['build-timeout-secs'] * 1000,

@@ -60,7 +60,6 @@ export interface HostDiskCalls {
   drop(collected: readonly string[]): Promise<void>
   /** Removes all files of the ended instances of a token or service, except output, and what it has set aside. @returns how many had files */
   discard(name: string): Promise<number>
-  /** Releases before 0.6.0 lack this call. */
   findNodes(): Promise<HostNodes>
 }
 

@@ -23,8 +23,6 @@ export type ReleaseRunnerOptions = Pick<ReleaseHost, Needed> &
   Partial<Omit<ReleaseHost, 'directories' | 'signal' | 'sweep'>> & {
     /** The directory of the host's scheduler. */
     readonly dataDir: string
-    /** Whether the cluster has a host of a release before 0.5.0. */
-    readonly hasEarlierHosts?: () => boolean
     /** Measures the disk. Tests replace it. */
     readonly measureDisk?: MeasureDisk
   }
@@ -42,14 +40,9 @@ export interface ReleaseRunner {
 }
 
 /** Opens the host's release directories, and cleans up in the background what a crash has left there. */
-export function openReleaseRunner({
-  dataDir,
-  measureDisk,
-  hasEarlierHosts,
-  ...options
-}: ReleaseRunnerOptions): ReleaseRunner {
+export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseRunnerOptions): ReleaseRunner {
   const { clock = schedulerClock, log = silentLogger, releases, findRecord } = options
-  const directories = new ReleaseDirectories(dataDir, log, () => clock.wallMs(), measureDisk, hasEarlierHosts)
+  const directories = new ReleaseDirectories(dataDir, log, () => clock.wallMs(), measureDisk)
   const closing = new AbortController()
   let recorded: ReadonlyMap<ReleaseId, unknown> | undefined
   // The list of records may be older than a directory, so only the store can confirm that a release is deleted.

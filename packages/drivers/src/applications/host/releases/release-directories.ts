@@ -49,16 +49,10 @@ export class ReleaseDirectories {
   readonly #wallMs: () => number
 
   /** @param dataDir the directory of the host's scheduler */
-  constructor(
-    dataDir: string,
-    log: Logger,
-    wallMs: () => number,
-    measureDisk?: MeasureDisk,
-    hasEarlierHosts: () => boolean = () => false,
-  ) {
+  constructor(dataDir: string, log: Logger, wallMs: () => number, measureDisk?: MeasureDisk) {
     makePassable(join(dataDir, 'releases'))
     this.root = realpathSync(join(dataDir, 'releases'))
-    this.folders = new ReleaseFolders(this.root, new DotlessFolder(dataDir, log), hasEarlierHosts)
+    this.folders = new ReleaseFolders(this.root, new DotlessFolder(dataDir, log))
     this.signposts = new Signposts(this.root, () => this.folders.list())
     this.claims = new Claims(this.root, log)
     this.disk = new DiskGuard(this.root, measureDisk)

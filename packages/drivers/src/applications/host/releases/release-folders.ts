@@ -10,15 +10,12 @@ import type { DotlessFolder } from '../../../process/dotless/dotless-folder.ts'
 export class ReleaseFolders {
   readonly #inner: string
   readonly #dotless: DotlessFolder
-  readonly #hasEarlierHosts: () => boolean
   /** It is remembered while it exists, so that a passing error cannot hide the directories in it. */
   #outer: string | undefined
 
-  /** @param hasEarlierHosts whether a host before 0.5.0 is a member, which could not run a build from the other folder */
-  constructor(inner: string, dotless: DotlessFolder, hasEarlierHosts: () => boolean) {
+  constructor(inner: string, dotless: DotlessFolder) {
     this.#inner = inner
     this.#dotless = dotless
-    this.#hasEarlierHosts = hasEarlierHosts
   }
 
   /** Lists the folders, first the one for new directories. */
@@ -26,7 +23,7 @@ export class ReleaseFolders {
     if (this.#outer === undefined || !existsSync(this.#outer)) this.#outer = this.#provideOuter()
     const outer = this.#outer
     if (outer === undefined) return [this.#inner]
-    return this.#hasEarlierHosts() ? [this.#inner, outer] : [outer, this.#inner]
+    return [outer, this.#inner]
   }
 
   listNames(): readonly string[] {

@@ -1,11 +1,12 @@
-import { existsSync, lstatSync, unlinkSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { RELEASE_LINE_MARK, releaseStepOf } from '@waiter/applications'
 import { type ServiceId, WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { BUILT_IMAGE, RELEASE_LINE_FILES, type ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, type ServiceDefinition } from '@waiter/services'
 import { overlaps } from '@waiter/services/data'
+import { unlinkLineFiles } from '../../../migrations/line-files.ts'
 import type { PendingStart, StartAdditions, StartStep } from '../../../process/start-steps.ts'
 import { takeFromPinned } from '../aside/pinned-files.ts'
 import { listNoted } from '../kept/kept-layout.ts'
@@ -142,7 +143,7 @@ export class UnpackStep implements StartStep {
     return file === undefined
   }
 
-  /** A leader of 0.3.0 collects the files of steps. A line in `cmd` makes them again, so it can do without them. */
+  /** A leader of 0.3.0 may have collected the files of a step. A line in `cmd` makes them again, so it can do without them. */
   async #findFiles(definition: ServiceDefinition): Promise<ReleaseId | undefined> {
     const files = await this.#host.findStepFiles?.(definition)
     if (files === undefined || !releaseStepOf(definition.core)?.isOnEachHost) return files
@@ -162,12 +163,6 @@ export class UnpackStep implements StartStep {
     if (misfit !== undefined) throw new WaiterError(misfit, { code: 'WTR_UNFIT_HOST', status: 503 })
     return name
   }
-}
-
-/** Removes the links by which 0.4.0 has shared these files between releases. A line that they have skipped then runs. */
-function unlinkLineFiles(directory: string): void {
-  for (const path of RELEASE_LINE_FILES.map(name => join(directory, name)))
-    if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) unlinkSync(path)
 }
 
 /** Reads a release's record before a host accepts a service. Returns undefined also if the store is slow or fails. */

@@ -327,7 +327,7 @@ export const StopBuildResponse: MessageFns<StopBuildResponse> = {
   },
 };
 
-/** Builds releases on a host. Every control process serves it, except those of 0.2.0 and earlier. */
+/** Builds releases on a host. Every control process serves it. */
 export type BuildServiceService = typeof BuildServiceService;
 export const BuildServiceService = {
   /**
@@ -343,7 +343,7 @@ export const BuildServiceService = {
     responseSerialize: (value: BuildResponse): Buffer => Buffer.from(BuildResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): BuildResponse => BuildResponse.decode(value),
   },
-  /** Lists the builds that run or wait in this process. Releases before 0.4.0 lack this call and the next. */
+  /** Lists the builds that run or wait in this process. */
   listBuilds: {
     path: "/waiter.v1.BuildService/ListBuilds" as const,
     requestStream: false as const,
@@ -371,7 +371,7 @@ export interface BuildServiceServer extends UntypedServiceImplementation {
    * one is the result. After an error before the first event, the caller may try another host.
    */
   build: handleServerStreamingCall<BuildRequest, BuildResponse>;
-  /** Lists the builds that run or wait in this process. Releases before 0.4.0 lack this call and the next. */
+  /** Lists the builds that run or wait in this process. */
   listBuilds: handleUnaryCall<ListBuildsRequest, ListBuildsResponse>;
   /** Begins to stop a build. An id that this process does not know is ignored. */
   stopBuild: handleUnaryCall<StopBuildRequest, StopBuildResponse>;
@@ -388,7 +388,7 @@ export interface BuildServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<BuildResponse>;
-  /** Lists the builds that run or wait in this process. Releases before 0.4.0 lack this call and the next. */
+  /** Lists the builds that run or wait in this process. */
   listBuilds(
     request: ListBuildsRequest,
     callback: (error: ServiceError | null, response: ListBuildsResponse) => void,

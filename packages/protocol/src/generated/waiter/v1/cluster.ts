@@ -58,7 +58,7 @@ export interface WatchLeaderResponse {
   /** All control nodes, as of this version of the list; 0: not known yet. */
   members: MemberAddress[];
   membersVersion: number;
-  /** This node's wall clock. A node that gives it sends another message when that clock is set. Absent up to 0.3.0. */
+  /** This node's wall clock. A node that gives it sends another message when that clock is set. */
   wallMs?: number | undefined;
 }
 
@@ -150,7 +150,7 @@ export interface Caller {
   release: string;
   /** Name of the cluster. */
   cluster: string;
-  /** `kv-config.kind`. Earlier releases send none, which means `raft`. */
+  /** `kv-config.kind`. */
   tokenStore?: string | undefined;
 }
 
@@ -1960,7 +1960,7 @@ export const ClusterServiceService = {
     responseSerialize: (value: LeaveResponse): Buffer => Buffer.from(LeaveResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): LeaveResponse => LeaveResponse.decode(value),
   },
-  /** What this control process has measured, for Prometheus. Earlier releases do not know it. */
+  /** What this control process has measured, for Prometheus. */
   measureControl: {
     path: "/waiter.v1.ClusterService/MeasureControl" as const,
     requestStream: false as const,
@@ -1972,7 +1972,7 @@ export const ClusterServiceService = {
       Buffer.from(MeasureControlResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): MeasureControlResponse => MeasureControlResponse.decode(value),
   },
-  /** Which of these routers' processes have ended, as far as this node can see. Releases before 0.6.0 lack this call. */
+  /** Which of these routers' processes have ended, as far as this node can see. */
   findEndedProcesses: {
     path: "/waiter.v1.ClusterService/FindEndedProcesses" as const,
     requestStream: false as const,
@@ -2001,9 +2001,9 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   announce: handleUnaryCall<AnnounceRequest, AnnounceResponse>;
   /** Marks control nodes for removal. Only the leader accepts it, and removes them later. */
   leave: handleUnaryCall<LeaveRequest, LeaveResponse>;
-  /** What this control process has measured, for Prometheus. Earlier releases do not know it. */
+  /** What this control process has measured, for Prometheus. */
   measureControl: handleUnaryCall<MeasureControlRequest, MeasureControlResponse>;
-  /** Which of these routers' processes have ended, as far as this node can see. Releases before 0.6.0 lack this call. */
+  /** Which of these routers' processes have ended, as far as this node can see. */
   findEndedProcesses: handleUnaryCall<FindEndedProcessesRequest, FindEndedProcessesResponse>;
 }
 
@@ -2108,7 +2108,7 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: LeaveResponse) => void,
   ): ClientUnaryCall;
-  /** What this control process has measured, for Prometheus. Earlier releases do not know it. */
+  /** What this control process has measured, for Prometheus. */
   measureControl(
     request: MeasureControlRequest,
     callback: (error: ServiceError | null, response: MeasureControlResponse) => void,
@@ -2124,7 +2124,7 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: MeasureControlResponse) => void,
   ): ClientUnaryCall;
-  /** Which of these routers' processes have ended, as far as this node can see. Releases before 0.6.0 lack this call. */
+  /** Which of these routers' processes have ended, as far as this node can see. */
   findEndedProcesses(
     request: FindEndedProcessesRequest,
     callback: (error: ServiceError | null, response: FindEndedProcessesResponse) => void,

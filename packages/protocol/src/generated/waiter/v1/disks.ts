@@ -146,7 +146,7 @@ export const CallDiskResponse: MessageFns<CallDiskResponse> = {
   },
 };
 
-/** Shows and frees the disk space of a host. Releases before 0.4.0 lack this service. */
+/** Shows and frees the disk space of a host. */
 export type DiskServiceService = typeof DiskServiceService;
 export const DiskServiceService = {
   /** Calls a method of HostDiskCalls (packages/services). */

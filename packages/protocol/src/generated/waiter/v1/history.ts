@@ -450,7 +450,7 @@ export const RemoveHistoryFilesResponse: MessageFns<RemoveHistoryFilesResponse> 
   },
 };
 
-/** The history files of one host, as the leader reads and writes them. Releases before 0.3.0 lack this service. */
+/** The history files of one host, as the leader reads and writes them. */
 export type HistoryServiceService = typeof HistoryServiceService;
 export const HistoryServiceService = {
   listHistoryFiles: {

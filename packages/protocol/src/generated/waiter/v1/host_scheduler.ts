@@ -124,7 +124,7 @@ export interface KillHostedResponse {
 export interface DeleteHostedRequest {
   order: HostOrder | undefined;
   serviceId: string;
-  /** Why its instances stop. Release 0.1.0 leaves it empty. */
+  /** Why its instances stop. */
   reason: string;
 }
 
@@ -183,7 +183,7 @@ export interface HostedUsage {
   cpuMs: number;
   memMbMs: number;
   peakMemMb: number;
-  /** The time that threads waited for a core. Hosts up to 0.3.0 do not send it. */
+  /** The time that threads waited for a core. */
   cpuWaitMs?: number | undefined;
 }
 
@@ -2230,7 +2230,7 @@ export const HostSchedulerServiceService = {
       Buffer.from(CreateHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateHostedResponse => CreateHostedResponse.decode(value),
   },
-  /** Downloads and unpacks a service's code, and starts nothing. Hosts of earlier releases do not know it. */
+  /** Downloads and unpacks a service's code, and starts nothing. */
   prefetchHosted: {
     path: "/waiter.v1.HostSchedulerService/PrefetchHosted" as const,
     requestStream: false as const,
@@ -2252,7 +2252,7 @@ export const HostSchedulerServiceService = {
     responseSerialize: (value: ScaleHostedResponse): Buffer => Buffer.from(ScaleHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ScaleHostedResponse => ScaleHostedResponse.decode(value),
   },
-  /** Lowers the requested number, but not below the number that runs. Hosts of earlier releases do not know it. */
+  /** Lowers the requested number, but not below the number that runs. */
   lowerHosted: {
     path: "/waiter.v1.HostSchedulerService/LowerHosted" as const,
     requestStream: false as const,
@@ -2294,7 +2294,7 @@ export const HostSchedulerServiceService = {
       Buffer.from(UpdateHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): UpdateHostedResponse => UpdateHostedResponse.decode(value),
   },
-  /** Puts an instance on standby, or returns it to service. Hosts of earlier releases do not know it. */
+  /** Puts an instance on standby, or returns it to service. */
   setHostedStandby: {
     path: "/waiter.v1.HostSchedulerService/SetHostedStandby" as const,
     requestStream: false as const,
@@ -2317,7 +2317,7 @@ export const HostSchedulerServiceService = {
       Buffer.from(NoteHostedUseResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): NoteHostedUseResponse => NoteHostedUseResponse.decode(value),
   },
-  /** Returns the memory and CPU time used since the previous call. Hosts of earlier releases do not know it. */
+  /** Returns the memory and CPU time used since the previous call. */
   takeHostedUsage: {
     path: "/waiter.v1.HostSchedulerService/TakeHostedUsage" as const,
     requestStream: false as const,
@@ -2352,7 +2352,7 @@ export const HostSchedulerServiceService = {
       Buffer.from(ReadHostedLogResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadHostedLogResponse => ReadHostedLogResponse.decode(value),
   },
-  /** Reads the host's archive of output. Hosts of earlier releases do not know it. */
+  /** Reads the host's archive of output. */
   readHostedOutput: {
     path: "/waiter.v1.HostSchedulerService/ReadHostedOutput" as const,
     requestStream: false as const,
@@ -2374,11 +2374,11 @@ export interface HostSchedulerServiceServer extends UntypedServiceImplementation
   watchHost: handleServerStreamingCall<WatchHostRequest, WatchHostResponse>;
   /** Makes a service known and requests instances. A known one is left alone. */
   createHosted: handleUnaryCall<CreateHostedRequest, CreateHostedResponse>;
-  /** Downloads and unpacks a service's code, and starts nothing. Hosts of earlier releases do not know it. */
+  /** Downloads and unpacks a service's code, and starts nothing. */
   prefetchHosted: handleUnaryCall<PrefetchHostedRequest, PrefetchHostedResponse>;
   /** Raises the requested number of instances. */
   scaleHosted: handleUnaryCall<ScaleHostedRequest, ScaleHostedResponse>;
-  /** Lowers the requested number, but not below the number that runs. Hosts of earlier releases do not know it. */
+  /** Lowers the requested number, but not below the number that runs. */
   lowerHosted: handleUnaryCall<LowerHostedRequest, LowerHostedResponse>;
   /** Stops one instance and requests one less. Answers when nothing of it runs any more. */
   killHosted: handleUnaryCall<KillHostedRequest, KillHostedResponse>;
@@ -2386,17 +2386,17 @@ export interface HostSchedulerServiceServer extends UntypedServiceImplementation
   deleteHosted: handleUnaryCall<DeleteHostedRequest, DeleteHostedResponse>;
   /** Overrides of a service changed. */
   updateHosted: handleUnaryCall<UpdateHostedRequest, UpdateHostedResponse>;
-  /** Puts an instance on standby, or returns it to service. Hosts of earlier releases do not know it. */
+  /** Puts an instance on standby, or returns it to service. */
   setHostedStandby: handleUnaryCall<SetHostedStandbyRequest, SetHostedStandbyResponse>;
   /** These services get requests. The leader repeats this call while they do. */
   noteHostedUse: handleUnaryCall<NoteHostedUseRequest, NoteHostedUseResponse>;
-  /** Returns the memory and CPU time used since the previous call. Hosts of earlier releases do not know it. */
+  /** Returns the memory and CPU time used since the previous call. */
   takeHostedUsage: handleUnaryCall<TakeHostedUsageRequest, TakeHostedUsageResponse>;
   /** Lists files of an instance's working directory. */
   listHostedLogs: handleUnaryCall<ListHostedLogsRequest, ListHostedLogsResponse>;
   /** Reads a piece of a file there. */
   readHostedLog: handleUnaryCall<ReadHostedLogRequest, ReadHostedLogResponse>;
-  /** Reads the host's archive of output. Hosts of earlier releases do not know it. */
+  /** Reads the host's archive of output. */
   readHostedOutput: handleUnaryCall<ReadHostedOutputRequest, ReadHostedOutputResponse>;
 }
 
@@ -2427,7 +2427,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CreateHostedResponse) => void,
   ): ClientUnaryCall;
-  /** Downloads and unpacks a service's code, and starts nothing. Hosts of earlier releases do not know it. */
+  /** Downloads and unpacks a service's code, and starts nothing. */
   prefetchHosted(
     request: PrefetchHostedRequest,
     callback: (error: ServiceError | null, response: PrefetchHostedResponse) => void,
@@ -2459,7 +2459,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ScaleHostedResponse) => void,
   ): ClientUnaryCall;
-  /** Lowers the requested number, but not below the number that runs. Hosts of earlier releases do not know it. */
+  /** Lowers the requested number, but not below the number that runs. */
   lowerHosted(
     request: LowerHostedRequest,
     callback: (error: ServiceError | null, response: LowerHostedResponse) => void,
@@ -2523,7 +2523,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: UpdateHostedResponse) => void,
   ): ClientUnaryCall;
-  /** Puts an instance on standby, or returns it to service. Hosts of earlier releases do not know it. */
+  /** Puts an instance on standby, or returns it to service. */
   setHostedStandby(
     request: SetHostedStandbyRequest,
     callback: (error: ServiceError | null, response: SetHostedStandbyResponse) => void,
@@ -2555,7 +2555,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: NoteHostedUseResponse) => void,
   ): ClientUnaryCall;
-  /** Returns the memory and CPU time used since the previous call. Hosts of earlier releases do not know it. */
+  /** Returns the memory and CPU time used since the previous call. */
   takeHostedUsage(
     request: TakeHostedUsageRequest,
     callback: (error: ServiceError | null, response: TakeHostedUsageResponse) => void,
@@ -2603,7 +2603,7 @@ export interface HostSchedulerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadHostedLogResponse) => void,
   ): ClientUnaryCall;
-  /** Reads the host's archive of output. Hosts of earlier releases do not know it. */
+  /** Reads the host's archive of output. */
   readHostedOutput(
     request: ReadHostedOutputRequest,
     callback: (error: ServiceError | null, response: ReadHostedOutputResponse) => void,

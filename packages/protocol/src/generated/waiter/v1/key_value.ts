@@ -112,7 +112,7 @@ export interface WatchRequest {
   takesBatches: boolean;
   /** The digests of the entries that the caller has, one for each bucket of keys (`Digests` of `@waiter/store`). */
   known: number[];
-  /** The caller understands `WatchResponse.block`. Releases up to 0.4.0 ignore this. */
+  /** The caller understands `WatchResponse.block`. */
   takesBlocks: boolean;
 }
 
@@ -1536,7 +1536,7 @@ export const KeyValueServiceService = {
     responseSerialize: (value: WatchResponse): Buffer => Buffer.from(WatchResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchResponse => WatchResponse.decode(value),
   },
-  /** The state of Redis, if the tokens are there. Release 0.2.0 lacks this and the next call. */
+  /** The state of Redis, if the tokens are there. */
   describeShared: {
     path: "/waiter.v1.KeyValueService/DescribeShared" as const,
     requestStream: false as const,
@@ -1571,7 +1571,7 @@ export interface KeyValueServiceServer extends UntypedServiceImplementation {
   list: handleServerStreamingCall<ListRequest, ListResponse>;
   /** Present entries, then `synced`, then changes as they happen. */
   watch: handleServerStreamingCall<WatchRequest, WatchResponse>;
-  /** The state of Redis, if the tokens are there. Release 0.2.0 lacks this and the next call. */
+  /** The state of Redis, if the tokens are there. */
   describeShared: handleUnaryCall<DescribeSharedRequest, DescribeSharedResponse>;
   /** Ends a loss of tokens in Redis. */
   recoverShared: handleUnaryCall<RecoverSharedRequest, RecoverSharedResponse>;
@@ -1646,7 +1646,7 @@ export interface KeyValueServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchResponse>;
-  /** The state of Redis, if the tokens are there. Release 0.2.0 lacks this and the next call. */
+  /** The state of Redis, if the tokens are there. */
   describeShared(
     request: DescribeSharedRequest,
     callback: (error: ServiceError | null, response: DescribeSharedResponse) => void,

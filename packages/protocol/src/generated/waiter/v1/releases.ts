@@ -721,7 +721,7 @@ export const ListHeldResponse: MessageFns<ListHeldResponse> = {
   },
 };
 
-/** The archives of deployed code. Every control process serves it. Releases 0.1.0 and 0.2.0 lack it. */
+/** The archives of deployed code. Every control process serves it. */
 export type ReleaseServiceService = typeof ReleaseServiceService;
 export const ReleaseServiceService = {
   /** Checks an archive, copies it to a majority of the voters, and writes its record. */

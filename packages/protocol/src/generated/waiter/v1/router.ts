@@ -10,26 +10,16 @@ import {
   type ClientDuplexStream,
   type ClientOptions,
   type ClientReadableStream,
-  type ClientUnaryCall,
   type handleBidiStreamingCall,
   type handleServerStreamingCall,
-  type handleUnaryCall,
   makeGenericClientConstructor,
   type Metadata,
-  type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 
 export const protobufPackage = "waiter.v1";
 
 export const protobufFileName = "waiter/v1/router.proto";
-
-export interface MeasureRequest {
-}
-
-export interface MeasureResponse {
-  families: MetricFamily[];
-}
 
 export interface MeasureInPiecesRequest {
 }
@@ -70,7 +60,7 @@ export interface SlotNeed {
   waiting: WaitingRequest[];
   /** The requests belong to sessions of this instance, and replace the previous need for it. Empty: any instance will do. */
   pinnedTo: string;
-  /** No leader has told the borrower who lends, so it wants a `Referral`. Routers of releases before 0.6.0 ignore it. */
+  /** No leader has told the borrower who lends, so it wants a `Referral`. */
   isGuess?: boolean | undefined;
 }
 
@@ -82,7 +72,7 @@ export interface WaitingRequest {
   flow: number;
   /** The time until the request's deadline. 0 if it has none. */
   leftMs: number;
-  /** Absent unless the request takes turns by route and client. Routers of releases before 0.5.0 ignore it. */
+  /** Absent unless the request takes turns by route and client. */
   standing: RequestStanding | undefined;
 }
 
@@ -92,7 +82,6 @@ export interface RequestStanding {
   routeCrowd: number;
   clientCrowd: number;
   turnAgeMs: number;
-  /** Routers of releases before 0.6.0 send 0, which means that the client is not known. */
   client: number;
 }
 
@@ -131,87 +120,6 @@ export interface SlotGrant {
   /** The slot answers a need with `pinned_to`. */
   isPinned: boolean;
 }
-
-function createBaseMeasureRequest(): MeasureRequest {
-  return {};
-}
-
-export const MeasureRequest: MessageFns<MeasureRequest> = {
-  encode(_: MeasureRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): MeasureRequest {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseMeasureRequest();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-};
-
-function createBaseMeasureResponse(): MeasureResponse {
-  return { families: [] };
-}
-
-export const MeasureResponse: MessageFns<MeasureResponse> = {
-  encode(message: MeasureResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    for (const v of message.families) {
-      MetricFamily.encode(v!, writer.uint32(10).fork()).join();
-    }
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): MeasureResponse {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseMeasureResponse();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.families.push(MetricFamily.decode(reader, reader.uint32()));
-            continue;
-          }
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-};
 
 function createBaseMeasureInPiecesRequest(): MeasureInPiecesRequest {
   return {};
@@ -1162,17 +1070,10 @@ export const RouterServiceService = {
     responseSerialize: (value: BorrowResponse): Buffer => Buffer.from(BorrowResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): BorrowResponse => BorrowResponse.decode(value),
   },
-  /** Returns the router's metrics. The worker that is scraped collects them from the other workers of its node. */
-  measure: {
-    path: "/waiter.v1.RouterService/Measure" as const,
-    requestStream: false as const,
-    responseStream: false as const,
-    requestSerialize: (value: MeasureRequest): Buffer => Buffer.from(MeasureRequest.encode(value).finish()),
-    requestDeserialize: (value: Buffer): MeasureRequest => MeasureRequest.decode(value),
-    responseSerialize: (value: MeasureResponse): Buffer => Buffer.from(MeasureResponse.encode(value).finish()),
-    responseDeserialize: (value: Buffer): MeasureResponse => MeasureResponse.decode(value),
-  },
-  /** The same in pieces, so that requests get their turn in between. */
+  /**
+   * Returns the router's metrics. The worker that is scraped collects them from the other workers of its node.
+   * They come in pieces, so that requests get their turn in between.
+   */
   measureInPieces: {
     path: "/waiter.v1.RouterService/MeasureInPieces" as const,
     requestStream: false as const,
@@ -1192,9 +1093,10 @@ export interface RouterServiceServer extends UntypedServiceImplementation {
    * without `goodbye` is broken: what was lent stays lent until the borrower comes again, or is dead.
    */
   borrow: handleBidiStreamingCall<BorrowRequest, BorrowResponse>;
-  /** Returns the router's metrics. The worker that is scraped collects them from the other workers of its node. */
-  measure: handleUnaryCall<MeasureRequest, MeasureResponse>;
-  /** The same in pieces, so that requests get their turn in between. */
+  /**
+   * Returns the router's metrics. The worker that is scraped collects them from the other workers of its node.
+   * They come in pieces, so that requests get their turn in between.
+   */
   measureInPieces: handleServerStreamingCall<MeasureInPiecesRequest, MeasureInPiecesResponse>;
 }
 
@@ -1206,23 +1108,10 @@ export interface RouterServiceClient extends Client {
   borrow(): ClientDuplexStream<BorrowRequest, BorrowResponse>;
   borrow(options: Partial<CallOptions>): ClientDuplexStream<BorrowRequest, BorrowResponse>;
   borrow(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<BorrowRequest, BorrowResponse>;
-  /** Returns the router's metrics. The worker that is scraped collects them from the other workers of its node. */
-  measure(
-    request: MeasureRequest,
-    callback: (error: ServiceError | null, response: MeasureResponse) => void,
-  ): ClientUnaryCall;
-  measure(
-    request: MeasureRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: MeasureResponse) => void,
-  ): ClientUnaryCall;
-  measure(
-    request: MeasureRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: MeasureResponse) => void,
-  ): ClientUnaryCall;
-  /** The same in pieces, so that requests get their turn in between. */
+  /**
+   * Returns the router's metrics. The worker that is scraped collects them from the other workers of its node.
+   * They come in pieces, so that requests get their turn in between.
+   */
   measureInPieces(
     request: MeasureInPiecesRequest,
     options?: Partial<CallOptions>,

@@ -146,7 +146,7 @@ export const CallTaskResponse: MessageFns<CallTaskResponse> = {
   },
 };
 
-/** Runs commands to their end on a host. Every control process serves it, from release 0.4.0 on. */
+/** Runs commands to their end on a host. Every control process serves it. */
 export type TaskServiceService = typeof TaskServiceService;
 export const TaskServiceService = {
   /** Calls a method of HostTasks (packages/schedulers). Any control process of the host gives the same answer. */
