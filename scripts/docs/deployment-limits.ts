@@ -21,6 +21,7 @@ import { AGE_MS_MAX as CHECKPOINT_MS_MAX } from '../../packages/schedulers/src/c
 import { FAILED_PLACES_MAX } from '../../packages/schedulers/src/failed-places.ts'
 import { ENTRIES_MAX as ACCESS_ENTRIES_MAX } from '../../packages/server/src/config/kubernetes-access-schema.ts'
 import { SENTINELS_MAX } from '../../packages/server/src/config/kv-schema.ts'
+import { NODE_WAIT_SECS, QUOTA_WAIT_SECS } from '../../packages/server/src/config/platforms.ts'
 import { ORDER_MS_MAX } from '../../packages/server/src/reload/launcher-process.ts'
 import { PATH_BYTES_MAX } from '../../packages/server/src/reload/reload-socket.ts'
 import { ANSWER_BYTES_MAX as CHALLENGE_BYTES_MAX } from '../../packages/server/src/tls/acme-challenges.ts'
@@ -74,12 +75,8 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['Kubernetes: definition of a service, as JSON', bytes(REPLICA_SET_BYTES_MAX), UNSUPPORTED, FIXED],
-      [
-        'Kubernetes: wait for a node or for quota',
-        duration(numberOf(CAPACITY_WAIT) * 1_000),
-        'waiting requests fail',
-        linkTo(CAPACITY_WAIT),
-      ],
+      ['Kubernetes: wait for a node', duration(NODE_WAIT_SECS * 1_000), 'requests fail at once', linkTo(CAPACITY_WAIT)],
+      ['Kubernetes: wait for quota', duration(QUOTA_WAIT_SECS * 1_000), 'requests fail at once', linkTo(CAPACITY_WAIT)],
       ['Kubernetes: WaiterToken objects in one namespace', count(OBJECTS_PER_NAMESPACE_MAX), IGNORED_OBJECTS, FIXED],
       ['Kubernetes: WaiterToken objects in all namespaces', count(OBJECTS_MAX), IGNORED_OBJECTS, FIXED],
       ['Kubernetes: namespaces chosen by a label', count(SELECTED_NAMESPACES_MAX), 'further ones are ignored', FIXED],

@@ -50,8 +50,10 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly accessSource?: AccessSource | undefined
   /** The configuration that defines profiles (named sets of service defaults). If absent, there are no profiles. */
   readonly servicesConfig?: ServicesConfig
-  /** How long a service may wait for a node or for quota before a deployment error is reported. Defaults to 0. */
+  /** How long a service may wait for quota or for a volume before a deployment error is reported. Defaults to 0. */
   readonly capacityWaitMs?: number
+  /** The same for a node, which the cluster may add. Defaults to `capacityWaitMs`. */
+  readonly nodeWaitMs?: number
   /** True if standby has a budget. New pods are then created so that a resize frees their whole reservation. */
   readonly hasStandby?: boolean
   /** The leader's term, and the Raft group that elected it. */
@@ -92,6 +94,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     access = [],
     objectNamespaces = [],
     capacityWaitMs = 0,
+    nodeWaitMs = capacityWaitMs,
   } = options
   // This fails again and again without a kubeconfig, so nothing may listen to the signal before.
   const connection = await openConnection(options)
@@ -125,6 +128,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     ...common,
     inventory,
     capacityWaitMs,
+    nodeWaitMs,
     platform,
     hooks: { onHealthy: wakeUpkeep, onGivenUp },
     onPod: pod => lastOutput.notePod(pod),

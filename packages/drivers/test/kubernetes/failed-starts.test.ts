@@ -80,7 +80,7 @@ t.test('a pod that no node takes gets advice on the parameter that is responsibl
   const selector = "2 node(s) didn't match Pod's node affinity/selector"
   const taint = '1 node(s) had untolerated taint {a: b}'
   const cases: [message: string, advice: RegExp][] = [
-    [selector, /^Make node-selector.*labels\)\. If/],
+    [selector, /^Make node-selector.*labels\)\.$/],
     [`${taint}, ${selector}`, /^Make node-selector.*tolerations/],
     [`${selector}, 1 Insufficient memory`, /^Lower mem, /],
     ['1 Insufficient cpu, 1 Insufficient nvidia.com/gpu', /^Lower cpus and gpus, /],

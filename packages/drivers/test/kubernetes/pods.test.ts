@@ -332,13 +332,19 @@ t.test('a crashing init container is an error, and an outdated warning is not', 
   t.equal(readEventTrouble([event('10', 'Normal', 'Pulling'), event('9', 'Warning', 'FailedMount')]), null)
 })
 
-t.test('a service may wait for a new node', async t => {
-  const { cluster, lead } = await createWorld(t)
-  const { scheduler, view, fence } = await lead({ capacityWaitMs: 600_000 })
+t.test('a service waits for a new node, but not for quota', async t => {
+  const { admin, cluster, lead } = await createWorld(t)
+  await admin.call('POST', `${DEFAULT}/resourcequotas`, { metadata: { name: 'q' }, spec: { hard: { cpu: '4' } } })
+  const { scheduler, view, fence } = await lead({ nodeWaitMs: 600_000 })
+  await scheduler.create(web('large', { cpus: 8 }), 1, fence)
+  t.match(await view.until('an error', () => view.services.get('large')?.startError ?? false), {
+    code: 'quota-exceeded',
+  })
   await scheduler.create(web('s', { gpus: 1 }), 1, fence)
   t.match(await view.until('a reason', () => view.services.get('s')?.startTrouble ?? false), {
     cause: 'unschedulable',
     message: /^Unschedulable/,
+    advice: /^Lower gpus/,
   })
   t.equal(view.services.get('s')?.startError, null)
   cluster.addNode({ name: 'gpu', gpus: 1 })

@@ -90,3 +90,7 @@ function findDnsProblem(kubernetes: PlatformSettings['kubernetes']): string | un
   if (!withPods.includes(kubernetes['dns-namespace'])) return undefined
   return 'needs a dns-namespace without pods; choose one that is neither namespace nor that of router-service'
 }
+
+/** The defaults of `capacity-wait-secs`. A cluster may add a node within minutes, but nobody adds quota. */
+export const NODE_WAIT_SECS = 900
+export const QUOTA_WAIT_SECS = 5

@@ -11,7 +11,7 @@ import {
 } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { AccessFiles } from '../config/access-files.ts'
-import { listPlatforms, releaseUrlOf } from '../config/platforms.ts'
+import { listPlatforms, NODE_WAIT_SECS, QUOTA_WAIT_SECS, releaseUrlOf } from '../config/platforms.ts'
 import { listLanguageImages } from '../config/pod-images.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
@@ -189,7 +189,8 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
       ? onChange => watchTokenOwners({ ...options, store: options.tokenStore }, onChange)
       : undefined,
     hasStandby: settings.scaling['standby-mem'] > 0,
-    capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
+    capacityWaitMs: (kubernetes['capacity-wait-secs'] ?? QUOTA_WAIT_SECS) * 1000,
+    nodeWaitMs: (kubernetes['capacity-wait-secs'] ?? NODE_WAIT_SECS) * 1000,
     environmentFor: (definition, ports) =>
       computeInstanceEnvironment({
         definition,

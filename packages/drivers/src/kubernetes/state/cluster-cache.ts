@@ -20,7 +20,7 @@ import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { explainSingleWait, type OtherPod } from './single-wait.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
 import { type TaskPod, TaskPods } from './task-pods.ts'
-import { isLackOfRoom, keepPullReason, toObstacle, toStartError } from './trouble.ts'
+import { isLackOfRoom, keepPullReason, mayNeedNode, type Trouble, toObstacle, toStartError } from './trouble.ts'
 
 /**
  * How many deleted ReplicaSets are remembered, so that late events about them can be ignored. Such events arrive within
@@ -37,6 +37,7 @@ const TERMINATING_MS_MAX = 60_000
 export interface ClusterCacheOptions extends InstanceContext {
   readonly policy: CurrentPolicy
   readonly capacityWaitMs: number
+  readonly nodeWaitMs: number
   readonly log: Logger
   /** Called after a service was reported. */
   onReport(service: KubeService): void
@@ -211,7 +212,7 @@ export class ClusterCache {
       const noRoom = findNoRoom(trouble, service.set)
       const kind = isSingleInstance(definition.core) ? 'single-instance' : 'instance'
       const startError =
-        trouble !== null && isBlocked && !this.#waitsForRoom(service) ? toStartError(trouble, kind) : null
+        trouble !== null && isBlocked && !this.#waitsForRoom(service, trouble) ? toStartError(trouble, kind) : null
       const { set, claimProblem, lacksRoomSinceMs = nowMs } = service
       const waitedMs = nowMs - lacksRoomSinceMs
       const singleWait =
@@ -230,7 +231,7 @@ export class ClusterCache {
         definition,
         requested: countRequested(service),
         placed: stayingPods(service).filter(isPlaced).length,
-        startTrouble: trouble && toObstacle(trouble, startError),
+        startTrouble: trouble && toObstacle(trouble, startError, kind),
         startError,
         ...singleWait,
         ...(noRoom && { noRoom }),
@@ -242,11 +243,11 @@ export class ClusterCache {
   }
 
   /** Whether a lack of room is no error yet. A release step's pod often still has the room of the first instance. */
-  #waitsForRoom({ lacksRoomSinceMs, set }: KubeService): boolean {
-    const { clock, capacityWaitMs } = this.#options
+  #waitsForRoom({ lacksRoomSinceMs, set }: KubeService, trouble: Trouble): boolean {
+    const { clock, capacityWaitMs, nodeWaitMs } = this.#options
     if (lacksRoomSinceMs === undefined) return false
     const waitedMs = clock.nowMs() - lacksRoomSinceMs
-    if (waitedMs < capacityWaitMs) return true
+    if (waitedMs < (mayNeedNode(trouble) ? nodeWaitMs : capacityWaitMs)) return true
     return waitedMs < TERMINATING_MS_MAX && set !== undefined && this.taskPods.isMakingRoom(set.namespace)
   }
 

@@ -6,7 +6,6 @@ import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
 import { adviseOnLimits, adviseOnQuota } from './limit-advice.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
-const WAIT_FOR_NODES = 'If the cluster adds nodes on demand, raise scheduler-config.kubernetes.capacity-wait-secs.'
 const STOP_FIRST = 'set single-instance: true, so that an update stops the old version first.'
 const OLD_VERSION_HAS_IT = `If the old version has it, ${STOP_FIRST}`
 const VOLUME_IN_USE = `Only one pod can have the volume. ${OLD_VERSION_HAS_IT}`
@@ -16,7 +15,7 @@ const ROOM_IN_USE = `If the old version takes the room, ${STOP_FIRST}`
 const USELESS_ADVICE: Readonly<Record<PodKind, readonly string[]>> = {
   instance: [],
   'single-instance': [ROOM_IN_USE, OLD_VERSION_HAS_IT],
-  task: [ROOM_IN_USE, OLD_VERSION_HAS_IT, WAIT_FOR_NODES],
+  task: [ROOM_IN_USE, OLD_VERSION_HAS_IT],
 }
 type PodKind = 'instance' | 'single-instance' | 'task'
 
@@ -30,7 +29,7 @@ const ADVICE = {
   'release-download-failed':
     'If the release is gone, deploy its folder again. Otherwise an administrator must check release-url and release-image in scheduler-config.kubernetes, and that pods may reach Waiter.',
   'quota-exceeded': ROOM_IN_USE as string,
-  unschedulable: `Check cpus, mem, gpus, node-selector and tolerations. ${WAIT_FOR_NODES}` as string,
+  unschedulable: 'Check cpus, mem, gpus, node-selector and tolerations.',
 } as const
 
 /** Why a pod does not run. */
@@ -112,6 +111,11 @@ export function isLackOfRoom(trouble: Trouble | null): boolean {
   return trouble?.code === 'unschedulable' || trouble?.code === 'quota-exceeded'
 }
 
+/** Whether a further node may end a trouble. Kubernetes does not say beforehand whether the cluster will add one. */
+export function mayNeedNode({ code, message }: Trouble): boolean {
+  return code === 'unschedulable' && !message.includes('ReadWriteOncePod')
+}
+
 export function toStartError({ code, message }: Trouble, kind: PodKind = 'instance'): StartError | null {
   if (code === null) return null
   const advise = code === 'image-pull-failed' ? adviseOnPull : code === 'unschedulable' ? adviseOnNodes : adviseOnLimits
@@ -125,11 +129,18 @@ export function toStartError({ code, message }: Trouble, kind: PodKind = 'instan
 }
 
 /** Describes a trouble for the status. Until it is an error, only a failed pull and a pod without a node have a name. */
-export function toObstacle({ reason = '', message }: Trouble, error: StartError | null): Obstacle {
+export function toObstacle(
+  { reason = '', message }: Trouble,
+  error: StartError | null,
+  kind: PodKind = 'instance',
+): Obstacle {
   const code = CODE_OF_REASON.get(reason)
   const passing = code === 'image-pull-failed' || code === 'unschedulable' ? code : 'start-refused'
   // A ReadWriteOnce volume that another node has is no error, because it may be on its way.
-  return { cause: error?.code ?? passing, message, ...(message.includes('Multi-Attach') && { advice: VOLUME_IN_USE }) }
+  const ofVolume = message.includes('Multi-Attach') ? VOLUME_IN_USE : undefined
+  // The wait for a node is long, so the status gives the advice before it ends.
+  const advice = error === null && code === 'unschedulable' ? toStartError({ code, message }, kind)?.advice : ofVolume
+  return { cause: error?.code ?? passing, message, ...(advice !== undefined && { advice }) }
 }
 
 /** Keeps the reason of a failed pull during the back-off, in which older kubelets name only the image. */
@@ -179,9 +190,8 @@ function adviseOnNodes(message: string): string | undefined {
     /Insufficient \S+\/gpu/.test(message) && 'gpus',
   ].filter(Boolean)
   // A node that lacks a resource has passed the selector and the taints, so these are not the cause.
-  if (lacking.length > 0)
-    return `Lower ${lacking.join(' and ')}, stop other services, or add nodes. ${WAIT_FOR_NODES} ${ROOM_IN_USE}`
+  if (lacking.length > 0) return `Lower ${lacking.join(' and ')}, stop other services, or add nodes. ${ROOM_IN_USE}`
   if (!message.includes('node affinity/selector') || message.includes('Too many pods')) return undefined
   const taints = message.includes('taint') ? ' A node with a taint also needs tolerations.' : ''
-  return `Make node-selector, or the affinity in pod-template, match a node (kubectl get nodes --show-labels).${taints} ${WAIT_FOR_NODES}`
+  return `Make node-selector, or the affinity in pod-template, match a node (kubectl get nodes --show-labels).${taints}`
 }
