@@ -24,7 +24,7 @@ interface Host {
   readonly host?: string
   /** The request log of an earlier release. Without it, the data directory is new. */
   readonly past?: readonly LoggedRequest[]
-  readonly hasRouters?: boolean
+  readonly roles?: 'control'
 }
 
 function settingsOf({ login = {}, containers, host = '127.0.0.1' }: Host) {
@@ -46,7 +46,7 @@ function use(directory: string, past: readonly LoggedRequest[]): void {
 async function start(directory: string, host: Host): Promise<readonly string[]> {
   if (host.past !== undefined) use(directory, host.past)
   try {
-    const installation = readInstallation(settingsOf(host), directory, host.hasRouters ?? true)
+    const installation = readInstallation(settingsOf(host), directory, host.roles ?? 'both')
     recordSettled(directory, await requireDecisions(GUARDS, installation), silentLogger)
     return []
   } catch (error) {
@@ -84,7 +84,7 @@ t.test('an upgrade asks for the domain unless users have none', t => {
     ['a proxy that names one', { login: PROXY, past: [ada, {}] }, choices('example.com')],
     ['a proxy that names two', { login: PROXY, past: [ada, guest] }, choices('YOUR-DOMAIN')],
     ['a proxy, and no log', { login: PROXY, past: [] }, choices('YOUR-DOMAIN')],
-    ['a host without routers', { login: PROXY, past: [], hasRouters: false }, []],
+    ['a host without routers', { login: PROXY, past: [], roles: 'control' }, []],
     ['a new host behind a proxy', { login: PROXY }, []],
     ['a provider of addresses, even on a new host', { login: PROVIDER }, choices('YOUR-DOMAIN')],
     ['a provider of plain names', { login: { ...PROVIDER, jwt: { ...PROVIDER.jwt, 'subject-regex': '[a-z]+' } } }, []],

@@ -13,6 +13,7 @@ const defaults: StartOptions = {
   join: [],
   bootstrap: undefined,
   bootstrapIf: undefined,
+  isCheck: false,
   secretFile: undefined,
   roles: 'both',
   hasLauncher: true,

@@ -1,10 +1,11 @@
 import { WaiterError } from '@waiter/base'
 import type { Settings } from '../config/schema.ts'
+import type { StartOptions } from '../launcher/options.ts'
 
 /** What Waiter knows about a host before it starts there. */
 export interface Installation {
   readonly settings: Settings
-  readonly hasRouters: boolean
+  readonly roles: StartOptions['roles']
   /** Whether no Waiter has used the data directory yet. */
   readonly isNew: boolean
   /** The keys of the guards that applied at the last start. A start of an earlier release recorded none. */

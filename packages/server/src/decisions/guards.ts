@@ -6,6 +6,7 @@ import { hasLogins } from '../config/login-defaults.ts'
 import type { Settings } from '../config/schema.ts'
 import { findOpenAccess } from '../launcher/open-access.ts'
 import { type Guard, lineToAdd } from './decision.ts'
+import { guardPublicAddress } from './public-address.ts'
 import { TRUSTED_DOMAIN } from './trusted-domain.ts'
 
 const REMOTE_ACCESS: Guard = {
@@ -69,4 +70,11 @@ const SEPARATE_OWNERS: Guard = {
   },
 }
 
-export const GUARDS: readonly Guard[] = [REMOTE_ACCESS, TRUSTED_DOMAIN, PUBLIC_METRICS, ALLOW_COMMANDS, SEPARATE_OWNERS]
+export const GUARDS: readonly Guard[] = [
+  REMOTE_ACCESS,
+  guardPublicAddress(),
+  TRUSTED_DOMAIN,
+  PUBLIC_METRICS,
+  ALLOW_COMMANDS,
+  SEPARATE_OWNERS,
+]

@@ -12,11 +12,15 @@ const LOGS_MAX = 32
 const TAIL_BYTES = 2 * 1024 * 1024
 
 /** Looks at a host without changing or locking anything, because a Waiter may be running there. */
-export function readInstallation(settings: Settings, dataDirectory: string, hasRouters: boolean): Installation {
+export function readInstallation(
+  settings: Settings,
+  dataDirectory: string,
+  roles: Installation['roles'],
+): Installation {
   let requests: readonly LoggedRequest[] | undefined
   return {
     settings,
-    hasRouters,
+    roles,
     isNew: isNewDataDirectory(dataDirectory),
     settled: readSettled(dataDirectory),
     listRequests: () => (requests ??= readRequests(settings['request-log'].directory ?? join(dataDirectory, 'logs'))),

@@ -41,6 +41,6 @@ async function findUsers(installation: Installation): Promise<{ users: readonly 
   if (kind === 'api-keys' && jwt === undefined) return { users: withKeys, isTelling: true }
   const logged = installation.listRequests().flatMap(({ principal }) => principal ?? [])
   // A host without routers sees no users, and leaves the question to the others.
-  const isTelling = !installation.hasRouters || logged.some(user => !withKeys.includes(user))
+  const isTelling = installation.roles === 'control' || logged.some(user => !withKeys.includes(user))
   return { users: [...withKeys, ...logged], isTelling }
 }

@@ -17,7 +17,7 @@ export async function readConfiguration(options: StartOptions): Promise<Configur
       file,
       overrides: overridesOf(options),
       dataDirectory: options.dataDirectory,
-      hasRouters: options.roles !== 'control',
+      roles: options.roles,
     })
   } finally {
     assistant.close()

@@ -5,7 +5,7 @@ import { loadSettings } from '../config/load-settings.ts'
 import { withLoginDefaults } from '../config/login-defaults.ts'
 import type { Settings } from '../config/schema.ts'
 import { showSettings } from '../config/show-settings.ts'
-import { requireDecisions } from '../decisions/decision.ts'
+import { type Installation, requireDecisions } from '../decisions/decision.ts'
 import { GUARDS } from '../decisions/guards.ts'
 import { readInstallation } from '../decisions/read-installation.ts'
 import { withUsableAddresses } from '../listening.ts'
@@ -24,7 +24,7 @@ interface Sources {
   readonly file: string | undefined
   readonly overrides: readonly Override[]
   readonly dataDirectory: string
-  readonly hasRouters: boolean
+  readonly roles: Installation['roles']
 }
 
 export type SettingsFunctions = {
@@ -32,9 +32,9 @@ export type SettingsFunctions = {
 }
 
 assist({
-  read: async ({ file, overrides, dataDirectory, hasRouters }) => {
+  read: async ({ file, overrides, dataDirectory, roles }) => {
     const settings = await withUsableAddresses(loadSettings(file, process.env, overrides))
-    const settled = await requireDecisions(GUARDS, readInstallation(settings, dataDirectory, hasRouters))
+    const settled = await requireDecisions(GUARDS, readInstallation(settings, dataDirectory, roles))
     const shownSettings = showSettings(withLoginDefaults(settings))
     return { settings, shownSettings, warnings: findIdleAdministrators(settings), settled }
   },
