@@ -127,9 +127,9 @@ const kubernetes = section('Instances as pods.', {
     .int()
     .min(0)
     .max(86_400)
-    .default(5)
+    .optional()
     .describe(
-      'How long requests wait for a node or for quota before they fail. Raise it if the cluster adds nodes on demand.',
+      'How long a pod waits for a node or for quota before its requests fail at once. Default: 900 for a node, 5 for quota.',
     ),
 })
 
