@@ -1,14 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { decodePem, WaiterError } from '@waiter/base'
-import {
-  askSeeds,
-  createClusterCalls,
-  createNodeAuth,
-  type ListWitnesses,
-  type NodeAuth,
-  type NodeTls,
-} from '@waiter/protocol'
-import { callerOf } from './cluster-access.ts'
+import { createNodeAuth, type ListWitnesses, type NodeAuth, type NodeTls } from '@waiter/protocol'
 import type { Settings } from './config/schema.ts'
 import type { ChildContext } from './process/messages.ts'
 
@@ -28,16 +20,6 @@ export function openNodeAuth(
     if (tls === undefined) throw error
     throw configError(`certificate and key do not fit together: ${(error as Error).message}`, error)
   }
-}
-
-/** Sets up the authentication of a host whose nodes are not running. */
-export function openHostAuth(context: ChildContext): NodeAuth {
-  const asker = { caller: callerOf(context), hostId: context.host.hostId }
-  const auth: NodeAuth = openNodeAuth(
-    context,
-    askSeeds(asker, plain => createClusterCalls({ ...auth, ...plain })),
-  )
-  return auth
 }
 
 function readNodeTls(config: Settings['cluster-config']['node-tls']): NodeTls | undefined {

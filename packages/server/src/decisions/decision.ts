@@ -1,11 +1,10 @@
 import { WaiterError } from '@waiter/base'
 import type { Settings } from '../config/schema.ts'
-import type { StartOptions } from '../launcher/options.ts'
 
 /** What Waiter knows about a host before it starts there. */
 export interface Installation {
   readonly settings: Settings
-  readonly roles: StartOptions['roles']
+  readonly roles: 'both' | 'router' | 'control'
   /** Whether no Waiter has used the data directory yet. */
   readonly isNew: boolean
   /** The keys of the guards that applied at the last start. A start of an earlier release recorded none. */

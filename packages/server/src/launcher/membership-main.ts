@@ -1,15 +1,18 @@
 /** The entry point of the assistant that calls control nodes. The launcher needs gRPC only to join and to leave. */
 import { WaiterError } from '@waiter/base'
 import {
+  askSeeds,
   type ClusterCalls,
   createClusterCalls,
   isWrongSecret,
   type JoinRequest,
   type JoinResponse,
+  type NodeAuth,
   onlyControl,
   refuseOutdatedCluster,
 } from '@waiter/protocol'
-import { openHostAuth } from '../node-security.ts'
+import { callerOf } from '../cluster-access.ts'
+import { openNodeAuth } from '../node-security.ts'
 import { assist } from '../process/assistant.ts'
 import type { ChildContext } from '../process/messages.ts'
 
@@ -33,6 +36,16 @@ assist({
   join: ({ address, request }) => calls.join(address, request).catch(markWrongSecret),
   leave: ({ address, nodes }) => calls.leave(onlyControl(address), { nodeIds: [...nodes], force: false }),
 } satisfies MembershipFunctions)
+
+/** Sets up the authentication of a host whose nodes are not running. */
+function openHostAuth(context: ChildContext): NodeAuth {
+  const asker = { caller: callerOf(context), hostId: context.host.hostId }
+  const auth: NodeAuth = openNodeAuth(
+    context,
+    askSeeds(asker, plain => createClusterCalls({ ...auth, ...plain })),
+  )
+  return auth
+}
 
 /** The cause of a refusal is in the gRPC trailers, which do not reach the launcher. */
 function markWrongSecret(error: unknown): never {
