@@ -1,8 +1,11 @@
 // During a rolling upgrade, `waiter deploy` leaves out the defaults that a member of the cluster does not know yet.
 import { WaiterError } from '@waiter/base'
-import { findKey, findUnknown, listNovelties, type MemberRelease } from '@waiter/services'
+import { findKey, findUnknown, lacks, listNovelties, type MemberRelease, OLDEST_PEER_RELEASE } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
+import { cliError } from '../errors.ts'
+import { labelOf } from '../http/problems.ts'
 import { isJson, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { printable } from '../output/printable.ts'
 
 export interface KnownBody {
   readonly body: JsonObject
@@ -34,14 +37,24 @@ export function keepKnownDefaults(
   }
 }
 
-/** Lists the members with their releases. If the cluster does not answer, the list is empty, and the write reports why. */
+/**
+ * Lists the members with their releases. If the cluster does not answer, the list is empty, and the write reports why.
+ *
+ * @throws WaiterError if the cluster is too old for this command
+ */
 export async function readMemberReleases(api: WaiterApi): Promise<readonly MemberRelease[]> {
-  try {
-    const { members } = await api.readMembers()
-    const listed = Array.isArray(members) ? members.filter(isJson) : []
-    return listed.map(member => ({ nodeId: textOf(member, 'node'), release: textOf(member, 'release') }))
-  } catch (error) {
-    if (error instanceof WaiterError) return []
-    throw error
-  }
+  const answer = await api.readMembers().catch(error => {
+    if (!(error instanceof WaiterError)) throw error
+  })
+  const listed = Array.isArray(answer?.['members']) ? answer['members'].filter(isJson) : []
+  // The record of a member that is down may name a release that it ran long ago.
+  const led = listed.find(member => member['leader?'] === true)
+  if (led !== undefined && lacks(textOf(led, 'release'), OLDEST_PEER_RELEASE))
+    throw cliError(
+      'refused',
+      printable(
+        `${labelOf(api.cluster)} runs Waiter ${textOf(led, 'release')}, and this command needs ${OLDEST_PEER_RELEASE} or later. Upgrade Waiter there, or use the waiter command of its release.`,
+      ),
+    )
+  return listed.map(member => ({ nodeId: textOf(member, 'node'), release: textOf(member, 'release') }))
 }

@@ -1,5 +1,5 @@
+import { findFormerDefaults } from '../migrations/first-release.ts'
 import type { EffectiveDescription } from '../model/description.ts'
-import { datesFromFirstRelease, isOfFirstRelease } from '../model/token.ts'
 import type { Discovery } from '../tokens/discovery.ts'
 
 /**
@@ -9,8 +9,7 @@ import type { Discovery } from '../tokens/discovery.ts'
 export type AuthorizationMode = 'waiter' | 'client' | 'client-or-waiter'
 
 /**
- * Chooses which credentials a service receives in `authorization` (rule V1). Release 0.1.0 always sent Waiter's
- * credentials there, so a service that may have been written for it still gets them in place of a missing header.
+ * Chooses which credentials a service receives in `authorization` (rule V1).
  *
  * @param header `x-waiter-forward-authorization`, which applies only to a service without tokens
  */
@@ -24,6 +23,6 @@ export function chooseAuthorizationMode(
   const isForwarded = isSetByHeader ? header === 'true' : metadata['forward-authorization']
   if (isForwarded !== undefined) return isForwarded ? 'client' : 'waiter'
   if (effective['health-check-authentication'] === 'standard') return 'waiter'
-  if (records.some(({ record }) => isOfFirstRelease(record))) return 'waiter'
-  return !hasTokens || records.some(({ record }) => datesFromFirstRelease(record)) ? 'client-or-waiter' : 'client'
+  if (!hasTokens) return 'client-or-waiter'
+  return findFormerDefaults(records.map(({ record }) => record)).authorizationMode ?? 'client'
 }

@@ -1,8 +1,9 @@
 import type { Millis } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { findFormerDefaults } from '../migrations/first-release.ts'
 import type { ServiceDefinition, ServiceDescription } from '../model/description.ts'
 import type { DefaultedParameters, ScalingPolicyName } from '../model/parameters.ts'
-import { datesFromFirstRelease, previousOf, type TokenRecord } from '../model/token.ts'
+import { previousOf, type TokenRecord } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import type { JsonObject } from '../values/json.ts'
 import { isBypassService } from './bypass.ts'
@@ -84,8 +85,9 @@ export function chooseUnsetPolicy(
   tokens: readonly TokenRecord[],
   config: ServicesConfig,
 ): ScalingPolicyName {
-  const isNew = tokens.length > 0 && !tokens.some(datesFromFirstRelease)
-  return isNew || description['auto-tune'] === true ? chooseDefaultPolicy(description, config) : 'waiter'
+  if (description['auto-tune'] === true) return chooseDefaultPolicy(description, config)
+  if (tokens.length === 0) return 'waiter'
+  return findFormerDefaults(tokens).scalingPolicy ?? chooseDefaultPolicy(description, config)
 }
 
 /** Chooses the scaling policy of a service (rules M9 to M11). */

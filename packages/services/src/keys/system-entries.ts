@@ -7,7 +7,7 @@ export interface TokenSystemMetadata {
   readonly cluster: string
   /**
    * True if the token is deleted. Release 0.1.0 omits the field otherwise, so its absence identifies that release (see
-   * `isOfFirstRelease`). Unlike a new marker field, it is accepted by all releases, is carried by backups and the token
+   * `migrations/`). Unlike a new marker field, it is accepted by all releases, is carried by backups and the token
    * syncer, and gives the same etag everywhere.
    */
   readonly deleted?: boolean

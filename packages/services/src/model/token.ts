@@ -33,20 +33,6 @@ export type PreviousToken = ServiceDescription &
   TokenUserMetadata &
   Partial<TokenSystemMetadata> & { readonly previous?: PreviousToken }
 
-/**
- * Returns true if release 0.1.0 stored this token version, which shows in the missing `deleted` field. The token's
- * service may then depend on request headers that only that release sent by default.
- */
-export function isOfFirstRelease({ deleted }: PreviousToken): boolean {
-  return deleted === undefined
-}
-
-/** Returns true if release 0.1.0 created the token, regardless of later writes. After a deletion it counts as new. */
-export function datesFromFirstRelease(record: PreviousToken | undefined): boolean {
-  if (record === undefined || record.deleted === true) return false
-  return isOfFirstRelease(record) || datesFromFirstRelease(record.previous)
-}
-
 /** Returns the previous version, ignoring the empty marker with which `truncateHistory` may end a history. */
 export function previousOf({ previous }: PreviousToken): PreviousToken | undefined {
   return previous === undefined || Object.keys(previous).length === 0 ? undefined : previous

@@ -1,7 +1,8 @@
 import { err, ok, type Result } from '@waiter/base'
 import { TOKEN_KEYS } from '../keys/key-table.ts'
 import type { TokenSystemMetadata } from '../keys/system-entries.ts'
-import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenRecord } from '../model/token.ts'
+import { keepOrigin } from '../migrations/first-release.ts'
+import type { PreviousToken, TokenError, TokenRecord } from '../model/token.ts'
 import { parseIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { SYSTEM_METADATA } from './token-metadata.ts'
@@ -25,24 +26,14 @@ export function pickEditable(record: JsonObject): JsonObject {
 }
 
 /**
- * Truncates a token's history so that at most `lengthMax` versions remain. If versions of release 0.1.0 are dropped, an
- * empty version takes their place, so that `datesFromFirstRelease` stays true. Unlike a new field, this marker changes
- * no etag. The result has no tags, because they belong to the token and not to one of its writes.
+ * Truncates a token's history so that at most `lengthMax` versions remain. The result has no tags,
+ * because they belong to the token and not to one of its writes.
  */
 export function truncateHistory(record: PreviousToken | undefined, lengthMax: number): PreviousToken | undefined {
-  if (record === undefined || lengthMax <= 0) return datesFromFirstRelease(record) ? {} : undefined
+  if (record === undefined || lengthMax <= 0) return keepOrigin(undefined, record)
   const { previous, 'version-tags': _, ...version } = record as TokenRecord
   const rest = truncateHistory(previous, lengthMax - 1)
   return rest === undefined ? version : { ...version, previous: rest }
-}
-
-/**
- * Appends the empty version that marks a token from release 0.1.0, unless the history already has a version of that
- * release or a deletion.
- */
-export function markFirstRelease(history: PreviousToken | undefined): PreviousToken {
-  if (history === undefined) return {}
-  return history.deleted === false ? { ...history, previous: markFirstRelease(history.previous) } : history
 }
 
 /**

@@ -11,8 +11,9 @@ import { validateDescription } from '../description/validate-description.ts'
 import type { HostClaim } from '../hosts/host-claims.ts'
 import { findNameConflict, type OwnedName } from '../hosts/name-conflict.ts'
 import { PARAMETERS } from '../keys/key-table.ts'
+import { keepOrigin } from '../migrations/first-release.ts'
 import type { ServiceDescription } from '../model/description.ts'
-import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenRecord } from '../model/token.ts'
+import type { PreviousToken, TokenError, TokenRecord } from '../model/token.ts'
 import { findPlatformWarnings } from '../platforms/check-platform.ts'
 import { findSecretsProblems } from '../platforms/secrets-problems.ts'
 import { pickParameters } from '../request/discover-service.ts'
@@ -20,13 +21,7 @@ import { refuseOtherWriter } from '../tokens/object-token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { SYSTEM_METADATA } from '../tokens/token-metadata.ts'
 import { tokenError } from '../tokens/token-name.ts'
-import {
-  editableKeys,
-  markFirstRelease,
-  pickEditable,
-  readSystemMetadata,
-  truncateHistory,
-} from '../tokens/token-record.ts'
+import { editableKeys, pickEditable, readSystemMetadata, truncateHistory } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import { checkHostOwnership } from './host-ownership.ts'
 import { type CompletedBody, implySingleInstance } from './imply-single-instance.ts'
@@ -224,9 +219,8 @@ function chooseHistory(input: TokenPostInput, given: PreviousToken | undefined):
   const previous = Object.hasOwn(body, 'previous') ? given : existing
   const kept = isRetry ? (previous?.previous ?? truncateHistory(previous, 0)) : previous
   const history = truncateHistory(kept, config.token.historyLengthMax)
-  // An administrator's write, such as one by the token syncer, may replace the history. If release 0.1.0 created the
-  // token, add the marker for that to the new history, so that the fact is not lost.
-  return datesFromFirstRelease(existing) ? markFirstRelease(history) : history
+  // An administrator's write, such as one by the token syncer, may replace the history.
+  return keepOrigin(history, existing)
 }
 
 /** Reports bad values together with a bad key, so that the user can fix both at once. */
