@@ -7,7 +7,6 @@ import { KeyValueServiceService } from '../src/generated/waiter/v1/key_value.ts'
 import { onlyControl } from '../src/rpc/control-locator.ts'
 import { createKeyValueHandlers } from '../src/rpc/key-value-service.ts'
 import { createRemoteStore } from '../src/rpc/remote-store.ts'
-import { renderWatch } from '../src/rpc/render-watch.ts'
 import { startRpcServer } from '../src/rpc/rpc-server.ts'
 import { auth } from './support/rpc-world.ts'
 
@@ -98,13 +97,6 @@ t.test('a restored store that has the same version for another text is noticed',
   await reconnect(() => fill(at => (at === 700 ? 'restored' : `value ${at}`.padEnd(300))))
   await eventually(() => mirror.find('700') === 'restored' || undefined, 'the restored text')
   t.ok(await isEqual())
-})
-
-t.test('a watcher of an earlier release gets every entry in a message of its own', async t => {
-  const changes = (await fill()).watch('k/', new AbortController().signal)
-  const kinds: unknown[] = []
-  for await (const { change } of renderWatch(changes, false)) if (kinds.push(change?.$case) > KEYS) break
-  t.strictSame(kinds, [...Array(KEYS).fill('put'), 'syncedVersion'])
 })
 
 t.test('a lazy mirror leaves entries unread, and follows their changes with and without a watch', async t => {

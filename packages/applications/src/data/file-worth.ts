@@ -19,7 +19,7 @@ function isData(file: string): boolean {
 
 /** Logs and caches must not tie a service to a host, and generated files must not outlive their release. */
 export function isDerived(file: string): boolean {
-  // A directory of data may begin with a cache, and hosts before 0.6.0 name only its first files.
+  // A directory of data may begin with a cache, and records from before 0.6.0 name only its first files.
   const [outside = ''] = file.split(/(?<=^(?:data|storage)\/)/)
   return (
     CACHE.test(outside) ||

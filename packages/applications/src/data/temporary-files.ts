@@ -119,7 +119,7 @@ export function describeTemporaryFiles(
 ): TemporaryFilesNotice | undefined {
   const isKept = ({ path }: WrittenPlace): boolean => path !== null && (keep ?? []).some(kept => liesIn(path, kept))
   const split = places.flatMap(place => splitAroundKept(place, keep ?? []))
-  // Hosts of 0.4.0 report the markers of a release line.
+  // The records of 0.4.0 name the markers of a release line.
   const left = keep?.length === 0 ? [] : split.filter(place => !isKept(place) && !isWaiterFile(place.path ?? ''))
   if (left.length === 0) return undefined
   const named = [...new Set(left.flatMap(({ path }) => (path !== null && isKeepable(path) ? path : [])))]

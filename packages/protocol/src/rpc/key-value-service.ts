@@ -77,8 +77,8 @@ export function createKeyValueHandlers(
         for await (const entry of store.list(call.request.prefix)) yield { entry }
       }),
     watch: (call: ServerWritableStream<WatchRequest, WatchResponse>) => {
-      const { prefix, known, takesBatches, takesBlocks } = call.request
-      void serveStream(call, signal => renderWatch(store.watch(prefix, signal, known, takesBlocks), takesBatches))
+      const { prefix, known, takesBlocks } = call.request
+      void serveStream(call, signal => renderWatch(store.watch(prefix, signal, known, takesBlocks)))
     },
   }
 }

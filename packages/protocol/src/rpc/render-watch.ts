@@ -4,13 +4,10 @@ import type { WatchResponse } from '../generated/waiter/v1/key_value.ts'
 /** A message of the initial listing ends with the entry that reaches this length. */
 const BATCH_CHARS = 65_536
 
-/** Turns a watch into messages. The initial listing goes in batches, if the caller takes them. */
-export async function* renderWatch(
-  changes: AsyncIterable<Change>,
-  takesBatches: boolean,
-): AsyncGenerator<WatchResponse> {
+/** Turns a watch into messages. The initial listing goes in batches. */
+export async function* renderWatch(changes: AsyncIterable<Change>): AsyncGenerator<WatchResponse> {
   const sweep = createBufferSweeper()
-  let isBatching = takesBatches
+  let isBatching = true
   let batch: Versioned[] = []
   let chars = 0
   for await (const change of changes) {

@@ -104,7 +104,7 @@ function detailsOf(error: RequestError): Record<string, unknown> {
 function renderJson(error: RequestError, context: ErrorContext, title: string): string {
   return `${JSON.stringify({
     'waiter-error': {
-      // The message comes first, because `waiter ping` of release 0.1.0 shows only the beginning of the body.
+      // The message comes first, for clients that show only the beginning of the body.
       message: error.message,
       cid: context.cid,
       details: detailsOf(error),

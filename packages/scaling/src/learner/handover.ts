@@ -39,7 +39,7 @@ export interface UsualRoute {
   readonly inFlight: number
   readonly throughput: number
   readonly leavesOutInstants: boolean
-  /** This is always 0. A leader of 0.5.0 reads no record without it. */
+  /** This is always 0. A leader of 0.6.0 reads no record without it. */
   readonly lostSeconds: number
   /** The requests in flight that the route has needed because they are long. This counts also without a base. */
   readonly longInFlight?: number | undefined
