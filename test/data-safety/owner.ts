@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { embedReleaseLine } from '@waiter/applications'
 import type { DeploymentReport, HistoryEntry } from '@waiter/status'
 import { eventually } from '@waiter/testkit'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
@@ -12,6 +13,7 @@ import { holdUpdate, listShipped, PUBLIC, SETUP, THEME } from './release-files.t
 import type { Site } from './site.ts'
 
 const APP = readFileSync(join(import.meta.dirname, 'app.pl'), 'utf8')
+const SERVE = 'exec perl app.pl serve'
 const MIGRATE = 'perl app.pl migrate'
 /** With `auto-keep`, no deployment may leave the files in these places behind. */
 const CLEAR_DATA = ['uploads', 'data', 'var/db']
@@ -182,12 +184,13 @@ export class Owner {
       'app.pl': APP,
       code,
       ...listShipped(code),
-      Procfile: `web: exec perl app.pl serve\n${plan.migration === 'line' ? `release: ${MIGRATE}\n` : ''}`,
+      Procfile: `web: ${SERVE}\n`,
       'waiter-app.yaml': {
         env: { WITNESS: directory, SINGLE: plan.isNew && keep.length === 0 ? 'no' : 'yes' },
         'withdraw-bad-versions': plan.withdraws,
         'min-instances': plan.isShared ? 2 : 1,
         'max-instances': plan.isShared ? 3 : 1,
+        ...(plan.migration === 'line' && { cmd: embedReleaseLine(MIGRATE, SERVE), 'grace-period-secs': 120 }),
         ...(plan.migration === 'key' && { 'release-cmd': MIGRATE }),
         ...(keep.length > 0 && { keep, 'single-instance': true }),
         ...(keep.length > 0 && this.#wantsFixedDirectory && { 'fixed-directory': true }),

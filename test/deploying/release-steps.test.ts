@@ -1,6 +1,7 @@
 // Release steps with real processes on three hosts. packages/leader/test/applications/release-steps.test.ts has the faults.
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { embedReleaseLine } from '@waiter/applications'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
@@ -83,10 +84,10 @@ t.test('a step runs once, its files reach every host, and only a user makes it r
   await run(['delete', 'shop'])
 })
 
-t.test('an existing token keeps its line in cmd, which runs on each host but not after a failure', async t => {
+t.test('a line in cmd runs on each host but not after a failure, until a deployment makes it a step', async t => {
   const blog = createApplication('blog')
-  await run(['create', 'blog', '--cmd', 'true', '--cpus', '0.1', '--mem', '128', '--version', '0'])
-  t.match(await blog.deploy('1'), { code: 0, stderr: /write in waiter-app\.yaml: release-cmd: "sh step\.sh"/ })
+  const inCommand = { cmd: embedReleaseLine('sh step.sh', 'exec node server.js') }
+  t.match(await blog.deploy('1', inCommand), { code: 0 })
   t.notOk('release-cmd' in (await a.api('/token?token=blog')))
   await blog.untilOnAllHosts()
   t.equal(blog.runs(), '1 1 1')
@@ -100,9 +101,9 @@ t.test('an existing token keeps its line in cmd, which runs on each host but not
   t.strictSame([await blog.get(), blog.runs()], ['1', '1 1 1'])
 
   writeFileSync(blog.locked, '')
-  t.match(await blog.deploy('2'), { code: 1, stderr: /\| the table is locked\n.*release step failed/s })
+  t.match(await blog.deploy('2', inCommand), { code: 1, stderr: /\| the table is locked\n.*release step failed/s })
   rmSync(blog.locked)
-  t.match(await blog.deploy('3', { 'release-cmd': 'sh step.sh' }), { code: 0 })
+  t.match(await blog.deploy('3'), { code: 0, stderr: /\+ release-cmd: "sh step\.sh"/ })
   t.strictSame([blog.runs(), await blog.get()], ['1 1 1 2 3', '3'])
   t.match(await run(['retry', 'blog']), { code: 1, stderr: /runs again only with --release-step/ })
   t.match(await run(['retry', 'blog', '--release-step']), { code: 0 })
