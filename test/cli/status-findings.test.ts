@@ -18,14 +18,11 @@ t.test('deploy and status say that instances split sessions', async t => {
   const cli = createCommandLine(waiter.url)
   t.teardown(() => cli.remove())
   const folder = createFolder(t, {
-    // With Socket.IO among the dependencies, the token would get affinity.
-    'package.json': { dependencies: { ws: '8' } },
     'server.js': SERVER,
     'waiter-app.yaml': `build: ""\ncmd: exec "$WAITER_NODE" server.js\nmem: 128\ncpus: 0.1\nmin-instances: 2\n`,
   })
-  const { code, stderr } = await cli.runHere(['deploy', folder, '--name', 'chat'])
+  const { code } = await cli.runHere(['deploy', folder, '--name', 'chat'])
   t.equal(code, 0)
-  t.match(stderr, /^chat: Several instances may run under load, and ws keeps/m)
 
   const poll = () => waiter.request({ path: '/socket.io/?EIO=4&sid=x', headers: { 'x-waiter-token': 'chat' } })
   const split = await eventually(async () => {

@@ -38,18 +38,19 @@ async function deploy(waiter: StartedWaiter, token: string, folder: string): Pro
   return { said: stderr, answer: (await waiter.request({ path: '/', headers: { 'x-waiter-token': token } })).text }
 }
 
-t.test("a deployment says that the host's Node gets no security fixes, until the project selects another", async t => {
+t.test("a project gets Waiter's Node in place of the host's unsupported one, unless it asks for that", async t => {
   const bin = createFolder(t, {
-    node: `#!/bin/sh\n[ "$1" = -v ] && exec echo v18.20.8\nexec "${process.execPath}" "$@"`,
+    node: `#!/bin/sh\n[ "$1" = -v ] && exec echo v18.20.8\nWHOSE=host exec "${process.execPath}" "$@"`,
   })
   chmodSync(join(bin, 'node'), 0o755)
   const waiter = await startWith(t, bin)
-  const folder = createFolder(t, { 'package.json': { scripts }, 'server.js': SERVER })
-  t.match((await deploy(waiter, 'old', folder)).said, /runs with Node 18\.20\.8, which no longer gets security fixes/)
-  writeFiles(folder, {
-    'package.json': { scripts, engines: { node: `${Number.parseInt(process.versions.node, 10)}.x` } },
+  const folder = createFolder(t, {
+    'package.json': { scripts },
+    'server.js': "require('http').createServer((q, s) => s.end(process.env.WHOSE ?? 'own')).listen(process.env.PORT)",
   })
-  t.notMatch((await deploy(waiter, 'old', folder)).said, /Node 18/)
+  t.match(await deploy(waiter, 'old', folder), { said: /gets Waiter's Node/, answer: /^own$/ })
+  writeFiles(folder, { 'package.json': { scripts, engines: { node: '18.x' } } })
+  t.match(await deploy(waiter, 'old', folder), { said: /runs with Node 18\.20\.8, which no longer/, answer: /^host$/ })
 })
 
 t.test('npm 12 and the latest Yarn install what their predecessors did', long(), async t => {

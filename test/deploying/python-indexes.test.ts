@@ -10,6 +10,7 @@ import {
   setUp,
   TIMEOUT_MS,
   TOOLS,
+  UNCHECKED,
   type Variables,
 } from '../support/python-builds.ts'
 
@@ -40,14 +41,15 @@ t.test('other places that name an index, and hosts that cannot reach it', needin
   const declared = await withLock(TOOLS[0]!.files(own, open), 'uv.lock')
   owned.clear()
   const mirror = { PIP_INDEX_URL: await serveIndex(t, new Map([real])), PIP_EXTRA_INDEX_URL: open }
-  t.match(await build(declared, mirror), /private$/, 'a mirror')
+  t.match(await build({ ...declared, ...UNCHECKED }, mirror), /private$/, 'a mirror')
   const wheels = (one: typeof real): Variables => ({
     PIP_NO_INDEX: '1',
     PIP_FIND_LINKS: createFolder(t, Object.fromEntries([one, plain])),
   })
-  t.match(await build(locked, wheels(real)), /private$/, 'a folder of wheels without the tool')
+  t.match(await build(locked, wheels(real)), /--without-hashes.*failed$/s, 'pip does not stand in unasked')
+  t.match(await build({ ...locked, ...UNCHECKED }, wheels(real)), /private$/, 'a folder of wheels without the tool')
   t.match(
-    await build(locked, wheels(twin)),
+    await build({ ...locked, ...UNCHECKED }, wheels(twin)),
     /No index has a file of acme-lib.*failed$/s,
     'a folder with the public one',
   )

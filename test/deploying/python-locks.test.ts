@@ -3,7 +3,17 @@ import { createHash } from 'node:crypto'
 import t from 'tap'
 import { createFolder } from '../../packages/cli/test/support/folders.ts'
 import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
-import { index, makeWheel, mockPypi, needing, PROJECT, setUp, TIMEOUT_MS, TOOLS } from '../support/python-builds.ts'
+import {
+  index,
+  makeWheel,
+  mockPypi,
+  needing,
+  PROJECT,
+  setUp,
+  TIMEOUT_MS,
+  TOOLS,
+  UNCHECKED,
+} from '../support/python-builds.ts'
 
 t.setTimeout(TIMEOUT_MS)
 
@@ -17,16 +27,22 @@ for (const { name, lock } of TOOLS)
     t.match(await build(locked, { PIP_INDEX_URL: open }), /^(?!.*Trying pip).*own source.*\npublic$/s, 'from a mirror')
     if (name === 'uv') {
       const wheels = { PIP_NO_INDEX: '1', PIP_FIND_LINKS: createFolder(t, Object.fromEntries([twin, plain])) }
-      t.match(await build(locked, wheels), /checks no hashes.*public$/s, 'without the tool')
+      t.match(await build(locked, wheels), /could not install uv.lock.*failed$/s, 'without the tool')
+      t.match(await build({ ...locked, ...UNCHECKED }, wheels), /checks no hashes.*public$/s, 'with consent')
       const stale = await withLock({ 'pyproject.toml': PROJECT.replace(', "plain"', '') }, lock, pypi)
-      t.match(await build({ ...stale, 'pyproject.toml': PROJECT }, pypi), /Trying pip.*public$/s, 'out of date')
+      t.match(await build({ ...stale, 'pyproject.toml': PROJECT }, pypi), /run uv lock.*failed$/s, 'out of date')
     }
     published.set(twin[0], real[1])
     t.match(await build(locked, pypi), /no fitting file with a hash.*failed$/s, 'a changed file is refused')
     t.match(await build(locked), /own source.*no fitting file with a hash.*failed$/s, 'also from a mirror')
     if (name !== 'uv') return
     const ownWheels = { PIP_NO_INDEX: '1', PIP_FIND_LINKS: createFolder(t, Object.fromEntries(published)) }
-    t.match(await build(locked, ownWheels), /checks no hashes.*private$/s, 'but not on a host without an index')
+    t.match(await build(locked, ownWheels), /--without-hashes.*failed$/s, 'and from a folder of wheels')
+    t.match(
+      await build({ ...locked, ...UNCHECKED }, ownWheels),
+      /checks no hashes.*private$/s,
+      'unless the owner agrees',
+    )
   })
 
 t.test('pip gets the conditions, and a server beside hashes', needing('python3', SKIPS_LONG_TESTS), async t => {

@@ -92,7 +92,12 @@ t.test('an old version stays only for a login, and only while that can reach it'
 t.test('every client is bound if the owner or the framework asks for it', async t => {
   await deployLoginApp(client, { token: 'own', version: '1', settings: { affinity: 'cookie' } })
   t.ok(await isBoundByFirstPage('own'), 'the folder has the key')
-  await deployLoginApp(client, { token: 'chat', version: '1', dependency: 'socket.io' })
+  await deployLoginApp(client, {
+    token: 'chat',
+    version: '1',
+    dependency: 'socket.io',
+    settings: { 'max-instances': 5 },
+  })
   t.ok(await isBoundByFirstPage('chat'), 'a session of Socket.IO begins without a cookie')
   await runCommand(client, ['update', 'shop', '--affinity', 'cookie', '--wait'])
   await t.resolves(

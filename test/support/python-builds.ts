@@ -24,6 +24,10 @@ export const TIMEOUT_MS = 900_000
 const SIMPLE_JSON = 'application/vnd.pypi.simple.v1+json'
 export const PROJECT =
   '[project]\nname = "shop"\nversion = "1"\nrequires-python = ">=3.9"\ndependencies = ["acme-lib", "plain"]\n'
+/** The settings with which an owner lets pip stand in for the lock file's tool. */
+export const UNCHECKED: Files = {
+  'waiter-app.yaml': 'build: python3 -m venv .venv && sh .waiter/install-packages.sh --without-hashes',
+}
 export const index = (table: string, name: string, url: string, more = ''): string =>
   `[[${table}]]\nname = "${name}"\nurl = "${url}"\n${more}\n`
 export const TOOLS: readonly Tool[] = [

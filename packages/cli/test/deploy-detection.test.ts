@@ -1,9 +1,11 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, readFileSync, realpathSync } from 'node:fs'
 import { join, relative } from 'node:path'
+import { WaiterError } from '@waiter/base'
 import t, { type Test } from 'tap'
 import { parseRange, predictNode } from '../src/deploy/detect/node-version.ts'
 import type { Plan } from '../src/deploy/plan.ts'
+import { explainFailedBuild } from '../src/deploy/settle-plan.ts'
 import { composeBody } from '../src/deploy/token-body.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'
 import { createFolder, type Files, writeFiles } from './support/folders.ts'
@@ -29,6 +31,47 @@ t.test('a token of any release gets the plan of a new one', async t => {
       const plan = await planFiles(t, files, { stored })
       t.strictSame([plan, compose(plan, stored)['deploy-plan']], [fresh, provider])
     }
+  }
+})
+
+t.test('a failure of collectstatic fails the build if the pages need its result', async t => {
+  const collect = async (settings: string, more: Files = {}) => {
+    const project = { 'manage.py': 'import django', 'a/wsgi.py': '', 'a/settings.py': `STATIC_ROOT = "a"\n${settings}` }
+    return (await planFiles(t, { ...project, ...more })).build
+  }
+  const whiteNoise = '"whitenoise.middleware.WhiteNoiseMiddleware",'
+  t.match(await collect(whiteNoise), /collectstatic --noinput$/)
+  t.match(await collect(''), /collectstatic --noinput \|\|/)
+  t.match(await collect(whiteNoise, { Procfile: 'release: python manage.py collectstatic' }), /--noinput \|\|/)
+})
+
+t.test("pip stands in for a lock file's tool only with the line that the failed build names", async t => {
+  const own = 'index-url = "https://own.test/simple"'
+  for (const index of ['', own]) {
+    const files = {
+      'app.py': 'from flask import Flask\napp = Flask(__name__)',
+      'pyproject.toml': '[project]\ndependencies = ["flask"]',
+      'uv.toml': index,
+      'uv.lock': '',
+    }
+    const install = async (more: Files) => {
+      const plan = await planFiles(t, { ...files, ...more })
+      // The tool is missing, because these stand-ins install nothing.
+      const programs = {
+        python3: '#!/bin/sh',
+        '.venv/bin/python': '#!/bin/sh',
+        '.venv/bin/pip': '#!/bin/sh\necho "pip $*"',
+      }
+      const cwd = createFolder(t, { ...files, ...plan.files, ...programs, '.waiter/locked/a': '' })
+      for (const path of Object.keys(programs)) chmodSync(join(cwd, path), 0o755)
+      const env = { PATH: `${cwd}:/bin:/usr/bin`, HOME: cwd }
+      return { plan, ...spawnSync('/bin/sh', ['-c', plan.script!], { cwd, env, encoding: 'utf8' }) }
+    }
+    const { plan, status, stdout } = await install({})
+    t.notMatch(stdout, 'pip install')
+    const failure = new WaiterError('Failed.', { code: 'WTR_BUILD_FAILED', details: { 'exit-code': status } })
+    const line = String(explainFailedBuild(failure, plan)).split('\n').at(-1)!
+    t.match(await install({ 'waiter-app.yaml': line }), { status: 0, stdout: /pip install -r .*pip install gunicorn/s })
   }
 })
 

@@ -11,8 +11,6 @@ const PHP = { 'index.php': '', 'data/.htaccess': latin('Require all denied') }
 
 t.test('a folder that is almost right is read as it is meant, or gets a warning', async t => {
   const rows: readonly (readonly [base: Files, added: Files, warning: RegExp])[] = [
-    [NODE, { 'waiter-app.yaml.txt': 'cmd: a' }, /rename it to waiter-app.yaml\./],
-    [NODE, { 'Waiter-App.yaml': '' }, /rename it to waiter-app.yaml\./],
     [NODE, { procfile: 'web: a' }, /rename it to Procfile/],
     [NODE, { 'app.PY': APP }, /app.PY is not read.*rename it to app.py/],
     [FLASK, { 'runtime.txt': 'python-2.7.18' }, /runtime.txt is not used/],
@@ -23,7 +21,6 @@ t.test('a folder that is almost right is read as it is meant, or gets a warning'
     [{ 'app.py': APP, 'pyproject.toml': PROJECT }, { 'pyproject.toml': latin(PROJECT) }, /^$/],
     [FLASK, { 'main.py': latin('') }, /^$/],
     [FLASK, { 'app.py': latin(APP) }, /^$/],
-    [{ Procfile: 'web: php -S $HOST:$PORT' }, PHP, /ignores data\/\.htaccess/],
     [{ Procfile: 'web: php -S $HOST:$PORT -t public' }, PHP, /^$/],
     [
       { ...FLASK, 'waiter-app.yaml': 'build: pip install -r requirements.txt' },
@@ -38,16 +35,27 @@ t.test('a folder that is almost right is read as it is meant, or gets a warning'
   }
 })
 
+t.test('a folder whose protection would have no effect is refused', async t => {
+  const rows: readonly (readonly [Files, RegExp])[] = [
+    [{ ...NODE, 'waiter-app.yaml.txt': 'keep: [a]' }, /Rename it to waiter-app\.yaml,/],
+    [{ ...NODE, 'Waiter-App.yaml': '' }, /Rename it to waiter-app\.yaml,/],
+    [{ 'index.html': '', '.waiterignore.txt': 'private' }, /Rename it to \.waiterignore,/],
+    [{ ...PHP, Procfile: 'web: php -S $HOST:$PORT' }, /ignores data\/\.htaccess.*cmd: exec sh/s],
+    [{ ...FLASK, 'uv.toml': 'index-url = ' }, /^uv\.toml:1: .*index of its own/],
+  ]
+  for (const [files, message] of rows) await t.rejects(planFiles(t, files), { message })
+})
+
 t.test('build: no turns the build off', async t => {
   t.equal((await planFiles(t, { ...FLASK, 'waiter-app.yaml': 'build: no' })).build, undefined)
 })
 
 t.test('a redirect to HTTPS that would never end gets the right condition', async t => {
-  const notesOf = async (condition: string) =>
-    (await planFiles(t, { ...PHP, '.htaccess': `${condition}\nRewriteRule ^ https://shop.test [R]` })).notes
-  const [note = ''] = await notesOf('RewriteCond %{HTTPS} off')
-  t.match(note, 'endless loop')
-  t.strictSame(await notesOf(note.split('\n')[1]!), [])
+  const plan = (condition: string) =>
+    planFiles(t, { ...PHP, '.htaccess': `${condition}\nRewriteRule ^ https://shop.test [R]` })
+  const { message } = await plan('RewriteCond %{HTTPS} off').catch(error => error)
+  t.match(message, 'endless loop')
+  await t.resolves(plan(message.split('\n')[1]))
 })
 
 t.test('a stray index file does not change what a PHP site publishes', async t => {

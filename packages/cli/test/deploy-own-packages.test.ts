@@ -105,7 +105,6 @@ t.test('the build says which Python was wanted and which it uses', async t => {
 t.test('other builds stay as they are', async t => {
   for (const files of [
     { ...LIST, ...uvLock(PYPI) },
-    { ...LIST, 'pyproject.toml': 'not TOML' },
     { ...uvLock(OWN), 'requirements.txt': `--index-url ${OWN}\nacme` },
     { ...UV, 'requirements.txt': 'acme==1 --hash=sha256:1' },
     { ...UV, 'waiter-app.yaml': 'build: make' },

@@ -123,9 +123,15 @@ t.test('a folder that cannot be deployed gets an error that says what to write',
 t.test('notes name the parts of a folder that will not work', async t => {
   const notesOf = async (files: Files): Promise<string> => (await planFiles(t, files)).notes.join('\n')
   const site = scripts({ build: 'vite build' }, { devDependencies: { vite: '7' } })
-  t.match(await notesOf({ ...site, 'vite.config.js': "  base: '/repo/'," }), /loads its files from \/repo\//)
+  t.match(await notesOf({ ...site, 'vite.config.js': "  base: 'https://cdn.test/'," }), /loads its files from https:/)
   t.equal(await notesOf({ ...site, 'vite.config.js': "  base: '/'," }), '')
   t.match(await notesOf({ Procfile: 'web: a\nworker: b', 'requirements.txt': '' }), /not: worker/)
+})
+
+t.test("a site is also served below Vite's base", async t => {
+  const plan = await planFiles(t, { ...scripts({ build: 'vite build' }), 'vite.config.js': "  base: '/repo/'," })
+  const body = composeBody({ token: 'shop', plan, fileKeys: {}, stored: {}, user: 'al', routerUrl: 'http://a' })
+  t.match(body['cmd'], / dist \/repo$/)
 })
 
 t.test('servers of a Procfile that ignore $PORT get it as an argument', async t => {

@@ -330,6 +330,9 @@ t.test('a note has the line that builds a front end which the build leaves out',
   t.match(await lineOf({ ...GO, 'main.go': MAIN, ...client }), /\|\| exit; go build /)
   const followed = { ...server({}), 'waiter-app.yaml': line }
   t.equal(`build: ${(await planFiles(t, followed)).build}`, line)
+  const reading = { ...server({}), 'a.js': "app.use(express.static(path.join(__dirname, 'client', 'build')))" }
+  await t.rejects(planFiles(t, reading), { message: `Write in waiter-app.yaml:\n  ${line}` })
+  await t.resolves(planFiles(t, { ...reading, 'client/build/index.html': '' }))
   const quiet: readonly Files[] = [
     followed,
     server({ build: 'npm run build --prefix client' }),

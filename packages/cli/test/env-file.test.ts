@@ -23,12 +23,16 @@ t.test('a .env file may have comments, quotes, export and values of several line
 })
 
 t.test('what is left out is reported by line or name, never with its value', async t => {
-  t.strictSame(read('A=1\nplain-text\nPORT=3000\nUSER=me'), {
+  t.strictSame(read('A=1\nPORT=3000\nUSER=me'), {
     A: '1',
-    warnings: ['Left out line 2 of .env, which is not NAME=value.', 'Left out what Waiter sets itself: PORT, USER.'],
+    warnings: ['Left out what Waiter sets itself: PORT, USER.'],
   })
-  t.throws(() => read('A=1\nplain text=2'), { message: '.env, line 2: this is not NAME=value. Nothing was changed.' })
-  t.match(read('A=plain#text'), { A: 'plain', warnings: [/^.env, line 1: the value of A ends before the #/] })
+  for (const line of ['plain text=2', 'plain-text', 'B: plain'])
+    t.throws(() => read(`A=1\n${line}`), { message: '.env, line 2: this is not NAME=value. Nothing was changed.' })
+  for (const value of ['plain#text', '#plain', 'plain#', 'two plain#words # note'])
+    t.throws(() => read(`A=${value}`), {
+      message: /^(?!.*plain).env, line 1: the value of A would end at its #.*quotes/,
+    })
   for (const text of ['A=1\nB="open\nC=3\nD="x"', 'A=1\nB="x" y', 'A=1\nB=-----BEGIN KEY-----\nplain=='])
     t.throws(() => read(text), { message: /^.env, line 2: the value of B .*quote/ }, JSON.stringify(text))
   t.throws(() => read('# nothing'), { message: /has no variable/ })
@@ -39,6 +43,7 @@ t.test('a value means what it means to the pinned Node', async t => {
   const value = fc.tuple(text, fc.constantFrom('', '"', "'", '`')).map(([one, quote]) => `${quote}a${one}a${quote}`)
   const agree = fc.property(value, fc.constantFrom('', ' \t', ' # note'), (one, end) => {
     const line = `V=${one}${end}`
+    fc.pre(!/^a[^#]*(?<!\s)#/.test(one))
     return parseEnvFile(line, '.env').variables[0]?.value === parseEnv(line)['V']
   })
   t.doesNotThrow(() => fc.assert(agree, { seed: 1, numRuns: 2_000 }))

@@ -1,20 +1,18 @@
 import t from 'tap'
-import { computeSupportEndMs, describeUnsupportedNode } from '../src/deploy/detect/node-support.ts'
+import { chooseSupportedNode, computeSupportEndMs, describeUnsupportedNode } from '../src/deploy/detect/node-support.ts'
 import { parseRange } from '../src/deploy/detect/node-version.ts'
 import type { Files } from './support/folders.ts'
-import { listWarnings } from './support/plans.ts'
+import { planFiles } from './support/plans.ts'
 
 const PROBLEM = 'which no longer gets security fixes.'
 const REMEDY = 'To get Node 24, write in package.json:\n  "engines": { "node": "24.x" }'
 
+const rangesOf = (text?: string) => (text === undefined ? [] : [{ text, intervals: parseRange(text)! }])
+const hostsOf = (versions: readonly string[]) =>
+  versions.map((version, at) => ({ node: `n${at}`, 'host-version': version, 'waiter-version': '24.12.0' }))
+
 function describe(day: string, versions: readonly string[], range?: string): string | undefined {
-  const ranges = range === undefined ? [] : [{ text: range, intervals: parseRange(range)! }]
-  const hosts = versions.map((version, at) => ({
-    node: `n${at}`,
-    'host-version': version,
-    'waiter-version': '24.12.0',
-  }))
-  return describeUnsupportedNode(ranges, hosts, Date.parse(day))
+  return describeUnsupportedNode(rangesOf(range), hostsOf(versions), Date.parse(day))
 }
 
 t.test("the support of each Node ends as in Node's schedule", async t => {
@@ -44,15 +42,31 @@ t.test('the notice fits the hosts and the day', async t => {
   t.match(describe('2028-05-01', ['20.20.2']), /Install a supported Node on Waiter's hosts, or upgrade Waiter\.$/)
 })
 
-t.test('a project that gets pnpm 10 without asking for it hears of the skipped install scripts', async t => {
-  const warn = async (manifest: object, workspace: string): Promise<string> => {
+t.test("Waiter's Node replaces an unsupported one wherever the project leaves the choice", async t => {
+  const rows: readonly (readonly [day: string, hosts: string[], range?: string, chosen?: string])[] = [
+    ['2027-01-01', ['20.20.2'], undefined, '24.x'],
+    ['2027-01-01', ['25.1.0'], undefined, '24.x'],
+    ['2027-01-01', ['22.1.0', '18.0.0'], '>=18', '24.x'],
+    ['2027-01-01', ['20.20.2'], '20.x'],
+    ['2027-01-01', ['22.1.0']],
+    ['2027-01-01', []],
+    ['2028-05-01', ['20.20.2']],
+  ]
+  for (const [day, versions, range, chosen] of rows)
+    t.equal(chooseSupportedNode(rangesOf(range), hostsOf(versions), Date.parse(day)), chosen, `${versions} ${range}`)
+})
+
+t.test('a project gets pnpm 10, which skips install scripts, only if it shows signs of that version', async t => {
+  for (const [workspace, lock, major] of [
+    ['packages:\n  - apps/*\ncatalog:\n  a: 1', '', 9],
+    ['packages: []\nonlyBuiltDependencies: []', '', 10],
+    ['packages: []', 'pnpmfileChecksum: sha256-a', 10],
+  ] as const) {
     const files: Files = {
-      'package.json': { scripts: { start: 'node a.js' }, ...manifest },
-      'pnpm-lock.yaml': "lockfileVersion: '9.0'",
+      'package.json': { scripts: { start: 'node a.js' } },
+      'pnpm-lock.yaml': `lockfileVersion: '9.0'\n${lock}`,
       'pnpm-workspace.yaml': workspace,
     }
-    return (await listWarnings(t, files)).join()
+    t.match((await planFiles(t, files)).build, `pnpm@${major} `)
   }
-  t.match(await warn({}, 'packages: []'), /gets pnpm 10, which skips the install scripts/)
-  t.strictSame([await warn({}, 'allowBuilds: {}'), await warn({ packageManager: 'pnpm@10.1.0' }, '')], ['', ''])
 })

@@ -70,7 +70,7 @@ t.test('servers get their variables for production, unless the user has set them
 t.test('an existing token gets the command and the keys of a new one', async t => {
   const files = { ...DJANGO, 'requirements.txt': 'django\nchannels[daphne]\npython-socketio' }
   const fresh = await deploy(t, files)
-  t.match(fresh.body, { affinity: 'cookie', cmd: /daphne -b/ })
+  t.match(fresh.body, { 'max-instances': 1, 'keep-warm-secs': 300, cmd: /daphne -b/ })
   for (const stored of [EXISTING, { cmd: 'serve' }, fresh.body]) {
     const { body, plan } = await deploy(t, files, {}, { stored })
     t.strictSame([body, plan.files], [fresh.body, fresh.plan.files], JSON.stringify(stored))
@@ -169,8 +169,7 @@ t.test('an affinity waits for evidence unless a session can begin without any', 
     [{ 'app.py': 'import streamlit' }, undefined],
     [flask('', 'gradio'), undefined],
     [flask('', 'nicegui'), undefined],
-    [node('express-session socket.io'), undefined],
-    [node('express-session @modelcontextprotocol/sdk', mcp), undefined],
+    [node('express-session socket.io @socket.io/redis-adapter'), undefined],
   ]
   for (const [files, guess] of rows) t.equal(guessOf((await deploy(t, files)).body), guess, JSON.stringify(files))
 })
@@ -191,6 +190,30 @@ t.test('a guess ends when the owner writes affinity, or when the application nee
   t.match(grown.said, 'With socket.io, affinity now binds every client')
   const earlier = await deploy(t, files, {}, { stored: grown.body })
   t.equal(guessOf(earlier.body), undefined, 'an affinity without the record counts as chosen by the owner')
+})
+
+t.test('rooms in memory get one instance, unless the owner has chosen a number', async t => {
+  const mcp = 'new StreamableHTTPServerTransport({ sessionIdGenerator })'
+  const rows: readonly (readonly [Files, JsonObject, maxInstances?: number])[] = [
+    [node('socket.io'), {}, 1],
+    [node('ws', 'new WebSocketServer({ server })'), {}, 1],
+    [node('ws', "new (require('ws').Server)({ server })"), {}, 1],
+    [flask('', 'Flask_SocketIO[x]>=5\r\n'), {}, 1],
+    [node('express-session @modelcontextprotocol/sdk', mcp), {}, 1],
+    [node('ws', 'new WebSocket(url)'), {}],
+    [node('socket.io @socket.io/redis-adapter'), {}],
+    [node('socket.io'), { 'max-instances': 4 }, 4],
+    [node('socket.io'), { 'min-instances': 2 }],
+    [node('socket.io'), { 'single-instance': false }],
+  ]
+  for (const [files, keys, expected] of rows) {
+    const { body } = await deploy(t, files, keys)
+    t.equal(body['max-instances'], expected, JSON.stringify([files, keys]))
+    t.strictSame((await deploy(t, files, keys, { stored: body })).body, body)
+  }
+  const raised = await deploy(t, node('socket.io'), {}, { stored: { ...EXISTING, 'max-instances': 3 } })
+  t.match(raised.body, { 'max-instances': 3, affinity: 'cookie' })
+  await t.rejects(deploy(t, node('socket.io'), { profile: 'web' }), /max-instances: 1/)
 })
 
 t.test('only streams raise the level', async t => {
@@ -217,14 +240,11 @@ t.test('what no default can mend gets its lines, until they are written', async 
   const secure = 'session({ cookie: { secure: true } })'
   const own = { ...DJANGO, Procfile: 'web: gunicorn shop.wsgi' }
   const rows: readonly (readonly [Files, string, JsonObject | string])[] = [
-    [node('socket.io'), 'write max-instances: 1', { 'max-instances': 1 }],
     [
       { ...node('@sveltejs/adapter-node'), Procfile: 'web: node build' },
       'PROTOCOL_HEADER: x',
       { env: { ORIGIN: 'x' } },
     ],
-    [node('ws'), 'ws keeps connected clients', { 'single-instance': true }],
-    [flask('', 'Flask_SocketIO[x]>=5\r\n'), 'flask-socketio keeps', { 'max-instances': 1 }],
     [node('express-session', secure), "app.set('trust proxy', 1)", 'server.js'],
     [node('@fastify/session'), 'Fastify({ trustProxy: true })', 'server.js'],
     [node('@astrojs/node'), "allowedDomains: [{ hostname: 'example.com' }", 'astro.config.mjs'],
@@ -343,10 +363,10 @@ t.test('the printed lines are valid settings, and their servers listen in a pod'
   t.match(adviseNewToken('shop', await readProject(createFolder(t, rails), '.'), 'rails'), [/shop RAILS_MASTER_KEY/])
 })
 
-t.test('debug=True gets a warning only if the command runs that line', async t => {
+t.test('debug=True is refused only if the command runs that line', async t => {
   const files = flask('if __name__ == "__main__": app.run(debug=True)')
-  t.match((await deploy(t, { ...files, Procfile: 'web: python app.py' })).said, /debug=True/)
-  t.notMatch((await deploy(t, files)).said, /debug=True/)
+  await t.rejects(deploy(t, { ...files, Procfile: 'web: python app.py' }), /app\.py runs the server with debug=True/)
+  await t.resolves(deploy(t, files))
 })
 
 t.test('an application starts in its subdirectory if only that has its templates', async t => {

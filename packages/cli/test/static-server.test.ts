@@ -37,6 +37,15 @@ async function serve(
 
 const HTML = { accept: 'text/html' }
 
+t.test('a link finds a name with an accent in either form of Unicode', async t => {
+  const { get } = await serve(t, '.', { 'index.html': '', 'cafe\u0301.txt': 'apart', 'th\u00e9.txt': 'composed' })
+  for (const [name, text] of [
+    ['café.txt', 'apart'],
+    ['thé.txt', 'composed'],
+  ] as const)
+    for (const form of ['NFC', 'NFD']) t.equal((await get(encodeURI(`/${name.normalize(form)}`))).text, text)
+})
+
 t.test('a folder of static files', async t => {
   const script = 'let a = 1\n'.repeat(200)
   const { cwd, get } = await serve(t, '.', {

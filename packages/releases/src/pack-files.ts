@@ -99,22 +99,25 @@ export function listFiles(directory: string, limits: ArchiveLimits): ArchivePath
 }
 
 function* writeTar(options: PackOptions, rules: EntryRules): Generator<Uint8Array> {
-  const { directory, paths, extraFiles = {} } = options
+  const { directory, paths, extraFiles = {}, system = THIS_SYSTEM } = options
   const extras = new Map(Object.entries(extraFiles).map(([path, content]) => [path, Buffer.from(content)]))
+  // Code and pages spell accents in the composed form, and Linux finds a file only by its exact name. Git composes too.
+  const compose = (path: string): string => (system.decomposesNames ? path.normalize() : path)
+  const onDisk = new Map([...paths, ...extras.keys()].map(path => [compose(path), path]))
   // Check all entries first, so that a folder beyond the limits is refused before any of it is compressed.
-  const entries = [...new Set([...paths, ...extras.keys()])].sort().map(path => {
+  const entries = [...onDisk.keys()].sort().map(path => {
     const extra = extras.get(path)
     const entry: Entry =
       extra === undefined
-        ? describeFile(options, path)
+        ? describeFile(options, onDisk.get(path)!)
         : { path, kind: 'file', bytes: extra.length, isExecutable: false, target: '' }
-    return { entry: rules.admit(entry), extra }
+    return { entry: rules.admit({ ...entry, path, target: compose(entry.target) }), extra, file: onDisk.get(path)! }
   })
-  for (const { entry, extra } of entries) {
+  for (const { entry, extra, file } of entries) {
     if (entry.bytes >= MEMBER_BYTES || crc32(entry.path) % ENTRIES_PER_MEMBER === 0) yield CUT
     yield* writeHeader(entry)
     if (extra !== undefined) yield extra
-    else if (entry.kind === 'file') yield* readContent(directory, entry)
+    else if (entry.kind === 'file') yield* readContent(directory, { ...entry, path: file })
     yield padContent(entry.bytes)
   }
   yield TAR_END

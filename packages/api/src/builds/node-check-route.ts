@@ -6,7 +6,7 @@ import type { ApiParts } from '../api-context.ts'
 import { openHosts } from '../ask-hosts.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 
-/** The answer only leads to advice, so no deployment waits long for a silent host. */
+/** No deployment waits long for a silent host, which could not run its build either. */
 const ANSWER_MS_MAX = 3_000
 
 const hostSchema = z.strictObject({ node: z.string(), 'host-version': z.string(), 'waiter-version': z.string() })

@@ -12,6 +12,8 @@ export interface System {
   readonly separator: '/' | '\\'
   /** Whether files have the permission bits of Unix. Otherwise Node invents a mode that lets everybody read, and nobody run. */
   readonly hasFileModes: boolean
+  /** Whether a name with an accent finds its file in both of Unicode's forms, so that the disk may hold the decomposed one. */
+  readonly decomposesNames: boolean
   /** Whether a rename can replace a file that is open. */
   readonly replacesOpenFiles: boolean
   readonly syncsDirectories: boolean
@@ -37,6 +39,7 @@ function describeUnix(name: string, opener: string): System {
     canHost: false,
     separator: '/',
     hasFileModes: true,
+    decomposesNames: false,
     replacesOpenFiles: true,
     syncsDirectories: true,
     hasUnixShell: true,
@@ -55,6 +58,7 @@ const WINDOWS: System = {
   canHost: false,
   separator: '\\',
   hasFileModes: false,
+  decomposesNames: false,
   replacesOpenFiles: false,
   syncsDirectories: false,
   hasUnixShell: false,
@@ -71,7 +75,7 @@ const WINDOWS: System = {
 
 export function describeSystem(platform: NodeJS.Platform): System {
   if (platform === 'win32') return WINDOWS
-  if (platform === 'darwin') return describeUnix('macOS', 'open')
+  if (platform === 'darwin') return { ...describeUnix('macOS', 'open'), decomposesNames: true }
   if (platform === 'linux') return { ...describeUnix('Linux', 'xdg-open'), canHost: true }
   return describeUnix(platform, 'xdg-open')
 }

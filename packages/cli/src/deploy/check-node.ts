@@ -1,32 +1,44 @@
-import { WaiterError } from '@waiter/base'
 import { findLanguage, needsNodeBeside } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { objectOf } from '../http/waiter-api.ts'
 import { ask } from '../status/status-api.ts'
-import { describeUnsupportedNode } from './detect/node-support.ts'
+import { choosePlan } from './detect/choose-plan.ts'
+import { chooseSupportedNode, describeUnsupportedNode } from './detect/node-support.ts'
 import { CHOOSE_NODE_SCRIPT, readNodeRanges } from './detect/node-version.ts'
 import { openSource } from './detect/open-source.ts'
-import type { FolderTarget } from './publish.ts'
+import type { Plan } from './plan.ts'
+import { composeFor, type FolderTarget } from './publish.ts'
+import { withRetries } from './retry.ts'
 
 /**
- * Tells the user if the project's Node no longer gets security fixes. A cluster that cannot tell does not hold the
- * deployment up.
- *
- * @param description the token that is about to be written
+ * Gives a project Waiter's Node if the host's no longer gets security fixes. The choice becomes a part of the release,
+ * so the build and the server use the same Node, and a stored release keeps its own.
  */
-export async function warnOfUnsupportedNode(
-  { api, project, plan, tell }: FolderTarget,
-  description: JsonObject,
+export async function fitToSupportedNode(
+  target: FolderTarget & { readonly stored: JsonObject },
   nowMs: number,
-): Promise<void> {
+): Promise<Plan> {
+  const { api, project, plan, tell } = target
+  const description = composeFor(target, target.stored)
   const commands = [plan.build, 'cmd' in plan.start ? plan.start.cmd : undefined]
   // With `$WAITER_NODE` or a PATH of its own, the user has chosen a Node that the hosts' answer says nothing about.
   const script = commands.filter(command => !command?.includes('WAITER_NODE')).join('\n')
-  if ('PATH' in objectOf(description, 'env') || !(findLanguage(script) === 'node' || needsNodeBeside(script))) return
-  const answer = await ask(api, 'POST /node-check', {}, { description }).catch(error => {
-    if (!(error instanceof WaiterError)) throw error
-  })
-  const ranges = plan.files?.[CHOOSE_NODE_SCRIPT] === undefined ? [] : readNodeRanges(openSource(project))
-  const notice = describeUnsupportedNode(ranges, answer?.hosts ?? [], nowMs)
-  if (notice !== undefined) tell(notice)
+  if ('PATH' in objectOf(description, 'env') || !(findLanguage(script) === 'node' || needsNodeBeside(script)))
+    return plan
+  const { hosts } = await withRetries(tell, () => ask(api, 'POST /node-check', {}, { description }))
+  const source = openSource(project)
+  const ranges = plan.files?.[CHOOSE_NODE_SCRIPT] === undefined ? [] : readNodeRanges(source)
+  // An uploaded native module may load only in the Node for which it was compiled.
+  const hasNativeModule = source.paths.some(path => path.endsWith('.node'))
+  const preferredNode = hasNativeModule ? undefined : chooseSupportedNode(ranges, hosts, nowMs)
+  if (preferredNode === undefined) {
+    const notice = describeUnsupportedNode(ranges, hosts, nowMs)
+    if (notice !== undefined) tell(notice)
+    return plan
+  }
+  tell(`The project gets Waiter's Node ${preferredNode}, because that of a host no longer gets security fixes.`)
+  const fitted = choosePlan(project, { ...source, preferredNode })
+  const major = Math.min(...hosts.map(host => Number.parseInt(host['host-version'], 10)))
+  const advice = `If a package does not work with Node ${preferredNode}, name another version in package.json, such as: "engines": { "node": "${major}.x" }`
+  return { ...fitted, buildAdvice: [...(fitted.buildAdvice ?? []), advice] }
 }

@@ -94,7 +94,7 @@ class Walk {
   readonly #ignored: IgnoredEntry[] = []
   readonly #excluded: string[] = []
   readonly #trackedIgnored: string[] = []
-  /** The tracked files at or below each path. */
+  /** The tracked files at or below each path, in its composed form. */
   readonly #tracked = new Map<string, string[]>()
 
   constructor(folder: string, docker: DockerIgnore | undefined, computer: Computer) {
@@ -155,7 +155,7 @@ class Walk {
   }
 
   #isIgnored(path: ArchivePath, isDirectory: boolean, rules: IgnoreRules): boolean {
-    const tracked = this.#tracked.get(path)
+    const tracked = this.#tracked.get(path.normalize())
     const whole = joinArchivePaths(this.prefix, path)
     // Where Git ignores the case of letters, it hides `Prod.KEY` for `*.key`. A tracked file is treated as on Linux.
     const ignoresCase = this.#lacks.letterCase && tracked === undefined
@@ -169,7 +169,7 @@ class Walk {
   }
 
   #track(file: ArchivePath): void {
-    for (const path of listWithParents(file)) {
+    for (const path of listWithParents(file).map(one => one.normalize())) {
       const below = this.#tracked.get(path)
       if (below === undefined) this.#tracked.set(path, [file])
       else below.push(file)

@@ -11,7 +11,7 @@ import { deriveTokenName } from '../lookup/token-name.ts'
 import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
 import { explainUnlisted } from './auto-keep/explain.ts'
-import { warnOfUnsupportedNode } from './check-node.ts'
+import { fitToSupportedNode } from './check-node.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
 import { refuseReplacement } from './detect/choose-plan.ts'
@@ -79,7 +79,8 @@ export async function deployFolder(
     readGitCommit(project.directory, io.environment),
   ])
   if (options.detect !== true) refuseReplacement(plan, opened.stored)
-  const planned = { ...opened, project, plan, flagKeys, commit }
+  const chosen = { ...opened, project, plan, flagKeys, commit }
+  const planned = { ...chosen, plan: await fitToSupportedNode(chosen, Date.now()) }
   let target = await settlePlan({ ...planned, plan: await fitToProduction(planned) })
   target = { ...target, plan: fitToPodImages(target) }
   reportPlan(report, target.plan)
@@ -95,7 +96,6 @@ export async function deployFolder(
       throw explainFailedBuild(error, target.plan)
     })
     Object.assign(report, made)
-    await warnOfUnsupportedNode(target, description, Date.now())
     const compose = withFixedDirectory(target, body => ({
       version: shortReleaseId(made.release),
       ...composeFor(target, body, made.port),

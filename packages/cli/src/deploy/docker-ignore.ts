@@ -15,27 +15,30 @@ export class DockerIgnore {
 
   /** @throws SyntaxError if a pattern has an invalid range */
   constructor(text: string) {
-    this.#rules = text.split(/\r?\n/).flatMap(line => {
-      const written = line.trim()
-      const isException = written.startsWith('!')
-      const pattern = (isException ? written.slice(1) : written).trim()
-      if (line.startsWith('#') || pattern === '') return []
-      const names = posix
-        .normalize(`/${pattern}`)
-        .split('/')
-        .filter(name => name !== '')
-      return names.length === 0 ? [] : [{ isException, names: names.flatMap(compileName) }]
-    })
+    this.#rules = text
+      .normalize()
+      .split(/\r?\n/)
+      .flatMap(line => {
+        const written = line.trim()
+        const isException = written.startsWith('!')
+        const pattern = (isException ? written.slice(1) : written).trim()
+        if (line.startsWith('#') || pattern === '') return []
+        const names = posix
+          .normalize(`/${pattern}`)
+          .split('/')
+          .filter(name => name !== '')
+        return names.length === 0 ? [] : [{ isException, names: names.flatMap(compileName) }]
+      })
   }
 
   ignores(path: string): boolean {
-    const names = path.split('/')
+    const names = path.normalize().split('/')
     return this.#rules.findLast(rule => matches(rule.names, names, false))?.isException === false
   }
 
   /** Whether an exception may include something below this directory. */
   mayIncludeBelow(directory: string): boolean {
-    return this.#rules.some(rule => rule.isException && matches(rule.names, directory.split('/'), true))
+    return this.#rules.some(rule => rule.isException && matches(rule.names, directory.normalize().split('/'), true))
   }
 }
 

@@ -21,6 +21,8 @@ export type IgnoreFiles = Readonly<Partial<Record<Source, string>>>
  *
  * All patterns are rewritten to start at one root, and share one matcher. With a matcher for each file, a directory that
  * one file includes again would still have its content excluded by another file.
+ *
+ * Patterns and paths are compared in Unicode's composed form, because a Mac often stores an accent apart from its letter.
  */
 export class IgnoreRules {
   readonly #patterns: Patterns
@@ -40,8 +42,8 @@ export class IgnoreRules {
   /** @param directory the one that holds the files, relative to the root */
   with(directory: ArchivePath, files: IgnoreFiles): IgnoreRules {
     if (SOURCES.every(source => !files[source])) return this
-    const prefix = directory === '' ? '' : `${directory}/`
-    const add = (source: Source) => [...this.#patterns[source], ...rebase(prefix, files[source] ?? '')]
+    const prefix = directory === '' ? '' : `${directory.normalize()}/`
+    const add = (source: Source) => [...this.#patterns[source], ...rebase(prefix, files[source]?.normalize() ?? '')]
     return new IgnoreRules({ exclude: add('exclude'), git: add('git'), waiter: add('waiter') })
   }
 
@@ -56,7 +58,8 @@ export class IgnoreRules {
    * @param path relative to the root
    */
   findIgnoring(path: ArchivePath, { isDirectory = false, ignoresCase = false } = {}): Source | undefined {
-    const ignores = (source: Source) => this.#matcherFrom(source, ignoresCase).ignores(isDirectory ? `${path}/` : path)
+    const composed = (isDirectory ? `${path}/` : path).normalize()
+    const ignores = (source: Source) => this.#matcherFrom(source, ignoresCase).ignores(composed)
     return ignores('exclude') ? SOURCES.findLast(ignores) : undefined
   }
 

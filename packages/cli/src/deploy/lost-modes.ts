@@ -28,15 +28,17 @@ export function findLostModes(
   const modes = readIndexModes(folder, computer)
   // Many users set `core.fileMode` to false on a file system that has run bits. So only a lost bit proves their lack.
   const hasLostBit =
-    files.every(({ stats }) => !(stats.mode & RUN_BITS)) && files.some(({ path }) => modes.get(path) === GIT_PROGRAM)
+    files.every(({ stats }) => !(stats.mode & RUN_BITS)) &&
+    files.some(({ path }) => modes.get(path.normalize()) === GIT_PROGRAM)
   const lacksRunBits = !system.hasFileModes || (lacks.runBits && hasLostBit)
   for (const { path, stats } of files) {
     const file = join(folder, path)
-    const mayBeLink = lacks.links && modes.get(path) === GIT_LINK && stats.size <= TARGET_BYTES_MAX
+    const mayBeLink = lacks.links && modes.get(path.normalize()) === GIT_LINK && stats.size <= TARGET_BYTES_MAX
     // The user may have replaced the link with a copy.
     const target = mayBeLink ? /^[^\0\n]+$/.exec(readFileSync(file, 'utf8'))?.[0] : undefined
     if (target !== undefined) lost.links.set(path, toArchivePath(target, system))
-    else if (lacksRunBits && (modes.get(path) === GIT_PROGRAM || beginsLikeProgram(file))) lost.programs.add(path)
+    else if (lacksRunBits && (modes.get(path.normalize()) === GIT_PROGRAM || beginsLikeProgram(file)))
+      lost.programs.add(path)
   }
   return lost
 }
@@ -44,7 +46,7 @@ export function findLostModes(
 /** An item of the index is `MODE HASH STAGE`, a tab, and the path. */
 function readIndexModes(folder: string, computer: Computer): ReadonlyMap<string, string> {
   const items = askGit(folder, computer, ['ls-files', '-z', '--stage', '--recurse-submodules'])
-  return new Map(items.map(item => [item.slice(item.indexOf('\t') + 1), item.slice(0, item.indexOf(' '))]))
+  return new Map(items.map(item => [item.slice(item.indexOf('\t') + 1).normalize(), item.slice(0, item.indexOf(' '))]))
 }
 
 function beginsLikeProgram(file: string): boolean {

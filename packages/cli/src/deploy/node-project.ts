@@ -119,9 +119,16 @@ function chooseYarn(version: string | undefined, folder: Folder): PackageManager
 }
 
 function choosePnpmMajor(folder: Folder): number {
-  const format = /^lockfileVersion: '?(\d+)/m.exec(folder.read('pnpm-lock.yaml'))?.[1]
-  // Versions 9 and 10 share a format. Version 10 runs only the install scripts that `pnpm-workspace.yaml` allows.
-  return format === '5' ? 7 : format === '6' ? 8 : folder.has('pnpm-workspace.yaml') ? 10 : 9
+  const read = (path: string): string => (folder.has(path) ? folder.read(path) : '')
+  const lock = read('pnpm-lock.yaml')
+  const format = /^lockfileVersion: '?(\d+)/m.exec(lock)?.[1]
+  if (format === '5' || format === '6') return Number(format) + 2
+  // Versions 9 and 10 share a format, and 10 skips install scripts. So a project gets 10 only if it shows signs of that.
+  const hasSigns =
+    /^(?!packages:|catalogs?:)\w+:/m.test(read('pnpm-workspace.yaml')) ||
+    /ignoredBuiltDependencies/.test(read('package.json')) ||
+    /Checksum: sha256-|^ +hash: [0-9a-f]{64}/m.test(lock)
+  return hasSigns ? 10 : 9
 }
 
 /** Returns the command that starts the package's server, or undefined if the package has none for production. */

@@ -24,6 +24,8 @@ export interface Plan {
   /** If the Procfile has a `release` line: that line, and what a token without `release-cmd` gets. */
   readonly withoutStep?: { readonly line: string; readonly cmd: string; readonly defaults: JsonObject } | undefined
   readonly build: string | undefined
+  /** The path below which a site's pages look for its files. */
+  readonly sitePrefix?: string
   /** The values for keys that neither the folder nor the token sets. */
   readonly defaults: JsonObject
   /** The paths of the databases that the code names. */
@@ -100,10 +102,10 @@ export function planDeployment(project: Project, found: Found): Plan {
   if ('static' in start && build === undefined) requireIndex(folder, start.static)
   const isProcfile = source === 'Procfile'
   const unused = [...processes.keys()].filter(type => isProcfile && type !== 'web' && type !== 'release')
-  const base = 'static' in start && file.build === undefined ? findViteBase(folder) : undefined
+  const base = 'static' in start ? findViteBase(folder) : undefined
   const django = found.djangoDirectory ?? ''
   const notes = [
-    base !== undefined &&
+    base?.startsWith('http') === true &&
       `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
   ]
@@ -113,6 +115,7 @@ export function planDeployment(project: Project, found: Found): Plan {
     start,
     ...(withoutStep && { withoutStep }),
     build,
+    ...(base?.startsWith('/') && { sitePrefix: base.replace(/\/$/, '') }),
     defaults: chooseDefaults(start, manifest),
     checksHostName: 'cmd' in start && folder.has(`${django}manage.py`),
     notes: notes.filter(note => note !== false),

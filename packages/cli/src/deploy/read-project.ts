@@ -10,9 +10,9 @@ import { readTextFile } from '../documents/read-text.ts'
 import { cliError } from '../errors.ts'
 import { type Computer, WITHOUT_SETTINGS } from './ask-git.ts'
 import { type ChosenFiles, chooseFiles } from './choose-files.ts'
-import { listNearMisses } from './detect/near-misses.ts'
+import { checkNames, DOCKERFILES } from './detect/near-misses.ts'
 import { DockerIgnore } from './docker-ignore.ts'
-import { needsInstall } from './node-project.ts'
+import { type Folder, needsInstall } from './node-project.ts'
 import type { Project } from './plan.ts'
 
 export interface ReadProject extends Project {
@@ -28,8 +28,6 @@ export interface ReadProject extends Project {
 
 /** Lock files are the largest files that are read. */
 export const TEXT_BYTES_MAX: number = 64 * 1024 * 1024
-
-const DOCKERFILES = ['Dockerfile', 'Containerfile']
 
 /** Decides whether to use a Dockerfile that the settings do not ask for. */
 export type MayUseDockerfile = (found: Pick<ReadProject, 'file' | 'folderName'>) => Promise<boolean>
@@ -57,7 +55,7 @@ export async function readProject(
       ...found,
       system: computer.system,
       folderName,
-      nearMisses: listNearMisses(files, [found.appFileName, found.dockerfile?.path]),
+      nearMisses: checkNames(files, one => existsSync(join(path, one))),
     }
   } catch (error) {
     if (error instanceof WaiterError) throw error
@@ -84,6 +82,10 @@ async function readFolder(
     }
   }
   const open = (path: string) => ({ name: join(name, path), text: read(path) })
+  const openFolder = ({ files }: ChosenFiles): Folder => ({
+    has: path => files.has(path) || (computer.system.decomposesNames && files.has(path.normalize('NFD'))),
+    read,
+  })
   const exists = (path: string): boolean => existsSync(join(directory, path))
   const appFileName = APP_FILES.find(exists)
   const file: AppFile = appFileName === undefined ? { keys: {} } : parseAppFile(open(appFileName))
@@ -101,14 +103,14 @@ async function readFolder(
     )
     // With a Dockerfile, `cmd` is an ordinary key, which replaces the image's command.
     const keys = { ...file.keys, ...(file.cmd !== undefined && { cmd: file.cmd }) }
-    const folder = { has: (one: string) => chosen.files.has(one), read }
+    const folder = openFolder(chosen)
     return { directory, appFileName, chosen, folder, file: { ...file, keys }, manifest: undefined, dockerfile }
   }
   const manifest = exists('package.json') ? await parseManifest(open('package.json')) : undefined
   // The build installs the packages for the server's machine. Without a build, the folder's own copies are needed.
   const isInstalled = manifest !== undefined && needsInstall(manifest) && file.build !== false
   const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [], undefined, computer)
-  const folder = { has: (path: string) => chosen.files.has(path), read }
+  const folder = openFolder(chosen)
   return { directory, appFileName, chosen, folder, file, manifest: folder.has('package.json') ? manifest : undefined }
 }
 

@@ -1,5 +1,9 @@
 import { WaiterError } from '@waiter/base'
+import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
+import { renderYaml } from '../output/render-yaml.ts'
+import { INSTALL_SCRIPT } from './detect/python-install.ts'
+import { EXIT_NO_HASHES, WITHOUT_HASHES } from './detect/python-tools.ts'
 import type { Plan } from './plan.ts'
 import { composeFor, type FolderTarget, findPlatformRefusal } from './publish.ts'
 import { settleReleaseLine } from './release-line.ts'
@@ -19,9 +23,16 @@ export async function settlePlan(target: OpenedTarget): Promise<OpenedTarget> {
 }
 
 /** Adds to the error of a failed build what the plan knows about its remedy. Other errors stay as they are. */
-export function explainFailedBuild(error: unknown, { runtimes = [], buildAdvice = [] }: Plan): unknown {
+export function explainFailedBuild(error: unknown, plan: Plan): unknown {
   if (!(error instanceof WaiterError && error.code === 'WTR_BUILD_FAILED')) return error
+  const { runtimes = [] } = plan
   const isMissing = error.details['exit-code'] === EXIT_NOT_FOUND && runtimes.length > 0
   const need = isMissing ? ` This project needs ${runtimes.join(' and ')} there, or a Dockerfile.` : ''
-  return new WaiterError([error.message + need, ...buildAdvice].join('\n'), { code: error.code, cause: error })
+  return new WaiterError([error.message + need, ...advise(error, plan)].join('\n'), { code: error.code, cause: error })
+}
+
+function advise({ details }: WaiterError, { build, buildAdvice = [] }: Plan): readonly string[] {
+  if (details['exit-code'] !== EXIT_NO_HASHES || !build?.includes(INSTALL_SCRIPT)) return buildAdvice
+  const line = renderYaml({ build: build.replace(INSTALL_SCRIPT, `${INSTALL_SCRIPT} ${WITHOUT_HASHES}`) })
+  return [`To install the locked versions without checking their hashes, write in ${APP_FILE}:\n  ${line}`]
 }

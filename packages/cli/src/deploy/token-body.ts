@@ -189,9 +189,11 @@ function isPrivate(wanted: JsonObject): boolean {
   return wanted['authentication'] !== 'disabled' && wanted[CHECK_LOGIN] !== 'disabled'
 }
 
-function commandOf({ start }: Pick<Plan, 'start'>, wanted: JsonObject): JsonObject {
+function commandOf({ start, sitePrefix }: Plan, wanted: JsonObject): JsonObject {
   if ('static' in start) {
-    const prefixes = new Set(hostEntriesOf(wanted).flatMap(({ prefix }) => prefix || []))
+    const prefixes = new Set(
+      [...hostEntriesOf(wanted).map(({ prefix }) => prefix), sitePrefix].flatMap(one => one || []),
+    )
     const words = [...(isPrivate(wanted) ? ['--private'] : []), start.static, ...[...prefixes].sort()].map(quoteWord)
     return { cmd: `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${words.join(' ')}` }
   }

@@ -5,7 +5,7 @@ import { cliError } from '../errors.ts'
 /** The variables of a `.env` file. */
 export interface EnvFile {
   readonly variables: readonly { readonly name: string; readonly value: string }[]
-  /** A sentence for each part of the file that is left out or may be misread. None contains a value. */
+  /** A sentence that names the variables which are left out, if there are any. */
   readonly warnings: readonly string[]
 }
 
@@ -20,22 +20,17 @@ const QUOTED_LINES = /^(["'`])((?:\\.|(?!\1)[^\\])*)\1[ \t]*(?:#[^\n]*)?(?=\n|$)
  * joins or cuts entries, and in early releases of Node 22 it takes a comment for a part of the value.
  *
  * @param source the name of the file, for messages
- * @throws WaiterError if a name is invalid, a quote is not closed, or there is no variable
+ * @throws WaiterError if a line is no assignment, a value would be cut short, or there is no variable
  */
 export function parseEnvFile(text: string, source: string): EnvFile {
   const lines = text.split(/\r\n?|\n/)
   const values = new Map<string, string>()
-  const warnings: string[] = []
   for (let index = 0; index < lines.length; index++) {
     const where = `${source}, line ${index + 1}`
     const refuse = (problem: string) => cliError('document', `${where}: ${problem} Nothing was changed.`)
     if (/^\s*(?:#|$)/.test(lines[index]!)) continue
     const [, name, rest = ''] = ASSIGNMENT.exec(lines[index]!) ?? []
-    if (name === undefined) {
-      warnings.push(`Left out line ${index + 1} of ${source}, which is not NAME=value.`)
-      continue
-    }
-    if (!isEnvName(name)) throw refuse('this is not NAME=value.')
+    if (name === undefined || !isEnvName(name)) throw refuse('this is not NAME=value.')
     if (/^["'`]/.test(rest)) {
       const quoted = QUOTED_LINE.exec(rest) ?? QUOTED_LINES.exec([rest, ...lines.slice(index + 1)].join('\n'))
       if (quoted === null) throw refuse(`the value of ${name} must end with the quote with which it begins.`)
@@ -47,11 +42,12 @@ export function parseEnvFile(text: string, source: string): EnvFile {
     // The further lines of such a key would be taken for names, which are neither hidden nor encrypted.
     if (/^-----BEGIN[^-]*-----\s*$/.test(rest))
       throw refuse(`the value of ${name} has several lines. Put it in quotes.`)
-    if (/^[^#]*[^\s#]#/.test(rest))
-      warnings.push(`${where}: the value of ${name} ends before the #. If that belongs to it, put the value in quotes.`)
+    // A shell and Docker take such a # for a part of the value, and Node takes it for a comment.
+    if (/^[^#]*[^\s#]#/.test(lines[index]!))
+      throw refuse(`the value of ${name} would end at its #. Put the value in quotes, or a blank before the comment.`)
     values.set(name, rest.replace(/#.*/s, '').replace(/(?<![ \t])[ \t]+$/, ''))
   }
-  return withoutReserved(values, source, warnings)
+  return withoutReserved(values, source)
 }
 
 /** Decodes the text between two quotes. That kind of quote may stand within it, with or without a backslash. */
@@ -60,10 +56,9 @@ function unquote(content: string, quote: string): string {
   return quote === '"' ? text.replaceAll('\\n', '\n') : text
 }
 
-function withoutReserved(values: ReadonlyMap<string, string>, source: string, earlier: readonly string[]): EnvFile {
+function withoutReserved(values: ReadonlyMap<string, string>, source: string): EnvFile {
   const reserved = [...values.keys()].filter(isReservedSecretName)
-  const warnings = [...earlier]
-  if (reserved.length > 0) warnings.push(`Left out what Waiter sets itself: ${reserved.join(', ')}.`)
+  const warnings = reserved.length === 0 ? [] : [`Left out what Waiter sets itself: ${reserved.join(', ')}.`]
   const variables = [...values].filter(([name]) => !reserved.includes(name)).map(([name, value]) => ({ name, value }))
   if (variables.length > 0) return { variables, warnings }
   throw cliError(

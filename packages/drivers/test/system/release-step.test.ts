@@ -15,7 +15,7 @@ import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { UNUSED_DIRECTORY_KEPT_MS } from '../../src/applications/host/releases/directory-upkeep.ts'
 import { ReleaseDirectories } from '../../src/applications/host/releases/release-directories.ts'
-import { offerNode } from '../../src/applications/host/releases/release-environment.ts'
+import { offerDebianModules, offerNode } from '../../src/applications/host/releases/release-environment.ts'
 import { FENCE, openScheduler } from '../support/open.ts'
 import { defineService, FakeReleases, makeDirectory, openHost } from '../support/release-host.ts'
 
@@ -142,6 +142,13 @@ t.test('other users get a copy of a Node that they cannot reach', async t => {
     PATH: `/usr/bin:${bin}`,
   })
   t.equal(statSync(join(bin, 'node')).mode & 0o777, 0o755)
+})
+
+t.test("Waiter's Node finds the dependencies of Debian's npm", async t => {
+  const modules = makeDirectory(t)
+  t.strictSame(offerDebianModules(modules), {})
+  mkdirSync(join(modules, 'npm'))
+  t.strictSame(offerDebianModules(modules), { NODE_PATH: modules })
 })
 
 t.test(

@@ -7,8 +7,10 @@ import type { Plan, Project } from '../plan.ts'
 import { isNewToken } from '../token-body.ts'
 import { APACHE_LAUNCHER } from './apache-launcher.ts'
 import { detectPlan } from './detect-plan.ts'
+import { checkFrontEnd } from './front-end.ts'
 import { JUPYTER_LAUNCHER } from './jupyter-launcher.ts'
 import { findOtherLanguage } from './other-languages.ts'
+import { checkAccessFiles } from './php-server.ts'
 import type { Source } from './provider.ts'
 import { NOTEBOOK_SERVER } from './python-notebooks.ts'
 import { refuseServerCode } from './server-code.ts'
@@ -17,7 +19,8 @@ import { refuseServerCode } from './server-code.ts'
 export function choosePlan(project: Project, source: Source): Plan {
   const plan = detectAnyPlan(project, source)
   if ('static' in plan.start && project.file.static === undefined) refuseServerCode(source, plan.start.static)
-  return plan
+  if ('cmd' in plan.start) checkAccessFiles(source, plan.start.cmd)
+  return { ...plan, notes: [...plan.notes, ...checkFrontEnd(project, source, plan)] }
 }
 
 /** Only a folder without another plan is searched for a Python application by its imports. */

@@ -4,13 +4,13 @@ import { exportPath, type Found, type Plan, type Project, planDeployment, planDo
 import { APACHE_LAUNCHER } from './apache-launcher.ts'
 import { FIND_RUSTUP, findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'
-import { noteUnbuiltFrontEnd } from './front-end.ts'
 import { BUILT_SERVER, requireSite } from './made-by-build.ts'
 import { findNode } from './node.ts'
+import { chooseNodeVersion } from './node-version.ts'
 import { reuseNodeModules } from './npm-reuse.ts'
 import { findOtherLanguage } from './other-languages.ts'
 import { adviseOuterFolder } from './outer-folder.ts'
-import { findPhp, warnOfExposed } from './php-server.ts'
+import { findPhp } from './php-server.ts'
 import { type Finding, joinSteps, type Provider, type Source } from './provider.ts'
 import { findPython } from './python.ts'
 
@@ -27,13 +27,12 @@ const RUNTIME = /^(?:exec\s+)?(php|java|ruby|bundle|dotnet|deno|bun)\s/
 export function detectPlan(project: Project, source: Source): Plan {
   const { file } = project
   if (project.dockerfile !== undefined) return planDockerfile(project.dockerfile)
-  warnOfExposed(source)
   const isGiven = source.line !== undefined || file.static !== undefined
   const node = findNode(source)
   const other = isNodeProject(source, node) ? undefined : findOther(source, node, file.static !== undefined)
   const main = other ?? node
   if (!isGiven && main?.start === undefined && main?.advice !== undefined) throw refuse(main)
-  const findings = [node, other].filter(one => one !== undefined)
+  const findings = [node ?? findBareNode(source), other].filter(one => one !== undefined)
   const start = file.static === undefined ? (isGiven ? undefined : main?.start) : { static: file.static }
   const site = start !== undefined && 'static' in start ? start.static : undefined
   const build = composeBuild(findings, site, [node?.leftovers, other && '.venv'])
@@ -62,8 +61,15 @@ export function detectPlan(project: Project, source: Source): Plan {
     buildAdvice: file.build === undefined ? findings.flatMap(({ buildAdvice }) => buildAdvice ?? []) : [],
     ...(base.build === undefined && file.keys['image'] === undefined && requireRuntime(source)),
     doubt,
-    notes: [...notes.concat(doubt ?? [], serverNotes), ...noteUnbuiltFrontEnd(project, source, base), ...base.notes],
+    notes: [...notes.concat(doubt ?? [], serverNotes), ...base.notes],
   }
+}
+
+/** A command may call Node although the folder has no `package.json`. */
+function findBareNode(source: Source): Finding | undefined {
+  return source.preferredNode === undefined
+    ? undefined
+    : { name: 'Node', source: APP_FILE, ...chooseNodeVersion(source) }
 }
 
 /** A plan without a build gets one that only looks for the runtime, so that a host without it stops the deployment. */

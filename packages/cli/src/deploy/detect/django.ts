@@ -56,8 +56,12 @@ export function findDjango(source: Source): PythonApp | undefined {
   const root = posix.dirname(manage)
   const module = findDjangoModule(source)
   const settings = source.paths.filter(path => /(?:^|\/)settings[\w/]*\.py$/.test(path)).map(source.read)
-  // Without its secrets, a project may be unable to load its settings. Most pages work without collected files.
-  const collect = `{ python ${manage} collectstatic --noinput || echo 'The static files are not collected.'; }`
+  // Without its secrets, a project may be unable to load its settings. Django's own handler does without collected files.
+  const isNeeded =
+    settings.some(text => /^[^#\n]*(?:WhiteNoise|ManifestStaticFilesStorage)/m.test(text)) &&
+    !source.read('Procfile').includes('collectstatic')
+  const command = `python ${manage} collectstatic --noinput`
+  const collect = isNeeded ? command : `{ ${command} || echo 'The static files are not collected.'; }`
   const afterInstall = settings.some(text => /^\s*STATIC_ROOT\s*=/m.test(text)) ? collect : undefined
   if (module === undefined) return { afterInstall }
   const gunicorn = `gunicorn --pythonpath ${quoteWord(`.waiter,${root}`)} --bind ${HOST}:"$PORT" --threads 8`

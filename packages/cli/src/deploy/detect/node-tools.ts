@@ -25,8 +25,6 @@ const NPM_RUNTIME = 'npm (Debian: apt install npm)'
 const OTHER_LOCKS = ['package-lock.json', 'npm-shrinkwrap.json', 'pnpm-lock.yaml', 'yarn.lock']
 /** pnpm would check the dependencies, and perhaps install them again, at each start. */
 const PNPM_STARTER = 'pnpm_config_verify_deps_before_run=false pnpm'
-/** Matches the settings with which a project chooses the install scripts that pnpm runs. */
-const PNPM_SCRIPT_RULES = /(?:only|ignored|never)-?built-?dependencies|allow-?(?:all-?)?builds/i
 
 export function chooseNodeTools(source: Source, manifest: JsonObject): NodeTools {
   const engine = mapAt([mapAt(manifest, 'devEngines')['packageManager'] ?? []].flat()[0])
@@ -47,7 +45,6 @@ export function chooseNodeTools(source: Source, manifest: JsonObject): NodeTools
   // npm refuses to run in a folder whose `devEngines` name another package manager.
   const excludesNpm = engine['name'] === name
   if (fetched === undefined || !(isNeeded || excludesNpm || scriptOf(manifest, 'build') !== undefined)) return npm
-  if (fetched === 'pnpm@10') warnOfSkippedScripts(source)
   const wanted = excludesNpm && manifest['packageManager'] === undefined ? rangeOf(name, engine) : undefined
   const settings = source.has('.npmrc') ? ' --userconfig .npmrc' : ''
   const buildAll = name === 'pnpm' ? 'pnpm -r run build' : 'yarn workspaces foreach -At run build'
@@ -63,15 +60,6 @@ export function chooseNodeTools(source: Source, manifest: JsonObject): NodeTools
     leftovers: `node_modules ${TOOLS}`,
     runtime: NPM_RUNTIME,
   }
-}
-
-/** pnpm 9 runs all install scripts, and pnpm 10 runs none by default. The lock file does not tell them apart. */
-function warnOfSkippedScripts({ build, read, warn }: Source): void {
-  const settings = ['pnpm-workspace.yaml', 'package.json', '.npmrc'].map(path => read(path))
-  if (build !== undefined || PNPM_SCRIPT_RULES.test(settings.join('\n'))) return
-  warn(
-    'The project names no version of pnpm, so it gets pnpm 10, which skips the install scripts of dependencies. To get your own version, write in package.json, for example: "packageManager": "pnpm@9.15.9"',
-  )
 }
 
 /** Writes `devEngines.packageManager` in the form of `packageManager`, with the lowest version of its range. */

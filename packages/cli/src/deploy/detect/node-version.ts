@@ -46,6 +46,7 @@ export function readNodeRanges(source: Source): readonly NodeRange[] {
     mapAt(source.manifest, 'engines')['node'],
     mapAt(listOf(runtimes).find(one => mapAt(one)['name'] === 'node'))['version'],
     ...['.nvmrc', '.node-version'].map(path => readPinned(source, path)),
+    source.preferredNode,
   ]
   return wishes.flatMap(text => {
     const intervals = typeof text === 'string' ? parseRange(text) : undefined

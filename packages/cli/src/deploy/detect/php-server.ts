@@ -1,5 +1,6 @@
 import { posix } from 'node:path'
 import { APP_FILE } from '../../documents/app-file.ts'
+import { cliError } from '../../errors.ts'
 import { APACHE_FILES, APACHE_LAUNCHER } from './apache-launcher.ts'
 import { type Finding, joinSteps, type Source } from './provider.ts'
 
@@ -26,7 +27,7 @@ export function findPhp(source: Source): Finding | undefined {
     files: APACHE_FILES,
     runtime: `Apache with mod_php${hasPackages ? ', and Composer' : ''}`,
   }
-  if (line?.includes(APACHE_LAUNCHER)) return { ...apache, serverNotes: warnOfRedirectLoop(source) }
+  if (line?.includes(APACHE_LAUNCHER)) return apache
   if (index === undefined) return undefined
   if (line !== undefined) {
     const note = `Waiter installs no PHP packages for your own command. If it needs them, write in ${APP_FILE}:\n  build: ${COMPOSER}`
@@ -34,28 +35,35 @@ export function findPhp(source: Source): Finding | undefined {
   }
   const { dir, base } = posix.parse(index)
   const cmd = `exec sh ${APACHE_LAUNCHER} ${dir || '.'}${base === 'index.php' ? '' : ` ${base}`}`
-  return { ...apache, start: { cmd }, serverNotes: warnOfRedirectLoop(source) }
+  return { ...apache, start: { cmd } }
+}
+
+/** @throws WaiterError if the `.htaccess` files would not work with this command of a PHP server */
+export function checkAccessFiles(source: Source, cmd: string): void {
+  if (cmd.includes(APACHE_LAUNCHER)) refuseRedirectLoop(source)
+  const options = /\bphp[\d.]* (?:.* )?-S .*/.exec(cmd)?.[0]
+  if (options !== undefined) refuseExposed(source, / -t +["']?([^\s"']+)/.exec(options)?.[1] ?? '.')
 }
 
 /** Only mod_ssl can set what these conditions test, and the routers connect without TLS. */
-function warnOfRedirectLoop(source: Source): readonly string[] {
+function refuseRedirectLoop(source: Source): void {
   const redirect =
     /^[ \t]*RewriteCond\s+%\{(?:HTTPS|SERVER_PORT|REQUEST_SCHEME)\}\s+(?:!|=?off|\^?80|=?http\b).*\s+(?:RewriteCond.*\s+)*RewriteRule\s+\S+\s+"?https:/im
-  return findAccessFiles(source, '', text => redirect.test(text) && !/^[^#\n]*X-Forwarded-Proto/im.test(text)).map(
-    path =>
-      `${path} redirects to HTTPS in an endless loop, because Apache gets plain HTTP from Waiter. Replace its condition with:\n  RewriteCond %{HTTP:X-Forwarded-Proto} =http`,
+  const loops = findAccessFiles(source, '', text => redirect.test(text) && !/^[^#\n]*X-Forwarded-Proto/im.test(text))
+  if (loops.length === 0) return
+  throw cliError(
+    'document',
+    `${loops.join(', ')} would redirect to HTTPS in an endless loop, because Apache gets plain HTTP from Waiter. Replace the condition with:\n  RewriteCond %{HTTP:X-Forwarded-Proto} =http`,
   )
 }
 
-/** Warns if the user's command runs PHP's built-in server in a directory that relies on Apache's protection. */
-export function warnOfExposed(source: Source): void {
-  const options = /\bphp[\d.]* (?:.* )?-S .*/.exec(source.line ?? '')?.[0]
-  if (options === undefined) return
-  const root = / -t +["']?([^\s"']+)/.exec(options)?.[1] ?? '.'
+/** PHP's built-in server must not serve a directory that relies on Apache's protection. */
+function refuseExposed(source: Source, root: string): void {
   const guards = findAccessFiles(source, posix.normalize(`${root}/`).replace(/^\.\//, ''), text => DENIES.test(text))
   if (guards.length === 0) return
-  source.warn(
-    `PHP's built-in server ignores ${guards.join(', ')}, so it lets visitors download what is protected there. To run Apache, write in ${APP_FILE}:\n  cmd: exec sh ${APACHE_LAUNCHER} ${root}`,
+  throw cliError(
+    'document',
+    `PHP's built-in server ignores ${guards.join(', ')}, so visitors could download what is protected there. If that does no harm, list these files in .waiterignore. To run Apache, write in ${APP_FILE}:\n  cmd: exec sh ${APACHE_LAUNCHER} ${root}`,
   )
 }
 

@@ -20,6 +20,8 @@ export interface Source extends Folder {
   readonly outside: { read(path: string): string; glob(top: string, patterns: readonly string[]): readonly string[] }
   /** True for a folder that has no plan otherwise. The providers then also look at notebooks and at all imports. */
   readonly isWideSearch?: boolean
+  /** The versions of Node that the project gets where its own ranges leave a choice, such as `24.x`. */
+  readonly preferredNode?: string | undefined
   isExecutable(path: string): boolean
   /** Tells the user something, even if the folder has no plan. */
   warn(text: string): void

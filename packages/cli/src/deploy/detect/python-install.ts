@@ -1,13 +1,14 @@
 // A project's own tool installs it if it has a lock file, or indexes of its own: pip takes a name from any index that has it.
 import { quoteWord, WaiterError } from '@waiter/base'
+import { APP_FILE } from '../../documents/app-file.ts'
 import { joinSteps, type Source } from './provider.ts'
 import { findLock, findOwnIndexes, isOwnIndex, type OwnIndexes } from './python-indexes.ts'
 import { FETCH_LOCKED, LOCKED_CONSTRAINTS, LOCKED_FILES, listLockedFiles, withoutLogin } from './python-locked-files.ts'
 import { type PythonPackages, readManifestPackages } from './python-packages.ts'
-import { installPublicLock, runTool } from './python-tools.ts'
+import { installPublicLock, requireConsent, runTool } from './python-tools.ts'
 
 /** Settings that `--init` has written call this script, too. */
-const INSTALL_SCRIPT = '.waiter/install-packages.sh'
+export const INSTALL_SCRIPT = '.waiter/install-packages.sh'
 const INDEX_OPTION = /^\s*(-i|-f|--index-url|--extra-index-url|--find-links)[ =]*(\S+)/gm
 
 /** Changes how the packages are installed, if pip alone would lose what a lock file or the project's indexes say. */
@@ -33,8 +34,8 @@ export function chooseInstaller(source: Source, packages: PythonPackages): Pytho
     return { ...packages, prepare: `sh ${INSTALL_SCRIPT}`, pipArguments: '', files, ...steps.listing }
   } catch (error) {
     if (!(error instanceof WaiterError)) throw error
-    source.warn(`${error.message}. So Waiter cannot tell whether the project has a package index of its own.`)
-    return packages
+    const risk = 'So Waiter cannot tell whether the project has a package index of its own'
+    return { ...packages, refusal: `${error.message}. ${risk}. Mend the file, or write your own build in ${APP_FILE}.` }
   }
 }
 
@@ -78,6 +79,7 @@ function listSteps(source: Source, packages: PythonPackages, own: OwnIndexes): S
   const lines = [
     `locked=$(cksum ${own.lock})`,
     `${runTool(own, [chooseCommand(own, prepare === undefined)])} && exit`,
+    requireConsent(own.tool, own.lock),
     // The host may reach only a mirror, or have only a folder of wheels.
     `echo "${own.tool} has not installed the packages. Trying pip, which takes private packages only as ${own.lock} has them."`,
     ...(prepare === undefined ? [] : [`${prepare} || exit`]),

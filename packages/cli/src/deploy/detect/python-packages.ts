@@ -19,6 +19,8 @@ export interface PythonPackages {
   readonly pipArguments: string
   /** The command that must run before pip. */
   readonly prepare?: string
+  /** Why the packages must not be installed. */
+  readonly refusal?: string
   /** True if the project itself is installed, too. */
   readonly isPackage?: boolean
   readonly files: Readonly<Record<string, string>>

@@ -14,6 +14,10 @@ const MIRRORS: Partial<Record<PythonTool, string>> = {
   pdm: 'PDM_PYPI_URL',
   pipenv: 'PIPENV_PYPI_MIRROR',
 }
+/** The argument of the install script with which an owner lets pip stand in for the lock file's tool. */
+export const WITHOUT_HASHES = '--without-hashes'
+/** The exit code of the install script if it would have to do without the hashes. */
+export const EXIT_NO_HASHES = 78
 const EXPORT = '.waiter/exported.txt'
 const LOG = '.waiter/install.log'
 
@@ -76,10 +80,17 @@ export function installPublicLock(
     `echo "A package has no fitting file with a hash from ${lock}. If this host uses a mirror, have its operator check the file. If you trust the file, remove ${lock} and run ${tool} lock with the same index, or list the packages in a requirements.txt."`,
     'exit 1',
     'fi',
-    `echo "${lock} could not be installed as it is. Trying pip, which takes the locked versions, but checks no hashes."`,
+    requireConsent(tool, lock),
+    `echo "Trying pip, which takes the locked versions, but checks no hashes."`,
     ...(prepare === undefined ? [] : [`${prepare} || exit`]),
     `${pip} ${pipArguments}`,
   ]
+}
+
+/** Returns the line that ends the install script after its tool has failed, unless the owner does without hashes. */
+export function requireConsent(tool: PythonTool, lock: string): string {
+  const reason = `${tool} could not install ${lock} with its hashes. If the file is out of date, run ${tool} lock. Without the tool, pip needs the script's argument ${WITHOUT_HASHES}.`
+  return `[ "$1" = ${WITHOUT_HASHES} ] || { echo "${reason}"; exit ${EXIT_NO_HASHES}; }`
 }
 
 /** The tool gets the host's certificates and its mirror of PyPI, but no place that would compete with the project's. */

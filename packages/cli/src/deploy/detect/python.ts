@@ -40,7 +40,8 @@ export function findPython(source: Source): Finding | undefined {
     serverNotes: app.notes,
     defaults: app.defaults,
     start: app.start,
-    refusal: listed?.source === 'pyproject.toml' ? refuseUvMember(source, listed.names) : undefined,
+    refusal:
+      packages.refusal ?? (listed?.source === 'pyproject.toml' ? refuseUvMember(source, listed.names) : undefined),
     advice: [
       'Waiter installs the packages of this Python project, but has not found its server.',
       `cmd: python ${script ?? 'FILE.py'}`,

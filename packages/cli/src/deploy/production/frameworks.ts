@@ -9,6 +9,7 @@ const EMAIL_TYPE = /\btype(?<!:\s{0,20}\{[^{}]{0,200})["']?\s*:\s*["'`]email["'`
 const SECURE_COOKIE = /\bcookies?\b[^;]{0,300}?\bsecure\s*:(?!\s*(?:false|["']auto))/i
 /** The end of the address in the command that Waiter has chosen. */
 const OWN_THREADS = /:"\$PORT" --threads 8 /
+const DEBUG_SERVER = /\.run(?:_server)?\([^\n]{0,200}\bdebug\s*=\s*True/
 const KEY_NAMES = [
   'SESSION_SECRET',
   'COOKIE_SECRET',
@@ -23,8 +24,9 @@ export const FRAMEWORK_NEEDS: readonly Need[] = [
   {
     package: /^(?:dash|flask)$/,
     cmd: /\bpython[\d.]* \S+\.py\b/,
-    code: /\.run(?:_server)?\([^\n]{0,200}\bdebug\s*=\s*True/,
-    advise: () => 'The application runs with debug=True, so error pages show visitors the code. Remove that argument.',
+    code: DEBUG_SERVER,
+    refuse: ({ search }) =>
+      `${search(DEBUG_SERVER)!.path} runs the server with debug=True, so error pages would show visitors the code. Remove that argument.`,
   },
   {
     package: /^dash$/,

@@ -4,6 +4,7 @@ import { quoteWord } from '@waiter/base'
 import { GUESSED_AFFINITY, hostEntriesOf, tokenUrls } from '@waiter/services'
 import { APP_FILE } from '../../documents/app-file.ts'
 import { isMap, type JsonObject, mergeDeep } from '../../documents/json-document.ts'
+import { cliError } from '../../errors.ts'
 import { SECRETS_WAIT } from '../../status/secrets-wait.ts'
 import type { Source } from '../detect/provider.ts'
 import type { Plan } from '../plan.ts'
@@ -56,16 +57,19 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
     edit && 'cmd' in plan.start && !plan.start.cmd.includes(edit.mark) ? edit : [],
   )
   const added = edits.filter(({ mark }) => !variables.includes(mark.replaceAll(/\W/g, ''))).map(({ name }) => name)
-  const sessions = keepSessions(needs, deployment.keys, circumstances.stored)
+  for (const { refuse } of needs) if (refuse !== undefined) throw cliError('document', refuse(application))
+  const common = keepCommonState(needs, deployment.keys)
+  const sessions = keepSessions(needs, { ...deployment.keys, ...common.defaults }, circumstances.stored)
   const unseen = findEndOfGuess(needs, circumstances)
   return {
     plan: {
       ...applyEdits(plan, edits, deployment, application),
-      defaults: mergeDeep(plan.defaults, sessions.defaults ?? {}),
+      defaults: mergeDeep({ ...plan.defaults, ...common.defaults }, sessions.defaults ?? {}),
       ...(unseen && { endsGuess: true }),
     },
     notes: [
       ...(added.length === 0 ? [] : [`For production, cmd also gets: ${added.join('; ')}.`]),
+      ...common.notes,
       ...sessions.notes,
       ...(unseen ? [`With ${unseen.name}, affinity now binds every client from its first request.`] : []),
       ...advise(needs, application, deployment, circumstances),
@@ -146,8 +150,7 @@ interface KeptSessions {
 
 function keepSessions(needs: readonly Need[], keys: JsonObject, stored: JsonObject): KeptSessions {
   const { name, sessions } = needs.find(need => need.sessions !== undefined) ?? {}
-  const notes = isSingle(keys) ? [] : warnOfCommonState(needs, sessions?.affinity)
-  if (sessions === undefined || keys['affinity'] !== undefined) return { notes }
+  if (sessions === undefined || keys['affinity'] !== undefined) return { notes: [] }
   const { affinity, idleSecs } = sessions
   // A key of the token would override what its profile has chosen.
   const mayChoose = keys['profile'] === undefined
@@ -155,7 +158,7 @@ function keepSessions(needs: readonly Need[], keys: JsonObject, stored: JsonObje
   const level = raisesLevel && { 'concurrency-level': SESSION_LEVEL }
   if (isSingle(keys))
     return {
-      notes,
+      notes: [],
       ...(mayChoose && { defaults: { ...level, 'keep-warm-secs': keys['keep-warm-secs'] ?? idleSecs } }),
     }
   // This entry comes with the default, so a token that has it without `affinity` has lost that key on purpose.
@@ -165,13 +168,13 @@ function keepSessions(needs: readonly Need[], keys: JsonObject, stored: JsonObje
     stored['affinity'] === undefined
   if (!mayChoose || isRemoved) {
     const split = `${SEVERAL}, and with ${name} only one of them knows a session. Write affinity: ${affinity} in ${APP_FILE}.`
-    return { notes: [...notes, split] }
+    return { notes: [split] }
   }
   const isGuess = findUnseenSessions(needs, affinity) === undefined
   const limit = isGuess ? ' It binds a client only once the application has given it a session.' : ''
   const note = `With ${name}, only one instance knows a session, so the token gets affinity: ${affinity}.${limit} After an update, open sessions stay on the old version.`
   const metadata = { [SECRETS_WAIT.name]: SECRETS_WAIT.value, ...(isGuess && { [GUESSED_AFFINITY]: affinity }) }
-  return { defaults: { ...level, affinity, 'session-idle-secs': idleSecs, metadata }, notes: [note, ...notes] }
+  return { defaults: { ...level, affinity, 'session-idle-secs': idleSecs, metadata }, notes: [note] }
 }
 
 /** Finds sessions whose beginning a router with this `affinity` would not see in a response. */
@@ -186,13 +189,27 @@ function findEndOfGuess(needs: readonly Need[], { stored }: Circumstances): Need
   return isGuess ? findUnseenSessions(needs, affinity) : undefined
 }
 
-/** Sessions of a second kind are split too, because a token has only one `affinity`. */
-function warnOfCommonState(needs: readonly Need[], affinity: string | undefined): readonly string[] {
+/** Limits a token to one instance if its clients must all see the same memory, unless its owner has chosen a number. */
+function keepCommonState(needs: readonly Need[], keys: JsonObject): KeptSessions {
+  // Sessions of a second kind would be split too, because a token has only one `affinity`.
+  const affinity = needs.find(({ sessions }) => sessions)?.sessions?.affinity
   const need = needs.find(({ commonState, sessions }) => commonState ?? (sessions && sessions.affinity !== affinity))
-  if (need === undefined) return []
-  return [
-    `${SEVERAL}, and ${need.name} keeps ${need.commonState ?? 'sessions'} in the memory of each. To keep them together, write max-instances: 1 in ${APP_FILE}. During a deployment, only single-instance: true does that.`,
-  ]
+  const isChosen =
+    keys['max-instances'] !== undefined || keys['single-instance'] === false || Number(keys['min-instances']) > 1
+  if (need === undefined || isChosen || isSingle(keys)) return { notes: [] }
+  const reason = `${need.name} keeps ${need.commonState ?? 'sessions'} in the memory of each instance`
+  // A key of the token would override what its profile has chosen.
+  if (keys['profile'] !== undefined)
+    throw cliError(
+      'refused',
+      `${reason}. To keep them together, write in ${APP_FILE}:\n  max-instances: 1\nOr write a higher number.`,
+    )
+  return {
+    defaults: { 'max-instances': 1 },
+    notes: [
+      `${reason}, so the default is max-instances: 1. If they need not be together, write a higher number in ${APP_FILE}.`,
+    ],
+  }
 }
 
 function listVariables({ keys: { env } }: Deployment, { secrets }: Circumstances): readonly string[] {

@@ -65,10 +65,12 @@ export interface Need {
   readonly edit?: Edit
   /** Set if only one instance knows a session. */
   readonly sessions?: Sessions
-  /** State of an instance that all clients must see, so that affinity does not help. */
+  /** State of an instance that all clients must see, so that only a single instance helps. */
   readonly commonState?: string
   /** Returns the variables that must hold a random key. Of the names in an inner list, one is enough. */
   secrets?(application: Application): readonly (readonly string[])[]
+  /** Returns why the application must not be deployed, and what to change. */
+  refuse?(application: Application): string
   /** Returns the lines that the user must write, if no default can help. */
   advise?(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): string | undefined
 }

@@ -81,6 +81,8 @@ export const SESSION_NEEDS: readonly Need[] = [
   {
     package: /^(?:ws|express-ws|@fastify\/websocket)$/,
     unlessPackage: /^(?:io)?redis$/,
+    // Many applications use `ws` only as a client.
+    code: /WebSocketServer\b|\b(?:ws|websocket)\.Server\b|['"]\)\.Server\b|\bServer\b.*['"]ws['"]|express-ws|@fastify\/websocket/i,
     commonState: 'connected clients',
   },
   { package: /^channels$/, code: /InMemoryChannelLayer/, commonState: 'groups' },

@@ -152,7 +152,10 @@ function decodePath(rawPath: string): string | undefined {
 /** Returns the file at a path, unless the path or the target of a link is hidden or lies outside the site. */
 async function find(path: string): Promise<Page | undefined> {
   if (HIDDEN.test(path)) return undefined
-  const real = await realpath(join(root, path)).catch(() => undefined)
+  // A link may spell an accent in another form of Unicode than the file's name does, which only a Mac forgives.
+  let real: string | undefined
+  for (const spelling of new Set([path, path.normalize('NFC'), path.normalize('NFD')]))
+    real ??= await realpath(join(root, spelling)).catch(() => undefined)
   if (real === undefined || HIDDEN.test(`/${relative(root, real)}`)) return undefined
   const stats = await stat(real)
   const type = TYPES.get(extname(path).toLowerCase()) ?? 'application/octet-stream'

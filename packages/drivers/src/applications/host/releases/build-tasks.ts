@@ -14,7 +14,7 @@ import { composeBuildCommand, listBuildVariables, openBuildSecrets } from '../..
 import { type ProcessCommand, ProcessTasks } from '../tasks/process-tasks.ts'
 import { TaskKeepers } from '../tasks/task-keepers.ts'
 import type { HeldDirectory } from './release-directories.ts'
-import { offerNode } from './release-environment.ts'
+import { offerDebianModules, offerNode } from './release-environment.ts'
 import type { ReleaseHost } from './release-host.ts'
 
 /** Builds overload their hosts, and nobody else can ask again, so a slow keeper gets much time. */
@@ -110,6 +110,7 @@ async function describeCommand(host: ReleaseHost, build: BuildCommand): Promise<
     joinsOutputs: true,
     masked: Object.values(secrets),
     environment: {
+      ...offerDebianModules(),
       ...host.readDownloadSettings(),
       ...(home !== undefined && { HOME: home, WAITER_BUILD_CACHE: join(home, '.cache') }),
       ...listBuildVariables(order, own),

@@ -19,6 +19,11 @@ export async function offerNode(
   return { WAITER_NODE: node, PATH: user.path ? `${user.path}:${dirname(node)}` : dirname(node) }
 }
 
+/** Debian's npm keeps its dependencies in a directory that only Debian's Node searches. With this variable, Waiter's Node runs it too. */
+export function offerDebianModules(directory = '/usr/share/nodejs'): Record<string, string> {
+  return existsSync(join(directory, 'npm')) ? { NODE_PATH: directory } : {}
+}
+
 function isPublic(program: string): boolean {
   return (statSync(program).mode & constants.S_IXOTH) !== 0 && findBarrier(dirname(program)) === null
 }

@@ -14,7 +14,7 @@ import { readLinkBelow } from '../kept/look-below.ts'
 import { findTruncatedFile, isChangedSince } from './directory-changes.ts'
 import { FetchAttempts } from './fetch-attempts.ts'
 import type { HeldDirectory } from './release-directories.ts'
-import { offerNode } from './release-environment.ts'
+import { offerDebianModules, offerNode } from './release-environment.ts'
 import type { ReleaseHost } from './release-host.ts'
 import { arrivalOf, type Marker } from './release-markers.ts'
 import { explainMisfit, nameReleaseDirectory, tenantOf } from './release-place.ts'
@@ -93,9 +93,13 @@ export class UnpackStep implements StartStep {
       if (!wasTrusted) this.#host.sweep()
     })
     const path = definition.effective.env['PATH'] ?? starterEnvironment['PATH']
+    const modules =
+      (definition.effective.env['NODE_PATH'] ?? starterEnvironment['NODE_PATH']) ? {} : offerDebianModules()
     // A container has the programs of its image.
     const node =
-      definition.effective.image === undefined ? await offerNode(directories, { identity, path, signal }) : {}
+      definition.effective.image === undefined
+        ? { ...modules, ...(await offerNode(directories, { identity, path, signal })) }
+        : {}
     return { workingDirectory: directories.pathOf(name), environment: { ...node, WAITER_RELEASE: own } }
   }
 
