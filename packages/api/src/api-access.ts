@@ -26,6 +26,9 @@ type Access =
 
 const OPEN =
   /^\/(?:|status|ready|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.well-known\/.*|oidc\/v1\/callback)$/
+/** The paths that load balancers and the visitors of services need. All others manage Waiter, or show how it is set up. */
+const FOR_VISITORS =
+  /^\/(?:status|ready|favicon\.ico|service-id|app-name|waiter-auth|(?:images|\.well-known|waiter-async|waiter-interstitial)(?:\/.*)?)$/
 /** Calls that only compute the id of a service. */
 export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
 const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
@@ -71,7 +74,11 @@ export async function enterApi(
   hasPrivateMetrics = false,
 ): Promise<Entry> {
   const { head } = exchange
-  const foreign = refuseForeignCall(parts, exchange, headers)
+  const remote =
+    FOR_VISITORS.test(head.path) || head.path.startsWith(DOWNLOAD_PATH)
+      ? undefined
+      : parts.foreignPages.refuseRemote(exchange)
+  const foreign = refuseForeignCall(parts, exchange, headers) ?? remote
   if (foreign !== undefined) return { isRefused: true, error: foreign, answerHeaders: [] }
   const cors = await corsHeaders(parts, exchange)
   const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)

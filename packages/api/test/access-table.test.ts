@@ -93,7 +93,7 @@ t.test('checks who may name a token in each way, and which process gets its env'
   for (const [token, alone, withParam, derived, withCommand] of [
     ['private', '403 403 403 env 403', '403 403 403 403 403', 'env 403 403 bare 403', 'env 403 403 bare 403'],
     ['public', 'env env env env env', 'env 403 env 403 403', 'env bare bare bare bare', 'env bare bare bare bare'],
-    ['for-carol', 'env 403 403 env 403', 'env 403 403 env 403', 'env 403 403 env 403', 'env 403 403 bare 403'],
+    ['for-carol', 'env 403 403 403 403', 'env 403 403 403 403', 'env 403 403 403 403', 'env 403 403 403 403'],
     ['for-all', 'env env env env env', 'env env env env env', 'env env env env env', 'env env env bare bare'],
     ['unshared', 'env 403 env 403 403', undefined, 'env 403 bare 403 403', 'env 403 bare 403 403'],
   ] as const) {
@@ -164,7 +164,7 @@ async function namingsOf(router: StartedRouter, sender: Fields): Promise<string>
 }
 
 const [ALL, TOKENS, NOTHING] = ['ok ok ok', 'ok 403 403', '403 403 403']
-const oneUser = await start({ kind: 'one-user', principal: 'alice' })
+const oneUser = await start({ kind: 'one-user', principal: 'alice', allowsRemoteAccess: true })
 const behindProxy = await start({ kind: 'trusted-header', header: 'x-forwarded-user', addresses: ['127.0.0.1'] })
 const proxied = { 'x-forwarded-user': 'alice' }
 for (const [router, login] of [

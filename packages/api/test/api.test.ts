@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import { rawRequest } from '@waiter/testkit'
 import t from 'tap'
-import { exampleView, PASSWORD, ROUTER_ID, startTestRouter } from '../../router/test/support/started-router.ts'
+import { exampleView, oneUser, PASSWORD, ROUTER_ID, startTestRouter } from '../../router/test/support/started-router.ts'
 
 const TOKEN = { cmd: 'serve', cpus: 1, mem: 256, version: '1', name: 'hello', 'health-check-url': '/' }
 const ID = 'waiter-service-hello-1'
@@ -94,7 +94,7 @@ t.test('rejects unknown paths and disallowed requests', async t => {
 })
 
 t.test('cross-origin requests', async t => {
-  const { call, link, port } = await startTestRouter(t)
+  const { call, link, port } = await startTestRouter(t, { authentication: oneUser(true) })
   link.services = [exampleView(ID)]
   const evil = { origin: 'https://evil.example.com', accept: 'application/json' }
   for (const [method, path] of [

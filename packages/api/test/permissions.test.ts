@@ -135,7 +135,10 @@ t.test('every cell of the permission table is enforced', async t => {
   })
 
   await t.test('with one user, who is an administrator', async t => {
-    const router = await start(t, { authenticator: { kind: 'one-user', principal: 'root' }, as: () => ({}) })
+    const router = await start(t, {
+      authenticator: { kind: 'one-user', principal: 'root', allowsRemoteAccess: true },
+      as: () => ({}),
+    })
     for (const [permission, probes] of Object.entries(PROBES))
       for (const probe of probes) {
         if (permission === 'use') continue // as for everybody, by `permitted-user`

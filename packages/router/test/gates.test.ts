@@ -391,3 +391,34 @@ t.test('rejects malicious request heads', async t => {
   )
   t.ok(worst >= 400 && worst < 500, 'refused, and nothing else')
 })
+
+t.test('U10 a token without run-as-user gives other users no copy of its hidden values', async t => {
+  const unshared = { 'run-as-user': undefined, 'permitted-user': undefined }
+  const env = { KEY: 'the key of alice' }
+  const router = await start(t, {
+    shop: { ...unshared, env },
+    edited: { ...unshared, env, editor: 'bob' },
+    permitting: { 'run-as-user': undefined, env },
+    template: { 'run-as-user': '*', env },
+    plain: { ...unshared, env: {} },
+    his: { owner: 'bob', 'run-as-user': 'bob' },
+  })
+  const call = (user: string, token: string, headers = {}, path = '/') =>
+    get(router, 'localhost', { ...as(user), 'x-waiter-token': token, ...headers }, path)
+  const refused = { status: 403, text: /run-as-user: alice.*run-as-user: '\*'/s }
+  for (const token of ['shop', 'permitting', 'shop,his', 'his,shop', 'shop,template'])
+    t.match(await call('bob', token), refused, token)
+  for (const headers of [{ 'x-waiter-mem': '2' }, { 'x-waiter-cmd': 'env' }, { 'x-waiter-run-as-user': '*' }])
+    t.match(await call('bob', 'shop', headers), refused, JSON.stringify(headers))
+  for (const path of ['/service-id', '/waiter-ping'])
+    t.match((await call('bob', 'shop', {}, path)).text, /run-as-user: alice/, path)
+  t.match(await get(router, 'shop', as('bob')), refused, 'no page asks for his consent')
+  for (const [user, token] of [
+    ['alice', 'shop'],
+    ['root', 'shop'],
+    ['bob', 'edited'],
+    ['bob', 'template'],
+    ['bob', 'plain'],
+  ] as const)
+    t.ok(isAdmitted(await call(user, token)), `${user} calls ${token}`)
+})

@@ -3,9 +3,9 @@ import { createServicesConfig, createSimpleEntitlements } from '@waiter/services
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { createTestLogger } from '@waiter/testkit'
 import t from 'tap'
-import { TokenReplica } from '../src/tokens/token-replica.ts'
 import { TokenService } from '../../api/src/writers/token-service.ts'
-import { startTestRouter } from './support/started-router.ts'
+import { TokenReplica } from '../src/tokens/token-replica.ts'
+import { oneUser, startTestRouter } from './support/started-router.ts'
 
 const DESCRIPTION = { cmd: 'serve', cpus: 1, mem: 1, 'run-as-user': 'alice' }
 
@@ -31,7 +31,11 @@ t.test('Waiter answers under the name of its machine, unless a token has it', as
   const store = createMemoryStore()
   const waiterHostnames = ['localhost', '127.0.0.1', '10.0.0.1']
   const start = (machineHostname: string) =>
-    startTestRouter(t, { services: createServicesConfig({ waiterHostnames, machineHostname }), store })
+    startTestRouter(t, {
+      services: createServicesConfig({ waiterHostnames, machineHostname }),
+      store,
+      authentication: oneUser(true),
+    })
   const router = await start('web1')
   const post = (token: string) =>
     router.call({

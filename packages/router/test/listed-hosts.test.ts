@@ -157,6 +157,7 @@ t.test('a page on a listed host is a page of its token', async t => {
   await write('alice', 'site', ['a.com'])
   await write('alice', 'api', ['a.com/api'])
   const pages = new ForeignPages({
+    isLocalOnly: false,
     isWaiterHost: () => false,
     tokens: replica,
     credentialOf: () => 'key',

@@ -100,6 +100,38 @@ function summaryOf(healthy: number, successions: readonly SuccessionState[]): Se
   }
 }
 
+t.test('an earlier version serves only the callers whom it admits itself', async t => {
+  const entitlements = createSimpleEntitlements()
+  const own = { 'run-as-user': undefined, 'permitted-user': undefined } as unknown as Partial<TokenRecord>
+  const split = { 'traffic-split': { percent: 1 } }
+  type Row = [story: string, writes: Partial<TokenRecord>[], requester: string | undefined, served: string[]]
+  const rows: Row[] = [
+    ['the same access', [{}, {}], 'bob', ['1']],
+    ['both without a login', [{ authentication: 'disabled' }, { authentication: 'disabled' }], undefined, ['1']],
+    ['the login is disabled', [{}, { authentication: 'disabled' }], undefined, ['2']],
+    ['also in a split', [{}, { authentication: 'disabled', ...split }], undefined, ['2']],
+    ['a user is added', [{ 'permitted-user': 'alice' }, {}], 'bob', ['2']],
+    ['also in a split', [{ 'permitted-user': 'alice' }, split], 'bob', ['2']],
+    ['the earlier user', [{ 'permitted-user': 'alice' }, {}], 'alice', ['1']],
+    ['hidden values were removed', [{ ...own, env: { KEY: 'of alice' } }, own], 'bob', ['2']],
+  ]
+  for (const [story, writes, requester, served] of rows) {
+    const w = world(t, writes)
+    const input = { ...w.input, requester, entitlements, isOneUser: false }
+    const [earlier, latest] = w.records.map(record => {
+      const resolved = resolveDescriptor({ ...input, findToken: () => record })
+      if (!resolved.ok) throw new Error(resolved.error.message)
+      return resolved.value
+    })
+    const upserts = [{ definition: earlier!.definition, leases: [], summary: summaryOf(1, []) }]
+    w.table.applyAssignment({ isFull: false, upserts, removals: [] })
+    const choice = w.versions.choose(latest!, input, { isRemembered: false, isLatest: false })
+    const resolutions = Array.from({ length: 20 }, () => choice.splitter?.pick(NO_HEAD) ?? choice.resolution)
+    const versions = resolutions.map(one => (one.ok ? one.value.core.version : one.error.message))
+    t.strictSame([...new Set(versions)], served, story)
+  }
+})
+
 t.test('the only version of a token serves without a rollout', async t => {
   const w = world(t, [{}])
   t.equal(w.versionOf(w.choose()), '1')

@@ -50,7 +50,7 @@ export {
   type Naming,
   type Sender,
 } from './access/host-access.ts'
-export { isInternalName, mayPingInternal, namesInternalService, wouldPublish } from './access/internal-service.ts'
+export { isInternalName, mayPingInternal, namesInternalService } from './access/internal-service.ts'
 export { decideKeepAlive, type KeepAliveDecision } from './access/keep-alive.ts'
 export {
   isPermitted,
@@ -64,6 +64,7 @@ export {
 } from './access/permissions.ts'
 export { isOfFormerOwner, mayReadVersion, mayServeInPlaceOf, type TokenViewer } from './access/version-access.ts'
 export { HIDDEN, hideEnv } from './access/visible-env.ts'
+export { wouldPublish } from './access/would-publish.ts'
 export type {
   BuildEvent,
   BuildOrder,

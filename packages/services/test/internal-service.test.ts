@@ -42,6 +42,14 @@ t.test('going back never makes a service public', async t => {
   t.notOk(barsWayBack(second, internal, config))
 })
 
+t.test('RO7 a version without a login is not withdrawn in favour of one that needs a login', async t => {
+  const guarded = { ...complete, 'permitted-user': '*' }
+  const open = { ...guarded, authentication: 'disabled' as const }
+  t.ok(barsWayBack(guarded, open, config))
+  t.notOk(barsWayBack(open, open, config))
+  t.notOk(barsWayBack(guarded, open, { ...config, oneUser: 'alice' }), 'with one user, no version needs a login')
+})
+
 t.test('the URLs of an internal token', async t => {
   const inCluster = 'http://db.apps.svc.cluster.local/'
   t.strictSame(tokenUrls('db', internal, 'http://localhost:9091', inCluster), [inCluster])

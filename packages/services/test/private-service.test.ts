@@ -55,7 +55,9 @@ t.test("a former owner's version does not serve in place of the latest if it has
   const mayServe = (features: object, owner: string): boolean => {
     const previous = { ...record({ ...complete, 'permitted-user': '*' }), ...features }
     const latest = { ...record({ ...complete, 'permitted-user': '*' }), owner, previous }
-    return mayServeInPlaceOf(resolve('a', { a: latest }).discovery, resolve('a', { a: previous }).discovery)
+    return mayServeInPlaceOf(resolve('a', { a: latest }).discovery, resolve('a', { a: previous }).discovery, {
+      oneUser: undefined,
+    })
   }
   for (const features of [{ 'secrets-id': 'a1' }, { 'data-directory': true }])
     t.strictSame([mayServe(features, tokens.a.owner), mayServe(features, 'successor')], [true, false])

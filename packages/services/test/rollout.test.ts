@@ -227,7 +227,7 @@ expectAll('RO7 J15 only a candidate is withdrawn, for a good version that admits
   ['another user', good({ 'permitted-user': 'eve' }).write('2', { 'permitted-user': 'bob' }).fails(), '2<1'],
   ['more users', good({ 'permitted-user': 'bob' }).write('2').fails(), '2<1 !s2'],
   ['a login is required', good(OPEN).write('2').fails(), '2<1'],
-  ['no login is required any more', good().write('2', OPEN).fails(), '2<1 !s2'],
+  ['no login is required any more', good().write('2', OPEN).fails(), '2<1'],
 ])
 
 const NO_FALLBACK = { 'fallback-period-secs': 0 }

@@ -133,6 +133,17 @@ t.test('x-waiter-version', async t => {
   t.match(refused(described).message, 'cannot be combined')
 })
 
+t.test('U10 an open tag gives no copy of the values that its token has dropped since', async t => {
+  const { 'run-as-user': _, ...own } = { ...complete, 'permitted-user': '*' }
+  const first = write(undefined, { ...own, env: { KEY: 'of alice' } })
+  const tagged = tag(first, { name: 'v1' })
+  const mayUse = (requester: string, now: object = {}): boolean => {
+    const shop = write(tagged, { ...own, version: 'later', ...now })
+    return authorizeRequest(resolved(ask(shop, 'v1', { requester })), requester, entitlements).ok
+  }
+  t.strictSame([mayUse('alice'), mayUse('bob'), mayUse('bob', { 'run-as-user': '*' })], [true, false, true])
+})
+
 t.test('who may use a version', async t => {
   const users = [undefined, 'stranger', 'bob', 'ed', 'alice', 'root']
   const allowed = (access: object, wish?: Omit<TagWish, 'name'>): string => {

@@ -16,6 +16,7 @@ import {
 } from '@waiter/services'
 import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
+import { findSignOfProxy } from './sign-of-proxy.ts'
 
 /** The error for a browser request from a page that does not belong to Waiter. */
 export const FOREIGN_ORIGIN: RequestError = {
@@ -57,6 +58,8 @@ export interface ForeignPagesOptions {
   readonly tokens: Pick<TokenReplica, 'find' | 'findByHost' | 'findRoutes' | 'mayHavePages'>
   readonly credentialOf: (exchange: Exchange) => Sender['credential']
   readonly isOneUser: () => boolean
+  /** True if nobody logs in, and only this machine may manage Waiter. */
+  readonly isLocalOnly: boolean
   /** Returns true if pages of this origin may use the API. */
   readonly isAllowedInApi: (exchange: Exchange, origin: string) => boolean
   readonly unsupportedHeaders: readonly string[]
@@ -127,10 +130,31 @@ export class ForeignPages {
     discovery: Discovery | undefined,
     isIdOnly = false,
   ): RequestError | undefined {
-    if (this.#isOwnHost(exchange)) return undefined
+    const remote = this.#isManaging(headers, discovery) ? this.refuseRemote(exchange) : undefined
+    if (remote !== undefined || this.#isOwnHost(exchange)) return remote
     if (this.describes(headers, discovery)) return this.#judge(exchange, isIdOnly ? 'service' : 'description')
     if (!headers.has('token')) return undefined
     return this.#judge(exchange, discovery?.isAuthenticationDisabled ? 'open-token' : 'service')
+  }
+
+  /** Returns an error if only this machine may manage Waiter, and the request may come from another one. */
+  refuseRemote({ head }: Exchange): RequestError | undefined {
+    const { isLocalOnly, isWaiterHost } = this.#options
+    const sign = isLocalOnly ? findSignOfProxy(head, isWaiterHost) : undefined
+    if (sign === undefined) return undefined
+    return {
+      status: 403,
+      message: `Without logins, only this machine may manage Waiter, and the header ${sign} shows that this request may come from another one. Call Waiter directly at localhost, or have users log in (docs/operations/security.md). To let everybody who reaches this address run commands, add "allow-remote-access: true" under authenticator-config.one-user`,
+      errorClass: 'waiter.ServiceForbidden',
+    }
+  }
+
+  /** Returns true if the headers ask for more than the service of one token. */
+  #isManaging(headers: WaiterHeaders, discovery: Discovery | undefined): boolean {
+    if (!this.#options.isLocalOnly) return false
+    return (
+      this.describes(headers, discovery) || (discovery?.names.length ?? 0) > 1 || discovery?.hasRawServiceId === true
+    )
   }
 
   /** Returns an error if the sender may not read this token on the request's host. */

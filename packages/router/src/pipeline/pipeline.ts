@@ -457,7 +457,9 @@ export class Pipeline {
 
   #answerProxied(request: FailedRequest, error: RequestError): void {
     const { exchange, runtime, descriptor, identity } = request.parts
-    const isInsider = this.#mayLookInside(identity, runtime.definition.effective)
+    const isInsider =
+      this.#mayLookInside(identity, runtime.definition.effective) &&
+      this.#options.foreignPages.refuseRemote(exchange) === undefined
     const shown = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }
     this.#options.ownAnswers.answerError(exchange, request.context, shown, {
       serviceId: runtime.id,

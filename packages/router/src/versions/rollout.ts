@@ -1,5 +1,6 @@
 import type { ServiceId } from '@waiter/base'
 import {
+  authorizeRequest,
   chooseVersion,
   type Descriptor,
   extendFallback,
@@ -98,7 +99,7 @@ export class Rollout {
     const history = [...formerVersions(latest, input)]
     const former = new Map<Descriptor, Role>()
     for (const { descriptor } of history) {
-      const role = roleOf(descriptor, latest, facts.findRollout)
+      const role = roleOf(descriptor, latest, facts.findRollout, input.config)
       if (role !== undefined) former.set(descriptor, role)
     }
     let newestChange: SourceToken | undefined = history[0]?.supersededBy
@@ -107,6 +108,11 @@ export class Rollout {
         former.set(descriptor, 'fallback')
       newestChange ??= source
     }
+    // A caller whom only the latest version admits waits for it. After its withdrawal, the earlier one refuses them.
+    const { requester, entitlements } = input
+    if (entitlements !== undefined && !facts.isWithdrawn(latest))
+      for (const version of former.keys())
+        if (!authorizeRequest(version, requester, entitlements).ok) former.delete(version)
     return former.size === 0
       ? undefined
       : new Rollout(latest, former, newestChange, { fallbackUntilMs: untilMs, isPassedOver })
@@ -146,14 +152,19 @@ export class Rollout {
 export function listServingVersions(latest: Descriptor, input: ResolveInput, findRollout: FindRollout): Descriptor[] {
   if (latest.discovery.records.some(({ record }) => stopsBeforeStart(record, input.config))) return [latest]
   const former = [...formerVersions(latest, input)].filter(one =>
-    mayServeInPlaceOf(latest.discovery, one.descriptor.discovery),
+    mayServeInPlaceOf(latest.discovery, one.descriptor.discovery, input.config),
   )
   return [latest, ...[...former, ...recordedFallbacks(latest, input, findRollout)].map(({ descriptor }) => descriptor)]
 }
 
 /** Returns undefined if the earlier version must not get requests. */
-function roleOf({ discovery }: Descriptor, latest: Descriptor, findRollout: FindRollout): Role | undefined {
-  if (!mayServeInPlaceOf(latest.discovery, discovery)) return undefined
+function roleOf(
+  { discovery }: Descriptor,
+  latest: Descriptor,
+  findRollout: FindRollout,
+  config: ResolveInput['config'],
+): Role | undefined {
+  if (!mayServeInPlaceOf(latest.discovery, discovery, config)) return undefined
   const mayServe = (isHealthy: boolean): boolean =>
     discovery.records.every(({ token, record }) => mayStandIn(record, isHealthy, findRollout(token)))
   if (mayServe(false) && !isOfFormerOwner(latest.discovery, discovery)) return 'fallback'
@@ -164,7 +175,7 @@ function roleOf({ discovery }: Descriptor, latest: Descriptor, findRollout: Find
 function recordedFallbacks(latest: Descriptor, input: ResolveInput, findRollout: FindRollout) {
   return latest.tokens.flatMap(source => {
     const write = findRollout(source.token)?.fallback?.token
-    if (write === undefined || wouldPublish(write, latest.core)) return []
+    if (write === undefined || wouldPublish(write, latest.core, input.config)) return []
     const findToken = (name: string) => (name === source.token ? (write as TokenRecord) : input.findToken(name))
     const resolved = resolveDescriptor({ ...input, findToken })
     return resolved.ok ? [{ descriptor: resolved.value, source }] : []

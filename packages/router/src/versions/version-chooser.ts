@@ -233,7 +233,9 @@ export class VersionChooser implements VersionFacts {
     // A user may have consented to one service only.
     const needsConsent = input.hasConsent === true && serviceId !== latest.serviceId
     const isCovered = ownersOf(discovery) === ownersOf(latest.discovery) && discovery.maintenance === undefined
-    return isCovered && !needsConsent && !wouldPublish(resolved.value.core, latest.core) ? resolved.value : undefined
+    return isCovered && !needsConsent && !wouldPublish(resolved.value.core, latest.core, input.config)
+      ? resolved.value
+      : undefined
   }
 
   /** Handles a new leader. The next request for a new version is reported to it; nothing is replayed. */

@@ -15,8 +15,8 @@ import { createProxyServer, renderHeader } from '@waiter/proxy'
 import type { LogPiece, LogRange } from '@waiter/schedulers'
 import { type Router, startRouter } from '@waiter/server'
 import { createServicesConfig, createSimpleEntitlements, type ServiceDefinition } from '@waiter/services'
-import type { ServiceDetails } from '@waiter/status'
 import { DEFAULT_EJECTION } from '@waiter/slots'
+import type { ServiceDetails } from '@waiter/status'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { request, type TestRequest, type TestResponse } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
@@ -163,6 +163,16 @@ export interface StartedRouter {
   json(wanted: Omit<TestRequest, 'port'>): Promise<ReturnType<typeof JSON.parse>>
 }
 
+/** The settings under which everybody is Alice. */
+export function oneUser(allowsRemoteAccess: boolean): RouterOptions['authentication'] {
+  return {
+    authenticator: { kind: 'one-user', principal: 'alice', allowsRemoteAccess },
+    secrets: ['a secret of this test'],
+    clusterName: 'waiter',
+    cookie: { maxAgeSecs: 60, sameSite: 'lax' },
+  }
+}
+
 /** A whole router on a port of its own, without a cluster. */
 export async function startTestRouter(
   t: { teardown(callback: () => Promise<void>): void },
@@ -181,12 +191,7 @@ export async function startTestRouter(
     nodeId: 'node-1',
     services: createServicesConfig({ waiterHostnames: ['localhost', '127.0.0.1'] }),
     entitlements: createSimpleEntitlements(['alice']),
-    authentication: {
-      authenticator: { kind: 'one-user', principal: 'alice' },
-      secrets: ['a secret of this test'],
-      clusterName: 'waiter',
-      cookie: { maxAgeSecs: 60, sameSite: 'lax' },
-    },
+    authentication: oneUser(false),
     cors: { policy: { kind: 'patterns', allowedOrigins: [] }, exposedHeaders: ['etag', 'x-cid'], maxAgeSecs: 3600 },
     consentMaxAgeSecs: 60,
     messages: {},

@@ -1,3 +1,4 @@
+import { findAddressProblem } from '@waiter/router/settings'
 import { z } from 'zod'
 
 export const userName = z.string().min(1).max(256)
@@ -18,3 +19,17 @@ export const httpUrl = (example: string) =>
       url => /^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url),
       `a URL without a password, such as ${example}`,
     )
+
+export const headerName = z
+  .string()
+  .regex(/^[A-Za-z0-9-]{1,64}$/, 'a header name: letters, digits and dashes, at most 64')
+
+/** A list of IP addresses and CIDR ranges. */
+export const addresses = z
+  .array(z.string().max(64))
+  .max(1_024)
+  .superRefine((entries, context) => {
+    const problem = findAddressProblem(entries)
+    if (problem !== undefined) context.addIssue({ code: 'custom', message: problem })
+  })
+  .default([])

@@ -1,15 +1,14 @@
-import { findAddressProblem, MESSAGE_KEYS, SUPPORT_FIELDS } from '@waiter/router/settings'
+import { MESSAGE_KEYS, SUPPORT_FIELDS } from '@waiter/router/settings'
 import { HISTORY_LENGTH_MAX } from '@waiter/services'
 import { z } from 'zod'
 import { AUTO_WORKERS_MAX, WORKERS_MAX } from '../count-workers.ts'
 import { acme } from './acme-schema.ts'
-import { apiKeys } from './api-keys-schema.ts'
+import { authenticator } from './authenticator-schema.ts'
 import { cluster } from './cluster-schema.ts'
 import { entitlementConfig } from './entitlement-schema.ts'
-import { identityProvider } from './identity-provider-schema.ts'
 import { kvConfig } from './kv-schema.ts'
 import { scheduler } from './scheduler-schema.ts'
-import { ms, positive, section, userName } from './schema-parts.ts'
+import { addresses, headerName, ms, positive, section } from './schema-parts.ts'
 import { server } from './server-schema.ts'
 import { instanceLogs, tracing } from './telemetry-schema.ts'
 
@@ -19,68 +18,6 @@ const TOKEN_DEFAULT_KEYS = [
   'withdraw-bad-versions',
 ] as const
 const HEADERS_LOGGED_MAX = 32
-const headerName = z.string().regex(/^[A-Za-z0-9-]{1,64}$/, 'a header name: letters, digits and dashes, at most 64')
-
-/** A list of IP addresses and CIDR ranges. */
-const addresses = z
-  .array(z.string().max(64))
-  .max(1_024)
-  .superRefine((entries, context) => {
-    const problem = findAddressProblem(entries)
-    if (problem !== undefined) context.addIssue({ code: 'custom', message: problem })
-  })
-  .default([])
-
-const authenticator = section('How Waiter recognises users ([security.md](../operations/security.md#who-is-asking)).', {
-  kind: z
-    .enum(['one-user', 'api-keys', 'trusted-header', 'jwt'])
-    .default('one-user')
-    .describe(
-      'How Waiter recognises users: everybody is the same user, or by API keys, by a proxy in front, or by an identity provider.',
-    ),
-  'public-metrics': z
-    .boolean()
-    .optional()
-    .describe('Whether `/metrics` can be read without a login. Default: only with `one-user`.'),
-  'one-user': section('Everybody is the same user.', {
-    'run-as-user': userName.optional().describe('This user. Default: the user who started Waiter.'),
-    'allow-remote-access': z
-      .boolean()
-      .default(false)
-      .describe(
-        'Let other machines manage Waiter, at a public `host` or through a proxy. Anyone who reaches it can run commands.',
-      ),
-  }),
-  'api-keys': apiKeys,
-  'trusted-header': section('A proxy in front of Waiter has authenticated the user and names the user in a header.', {
-    header: headerName
-      .default('x-forwarded-user')
-      .describe('The header with the name of the user. Instances do not get it.'),
-    addresses: addresses.describe(
-      'Addresses and networks of the proxies that may set this header. It is ignored from all others.',
-    ),
-  }),
-  'trusted-domain': z
-    .string()
-    .regex(/^[^@/\s]{1,253}$/, 'a domain without @, such as example.com')
-    .optional()
-    .describe(
-      'The domain of your users. With `example.com`, the user `alice@example.com` has the name `alice`, also ' +
-        'in the list of administrators. Users of other domains keep their whole name, such as ' +
-        '`alice@other.example`. Without this key, or with `none`, all users keep their whole name. An identity ' +
-        'provider that names users by their addresses requires the key.',
-    ),
-  jwt: identityProvider.optional(),
-  cookie: section('The login cookie `x-waiter-auth`, for browsers.', {
-    'max-age-secs': z.int().min(1).max(31_536_000).default(86_400).describe('How long a login lasts.'),
-    'same-site': z
-      .enum(['lax', 'strict', 'none'])
-      .default('lax')
-      .describe(
-        'Whether browsers send the cookie from pages of other sites. With `none` they accept it over https only.',
-      ),
-  }),
-})
 
 const cors = section('Requests from web pages of other origins.', {
   kind: z

@@ -226,7 +226,11 @@ function toAuthenticator(settings: Settings): AuthenticatorSpec {
   const config = settings['authenticator-config']
   switch (config.kind) {
     case 'one-user':
-      return { kind: 'one-user', principal: oneUserOf(settings) }
+      return {
+        kind: 'one-user',
+        principal: oneUserOf(settings),
+        allowsRemoteAccess: config['one-user']['allow-remote-access'],
+      }
     case 'api-keys':
       return {
         kind: 'api-keys',

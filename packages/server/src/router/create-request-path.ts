@@ -127,6 +127,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     isServedHost: host => isOwnName(host) || tokens.isTokenHost(host),
     log,
   })
+  const { authenticator } = options.authentication
   const foreignPages: ForeignPages = new ForeignPages({
     machineHostname: services.machineHostname,
     unsupportedHeaders: services.unsupportedHeaders,
@@ -134,6 +135,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     tokens,
     credentialOf: exchange => authentication.credentialOf(exchange),
     isOneUser: () => authentication.isOneUser,
+    isLocalOnly: authenticator.kind === 'one-user' && authenticator.allowsRemoteAccess !== true,
     isAllowedInApi: (exchange, origin) => cors.isAllowedInApi(exchange, origin),
   })
   const cors = new CorsGate({ ...options.cors, foreignPages, isHttps: exchange => clientFacts.isHttps(exchange) })

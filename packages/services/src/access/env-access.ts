@@ -122,6 +122,20 @@ export function actsAsOwner(
   return subject !== undefined && owner !== undefined && entitlements.mayChooseUser(subject, owner)
 }
 
+/**
+ * Returns the key whose value a user would get by running this source under their own account, although its owner has
+ * not chosen to share it. Returns undefined if it has no such key, or the user may read it anyway.
+ */
+export function findUnsharedKey(
+  subject: string | undefined,
+  source: DescriptionSource,
+  entitlements: Entitlements,
+): string | undefined {
+  const { description } = source
+  if (description['run-as-user'] !== undefined || mayReadSource(subject, source, entitlements)) return undefined
+  return (['env', 'release', ...POD_CREDENTIALS] as const).find(key => Object.keys(description[key] ?? {}).length > 0)
+}
+
 /** Returns true if a user may read the values of a source's variables. */
 function mayReadSource(
   subject: string | undefined,

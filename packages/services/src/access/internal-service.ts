@@ -48,11 +48,6 @@ export function mayPingInternal(subject: string, discovery: Discovery, entitleme
     : isPermitted('operate', roleTowardsToken(subject, first.record, entitlements))
 }
 
-/** Returns true if the earlier version is internal and the later one is not. It must not get the later one's requests. */
-export function wouldPublish(earlier: PreviousToken, later: PreviousToken): boolean {
-  return earlier.internal === true && later.internal !== true
-}
-
 /** Returns a sentence for each entry of `hosts` under which an internal token would not answer. */
 export function findInternalProblems(token: { readonly internal?: unknown; readonly hosts?: unknown }): string[] {
   if (token.internal !== true) return []

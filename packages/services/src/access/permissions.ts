@@ -41,7 +41,7 @@ export interface Permission {
  * user that it runs as.
  */
 export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {
-  public: { to: 'read `/`, `/status`, `/ready`, `/metrics`, `/openapi.json`, icons', roles: ['stranger', ...USERS] },
+  public: { to: 'read `/`, `/status`, `/ready`, `/openapi.json`, icons', roles: ['stranger', ...USERS] },
   user: { to: 'read tokens, services, `/state` and `/settings`; create tokens; run their own commands', roles: USERS },
   use: { to: 'use a service', roles: ['permitted'] },
   'read-env': { to: "read the values of a token's `env`", roles: EDITORS },

@@ -1,8 +1,9 @@
+import type { ServicesConfig } from '../config.ts'
 import type { PreviousToken, TokenRecord } from '../model/token.ts'
 import type { Discovery } from '../tokens/discovery.ts'
 import type { Entitlements } from './entitlements.ts'
 import { mayReadTokenEnv } from './env-access.ts'
-import { wouldPublish } from './internal-service.ts'
+import { wouldPublish } from './would-publish.ts'
 
 /** The user to whom a token is shown. */
 export interface TokenViewer {
@@ -48,8 +49,12 @@ export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
  * A former owner's version may do so only if it requires the same authentication, and has neither secrets nor a data
  * directory, which the new owner must not get.
  */
-export function mayServeInPlaceOf(latest: Discovery, former: Discovery): boolean {
-  if (wouldPublish(former.template, latest.template)) return false
+export function mayServeInPlaceOf(
+  latest: Discovery,
+  former: Discovery,
+  config: Pick<ServicesConfig, 'oneUser'>,
+): boolean {
+  if (wouldPublish(former.template, latest.template, config)) return false
   if (latest.records.some(({ record }, index) => wasDeletedSince(record, former.records[index]?.record ?? record)))
     return false
   const authenticationOf = ({ template }: Discovery): string => template.authentication ?? 'standard'

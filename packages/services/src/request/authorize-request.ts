@@ -1,6 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
-import { actsAsOwner } from '../access/env-access.ts'
+import { actsAsOwner, findUnsharedKey } from '../access/env-access.ts'
 import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
 import { isOpenVersion } from '../tokens/addressed-version.ts'
 import type { DescriptionSource, Discovery } from '../tokens/discovery.ts'
@@ -37,11 +37,29 @@ export function authorizeRequest(
     return err(cannotRun(user, runAsUser, advice))
   }
   if (permittedUser !== '*' && permittedUser !== user) return err(notPermitted(user, permittedUser))
-  for (const source of descriptor.discovery?.sources ?? []) {
-    const refusal = refuseSource(source, requester, entitlements)
-    if (refusal !== undefined) return err(refusal)
+  const refusal = discovery && refuseSources(discovery, requester, entitlements)
+  return refusal === undefined ? ok(undefined) : err(refusal)
+}
+
+function refuseSources(
+  discovery: Discovery,
+  requester: string | undefined,
+  entitlements: Entitlements,
+): DescriptorError | undefined {
+  for (const source of discovery.sources) {
+    const refusal = refuseSource(source, requester, entitlements) ?? refuseCopy(source, requester, entitlements)
+    if (refusal !== undefined) return refusal
   }
-  return ok(undefined)
+  const version = findVersionSource(discovery)
+  return version && refuseCopy(version, requester, entitlements)
+}
+
+/** A version that a request names has its own variables and code, but the present token says as whom it runs. */
+function findVersionSource({ version, records }: Discovery): DescriptionSource | undefined {
+  if (version?.found === undefined || records[0]!.record['run-as-user'] !== undefined) return undefined
+  const { owner, editor } = records[0]!.record
+  const { 'run-as-user': _user, editor: _editor, ...write } = version.found.write
+  return { description: { ...write, ...(editor !== undefined && { editor }) }, owner }
 }
 
 /**
@@ -62,6 +80,23 @@ function refuseSource(
     return mayRun ? undefined : cannotRun(user, runAsUser)
   }
   return permittedUser === '*' || permittedUser === user ? undefined : notPermitted(user, permittedUser)
+}
+
+/** Refuses a copy of a token under the requester's account if it would reveal what the token hides (rule U10). */
+function refuseCopy(
+  source: DescriptionSource,
+  requester: string | undefined,
+  entitlements: Entitlements,
+): DescriptorError | undefined {
+  const key = findUnsharedKey(requester, source, entitlements)
+  if (key === undefined) return undefined
+  const message =
+    `A token of ${source.owner} has ${key} but no run-as-user, so it would run as you and reveal its ${key}. ` +
+    `Its owner can add "run-as-user: ${source.owner}" and a permitted-user to share one service, ` +
+    `or "run-as-user: '*'" to give each caller a copy with these values`
+  return forbidden(message, {
+    'authenticated-user': requester === undefined ? undefined : entitlements.nameOf(requester),
+  })
 }
 
 function cannotRun(user: string | undefined, runAsUser: string, advice: object = {}): DescriptorError {

@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import { wouldPublish } from '../access/internal-service.ts'
+import { wouldPublish } from '../access/would-publish.ts'
 import type { ServicesConfig } from '../config.ts'
 import { profileParameters } from '../description/effective-description.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
@@ -23,9 +23,9 @@ export function allowsWithdrawal(write: PreviousToken, config: ServicesConfig): 
   return metadata['fallback-period-secs'] > 0 || splitsTraffic(write) || stopsEarlier
 }
 
-/** Returns true if going back would admit somebody whom the later write excludes, or publish an internal version. */
+/** Returns true if going back would admit somebody whom the later write excludes, or publish a guarded version. */
 export function barsWayBack(earlier: PreviousToken, later: PreviousToken, config: ServicesConfig): boolean {
-  if (wouldPublish(earlier, later)) return true
+  if (wouldPublish(earlier, later, config)) return true
   const [before, after] = [accessOf(earlier, config), accessOf(later, config)]
   return (before.isAnonymous && !after.isAnonymous) || (after.user !== '*' && after.user !== before.user)
 }
