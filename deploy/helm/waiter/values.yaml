@@ -154,7 +154,7 @@ httpRoute:
 serviceMonitor:
   enabled: false
   labels: {}
-  # The name of a Secret whose entry `key` is the API key of a user. Without it, metrics and alerts do not name tokens.
+  # The name of a Secret whose entry `key` is the API key of a user. Prometheus needs it to read the metrics.
   apiKeySecret: ""
 prometheusRule:
   enabled: false
