@@ -186,6 +186,26 @@ t.test('the exit code says whether the application serves', async t => {
   for (const { stderr } of results) t.notMatch(stderr, /waiter rollback/, 'a new token has nothing to roll back to')
 })
 
+t.test('a version with a broken front page is withdrawn, unless the way back is no better', async t => {
+  const answering = (status: number, text: string): Files =>
+    server(`s.writeHead(q.url === '/' ? ${status} : 200).end('${text}')`)
+  const update = async (name: string, before: number, more: Files = {}) => {
+    await deploy(write(name, answering(before, 'old')))
+    const result = await deploy(write(name, { ...answering(500, 'new'), ...more }))
+    return { ...result, text: (await get(name)).text }
+  }
+  const results = await Promise.all([
+    update('worked', 200),
+    update('failed', 500),
+    update('migrated', 200, { 'waiter-app.yaml': 'release-cmd: echo migrated' }),
+  ])
+  t.match(results, [
+    { code: 1, text: 'old', deployment: { state: 'withdrawn' }, stderr: /serves instead.*set health-check-url/s },
+    { code: 1, text: 'new', deployment: { state: 'failed', reason: /the version before it answers with 500/ } },
+    { code: 1, text: 'new', deployment: { state: 'failed', reason: /Its migration has run/ } },
+  ])
+})
+
 t.test('a release without /status whose front page fails gets no request', long(), async t => {
   const answering = (status: number): Files => ({
     ...server(`s.writeHead(q.url === '/' ? ${status} : 404).end()`),

@@ -87,6 +87,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-deployments': 'token=hers&id=a-deployment',
   '/token-release-step': 'token=hers',
   '/token-rollback': 'token=hers',
+  '/token-withdraw': 'token=hers&status=500',
   '/token-retry': 'token=hers',
   '/token-restart': 'token=failing',
   '/token-tags': 'token=hers&tag=No-Tag',

@@ -140,6 +140,19 @@ export class Deployments {
     return await this.#tryAgain(record, standing.latest.service)
   }
 
+  /** Withdraws the latest version, whose front page a deployment has found broken. @param status what `/` answers */
+  async withdraw(status: number): Promise<VersionWritten> {
+    const { token, requester } = this.#call
+    const record = await this.#readToChange()
+    const { serviceId = '', etag } = (await this.#inspector.inspect(token, record, requester)).standing.latest
+    const reason = `It answers / with ${status}.`
+    const { refusal } = (await this.#inspector.link.withdrawVersion({ serviceId, token, etag, reason })) ?? {
+      refusal: 'The leader runs an earlier release, which cannot withdraw it.',
+    }
+    if (refusal !== undefined) throw this.#refusal(409, refusal)
+    return { etag, version: record.version ?? null }
+  }
+
   /** Gives a withdrawn version or a failed release step another try, with new instances. */
   async retry(wishes: RetryWishes = {}): Promise<VersionWritten> {
     const { token, requester } = this.#call

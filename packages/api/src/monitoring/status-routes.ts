@@ -181,6 +181,21 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
       ...common,
+      path: '/token-withdraw',
+      summary: 'Withdraw the latest version of a token, because its front page is broken',
+      description: 'The answer is 409 after a migration, and if Waiter may not go back to an earlier version.',
+      query: { ...common.query, status: integer('status', 'The status with which the version answers `/`.') },
+      answers: written,
+    },
+    async ({ call, query: { token, status = 0 } }) => {
+      const deployments = await open(call, token)
+      if (status < 500 || status > 599) throw badRequest('The query parameter status must be from 500 to 599')
+      return call.json(await deployments.withdraw(status))
+    },
+  )
+  endpoints.add(
+    {
+      ...common,
       path: '/token-retry',
       summary: 'Try the withdrawn version or the failed release step of a token again',
       query: {

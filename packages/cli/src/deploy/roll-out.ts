@@ -1,9 +1,9 @@
 import { WaiterError } from '@waiter/base'
-import { APP_FILE } from '../documents/app-file.ts'
 import type { Json, WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { ask } from '../status/status-api.ts'
 import { followAll, type Outcome, startVersion, type WaitOptions, type Written } from '../status/wait.ts'
+import { findBrokenFrontPage, withdrawBroken } from './broken-front-page.ts'
 import { withRetries } from './retry.ts'
 
 export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout' | 'rewrite'> {
@@ -21,9 +21,6 @@ const BUSY_REQUESTS_MIN = 10
 const WATCH_SECS = 5
 const MS_PER_SECOND = 1_000
 const POLL_MS_MAX = 100
-const FRONT_PAGE_MS = 10_000
-/** 501 is not listed, because small servers answer it to `HEAD`. */
-const BROKEN_STATUSES = [500, 502, 503]
 
 /** Starts the token's version, and follows it until it serves or fails. Prints the progress and the result to stderr. */
 export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => void): Promise<Outcome> {
@@ -50,20 +47,9 @@ export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => 
   // A request of this user would not reach the owner's service, but start another one.
   const isReachable = outcome.state === 'serving' && outcome['started-for'] === undefined
   const status = isReachable ? await findBrokenFrontPage(rollout) : undefined
-  if (status === undefined) {
-    for (const line of served) io.err(line)
-    return outcome
-  }
-  const reason = `It runs and gets the requests, but it answers / with ${status}.`
-  io.err(
-    [
-      `waiter: Version ${outcome.version} of ${token} fails. ${reason}`,
-      `To read its output: waiter logs ${token}`,
-      ...(isFirst ? [] : [`If an earlier version worked: waiter rollback ${token}`]),
-      `If that answer is intended, set health-check-url ${rollout.hasFolder ? `in ${APP_FILE}` : 'with waiter update'} to a path that answers 200.`,
-    ].join('\n'),
-  )
-  return { ...outcome, state: 'failed', reason }
+  if (status !== undefined) return await withdrawBroken(io, { ...rollout, isFirst, outcome, status })
+  for (const line of served) io.err(line)
+  return outcome
 }
 
 /**
@@ -102,27 +88,6 @@ async function isBusy(api: WaiterApi, token: string): Promise<boolean> {
   const row = overview?.services[0]
   if (row === undefined) return true
   return (row.requests ?? 0) >= BUSY_REQUESTS_MIN || row['running-requests'] + row['waiting-requests'] > 0
-}
-
-/**
- * Requests `/` once, and returns the status if it is a server error. The default health check accepts a 404 for
- * `/status`, which says nothing about the application's own pages.
- */
-export async function findBrokenFrontPage({
-  api,
-  token,
-  body,
-}: Pick<Rollout, 'api' | 'token' | 'body'>): Promise<number | undefined> {
-  if (body['health-check-url'] !== undefined || body['traffic-split'] !== undefined) return undefined
-  const answer = await api
-    .send({
-      method: 'HEAD',
-      path: '/',
-      headers: { 'x-waiter-token': token, accept: '*/*' },
-      readTimeoutMs: FRONT_PAGE_MS,
-    })
-    .catch(ignoreWaiterError)
-  return BROKEN_STATUSES.find(status => status === answer?.status)
 }
 
 function ignoreWaiterError(error: unknown): undefined {

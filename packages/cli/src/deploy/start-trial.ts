@@ -8,8 +8,8 @@ import { explainFailure, hasTimedOut, isAnswered } from '../http/ping-answer.ts'
 import { CALL_MS_MAX, type Json, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
 import { mayPass } from '../status/status-api.ts'
 import { StepOutput } from '../status/step-output.ts'
+import { findBrokenFrontPage } from './broken-front-page.ts'
 import { withRetries } from './retry.ts'
-import { findBrokenFrontPage } from './roll-out.ts'
 import type { Target } from './target.ts'
 
 export interface TrialOutcome {

@@ -98,6 +98,8 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       call: ServerUnaryCall<SignalInstanceRequest, SignalInstanceResponse>,
       callback: sendUnaryData<SignalInstanceResponse>,
     ) => void unary(callback, async () => ({ found: current().signal(toSignal(call.request)) })),
+    withdrawVersion: ({ request }, callback) =>
+      void unary(callback, async () => ({ json: JSON.stringify({ refusal: current().withdrawVersion(request) }) })),
     askRouters: (
       call: ServerUnaryCall<AskRoutersRequest, AskRoutersResponse>,
       callback: sendUnaryData<AskRoutersResponse>,

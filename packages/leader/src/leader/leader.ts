@@ -32,6 +32,7 @@ import type { LeaderOptions } from '../state/leader-options.ts'
 import { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession, SessionStream } from '../state/router-session.ts'
 import type { StatusReporter } from '../status/status-reporter.ts'
+import type { BrokenVersion } from '../versions/succession-controller.ts'
 import type { LeaderApplications, Tasks } from './applications-port.ts'
 import { RouterReports } from './router-reports.ts'
 import { SchedulerFeed } from './scheduler-feed.ts'
@@ -268,6 +269,11 @@ export class Leader {
   /** Stops or replaces an instance at a user's request. @returns false if the instance is not running */
   signal(signal: InstanceSignal): boolean {
     return this.#instances.signal(signal)
+  }
+
+  /** Withdraws a version that a deployment has found broken. @returns why the version stays, if it does */
+  withdrawVersion(broken: BrokenVersion): string | undefined {
+    return this.#lifecycle.tokens.successions.withdrawBroken(broken)
   }
 
   /**

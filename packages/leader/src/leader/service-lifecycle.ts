@@ -112,7 +112,7 @@ export class ServiceLifecycle implements ServiceCommands {
     return this.#firstListing.promise
   }
 
-  get tokens(): Pick<ServiceVersions, 'tokensLoaded' | 'loading' | 'findLive' | 'findRollout'> {
+  get tokens(): Pick<ServiceVersions, 'tokensLoaded' | 'loading' | 'findLive' | 'findRollout' | 'successions'> {
     return this.#versions
   }
 

@@ -1,6 +1,6 @@
-import { type Millis, momentOf, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
+import { type Millis, momentOf, NO_ENTRIES, type ServiceId, withEntry, withoutEntry } from '@waiter/base'
 import type { SuccessionRequest } from '@waiter/protocol'
-import { mayGoBack } from '@waiter/services'
+import { mayGoBack, type Withdrawal } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Migrations } from '../services/migrations.ts'
 import { Succession } from '../services/succession.ts'
@@ -14,6 +14,14 @@ import type { TokenKnowledge } from './token-knowledge.ts'
 const SUCCESSIONS_MAX = 16
 /** Routers may see a write this much later than the leader. */
 const WRITE_DELAY_MS = 1_000
+
+/** A version that a deployment has found broken. */
+export interface BrokenVersion {
+  readonly serviceId: ServiceId
+  readonly token: string
+  readonly etag: string
+  readonly reason: string
+}
 
 /** Scales the services of new versions up, judges them, and reports the results to the rollout records. */
 export class SuccessionController {
@@ -85,6 +93,23 @@ export class SuccessionController {
       succession.withdraw(reason)
       this.#add(succession)
     }
+  }
+
+  /** Withdraws a version without waiting for its requests to fail. @returns why the version stays, if it does */
+  withdrawBroken({ serviceId, token, etag, reason }: BrokenVersion): string | undefined {
+    const service = this.#state.services.get(serviceId)
+    const record = this.#knowledge.findRollout(token)
+    if (service === undefined || !record?.latest.etags.includes(etag)) return 'The version no longer gets the requests.'
+    if (record.withdrawn.some(one => one.serviceId === serviceId)) return undefined
+    const isOtherCode = record.latest.token.release !== record.fallback?.token.release
+    if (this.#migrations.hasMigrated(service) || (isOtherCode && this.#migrations.mayRunReleaseLine(service)))
+      return 'Its migration has run, so the version before it may not work with the data.'
+    const own = [...this.#of(service).values()].find(({ request }) => request.token === token)
+    const facts = { token, version: etag, predecessorId: own?.request.predecessorId ?? '', reason }
+    const mayWithdraw = mayGoBack(record, this.#state.options.services, this.#state.clock.wallMs())
+    return mayWithdraw && this.#withdraw(service, { ...facts, code: 'error-rate' })
+      ? undefined
+      : 'The token has no version to which Waiter may go back.'
   }
 
   /** Sets how many instances the service's successions need. @returns when the next review is due */
@@ -186,7 +211,6 @@ export class SuccessionController {
   /** Withdraws the new version if it performs badly. @returns true if the version is withdrawn */
   #judge(succession: Succession, nowMs: Millis): boolean {
     const { successor: service, request } = succession
-    const { log, clock, services } = this.#state
     const isWithdrawable = this.#mayWithdraw(succession)
     if (isWithdrawable !== succession.isWithdrawable) this.#state.publish(service)
     succession.isWithdrawable = isWithdrawable
@@ -194,10 +218,17 @@ export class SuccessionController {
     if (isNews) this.#state.publish(service)
     if (verdict.kind !== 'withdraw') return false
     const { token, version, predecessorId } = request
-    const facts = { serviceId: service.id, predecessorId, token, version, code: verdict.code, reason: verdict.reason }
+    return this.#withdraw(service, { predecessorId, token, version, code: verdict.code, reason: verdict.reason })
+  }
+
+  /** @returns false if the rollout record does not allow it */
+  #withdraw(service: ManagedService, given: Omit<Withdrawal, 'serviceId' | 'atMs'>): boolean {
+    const { log, clock, services } = this.#state
+    const { token, predecessorId, reason } = given
+    const facts = { serviceId: service.id, ...given }
     if (!this.#knowledge.observe(token, { kind: 'bad', withdrawal: { ...facts, atMs: clock.wallMs() } })) return false
     this.showWithdrawals(service)
-    service.journal.note('withdrawn', verdict.reason, clock)
+    service.journal.note('withdrawn', reason, clock)
     log.warn(facts, 'withdrew a bad version')
     // The predecessor is needed again, even if it was about to be deleted as unused.
     const predecessor = services.get(predecessorId)

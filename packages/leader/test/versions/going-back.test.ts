@@ -142,3 +142,26 @@ t.test('a version that does not start is recorded although it is not withdrawn, 
   await w.pass(SECOND, SECOND)
   t.equal(await failedStarts(), undefined)
 })
+
+t.test('a version that a deployment has found broken is withdrawn at once, if there is a way back', async t => {
+  const w = await beginWithToken(t)
+  const deploy = async (version: string, changes: object = {}) => {
+    await w.write(version, changes)
+    const descriptor = w.resolve()
+    await w.visit(descriptor)
+    const { serviceId, tokens } = descriptor
+    const wish = { serviceId, token: 'shop', etag: tokens[0]!.version, reason: 'It answers / with 500.' }
+    return { descriptor, withdraw: () => w.leader.withdrawVersion(wish) }
+  }
+  t.match((await deploy('1')).withdraw(), 'no version to which Waiter may go back', 'a first version stays')
+  t.match((await deploy('2', { 'withdraw-bad-versions': false })).withdraw(), 'no version to which Waiter may go back')
+  const [earlier, later] = [await deploy('3'), await deploy('4')]
+  t.match(earlier.withdraw(), 'no longer gets the requests', 'a late call does not touch the next deployment')
+  t.equal(stateOf(w, later.descriptor), 'ready')
+  t.strictSame([later.withdraw(), later.withdraw()], [undefined, undefined])
+  await w.quiesce()
+  await w.changeLeader()
+  await w.visit(earlier.descriptor)
+  t.equal(stateOf(w, later.descriptor), 'withdrawn')
+  t.equal(isStale(w, earlier.descriptor), false)
+})

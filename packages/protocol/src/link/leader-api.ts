@@ -112,6 +112,16 @@ export interface LeaderApi {
    * instance.
    */
   signalInstance(signal: InstanceSignal): Promise<{ readonly isFound: boolean }>
+  /**
+   * Withdraws a token's latest version without waiting for its requests to fail. The result has a sentence that says why
+   * the version stays, if it does. Resolves to undefined if the leader's release lacks this call.
+   */
+  withdrawVersion(wish: {
+    readonly serviceId: ServiceId
+    readonly token: string
+    readonly etag: string
+    readonly reason: string
+  }): Promise<{ readonly refusal?: string } | undefined>
   /** Sends a question to every attached router, including this one. */
   askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers>
   /**

@@ -156,6 +156,10 @@ export class LeaderCalls implements LeaderApi {
     return { isFound: response.found }
   }
 
+  withdrawVersion(wish: Parameters<LeaderApi['withdrawVersion']>[0]): ReturnType<LeaderApi['withdrawVersion']> {
+    return this.#callIfKnown((client, ...rest) => client.withdrawVersion(wish, ...rest))
+  }
+
   async askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers> {
     // The leader stops waiting for routers after `timeoutMs`, and its response needs some more time to arrive.
     const ANSWER_SLACK_MS = 2_000

@@ -89,6 +89,8 @@ export class FakeLink implements LeaderLink {
     return { content: this.logContent.subarray(offset, offset + length), size: this.logContent.length }
   }
 
+  withdrawVersion: LeaderLink['withdrawVersion'] = async () => undefined
+
   async signalInstance(signal: InstanceSignal): Promise<{ readonly isFound: boolean }> {
     this.signals.push(signal)
     const service = this.services.find(({ definition }) => definition.id === signal.serviceId)

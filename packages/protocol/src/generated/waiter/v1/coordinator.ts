@@ -631,6 +631,20 @@ export interface ReadLogResponse {
   size: number;
 }
 
+export interface WithdrawVersionRequest {
+  serviceId: string;
+  token: string;
+  /** The etag of the write that was found broken. */
+  etag: string;
+  /** One sentence for the token's history. */
+  reason: string;
+}
+
+export interface WithdrawVersionResponse {
+  /** An object. Its field `refusal` says why the version stays, and is absent if the version is withdrawn. */
+  json: string;
+}
+
 export interface SignalInstanceRequest {
   serviceId: string;
   instanceId: string;
@@ -5709,6 +5723,131 @@ export const ReadLogResponse: MessageFns<ReadLogResponse> = {
   },
 };
 
+function createBaseWithdrawVersionRequest(): WithdrawVersionRequest {
+  return { serviceId: "", token: "", etag: "", reason: "" };
+}
+
+export const WithdrawVersionRequest: MessageFns<WithdrawVersionRequest> = {
+  encode(message: WithdrawVersionRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    if (message.token !== "") {
+      writer.uint32(18).string(message.token);
+    }
+    if (message.etag !== "") {
+      writer.uint32(26).string(message.etag);
+    }
+    if (message.reason !== "") {
+      writer.uint32(34).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WithdrawVersionRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWithdrawVersionRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.serviceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.etag = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWithdrawVersionResponse(): WithdrawVersionResponse {
+  return { json: "" };
+}
+
+export const WithdrawVersionResponse: MessageFns<WithdrawVersionResponse> = {
+  encode(message: WithdrawVersionResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.json !== "") {
+      writer.uint32(10).string(message.json);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WithdrawVersionResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWithdrawVersionResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.json = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseSignalInstanceRequest(): SignalInstanceRequest {
   return { serviceId: "", instanceId: "", signal: "", drainTimeoutMs: 0 };
 }
@@ -7074,6 +7213,18 @@ export const CoordinatorServiceService = {
       Buffer.from(SignalInstanceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SignalInstanceResponse => SignalInstanceResponse.decode(value),
   },
+  /** Withdraws a version that a deployment has found broken. Release 0.6.0 lacks this call. */
+  withdrawVersion: {
+    path: "/waiter.v1.CoordinatorService/WithdrawVersion" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: WithdrawVersionRequest): Buffer =>
+      Buffer.from(WithdrawVersionRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): WithdrawVersionRequest => WithdrawVersionRequest.decode(value),
+    responseSerialize: (value: WithdrawVersionResponse): Buffer =>
+      Buffer.from(WithdrawVersionResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): WithdrawVersionResponse => WithdrawVersionResponse.decode(value),
+  },
   /** Puts a question to every attached router and gathers the answers. */
   askRouters: {
     path: "/waiter.v1.CoordinatorService/AskRouters" as const,
@@ -7189,6 +7340,8 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   probeOutput: handleUnaryCall<ProbeOutputRequest, ProbeOutputResponse>;
   /** Replaces or stops one instance at a user's request. */
   signalInstance: handleUnaryCall<SignalInstanceRequest, SignalInstanceResponse>;
+  /** Withdraws a version that a deployment has found broken. Release 0.6.0 lacks this call. */
+  withdrawVersion: handleUnaryCall<WithdrawVersionRequest, WithdrawVersionResponse>;
   /** Puts a question to every attached router and gathers the answers. */
   askRouters: handleUnaryCall<AskRoutersRequest, AskRoutersResponse>;
   /** The recent demand for a token, for the simulator. */
@@ -7325,6 +7478,22 @@ export interface CoordinatorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SignalInstanceResponse) => void,
+  ): ClientUnaryCall;
+  /** Withdraws a version that a deployment has found broken. Release 0.6.0 lacks this call. */
+  withdrawVersion(
+    request: WithdrawVersionRequest,
+    callback: (error: ServiceError | null, response: WithdrawVersionResponse) => void,
+  ): ClientUnaryCall;
+  withdrawVersion(
+    request: WithdrawVersionRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: WithdrawVersionResponse) => void,
+  ): ClientUnaryCall;
+  withdrawVersion(
+    request: WithdrawVersionRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: WithdrawVersionResponse) => void,
   ): ClientUnaryCall;
   /** Puts a question to every attached router and gathers the answers. */
   askRouters(
