@@ -59,12 +59,18 @@ import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/disc
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
 import { QUIET_LIMITS } from '../../packages/services/src/request/quiet-senders.ts'
 import { HELD_TOKENS_MAX } from '../../packages/services/src/rollout/wakes.ts'
+import { TAG_CHARS_MAX } from '../../packages/services/src/tokens/version-names.ts'
 import { PATTERN_CHARS_MAX } from '../../packages/services/src/values/pattern-parser.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/values/token-names.ts'
 import {
   REMEMBERED_TOKEN_SETS_MAX,
   TOKEN_SETS_PER_SERVICE_MAX,
 } from '../../packages/services/src/versions/reference-history.ts'
+import {
+  ENDED_TAGS_MAX,
+  TAG_EXPIRY_HOURS_MAX,
+  TAGS_PER_TOKEN_MAX,
+} from '../../packages/services/src/writes/tag-write.ts'
 import { REASON_CHARS_MAX } from '../../packages/status/src/reports/rows.ts'
 import { BUILD_SECTION } from './build-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
@@ -214,6 +220,10 @@ export const LIMITS: readonly LimitSection[] = [
         '400',
         FIXED,
       ],
+      ['[tags](version-addresses.md#tags) of a token', `${TAGS_PER_TOKEN_MAX}`, '403', FIXED],
+      ['name of a tag', `${TAG_CHARS_MAX} characters`, '400', FIXED],
+      ['`expires-after-hours` of a tag', count(TAG_EXPIRY_HOURS_MAX), '400', FIXED],
+      ['reserved names of ended tags', `${ENDED_TAGS_MAX} for each token`, 'the oldest become free', FIXED],
       [
         'stored callers of the versions of a token',
         `${USE_LIMITS.callers} for each of ${USE_LIMITS.uses} addresses, with ${USE_LIMITS.textChars} characters of user and agent`,

@@ -1,9 +1,12 @@
 // Addresses of versions on two nodes with logins. packages/services/test/version-addresses.test.ts has the rules.
+import { once } from 'node:events'
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually, request, startWaiter } from '@waiter/testkit'
 import t from 'tap'
+import WebSocket from 'ws'
 import { actAs, configureLogins, keyOf } from '../support/logins.ts'
 import { manageToken } from '../support/tagged-token.ts'
 
@@ -139,6 +142,52 @@ t.test('existing names stay, and no new one takes the callers of a version', asy
   await untilAnswer('nobody', { host: 'any.wild.test' }, 'wildcard')
   t.equal(await ask('nobody', { host: 'blog---v1.wild.test' }), 'one')
   t.equal(await ask('nobody', { host: 'blog---gone.wild.test' }), '404')
+
+  await blog.call('DELETE', '/token?token=blog')
+  for (const name of ['blog---v1', 'Blog---V1.localhost'])
+    await t.rejects(manageToken(stranger, name).write('x'), /403.*address of a version of blog/s, `deleted: ${name}`)
+  const thief = manageToken(admin, 'rest', PUBLIC).write('wildcard', { hosts: ['blog---v1.wild.test'] })
+  await t.rejects(thief, /403.*address of a version of blog/s)
+})
+
+t.test('a tag that is closed or removed ends its streams and status addresses on another router', async t => {
+  const chat = manageToken(owner, 'chat', { ...USERS, 'concurrency-level': 20 })
+  await chat.write('one')
+  await chat.tag('v1')
+  await chat.write('two')
+  const host = 'chat---v1'
+  await untilAnswer('caller', { host }, 'one')
+  const headersOf = (user: string) => ({ host, authorization: `Bearer ${keyOf(user)}` })
+  const connect = async (user: string): Promise<WebSocket> => {
+    const socket = new WebSocket(`ws://127.0.0.1:${port}/`, { headers: headersOf(user) })
+    t.teardown(() => socket.terminate())
+    await once(socket, 'open')
+    return socket
+  }
+  const [ofCaller, ofOwner] = [await connect('caller'), await connect('owner')]
+  const streaming = get({ host: '127.0.0.1', port, path: '/stream', headers: headersOf('caller') })
+  const [stream] = await once(streaming, 'response')
+  // The router resets the connection.
+  streaming.on('error', () => undefined)
+  const job = (await send('caller', { host }, '/job')).headers.location!
+  t.equal((await send('caller', {}, job)).status, 200)
+
+  const ends = Promise.all([once(ofCaller, 'close'), once(stream.resume(), 'error')])
+  await chat.tag('v1', { open: false })
+  t.match(await ends, [[1001], [{ message: 'aborted' }]])
+  t.strictSame([(await send('caller', {}, job)).status, (await send('owner', {}, job)).status], [403, 200])
+  t.equal(ofOwner.readyState, WebSocket.OPEN, 'the owner may still call the version')
+  const [[code]] = await Promise.all([once(ofOwner, 'close'), chat.untag('v1')])
+  t.equal(code, 1001)
+})
+
+t.test('a trial that could not be promoted is refused', async t => {
+  const site = manageToken(owner, 'large', PUBLIC)
+  await site.write('one')
+  const env = Object.fromEntries(['A', 'B', 'C'].map(name => [name, 'x'.repeat(30_000)]))
+  await t.rejects(site.tag('next', { description: site.describe('two', { env }) }), /400.*too large for a token/s)
+  const schedule = [{ cron: '61 * * * *', path: '/' }]
+  await t.rejects(site.tag('next', { description: site.describe('two', { schedule }) }), /400.*cron/s)
 })
 
 t.test('only a trial whose owner asks for it runs its release step, and a promotion does not repeat that', async t => {

@@ -1,10 +1,15 @@
 import type { StartedWaiter } from '@waiter/testkit'
 import { webAppSource } from './web-app.ts'
 
-/** Answers with its `NAME` and the host that it got. `/away` redirects to that host. */
-const SERVER = `${webAppSource('/', '/away')}(({ url, headers: { host } }, response) => {
+/** Answers with its `NAME` and the host that it got. `/away` redirects to that host, `/job` is asynchronous, and `/stream` never ends. */
+const SERVER = `${webAppSource('/', '/away', '/job', '/jobs/1', '/stream')}(({ url, headers: { host } }, response) => {
   if (url === '/away') response.writeHead(302, { location: 'http://' + host + '/there' })
-  response.end(process.env.NAME + ' ' + host)
+  if (url === '/job') response.writeHead(202, { location: '/jobs/1' })
+  response[url === '/stream' ? 'write' : 'end'](process.env.NAME + ' ' + host)
+}).on('upgrade', ({ headers }, socket) => {
+  const key = headers['sec-websocket-key'] + '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
+  const accept = 'sec-websocket-accept: ' + require('crypto').hash('sha1', key, 'base64')
+  socket.on('error', () => {}).write(['HTTP/1.1 101 OK', 'connection: upgrade', 'upgrade: websocket', accept, '', ''].join('\\r\\n'))
 }).listen(process.env.PORT)`
 
 /** Writes a token and its tags through the API. Each name of a version is also its answer. */

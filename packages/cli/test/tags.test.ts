@@ -32,13 +32,7 @@ t.test('an earlier Waiter is named as the cause', async t => {
     else if (url === '/waiter-auth') response.end('ann')
     else response.writeHead(404).end(JSON.stringify({ 'waiter-error': { message: 'Not found' } }))
   })
-  for (const line of [
-    'tag list shop',
-    'tag set shop v1',
-    'promote shop v1',
-    'logs shop---v1',
-    'deploy --image shop:2 --tag next',
-  ])
+  for (const line of ['tag list shop', 'tag set shop v1', 'promote shop v1', 'deploy --image shop:2 --tag next'])
     t.match(
       await cli.runHere(line.split(' ')),
       { code: 1, stdout: /^$/, stderr: /runs an earlier release.*Upgrade it/ },

@@ -68,3 +68,15 @@ t.test('the pods of a pinned version get the present secrets, unless their defin
   const edited = { ...definition, core, id: computeServiceId(core, config.servicePrefix) }
   await t.rejects(open().readForPods(edited), { message: /not a version of shop/ })
 })
+
+t.test('no instance of a former editor starts with the secrets', async t => {
+  const earlier = { ...token, version: '0', editor: 'ed', 'last-update-user': 'ed' }
+  const record = { ...token, editor: 'ed', previous: earlier } as TokenRecord
+  const pinned = resolvePinned(record, versionIdOf(earlier), { token: 'shop', requester: undefined, config })
+  const { definition } = (pinned as { value: { definition: ServiceDefinition } }).value
+  stored.set('tokens/shop', JSON.stringify(record))
+  t.strictSame((await open().startStep.prepare({ definition, identity: null })).environment, { KEY: 'value' })
+  stored.set('tokens/shop', JSON.stringify({ ...record, editor: 'carol' }))
+  await t.rejects(open().startStep.prepare({ definition, identity: null }), { message: /former editor ed/ })
+  await t.rejects(open().readForPods(definition), { message: /former editor ed/ })
+})

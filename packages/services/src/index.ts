@@ -325,7 +325,7 @@ export {
   type TokenListingQuery,
 } from './reads/token-listing.ts'
 export { readToken, renderToken, type TokenInclude } from './reads/token-render.ts'
-export { authorizeRequest } from './request/authorize-request.ts'
+export { authorizePinned, authorizeRequest } from './request/authorize-request.ts'
 export type { Descriptor, DescriptorError, TokenTimeouts } from './request/descriptor.ts'
 export { type DiscoveryInput, discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
 export { redirectToHttps } from './request/https-redirect.ts'
@@ -467,6 +467,7 @@ export {
   explainUnpinned,
   type PresentToken,
   refuseAddress,
+  refuseSecretsOfPinned,
   refuseVersion,
   warnOfMigration,
   warnOfTags,

@@ -6,12 +6,15 @@ import {
   endTag,
   explainUnpinned,
   findVersion,
+  isOpenVersion,
+  isSelectorInUse,
   joinVersionName,
   keptWritesOf,
   ordinaryIdOf,
   pinnedVersionOf,
   planPromotion,
   refuseAddress,
+  refuseSecretsOfPinned,
   refuseVersion,
   setTag,
   splitVersionName,
@@ -124,7 +127,8 @@ t.test('x-waiter-version', async t => {
   t.equal(outcome(shop, versionIdOf(one)), versionIdOf(one))
   t.equal(outcome(shop, labelOf(7)), 'version-gone')
   t.equal(outcome(endTag(shop, { name: 'v1', time: 0, cause: 'removed' })!, 'v1'), 'version-gone')
-  t.equal(outcome(shop, 'my-own'), `relabelled ${releaseOf(2)}`)
+  t.equal(outcome(shop, 'v11'), 'version-gone', 'a typing error does not get the latest code')
+  t.equal(outcome(tag(image, { name: 'old' }), 'olt'), 'version-gone')
   t.equal(outcome(shop, labelOf(1), { 'x-waiter-mem': '300' }), `relabelled ${releaseOf(2)}`)
   t.equal(outcome(image, 'v1'), 'relabelled command', 'without a release, the label may select the code')
   const trial = tag(shop, { name: 'try', trial: write(shop, code(2, { mem: 300 })) })
@@ -235,7 +239,40 @@ t.test('a tag outlasts the history, and ends with its owner', async t => {
   t.equal(refused(ask(given, versionIdOf(code(8)))).kind, 'version-gone', 'no version of a former owner runs')
   const input = { token: 'shop', existing: shop, isHardDelete: false, requester: 'alice', nowMs, entitlements, config }
   const deleted = decideTokenDelete(input) as { value: { record: TokenRecord } }
-  t.equal(refused(ask(write(deleted.value.record, code(2)), 'v1')).kind, 'version-gone')
+  const again = write(deleted.value.record, code(2))
+  t.equal(refused(ask(again, 'v1')).kind, 'version-gone')
+  for (const [name, record] of Object.entries({ given, deleted: deleted.value.record, again })) {
+    t.strictSame(tagsOf(record), [], name)
+    t.ok(isSelectorInUse(record, 'v1'), `${name}: the name of the tag stays reserved`)
+  }
+})
+
+t.test('the tags and versions of a former editor are closed, and get no secrets', async t => {
+  const edited = (n: number) => code(n, { editor: 'ed', 'permitted-user': '*' })
+  const asEditor = (existing: TokenRecord, n: number): TokenRecord =>
+    posted({ token: 'shop', existing, body: edited(n) as never, requester: 'ed', nowMs: ++nowMs }).record
+  let shop = tag(write(undefined, edited(1)), { name: 'own' })
+  shop = write(asEditor(write(shop, edited(2)), 3), edited(4))
+  const input = { ...presentOf(shop), user: 'ed', nowMs, findHostHolder: () => undefined }
+  shop = (setTag({ name: 'set', version: labelOf(2) }, input) as { value: TokenRecord }).value
+  shop = tag(shop, { name: 'trial', trial: asEditor(shop, 5), isOpen: true })
+  const statesOf = (record: TokenRecord): string[] =>
+    ['own', 'set', 'trial', versionIdOf(code(3))].map(selector => {
+      const version = findVersion(record, selector)!
+      const hasSecrets = !refuseSecretsOfPinned({ token: 'shop', id: version.id, runsReleaseStep: false }, record)
+      t.equal(refuseVersion(version, presentOf(record)) === undefined, hasSecrets, `${selector} runs with secrets only`)
+      return `${isOpenVersion(version) ? 'open' : 'closed'}${hasSecrets ? '' : ' and stopped'}`
+    })
+  t.strictSame(statesOf(write(shop, edited(6))), ['open', 'open', 'open', 'closed'])
+  const stopped = 'closed and stopped'
+  for (const editor of [{ editor: 'carol' }, {}]) {
+    const after = write(shop, code(4, { 'permitted-user': '*', ...editor }))
+    t.strictSame(statesOf(after), ['open', stopped, stopped, stopped])
+    t.match(warnOfTags(after, presentOf(shop)), [/^The tag set is closed/, /waiter tag open shop trial$/])
+    t.equal(statesOf(tag(after, { name: 'trial', expiresAfterHours: 1 }))[2], stopped)
+    t.equal(statesOf(tag(after, { name: 'trial', isOpen: true }))[2], 'open')
+    t.equal(statesOf(tag(after, { name: 'new', version: labelOf(3), isOpen: false }))[3], 'closed')
+  }
 })
 
 t.test('setting tags', async t => {

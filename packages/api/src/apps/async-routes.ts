@@ -12,7 +12,13 @@ import {
   VARY,
   viaOf,
 } from '@waiter/router'
-import { authorizeRequest, computeRequestTimeouts, type TokenDefaults } from '@waiter/services'
+import {
+  authorizePinned,
+  authorizeRequest,
+  computeRequestTimeouts,
+  pinnedVersionOf,
+  type TokenDefaults,
+} from '@waiter/services'
 import { endsAsyncRequest } from '@waiter/slots'
 import { type ApiCall, type ApiParts, leaderOf, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -166,7 +172,11 @@ function authorize(parts: ApiParts, call: ApiCall, ticket: AsyncTicket, { defini
   const refusal = needsLogin ? parts.foreignPages.refuseTicket(call.env.exchange, token) : undefined
   if (refusal !== undefined) throw new WaiterError(refusal.message, { code: 'WTR_FORBIDDEN', status: refusal.status })
   const about = { isAuthenticationDisabled, isPreauthorized, effective: definition.effective }
-  const verdict = authorizeRequest(about, call.env.identity?.principal, parts.options.entitlements)
+  const [requester, { entitlements }] = [call.env.identity?.principal, parts.options]
+  const pinned = pinnedVersionOf(definition.core)
+  // The version may have been closed since the address was made.
+  const ofVersion = pinned && authorizePinned(pinned, parts.tokens.find(pinned.token)?.record, requester, entitlements)
+  const verdict = ofVersion?.ok === false ? ofVersion : authorizeRequest(about, requester, entitlements)
   if (verdict.ok) return
   const { message, status, details } = verdict.error
   throw new WaiterError(message, { code: 'WTR_FORBIDDEN', status, details })

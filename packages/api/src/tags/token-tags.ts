@@ -4,6 +4,7 @@ import {
   isPermitted,
   type JsonObject,
   type PreviousToken,
+  parseTokenBody,
   planPromotion,
   refuseOtherWriter,
   resolveVersion,
@@ -20,7 +21,7 @@ import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { allowStepAgain, readStepRun } from '../status/release-steps.ts'
 import { requireKnownKeys } from '../version-gate.ts'
-import { tokenFailure } from '../writers/token-service.ts'
+import { checkCronTimes, tokenFailure } from '../writers/token-service.ts'
 import { Addresses } from './addresses.ts'
 import { readUse } from './read-use.ts'
 import { presentOf, warnOfTagsOf } from './tag-warnings.ts'
@@ -51,7 +52,7 @@ export class TokenTags {
   ): Promise<{ readonly tag: TagEntry; readonly warnings: readonly string[] }> {
     const [parts, token] = [this.#parts, this.#token]
     const read = this.#requireWriter(await this.#read())
-    const trial = description && (await this.#checkTrial(description))
+    const trial = description && (await this.#checkTrial(description, read))
     const findHostHolder = (host: string): string | undefined => parts.tokens.listHolders(host)[0]
     const { record, warnings } = await this.#change(wish.name, live => {
       // The trial was checked for the owner that the token had then.
@@ -109,12 +110,18 @@ export class TokenTags {
   }
 
   /** A trial must pass the checks of a write, because the leader runs it and its owner may promote it. */
-  async #checkTrial(body: JsonObject): Promise<PreviousToken> {
+  async #checkTrial(body: JsonObject, live: TokenRecord): Promise<PreviousToken> {
     const [parts, token, { requester }] = [this.#parts, this.#token, this.#call.env]
     await requireKnownKeys(parts, token, body)
     await requireUsableRelease(parts, { requester, token }, body)
     const decided = await this.#decide(body)
     if (!decided.ok) throw tokenFailure(decided.error)
+    // A promotion sends the trial as a write, together with the keys that the token keeps.
+    for (const sent of [body, planPromotion(decided.value.record, live)]) {
+      const parsed = parseTokenBody(JSON.stringify(sent))
+      if (!parsed.ok) throw this.#refusal(400, `The trial is too large for a token. ${parsed.error.details['reason']}`)
+    }
+    await checkCronTimes({ token, body, nowMs: Date.now() })
     const { services: config, entitlements } = parts.options
     const resolved = resolveVersion(decided.value.record, { token, requester, config, entitlements })
     if (!resolved.ok) throw tokenFailure(resolved.error)

@@ -305,7 +305,11 @@ export class TokenService {
 }
 
 /** Refuses a bad expression or time zone. `decideTokenPost` checks only their form, because it cannot load `croner`. */
-async function checkCronTimes({ token, body: { schedule, deleted }, nowMs }: PostInput): Promise<void> {
+export async function checkCronTimes({
+  token,
+  body: { schedule, deleted },
+  nowMs,
+}: Pick<PostInput, 'token' | 'body' | 'nowMs'>): Promise<void> {
   if (schedule === undefined || deleted === true || checkSchedule(schedule, 'schedule') !== undefined) return
   const { findCronProblems } = await import('@waiter/applications/schedule')
   const problems = findCronProblems(schedule as unknown as readonly ScheduleEntry[], nowMs).join('\n')

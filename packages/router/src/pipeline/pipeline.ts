@@ -36,6 +36,7 @@ import type { Tracer } from '../request/tracer.ts'
 import { suspendedError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
+import { AddressedStreams } from '../versions/addressed-streams.ts'
 import type { Selection } from '../versions/descriptor-cache.ts'
 import type { UseRecorder } from '../versions/use-recorder.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
@@ -66,7 +67,10 @@ export interface ApiServer {
 export interface PipelineOptions {
   readonly api: ApiServer
   readonly table: ServiceTable
-  readonly versions: Pick<VersionChooser, 'findReplacement' | 'findSessionVersions' | 'isOutdated'>
+  readonly versions: Pick<
+    VersionChooser,
+    'findAddressChange' | 'findReplacement' | 'findSessionVersions' | 'isOutdated'
+  >
   readonly versionUse: Pick<UseRecorder, 'note'>
   readonly sessionCookies: SessionCookies
   readonly finder: Pick<ServiceFinder, 'select' | 'selectKnown' | 'refresh'>
@@ -97,6 +101,7 @@ export interface PipelineOptions {
  */
 export class Pipeline {
   readonly waiting: WaitingRequests
+  readonly addressedStreams: AddressedStreams
   readonly noWake: NoWakeRequests
   readonly #options: PipelineOptions
   readonly #environment: RequestEnvironment
@@ -108,6 +113,10 @@ export class Pipeline {
     const { table, versions, ownAnswers, accessLog } = options
     const startingPages = new StartingPages({ clock: systemClock, ownAnswers, accessLog })
     this.waiting = new WaitingRequests({ table, versions, resend: (parts, to) => this.#resend(parts, to) })
+    this.addressedStreams = new AddressedStreams({
+      schedule: systemClock.schedule,
+      findChange: descriptor => versions.findAddressChange(descriptor),
+    })
     this.#sessions = new SessionRouter({
       table,
       versions,
@@ -143,6 +152,7 @@ export class Pipeline {
           ? options.clientAddresses.of(exchange)
           : identity.principal,
       asyncRequests: options.asyncRequests,
+      addressedStreams: this.addressedStreams,
       backlog: new BacklogPacer(systemClock),
       needService: request => {
         const { runtime, descriptor } = request.parts

@@ -277,6 +277,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(get('content-type'))) this.#openStream()
     if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.countLasting(get)
+    if (!this.#isOver) this.followAddress(status === SWITCHING_PROTOCOLS, get)
     if (this.#ticket !== undefined) this.#noteHead(this.#ticket, this.result)
     this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
     if (this.environment.accessLog !== undefined) this.recordHead(get, fieldCount)
@@ -529,6 +530,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget {
   #close(): void {
     this.#isOver = true
     this.#cancelTotalTimer?.()
+    this.leaveAddress()
     this.parts.session?.end()
   }
 

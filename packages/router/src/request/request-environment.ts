@@ -8,6 +8,7 @@ import type { ServiceLogPart } from '../access-log/entries.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { RequestLoad } from '../services/unreported-requests.ts'
+import type { AddressedStreams } from '../versions/addressed-streams.ts'
 import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
 import type { BacklogPacer } from './backlog-pacer.ts'
 import type { RequestSession } from './request-session.ts'
@@ -31,6 +32,7 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   clientOf(parts: ProxiedRequestParts): string
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
+  readonly addressedStreams: Pick<AddressedStreams, 'add' | 'delete'>
   readonly backlog: Pick<BacklogPacer, 'add' | 'isPostponing'>
   /** Called when a request begins to wait for a service of which this router has no instance. */
   needService(request: WaitingRequest): void

@@ -1,7 +1,8 @@
 import type { HeaderPair } from '@waiter/auth'
-import type { BackendProtocol, ForwardTarget } from '@waiter/proxy'
+import type { BackendProtocol, ForwardTarget, HeaderGetter } from '@waiter/proxy'
 import { BorrowedSlot, type Slot } from '@waiter/slots'
 import { debugHeadersOf } from '../client/request-context.ts'
+import type { AddressedStream } from '../versions/addressed-streams.ts'
 import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { locationForClient } from './instance-location.ts'
 import { LoggedRequest } from './logged-request.ts'
@@ -27,6 +28,8 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
   lateResponseHead: (() => string) | undefined
   /** The debug headers about the last instance that the request was sent to. */
   #instanceHeaders: readonly HeaderPair[] | undefined
+  /** Set if the request names a version, and its response has no announced end. */
+  #addressed: AddressedStream | undefined
 
   get requestTarget(): string | undefined {
     return this.parts.requestTarget
@@ -102,6 +105,19 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
 
   protected replaceLocation(url: string | undefined): void {
     if (url !== undefined) this.replacedLocation = this.environment.renderHeader('location', url)
+  }
+
+  /** Has a stream or a tunnel ended once the version that the request names is no longer there for its caller. */
+  protected followAddress(isTunnel: boolean, get: HeaderGetter): void {
+    const { descriptor, exchange } = this.parts
+    if (descriptor.discovery.version === undefined || (!isTunnel && get('content-length') !== undefined)) return
+    // Use `bind`, because a closure would cost every request an allocation.
+    this.#addressed = { descriptor, isTunnel, end: (isTunnel ? exchange.closeTunnel : exchange.abort).bind(exchange) }
+    this.environment.addressedStreams.add(this.#addressed)
+  }
+
+  protected leaveAddress(): void {
+    if (this.#addressed !== undefined) this.environment.addressedStreams.delete(this.#addressed)
   }
 
   #addDebugHeaders(slot: Slot): void {

@@ -96,11 +96,20 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return address !== undefined && hasVersionHosts(address.base) ? address : undefined
   }
 
-  /** Returns the token that has a name as the address of one of its versions. */
+  /** Returns the token that has a name as the address of one of its versions. A deleted token may come back, so it counts. */
   findVersionHolder(name: string): string | undefined {
-    const address = this.#readAddress(name)
-    const isInUse = (token: string): boolean => isSelectorInUse(this.find(token)!.record, address!.selector)
-    return address && this.listHolders(address.base).find(isInUse)
+    const address = splitVersionName(name)
+    if (address === undefined || this.listHolders(name).length > 0) return undefined
+    const { base, selector } = address
+    const tokens = [
+      ...this.listHolders(base),
+      ...this.#deletedNames.namesOf(hostKey(base)),
+      ...this.#claims.listNaming(base),
+    ]
+    return tokens.find(token => {
+      const known = this.find(token)
+      return known !== undefined && isSelectorInUse(known.record, selector)
+    })
   }
 
   /** Lists the live tokens that have a host as their own name or DNS name, or in `hosts` without a wildcard. */

@@ -57,14 +57,15 @@ export function fitLiveToken({ token, record, others, presentBytes, limit }: Tok
 
 /**
  * Serializes a deleted token, which the owner's storage quota never prevents. The token's content is kept if the owner
- * stays within the quota; otherwise only a tombstone remains.
+ * stays within the quota; otherwise only a tombstone remains, with the names of its tags.
  */
 export function fitDeletedToken({ record, others, limit }: TokenFit): string {
   const room = Math.min(VALUE_BYTES_MAX, limit - others.liveBytes - others.deletedBytes)
   const text = renderToken(record, room)
   if (Buffer.byteLength(text) <= room) return text
   const { cluster, owner, root, deleted, 'last-update-time': time, 'last-update-user': user } = record
-  return JSON.stringify({ cluster, owner, root, deleted, 'last-update-time': time, 'last-update-user': user })
+  const tombstone = { cluster, owner, root, deleted, 'last-update-time': time, 'last-update-user': user }
+  return JSON.stringify({ ...tombstone, 'version-tags': record['version-tags'] })
 }
 
 /** Serializes a token, and drops its oldest versions if it would exceed `bytesMax`. */

@@ -20,6 +20,7 @@ import {
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
+import type { AddressChange } from './addressed-streams.ts'
 import type { Resolution, Selected } from './resolution.ts'
 import { listServingVersions, Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { RolloutRequests } from './rollout-requests.ts'
@@ -173,6 +174,17 @@ export class VersionChooser implements VersionFacts {
     if (latest === undefined) return this.#isLockedOut(from, input) ? 'replaced' : undefined
     const { resolution } = this.choose(latest, input, { isRemembered: false, isLatest: false })
     return resolution.ok && resolution.value.serviceId !== from.serviceId ? resolution.value : undefined
+  }
+
+  /** Says what has become of the address of a request that names a version. Returns undefined if it leads there still. */
+  findAddressChange(addressed: Descriptor): AddressChange | undefined {
+    const { input } = this.#origins.get(addressed) ?? {}
+    const { token, record } = addressed.discovery.records[0]!
+    if (input === undefined || input.findToken(token) === record) return undefined
+    const resolved = resolveDescriptor(input)
+    if (!resolved.ok || !authorizeRequest(resolved.value, input.requester, this.#options.entitlements).ok)
+      return 'revoked'
+    return resolved.value.discovery.version?.found?.id === addressed.discovery.version?.found?.id ? undefined : 'moved'
   }
 
   /** A tag may have moved, and the latest version gets a service of its own when another one replaces it. */

@@ -112,6 +112,7 @@ export class World {
       apiUrlOf: () => 'http://localhost',
       schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
       asyncRequests: this.asyncRequests,
+      addressedStreams: { add: () => undefined, delete: () => undefined },
       clientOf: ({ exchange }) => exchange.head.get('x-client') ?? '',
       responseLinesOf: () => 'via: 1.1 router-1\r\n',
       requestLinesOf: () => 'authorization: Basic x\r\n',

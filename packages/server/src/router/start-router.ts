@@ -177,6 +177,7 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
   versions.onOutdated = () => requestParts.descriptors.forget()
   tokens.onChange(token => {
     pipeline.waiting.tokenChanged(token)
+    pipeline.addressedStreams.tokenChanged(token)
     acme?.setToken(token, tokens.find(token)?.record)
   })
   references.onNews = () => link?.noteLoadChange()

@@ -39,6 +39,11 @@ export class HostClaims {
     return groups.flatMap(claims => [...(claims ?? [])]).filter(claim => claim.isLive)
   }
 
+  /** Lists the live and deleted tokens that list this host by name. */
+  listNaming(host: string): readonly string[] {
+    return [...(this.#byDomain.get(domainKey(host))?.get(hostKey(host)) ?? [])].map(({ token }) => token)
+  }
+
   /** Returns true if a live or deleted token lists this host, by name or by a wildcard. */
   isListed(host: string): boolean {
     return this.#findMatches(host).length > 0

@@ -12,6 +12,8 @@ export interface VersionTag<Write> {
   /** The version is a trial whose owner has asked for its release step. */
   readonly 'runs-release-step'?: true | undefined
   readonly 'expires-after-hours'?: number | undefined
+  /** The token's former editor, who set the tag or wrote its version. The version runs again once the tag is opened. */
+  readonly 'former-editor'?: string | undefined
   /** When the tag was last set or changed, and by whom. */
   readonly time: Millis
   readonly user: string

@@ -2,8 +2,10 @@ import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import { actsAsOwner, findUnsharedKey } from '../access/env-access.ts'
 import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
-import { isOpenVersion } from '../tokens/addressed-version.ts'
-import type { DescriptionSource, Discovery } from '../tokens/discovery.ts'
+import type { PinnedVersion } from '../description/pinned-version.ts'
+import type { TokenRecord } from '../model/token.ts'
+import { findVersion, isOpenVersion } from '../tokens/addressed-version.ts'
+import type { DescriptionSource } from '../tokens/discovery.ts'
 import type { Descriptor, DescriptorError } from './descriptor.ts'
 
 const ADMINISTRATOR_ADVICE =
@@ -21,9 +23,8 @@ export function authorizeRequest(
   const { discovery } = descriptor
   if (discovery?.version?.found !== undefined && !isOpenVersion(discovery.version.found)) {
     const { record } = discovery.records[0]!
-    const isManager =
-      requester !== undefined && isPermitted('change-token', roleTowardsToken(requester, record, entitlements))
-    if (!isManager) return err(closedVersion(user, discovery))
+    if (!isManager(requester, record, entitlements))
+      return err(closedVersion(user, discovery.records[0]!.token, discovery.version.selector))
     // The login was needed only for that check, because everybody may call the token itself.
     if (record.authentication === 'disabled') return ok(undefined)
   }
@@ -60,6 +61,27 @@ function findVersionSource({ version, records }: Discovery): DescriptionSource |
   const { owner, editor } = records[0]!.record
   const { 'run-as-user': _user, editor: _editor, ...write } = version.found.write
   return { description: { ...write, ...(editor !== undefined && { editor }) }, owner }
+}
+
+/**
+ * Checks a call that reaches a pinned service without an address, as that of an asynchronous request's status does.
+ *
+ * @param record the service's token as it is at present
+ */
+export function authorizePinned(
+  { token, id }: PinnedVersion,
+  record: TokenRecord | undefined,
+  requester: string | undefined,
+  entitlements: Entitlements,
+): Result<undefined, DescriptorError> {
+  const version = record && findVersion(record, id)
+  const isOpen = version !== undefined && (version.isLatest || isOpenVersion(version))
+  if (isOpen || (record !== undefined && isManager(requester, record, entitlements))) return ok(undefined)
+  return err(closedVersion(requester === undefined ? undefined : entitlements.nameOf(requester), token, id))
+}
+
+function isManager(requester: string | undefined, record: TokenRecord, entitlements: Entitlements): boolean {
+  return requester !== undefined && isPermitted('change-token', roleTowardsToken(requester, record, entitlements))
 }
 
 /**
@@ -114,8 +136,8 @@ function notPermitted(user: string | undefined, permittedUser: string | undefine
   })
 }
 
-function closedVersion(user: string | undefined, { records, version }: Discovery): DescriptorError {
-  const message = `Only those who manage ${records[0]!.token} may use its version ${version!.selector}. An open tag would let the token's callers use it`
+function closedVersion(user: string | undefined, token: string, selector: string): DescriptorError {
+  const message = `Only those who manage ${token} may use its version ${selector}. An open tag would let the token's callers use it`
   return forbidden(message, { 'authenticated-user': user })
 }
 

@@ -15,8 +15,6 @@ export const ACCESS_PARAMETERS: readonly ParameterName[] = [
   'run-as-user',
 ]
 const OWN_PARAMETERS = PARAMETERS.map(({ name }) => name).filter(name => !ACCESS_PARAMETERS.includes(name))
-/** `waiter deploy` labels a version with so many characters of its release's hash. */
-const RELEASE_LABEL = /^[0-9a-f]{12}$/
 
 /** A version of a token that an address can name. */
 export interface KnownVersion {
@@ -104,14 +102,13 @@ export function addressVersion(
 export function addressByHeader(record: TokenRecord, value: string): AddressedVersion | undefined {
   const addressed = addressVersion(record, value, 'version')
   if (addressed.found !== undefined || addressed.ended !== undefined) return addressed
-  // Without a release, the label may be what selects the code, as in a command that reads it.
-  if (record.release === undefined) return undefined
-  const found = findLabelledVersion(record, value)
-  return found !== undefined || RELEASE_LABEL.test(value) || isVersionId(value) ? { ...addressed, found } : undefined
+  // In any other token, the label may be what selects the code, as in a command that reads it.
+  if (record.release === undefined && tagsOf(record).length === 0) return undefined
+  return { ...addressed, found: findLabelledVersion(record, value) }
 }
 
 /** Returns true if callers may use this selector with the token, now or until recently. No other name may hide it. */
 export function isSelectorInUse(record: TokenRecord, selector: string): boolean {
   const { live = [], ended = [] } = record['version-tags'] ?? {}
-  return isVersionId(selector) || [...live, ...ended].some(({ name }) => name === selector)
+  return (isVersionId(selector) && record.deleted !== true) || [...live, ...ended].some(({ name }) => name === selector)
 }

@@ -1,7 +1,7 @@
 import { md5, quoteWord } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import { mergeDefaults, RELEASE_LINE_FILES } from '../description/effective-description.ts'
-import { CHECK_LOGINS, pinnedVersionOf } from '../description/pinned-version.ts'
+import { CHECK_LOGINS, type PinnedVersion, pinnedVersionOf } from '../description/pinned-version.ts'
 import { SECRETS_ID_VARIABLE } from '../description/private-service.ts'
 import { isSingleInstance, stopsBeforeStart } from '../description/single-instance.ts'
 import { listKeptPaths } from '../keys/checks/automatic-keys.ts'
@@ -24,6 +24,7 @@ type Rule = (version: KnownVersion, present: PresentToken) => string | undefined
 
 /** The reasons why a version cannot run beside the token's latest one. */
 const BESIDE_LATEST: readonly Rule[] = [
+  refuseFormerEditor,
   refuseSecondInstance,
   refuseOtherFiles,
   refuseLostLogin,
@@ -75,6 +76,16 @@ export function explainUnpinned(core: ServiceDescription, present: PresentToken 
   return hasOtherAccess ? 'Its token has other users or its first secrets.' : refuseVersion(version, present)
 }
 
+/** Returns the reason why a pinned service gets no secrets. Its instances may still start while its requests end. */
+export function refuseSecretsOfPinned(
+  { token, id }: PinnedVersion,
+  record: TokenRecord | undefined,
+): string | undefined {
+  const version = record && findVersion(record, id)
+  if (record === undefined || version === undefined) return `${token} no longer has the version ${id}.`
+  return version.isLatest ? undefined : refuseFormerEditor(version, { token, record })
+}
+
 /** Warns of each tag that a write would disable, and of those whose code it would leave with migrated data. */
 export function warnOfTags(next: PreviousToken, present: PresentToken): readonly string[] {
   const { record } = present
@@ -90,7 +101,17 @@ export function warnOfTags(next: PreviousToken, present: PresentToken): readonly
       ? `After this change, the tag ${name} no longer answers. ${will}`
       : []
   })
-  return [...disabled, ...warnOfMigration(next, after, record)]
+  return [...warnOfClosed(next, present), ...disabled, ...warnOfMigration(next, after, record)]
+}
+
+function warnOfClosed(next: PreviousToken, { token, record }: PresentToken): readonly string[] {
+  const wasClosed = (name: string): boolean => tagsOf(record).some(tag => tag.name === name && tag['former-editor'])
+  return tagsOf(next as TokenRecord).flatMap(({ name, 'former-editor': editor }) =>
+    editor === undefined || wasClosed(name)
+      ? []
+      : `The tag ${name} is closed from now on, and its version gets no secrets, because it comes from the former editor ${editor}. ` +
+        `If you trust its code: waiter tag open ${quoteWord(token)} ${name}`,
+  )
 }
 
 /**
@@ -110,6 +131,20 @@ export function warnOfMigration(next: PreviousToken, after: PresentToken, before
 function refuseWithdrawn({ write }: KnownVersion, { rollout }: PresentToken): string | undefined {
   const withdrawal = rollout?.withdrawn.find(({ key }) => key === descriptionKey(write))
   return withdrawal && `The version was withdrawn. ${withdrawal.reason}`
+}
+
+/** Such code would get the secrets that the owner has changed to lock its author out. A later tag vouches for it. */
+function refuseFormerEditor(
+  { id, write, tags }: KnownVersion,
+  { token, record }: Pick<PresentToken, 'token' | 'record'>,
+): string | undefined {
+  const author = write['last-update-user']
+  const hasLeft = author === write.editor && author !== record.editor && author !== record.owner
+  const [tag] = tags
+  const editor = tag === undefined ? hasLeft && author : tags.every(one => one['former-editor']) && tag['former-editor']
+  if (!editor) return undefined
+  const command = tag === undefined ? `set ${quoteWord(token)} TAG ${id}` : `open ${quoteWord(token)} ${tag.name}`
+  return `It comes from the former editor ${editor}, and would get the token's secrets. If you trust its code: waiter tag ${command}`
 }
 
 function refuseSecondInstance({ write }: KnownVersion, present: PresentToken): string | undefined {

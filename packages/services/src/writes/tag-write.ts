@@ -17,7 +17,7 @@ import { type PresentToken, refuseVersion, stepOf } from '../versions/refuse-ver
 /** Each tag keeps a release and the result of its release step. */
 export const TAGS_PER_TOKEN_MAX = 10
 export const TAG_EXPIRY_HOURS_MAX = 8_760
-const ENDED_TAGS_MAX = 20
+export const ENDED_TAGS_MAX = 20
 
 /** What the owner asks for. An existing tag keeps what is not given. */
 export interface TagWish {
@@ -67,6 +67,7 @@ export function setTag(wish: TagWish, input: TagInput): Result<TokenRecord, Toke
     'is-open': wish.isOpen ?? (isMoved && wish.trial !== undefined ? false : (before?.['is-open'] ?? true)),
     ...(runsStep === true && !isLatest && { 'runs-release-step': true }),
     ...(typeof hours === 'number' && { 'expires-after-hours': hours }),
+    ...keepFormerEditor(before, id, wish),
     time: nowMs,
     user,
   }
@@ -89,17 +90,39 @@ export function endTag(record: TokenRecord, ended: EndedTag): TokenRecord | unde
 }
 
 /**
- * Returns the tags that a token has after a write. A new owner gets none. A tag of the written version takes that write,
- * and is no trial any more.
+ * Returns the tags that a token has after a write. A deletion or a new owner ends them all, and their names stay
+ * reserved. A tag of the written version takes that write, and is no trial any more.
+ *
+ * @param stored the token before the write, even if it is marked as deleted
  */
-export function keepTags(live: TokenRecord | undefined, written: PreviousToken): Pick<TokenRecord, 'version-tags'> {
-  const tags = live?.owner === written.owner ? live?.['version-tags'] : undefined
-  if (tags === undefined || written.deleted === true) return {}
+export function keepTags(stored: TokenRecord | undefined, written: PreviousToken): Pick<TokenRecord, 'version-tags'> {
+  const tags = stored?.['version-tags']
+  if (stored === undefined || tags === undefined) return {}
+  if (stored.owner !== written.owner || written.deleted === true) {
+    const time = written['last-update-time'] ?? 0
+    const ended = tags.live.map(({ name }): EndedTag => ({ name, time, cause: 'removed' }))
+    return { 'version-tags': { live: [], ended: [...ended, ...tags.ended].slice(0, ENDED_TAGS_MAX) } }
+  }
   const settle = (tag: Tag): Tag => {
     const { 'runs-release-step': _, ...settled } = tag
     return tag.id === versionIdOf(written) ? { ...settled, write: withoutHistory(written) } : tag
   }
-  return { 'version-tags': { ...tags, live: tags.live.map(settle) } }
+  return {
+    'version-tags': { ...tags, live: tags.live.map(tag => settle(closeIfOfFormerEditor(tag, stored, written))) },
+  }
+}
+
+/** Closes a tag if the write takes the token away from the editor who has set the tag or written its version. */
+function closeIfOfFormerEditor(tag: Tag, { editor, owner }: TokenRecord, written: PreviousToken): Tag {
+  const isReplaced = editor !== undefined && editor !== owner && editor !== written.editor
+  const isTheirs = tag.user === editor || tag.write['last-update-user'] === editor
+  return isReplaced && isTheirs ? { ...tag, 'is-open': false, 'former-editor': editor } : tag
+}
+
+/** Only opening or moving a tag says that its code is trusted. */
+function keepFormerEditor(before: Tag | undefined, id: string, { isOpen }: TagWish): Pick<Tag, 'former-editor'> {
+  const editor = before?.id === id && isOpen !== true ? before['former-editor'] : undefined
+  return editor === undefined ? {} : { 'former-editor': editor }
 }
 
 function findWanted(name: string | undefined, record: TokenRecord): KnownVersion | undefined {

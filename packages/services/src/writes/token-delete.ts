@@ -8,6 +8,7 @@ import { tokenEtag } from '../tokens/token-etag.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { truncateHistory } from '../tokens/token-record.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
+import { keepTags } from './tag-write.ts'
 
 export interface TokenDeleteInput extends Preconditions {
   readonly token: string
@@ -49,15 +50,14 @@ export function decideTokenDelete(input: TokenDeleteInput): Result<TokenDeleteDe
   } as const
   if (isHardDelete) return ok({ kind: 'hard-deleted', ...answer })
   const history = truncateHistory(existing, input.config.token.historyLengthMax)
-  const { 'version-tags': _, ...untagged } = existing
   const record: TokenRecord = {
-    ...untagged,
+    ...existing,
     deleted: true,
     'last-update-time': input.nowMs,
     'last-update-user': input.entitlements.nameOf(input.requester),
     ...(history === undefined ? {} : { previous: history }),
   }
-  return ok({ kind: 'soft-deleted', record, ...answer })
+  return ok({ kind: 'soft-deleted', record: { ...record, ...keepTags(existing, record) }, ...answer })
 }
 
 function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError | undefined {

@@ -149,7 +149,7 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
     ...system.value,
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
-  const marked = withWakesMark({ ...record, ...keepTags(live, record) }, wakes !== 'unconfirmed', input)
+  const marked = withWakesMark({ ...record, ...keepTags(input.existing, record) }, wakes !== 'unconfirmed', input)
   return ok(describe(live === undefined ? 'created' : 'updated', marked, input, [...warnings, ...hostWarnings.value]))
 }
 

@@ -4,13 +4,14 @@ import { schedulerError } from '@waiter/schedulers'
 import {
   listVersions,
   type OpenSecrets,
+  type PinnedVersion,
   pinnedVersionOf,
   type RolloutRecord,
+  refuseSecretsOfPinned,
   resolvePinned,
   SECRETS_REVISION_FIELD,
   type SecretSealer,
   type SecretsRecord,
-  type SecretsRef,
   type ServiceDefinition,
   type ServicesConfig,
   STORE_PREFIXES,
@@ -37,7 +38,7 @@ export class SecretsReader {
     return {
       appliesTo: ({ core }) => secretsRefOf(core) !== undefined,
       prepare: async ({ definition }) => {
-        const { values, revision } = await this.#read(secretsRefOf(definition.core)!)
+        const { values, revision } = await this.#read(definition)
         return { environment: values, extra: { [SECRETS_REVISION_FIELD]: revision } }
       },
     }
@@ -53,7 +54,7 @@ export class SecretsReader {
     const { id, core } = definition
     const ref = secretsRefOf(core)
     if (ref === undefined) return undefined
-    if (await this.#isVersion(ref.token, definition)) return await this.#read(ref)
+    if (await this.#isVersion(ref.token, definition)) return await this.#read(definition)
     throw schedulerError('WTR_SECRETS_UNAVAILABLE', `${id} is not a version of ${ref.token}, so it gets no secrets.`)
   }
 
@@ -72,8 +73,21 @@ export class SecretsReader {
     return resolved.ok && resolved.value.serviceId === id
   }
 
+  /** @throws WaiterError WTR_SECRETS_UNAVAILABLE if the version may no longer run with the secrets */
+  async #checkPinned(pinned: PinnedVersion | undefined): Promise<void> {
+    if (pinned === undefined) return
+    const { text, isConfirmed } = await readConfirmed(this.#options, STORE_PREFIXES.tokens + pinned.token)
+    // This node has no copy of tokens that are in Redis.
+    if (text === undefined && !isConfirmed) return
+    const refusal = refuseSecretsOfPinned(pinned, text === undefined ? undefined : (JSON.parse(text) as TokenRecord))
+    if (refusal !== undefined)
+      throw schedulerError('WTR_SECRETS_UNAVAILABLE', `The version gets no secrets. ${refusal}`)
+  }
+
   /** @throws WaiterError WTR_SECRETS_UNAVAILABLE if the secrets were removed or cannot be decrypted */
-  async #read({ token, id }: SecretsRef): Promise<OpenSecrets> {
+  async #read({ core }: ServiceDefinition): Promise<OpenSecrets> {
+    const { token, id } = secretsRefOf(core)!
+    await this.#checkPinned(pinnedVersionOf(core))
     // If the copy of the store is outdated, the next leader replaces the instance.
     const { text, isConfirmed } = await readConfirmed(this.#options, STORE_PREFIXES.secrets + token)
     const record = text === undefined ? undefined : (JSON.parse(text) as SecretsRecord)
