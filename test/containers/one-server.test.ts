@@ -40,10 +40,10 @@ t.test('five commands lead from an empty machine to an HTTPS site from an image'
   mkdirSync('/run/systemd/system', { recursive: true })
   usePebble()
   const plan = await shell(setup.replace('--containers', `--containers ${placeSocket()}`))
-  t.match(plan, /can become root.*Waiter is running/s)
+  t.match(plan, /Waiter runs as root.*Waiter is running/s)
   const complaints = await shell('systemd-analyze verify /etc/systemd/system/waiter.service podman.socket 2>&1 || true')
   t.notMatch(complaints, /containers\.conf|waiter\.conf/)
-  t.equal(await shell('id -nG waiter'), 'waiter\n', 'only the unit has the access')
+  t.equal(await shell('id -nG waiter'), 'waiter\n', 'no service has access to the engine')
 
   const printed = await shell(deploy.replace(/--image \S+/, `--image ${IMAGES.fixedPort}`))
   t.equal(printed.trim().split('\n').at(-1), `https://${SITE}/`)

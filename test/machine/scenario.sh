@@ -44,14 +44,14 @@ outgrow() { ! visit /grow && within status_says memory && journalctl -k | grep '
 reload() { systemctl reload waiter && has_instance; }
 upgrade() { setup new && has_instance; }
 undo() { setup new --undo && ! pgrep -u waiter -a; }
-owner() { ps -o user= -p "$(visit)"; }
-set_up_accounts() {
-  rm -rf /etc/waiter /var/lib/waiter /var/cache/waiter && setup new --accounts && useradd --system alice && deploy &&
-    [ "$(owner)" = waiter ] && WAITER_ADMIN=true admin update www.example.com --admin --run-as-user alice --wait && [ "$(owner)" = alice ]
+owner() { ps -o user:32= -p "$(visit)"; }
+runs_alice_as() {
+  rm -rf /etc/waiter /var/lib/waiter /var/cache/waiter && setup new "${@:2}" && deploy &&
+    [ "$(owner)" = waiter ] && WAITER_ADMIN=true admin update www.example.com --admin --run-as-user alice --wait && [ "$(owner)" = "$1" ]
 }
 is_kept_out() {
   local path
-  for path in /var/lib/waiter/cluster-secret /etc/waiter/admin.json "/proc/$(visit)/environ" "/proc/$(visit)/cwd/server.js"; do
+  for path in /var/lib/waiter/cluster-secret /etc/waiter/{admin.json,waiter.yaml,tls/site.pem} "/proc/$(visit)/environ" "/proc/$(visit)/cwd/server.js"; do
     [ -e "$path" ] && ! setpriv --reuid=waiter --regid=waiter --clear-groups cat "$path" || return
   done
   ! find $SLICE ! -user root | grep . && grep CapEff "/proc/$(visit)/status" | tee /dev/stderr | grep -qx 'CapEff:.0*'
@@ -80,7 +80,10 @@ case $boot in
     check 'the status does not blame the application' is_blameless
     check 'Linux enforces mem, and the status says so' outgrow
     check 'undo leaves no process' undo
-    check 'with --accounts, a service runs as its user' set_up_accounts
+    useradd --system alice
+    check "with --accounts, a service runs under the machine's account of its user" runs_alice_as alice --accounts
+    check 'undo leaves no process again' undo
+    check 'on a new server, a service runs under an account that Waiter creates' runs_alice_as waiter-alice
     check 'it has its limit' is_limited
     check 'other accounts get no secret, and own no cgroup' is_kept_out
     ;;

@@ -54,9 +54,9 @@ export function addServerCommands(program: Command, io: Io): void {
     .command('setup')
     .description('install or upgrade Waiter as a service of systemd; without --yes it only prints its plan')
     .option('-y, --yes', 'carry out the plan')
-    .option('--accounts', "on a new server, run Waiter as root, and each service under its user's account")
+    .option('--accounts', "on a new server, run services under the machine's accounts instead of creating accounts")
     .option('--acme <domains>', "get certificates for these domains from Let's Encrypt, and agree to its terms")
-    .option('--containers [socket]', 'run images on Docker or Podman; access to their socket gives Waiter root')
+    .option('--containers [socket]', 'run images on Docker or Podman')
     .option('--undo', 'remove the service and its programs; data, configuration and backups stay')
     .option('--root <dir>', 'work below this directory, for example in an image, and start nothing', '/')
     .action(async (options: SetupOptions) => {

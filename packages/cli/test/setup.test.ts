@@ -4,16 +4,23 @@ import { totalmem } from 'node:os'
 import t from 'tap'
 import { parse } from 'yaml'
 import { loadSettings } from '../../server/src/config/load-settings.ts'
-import { planAccounts } from '../src/setup/accounts.ts'
+import { adaptToAccounts, chooseAccounts, planAccounts } from '../src/setup/accounts.ts'
 import { planAcmeSection } from '../src/setup/acme-section.ts'
 import { planContainers } from '../src/setup/containers.ts'
 import { planFirstFiles } from '../src/setup/first-files.ts'
 import { renderLimits } from '../src/setup/limits.ts'
 import { Machine } from '../src/setup/machine.ts'
-import { copyRelease } from '../src/setup/release.ts'
+import { copyRelease, readTemplate } from '../src/setup/release.ts'
 import { createCommandLine } from './support/command-line.ts'
 
 const PODMAN = '/run/podman/podman.sock'
+
+/** Makes a machine look as if Waiter had run there under the account `waiter`. */
+function share(machine: Machine): Machine {
+  machine.write('/var/lib/waiter/members.json', '')
+  if (process.getuid?.() === 0) chownSync(machine.locate('/var/lib/waiter'), 999, 999)
+  return machine
+}
 
 const cli = createCommandLine('')
 t.teardown(() => cli.remove())
@@ -70,17 +77,17 @@ t.test('the self-signed placeholder outlasts the server, because nothing renews 
   t.ok(validToDate.getFullYear() > new Date().getFullYear() + 90)
 })
 
-t.test('only --containers grants the socket, and the plan says that it gives root', async t => {
-  const machine = new Machine(`${cli.directory}/podman`)
+t.test('only --containers grants the socket to a shared account, and the plan says that it gives root', async t => {
+  const machine = share(new Machine(`${cli.directory}/podman`))
   const plan = (...args: string[]) => cli.runHere(['setup', '--root', machine.locate('/'), ...args])
   const { stdout: without } = await plan()
-  t.match(without, /add --containers\. It gives Waiter the powers of root/)
+  t.match(without, /add --containers/)
   t.notMatch(without, /containers\.conf|podman\.socket/)
   t.match(await plan('--containers'), { code: 1, stderr: /socket of Docker or Podman/ })
   t.match(await plan('--containers', 'docker.sock'), { stderr: /is not an absolute path/ })
   t.match(await plan('--containers', '/run/absent.sock'), { code: 1, stderr: /is not a socket/ })
   const { stdout } = await plan('--containers', PODMAN)
-  t.match(stdout, /podman\.socket\.d\/waiter\.conf.*can become root.*Waiter will refuse them/s)
+  t.match(stdout, /podman\.socket\.d\/waiter\.conf.*can become root.*allow-commands to false/s)
 })
 
 t.test(
@@ -91,33 +98,47 @@ t.test(
       machine.write('/etc/waiter/waiter.yaml', 'port: 80')
       if (hasRun) machine.write('/var/lib/waiter/members.json', '')
       for (const wanted of [PODMAN, true] as const)
-        for (const step of planContainers(machine, wanted).files) if (!step.text.includes('systemctl')) await step.run()
+        for (const step of planContainers(machine, wanted, 'shared').files)
+          if (!step.text.includes('systemctl')) await step.run()
       t.equal(
         machine.read('/etc/waiter/waiter.yaml'),
         `port: 80\nscheduler-config:\n  containers:\n    socket: ${PODMAN}\n    allow-commands: ${hasRun}\n    separate-owners: true\n`,
       )
-      t.throws(() => planContainers(machine, '/run/other.sock'), /already has a section scheduler-config/)
+      t.throws(() => planContainers(machine, '/run/other.sock', 'shared'), /already has a section scheduler-config/)
       const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/'), '--undo'])
       t.match(stdout, /remove .*\/containers\.conf\n.*remove .*podman\.socket\.d\/waiter\.conf/)
     }
   },
 )
 
-t.test('setup offers --accounts to a new server, whose services then share no access to the engine', async t => {
+t.test('a new server separates the accounts, and its services get no access to the engine', async t => {
   const machine = new Machine(`${cli.directory}/accounts`)
   const plan = (...args: string[]) => cli.runHere(['setup', '--root', machine.locate('/'), ...args])
-  t.match((await plan()).stdout, /set up with --accounts/)
-  t.match((await plan('--accounts')).stdout, /accounts\.conf: Waiter runs as root.*useradd/s)
-  t.match(await plan('--accounts', '--undo'), { code: 2 })
-  for (const step of planAccounts(machine)) await step.run()
   const { stdout } = await plan('--containers', PODMAN)
-  t.match(stdout, /starts after the engine.*nosuid/s)
-  t.notMatch(stdout, /--accounts|group waiter|refuse them/)
+  t.match(stdout, /accounts\.conf: Waiter runs as root.*starts after the engine.*Waiter will refuse them/s)
+  t.notMatch(stdout, /useradd|group waiter/)
+  t.match((await plan('--accounts')).stdout, /accounts\.conf: Waiter runs as root.*useradd/s)
+  t.notMatch((await plan('--accounts', '--containers', PODMAN)).stdout, /group waiter|refuse them/)
+  t.match(await plan('--accounts', '--undo'), { code: 2 })
+  for (const step of planAccounts(machine, 'created')) await step.run()
   t.match((await plan('--undo')).stdout, /waiter\.service\.d\/accounts\.conf\n.*instances\.service\.d\/accounts\.conf/)
+})
 
-  machine.write('/var/lib/waiter/members.json', '')
-  if (process.getuid?.() === 0) chownSync(machine.locate('/var/lib/waiter'), 999, 999)
-  t.match(await plan('--accounts'), { code: 1, stderr: /--accounts is for a new server/ })
+t.test('a server keeps the accounts with which it has run', async t => {
+  for (const accounts of ['created', 'existing', 'shared'] as const) {
+    const machine = new Machine(`${cli.directory}/kept-${accounts}`)
+    for (const step of planAccounts(machine, accounts)) await step.run()
+    if (accounts === 'shared') share(machine)
+    else machine.write('/var/lib/waiter/members.json', '')
+    t.equal(chooseAccounts(machine, false), accounts)
+    if (accounts === 'existing') t.equal(chooseAccounts(machine, true), accounts)
+    else t.throws(() => chooseAccounts(machine, true), /--accounts is for a new server/)
+    const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/')])
+    t.notMatch(stdout, /accounts\.conf|stops all instances/)
+    t.equal(stdout.includes('#separate-the-accounts'), accounts === 'shared')
+    const mode = /^d \/etc\/waiter +(.*)/m.exec(adaptToAccounts(readTemplate('tmpfiles.conf'), accounts))?.[1]
+    t.equal(mode, accounts === 'shared' ? '0750 root waiter' : '0700 root root')
+  }
 })
 
 t.test('the limits of a new installation follow from the size of the machine', async t => {
@@ -138,7 +159,8 @@ t.test('a new installation gets limits, and keeps them when --containers follows
   for (const step of planFirstFiles(machine)) await step.run()
   chmodSync(file, 0o640)
   for (let round = 0; round < 2; round++)
-    for (const step of planContainers(machine, PODMAN).files) if (!step.text.includes('systemctl')) await step.run()
+    for (const step of planContainers(machine, PODMAN, 'created').files)
+      if (!step.text.includes('systemctl')) await step.run()
   t.match(loadSettings(file), {
     scaling: { 'standby-mem': Math.floor(totalmem() / 2 ** 22), quotas: { '*': { mem: Number } } },
     'scheduler-config': {

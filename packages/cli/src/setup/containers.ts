@@ -4,6 +4,7 @@ import { WaiterError } from '@waiter/base'
 import { findEngineSocket } from '@waiter/server'
 import { parse } from 'yaml'
 import { cliError } from '../errors.ts'
+import { type Accounts, SIGN_OF_USE } from './accounts.ts'
 import { SERVER_CONFIG } from './first-files.ts'
 import { commandStep, fileStep, MARK, type Machine, type Step, UNITS } from './machine.ts'
 
@@ -19,10 +20,10 @@ SocketGroup=waiter
 SocketMode=0660
 ExecStartPost=/bin/chmod o+x /run/podman
 `
-/** Waiter writes this file at its first start. */
-const SIGN_OF_USE = '/var/lib/waiter/members.json'
 const SET_UID_WARNING =
   'A container can leave a set-uid program in its data directory. If users can log in here, mount /var/lib/waiter with nosuid,nodev.'
+const REFUSES_COMMANDS =
+  'Services without an image could connect to the containers of all owners, so Waiter will refuse them (allow-commands: false).'
 const SECTION_HEAD = /^scheduler-config:\n(?= {2}process:)/m
 const GROUP_READS_AND_WRITES = 0o060
 
@@ -38,11 +39,8 @@ export function hasContainersSection(machine: Machine): boolean {
   return readSchedulerConfig(machine)?.containers !== undefined
 }
 
-/**
- * @param wanted the value of `--containers`, or true if it has none
- * @param isRoot whether root runs Waiter. It then needs no grant, and services do not share its access.
- */
-export function planContainers(machine: Machine, wanted: string | true, isRoot = false): ContainersPlan {
+/** @param wanted the value of `--containers`, or true if it has none */
+export function planContainers(machine: Machine, wanted: string | true, accounts: Accounts): ContainersPlan {
   const scheduler = readSchedulerConfig(machine)
   const socket = wanted === true ? (scheduler?.containers?.socket ?? findSocket(machine)) : wanted
   if (!/^\/[\w./-]+$/.test(socket))
@@ -53,14 +51,18 @@ export function planContainers(machine: Machine, wanted: string | true, isRoot =
       'setup',
       `${SERVER_CONFIG} already has a section scheduler-config. Set "containers: { socket: ${socket} }" in it, and repeat the command.`,
     )
-  // Commands could open the socket, too. But a server that is in use may already depend on them.
+  // Commands could connect to the containers of every owner. But a server that is in use may already depend on them.
   const allowsCommands = isAdded
-    ? isRoot || machine.has(SIGN_OF_USE)
+    ? accounts === 'existing' || machine.has(SIGN_OF_USE)
     : scheduler.containers?.['allow-commands'] !== false
   const section = isAdded ? [sectionStep(machine, socket, allowsCommands)] : []
   const isPodman = socket === PODMAN_SOCKET || socket === `/var${PODMAN_SOCKET}`
   const starts = isPodman ? [commandStep('open the socket', 'systemctl', 'restart', 'podman.socket')] : []
-  if (isRoot) return { files: [...planOrder(machine, isPodman), ...section], starts, warning: SET_UID_WARNING }
+  // Root needs no grant, and services do not share its access.
+  if (accounts !== 'shared') {
+    const warning = allowsCommands ? SET_UID_WARNING : `${REFUSES_COMMANDS}\n${SET_UID_WARNING}`
+    return { files: [...planOrder(machine, isPodman), ...section], starts, warning }
+  }
   return {
     files: [...(isPodman ? planPodmanGrant(machine) : planGroupGrant(machine, socket)), ...section],
     starts,

@@ -1,7 +1,7 @@
 /** Plans the steps that bring the machine to its desired state. Planning changes nothing. */
 import { readdirSync, rmdirSync } from 'node:fs'
 import { cliError } from '../errors.ts'
-import { ACCOUNT_FILES } from './accounts.ts'
+import { ACCOUNT_FILES, type Accounts, adaptToAccounts, planAccounts } from './accounts.ts'
 import { planAcmeSection } from './acme-section.ts'
 import { activationStep, CURRENT, PREVIOUS } from './activate.ts'
 import { CONTAINER_FILES, type ContainersPlan } from './containers.ts'
@@ -33,21 +33,23 @@ export function planSetup(
   machine: Machine,
   acmeDomains: string | undefined,
   containers: ContainersPlan | undefined,
-  accounts: readonly Step[],
+  accounts: Accounts,
 ): readonly Step[] {
   refuseForeignFiles(machine)
   const { rootOption } = machine
   const release = `releases/${nameRelease()}`
   return [
     ...planCopy(machine, `${PROGRAMS}/${release}`),
+    // A unit without these files would count as one of an earlier setup.
+    ...planAccounts(machine, accounts),
     ...Object.entries(MANAGED_FILES)
-      .filter(([name, path]) => machine.read(path) !== readTemplate(name))
-      .map(([name, path]) => ({ text: `write ${path}`, run: () => machine.write(path, readTemplate(name)) })),
+      .map(([name, path]) => ({ path, content: adaptToAccounts(readTemplate(name), accounts) }))
+      .filter(({ path, content }) => machine.read(path) !== content)
+      .map(({ path, content }) => ({ text: `write ${path}`, run: () => machine.write(path, content) })),
     commandStep('create the user if it is missing', 'systemd-sysusers', ...rootOption, 'waiter.conf'),
     commandStep('create missing directories', 'systemd-tmpfiles', ...rootOption, '--create', 'waiter.conf'),
     ...planFirstFiles(machine),
     ...planAcmeSection(machine, acmeDomains),
-    ...accounts,
     ...(containers?.files ?? []),
     commandStep('start at boot', 'systemctl', ...rootOption, 'enable', ...ENABLED_UNITS),
     ...ifBooted(

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path'
 import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
-import { hasAccounts, planAccounts } from './accounts.ts'
+import { type Accounts, chooseAccounts, HOW_TO_SEPARATE } from './accounts.ts'
 import { hasAcmeSection } from './acme-section.ts'
 import { hasContainersSection, planContainers } from './containers.ts'
-import { ADMIN_CONFIG, SERVER_CONFIG } from './first-files.ts'
+import { ADMIN_CONFIG } from './first-files.ts'
 import { Machine, type Step } from './machine.ts'
 import { planSetup, planUndo } from './plan.ts'
 
@@ -21,12 +21,15 @@ const AFTER_SETUP = `Try it: sudo waiter --config ${ADMIN_CONFIG} tokens
 Next, publish a site: /opt/waiter/current/waiter/docs/operations/one-server.md`
 const ACME_OFFER =
   "For automatic certificates from Let's Encrypt, add --acme and your domain, such as --acme example.com."
-const CONTAINERS_OFFER = 'To run images on Docker or Podman, add --containers. It gives Waiter the powers of root.'
-const ACCOUNTS_OFFER =
-  "Services without an image share Waiter's account, and can read its secrets. For an account for each user, set up with --accounts; that is not possible after the first start."
-const ACCOUNTS_ADVICE = 'Each user needs an account of the same name on this machine: useradd --system NAME'
-const AFTER_UNDO = `The user waiter, the configuration, the data and the backups are kept. To delete them, run on that system:
-  rm -rf /etc/waiter /var/lib/waiter /var/lib/waiter-acme /var/cache/waiter /var/backups/waiter && userdel waiter`
+const CONTAINERS_OFFER = 'To run images on Docker or Podman, add --containers.'
+const ACCOUNTS_REMARKS: Readonly<Record<Accounts, string | undefined>> = {
+  created: undefined,
+  existing: 'Each user needs an account of the same name on this machine: useradd --system NAME',
+  shared: `On this server, services without an image share Waiter's account, and can read its secrets. To separate them, see ${HOW_TO_SEPARATE}`,
+}
+const AFTER_UNDO = `The accounts, the configuration, the data and the backups are kept. To delete them, run on that system:
+  rm -rf /etc/waiter /var/lib/waiter /var/lib/waiter-acme /var/cache/waiter /var/backups/waiter && userdel waiter
+  grep '^waiter[-_].*:/nonexistent:' /etc/passwd | cut -d: -f1 | xargs -rn1 userdel`
 
 /** `waiter setup`: prints a plan, and carries it out with `--yes`. */
 export async function setUp(io: Io, options: SetupOptions): Promise<void> {
@@ -68,15 +71,15 @@ function plan(machine: Machine, options: SetupOptions): Plan {
 }
 
 function planWithOffers(machine: Machine, options: SetupOptions): Plan {
-  const isRoot = options.accounts === true || hasAccounts(machine)
-  const containers = options.containers === undefined ? undefined : planContainers(machine, options.containers, isRoot)
-  const accountsOffer = machine.has(SERVER_CONFIG) ? undefined : ACCOUNTS_OFFER
+  const accounts = chooseAccounts(machine, options.accounts === true)
+  const containers =
+    options.containers === undefined ? undefined : planContainers(machine, options.containers, accounts)
   const remarks = [
     options.acme === undefined && !hasAcmeSection(machine) ? ACME_OFFER : undefined,
     containers?.warning ?? (hasContainersSection(machine) ? undefined : CONTAINERS_OFFER),
-    isRoot ? ACCOUNTS_ADVICE : accountsOffer,
+    ACCOUNTS_REMARKS[accounts],
   ]
-  const steps = planSetup(machine, options.acme, containers, options.accounts ? planAccounts(machine) : [])
+  const steps = planSetup(machine, options.acme, containers, accounts)
   return { steps, remarks: remarks.filter(text => text !== undefined) }
 }
 

@@ -50,6 +50,14 @@ export async function findDirectoryOwner(path: string): Promise<number | undefin
 }
 
 /**
+ * Gives the files of a former owner to an account. `chown` follows no link here, and changes the directory itself last,
+ * so the next call completes an interrupted one.
+ */
+export async function giveDirectory(path: string, formerUid: number, { uid, gid }: Account): Promise<void> {
+  await run('chown', ['-hR', `--from=+${formerUid}`, `+${uid}:+${gid}`, '--', path], SYSTEM_PATH)
+}
+
+/**
  * Deletes a directory with its content. This uses `rm` rather than `fs.rm`, which can be led out of the directory by a
  * process that swaps a subdirectory for a symbolic link meanwhile.
  */

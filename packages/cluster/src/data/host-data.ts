@@ -11,7 +11,14 @@ import {
   type ServiceDefinition,
 } from '@waiter/services'
 import { CONTAINER_DATA_PATH, expandDataVariable } from '@waiter/services/data'
-import { type Account, createDirectory, deleteDirectory, findDirectoryOwner, openFolder } from './data-folder.ts'
+import {
+  type Account,
+  createDirectory,
+  deleteDirectory,
+  findDirectoryOwner,
+  giveDirectory,
+  openFolder,
+} from './data-folder.ts'
 import type { DataRecords } from './data-records.ts'
 import {
   isHalfSealed,
@@ -38,6 +45,8 @@ export interface HostDataOptions {
   readonly folder: string
   /** Returns the path by which a process reaches a directory. Default: the same path. */
   readonly show?: (path: string) => string
+  /** True if Waiter creates the accounts. Then only it knows whom restored files must belong to. */
+  readonly givesFiles?: boolean
   readonly records: DataRecords
   readonly clock: Clock
   readonly log: Logger
@@ -176,7 +185,8 @@ export class HostData {
     const uid = await findDirectoryOwner(path)
     if (uid === undefined) throw dataUnavailable(DATA_PROBLEMS.missing(record, path))
     if (account === null) return
-    if (uid !== account.uid)
+    if (uid !== account.uid && this.#options.givesFiles) await giveDirectory(path, uid, account)
+    if ((await findDirectoryOwner(path)) !== account.uid)
       throw dataUnavailable(DATA_PROBLEMS.foreignFiles(record, path, `${account.uid}:${account.gid}`))
     await openFolder(this.#options.folder)
   }

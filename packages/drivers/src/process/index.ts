@@ -1,5 +1,6 @@
 /** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
 export { findAccount, type UserIdentity } from './accounts.ts'
+export { provideAccount } from './created-accounts.ts'
 export { DotlessFolder } from './dotless/dotless-folder.ts'
 export type { InstanceObserver } from './instance-observer.ts'
 export { readMachineSize } from './machine-size.ts'

@@ -19,6 +19,8 @@ export interface RunAsUserOptions {
   readonly guestAccount: string | undefined
   /** Looks up a system account. Returns null if the user does not exist. */
   findAccount(user: string): Promise<UserIdentity | null>
+  /** Returns the account that Waiter has created for a user. If it is given, no other account is used. */
+  readonly provideAccount?: ((user: string) => Promise<UserIdentity>) | undefined
   nowMs(): Millis
 }
 
@@ -33,7 +35,9 @@ interface Answer {
  * Without root, all services run as Waiter's user: on a laptop `run-as-user` is only a label. With root, each runs as
  * its own user. A missing account never falls back to root.
  */
-export function createRunAsUser({ isRoot, guestAccount, findAccount, nowMs }: RunAsUserOptions): FindIdentity {
+export function createRunAsUser(options: RunAsUserOptions): FindIdentity {
+  const { isRoot, guestAccount, provideAccount, nowMs } = options
+  const findAccount = provideAccount ?? options.findAccount
   if (!isRoot) return async () => null
   const answers = new BoundedMap<string, Answer>(ANSWERS_MAX)
   const lanes: Promise<unknown>[] = Array.from({ length: LANES }, () => Promise.resolve())
@@ -64,7 +68,7 @@ export function createRunAsUser({ isRoot, guestAccount, findAccount, nowMs }: Ru
   }
 
   return async user => {
-    if (user === 'root') return null
+    if (user === 'root' && provideAccount === undefined) return null
     const account = await look(user)
     if (account !== null) return account
     if (guestAccount === undefined) throw noAccount(`${describe(user)}. ${ADVICE}`)

@@ -4,6 +4,7 @@ import { eventually } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { findAccount, parseAccount, type UserIdentity } from '../../src/process/accounts.ts'
+import { nameAccount } from '../../src/process/created-accounts.ts'
 import { createRunAsUser } from '../../src/process/run-as-user.ts'
 import { findBarrier } from '../../src/process/sandboxes.ts'
 import { FENCE, openScheduler, processesBelow } from '../support/open.ts'
@@ -75,6 +76,25 @@ for (const [setup, user, want] of [
     else t.strictSame(await findIdentity(user), want)
   })
 }
+
+t.test("with created accounts, no user gets root or another of the machine's accounts", async t => {
+  const findIdentity = createRunAsUser({
+    isRoot: true,
+    guestAccount: 'nobody',
+    nowMs: () => 0,
+    findAccount,
+    provideAccount: async () => ANN,
+  })
+  for (const user of ['root', 'nobody', 'carol']) t.strictSame(await findIdentity(user), ANN)
+})
+
+t.test('each user gets a valid account name of their own', async t => {
+  t.strictSame(['waiter', 'root', 'ann'].map(nameAccount), ['waiter', 'waiter-root', 'waiter-ann'])
+  const odd = ['Ann', 'ann@example.com', 'änn', 'ann\n', '--help', 'a'.repeat(25), 'a'.repeat(26), 'a'.repeat(27)]
+  const names = ['ann', ...odd, nameAccount('Ann'), nameAccount('Ann').slice(7)].map(nameAccount)
+  t.equal(new Set(names).size, names.length)
+  for (const name of names) t.match(name, /^waiter[a-z0-9_-]{1,26}$/)
+})
 
 t.test('account lookups are cached, and expire', async t => {
   const { findIdentity, accounts, asked, clock } = askAs({ guestAccount: 'nobody' })

@@ -256,6 +256,12 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       .max(86_400)
       .default(900)
       .describe('How long the command of a [build](builds.md#builds) may run.'),
+    'create-accounts': z
+      .boolean()
+      .default(false)
+      .describe(
+        'Whether Waiter, if root runs it, [creates an account](setup.md#an-account-for-each-user) for each `run-as-user`.',
+      ),
     'guest-account': z
       .string()
       .min(1)

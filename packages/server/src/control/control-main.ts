@@ -130,7 +130,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const folder = join(dirname(message.schedulerDirectory), DATA_FOLDER)
   const dotless = new DotlessFolder(message.schedulerDirectory, log)
   const show = (path: string) => dotless.show(path)
-  const hostData = new HostData({ hostId, folder, show, records: dataRecords, clock: epochClock, log })
+  const givesFiles = message.settings['scheduler-config'].process['create-accounts']
+  const hostData = new HostData({ hostId, folder, show, givesFiles, records: dataRecords, clock: epochClock, log })
   const peek = (key: string) => member.store.peek(key)
   const fileRecords = new TemporaryFileRecords(store, peek, log)
   const runner = openHostRunner(message, releases.store, { store: member.store, peek }, () => dataRecords.all(), log)

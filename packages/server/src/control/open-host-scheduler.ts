@@ -5,6 +5,7 @@ import {
   findAccount,
   type InstanceObserver,
   type ProcessScheduler,
+  provideAccount,
   type StartStep,
 } from '@waiter/drivers/process'
 import type { Fence, HostScheduler } from '@waiter/schedulers'
@@ -33,6 +34,7 @@ export function createFindIdentity({ settings }: ControlStart): ReturnType<typeo
     isRoot: process.getuid?.() === 0,
     guestAccount: settings['scheduler-config'].process['guest-account'],
     findAccount,
+    provideAccount: settings['scheduler-config'].process['create-accounts'] ? provideAccount : undefined,
     nowMs: () => performance.now(),
   })
 }
