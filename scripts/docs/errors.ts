@@ -44,6 +44,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
   'Calls of the API': {
     WTR_BAD_REQUEST: '400. A parameter of the call is wrong. The message names the parameter.',
     WTR_FORBIDDEN: '401 or 403. You may not make this call. The message says why, or who may make it.',
+    WTR_HTTPS_REQUIRED:
+      '403. A login from another machine needs [HTTPS](certificates.md#plain-http). Use the address in the message.',
     WTR_FOREIGN_ORIGIN:
       '403. The call comes from a web page of another origin. To allow such calls, list the origin in `cors-config`.',
     WTR_FOREIGN_HOST:

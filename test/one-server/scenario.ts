@@ -47,15 +47,16 @@ t.test('setup shows its plan, and carries it out only with --yes', { timeout }, 
     complaints.split('\n').filter(line => line.includes('waiter') && !line.includes('DelegateSubgroup')),
     [],
   )
-  const modes = await shell(`stat -c '%a %U:%G' /etc/waiter/admin.json /etc/waiter/tls/site.pem /var/lib/waiter/run`)
-  t.equal(modes, '600 root:root\n640 root:waiter\n700 waiter:waiter\n')
+  const modes = await shell(`stat -c '%a %U:%G' /etc/waiter /etc/waiter/admin.json /var/lib/waiter/run`)
+  t.equal(modes, '700 root:root\n600 root:root\n700 root:root\n')
 })
 
 t.test('the site is public, and the API is private', { timeout }, async t => {
   const page = readFileSync('docs/operations/one-server.md', 'utf8')
   const token = /```yaml\n(token:.*?)```/s.exec(page)?.[1] ?? ''
   cpSync('test/support/holding-backend.ts', '/run/site.mts')
-  const cmd = 'cmd: exec /opt/waiter/current/bin/node /run/site.mts\nmin-instances: 1\nmax-instances: 1'
+  const cmd =
+    'cmd: exec /opt/waiter/current/bin/node /run/site.mts\nmin-instances: 1\nmax-instances: 1\nhttps-redirect: true'
   writeFileSync('/run/site.yaml', token.replace(/^cmd: .*/m, cmd))
   await shell(`${ADMIN} apply -f /run/site.yaml`)
   t.match(await visit({ port: 443, tls: true }), { status: 200, text: /^waiter \d+$/ })

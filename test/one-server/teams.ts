@@ -1,10 +1,10 @@
-/** Copies the commands of "Several teams" and "Backups" in one-server.md. Only ../one-server.test.ts may start it. */
+/** Copies the commands for teams, backups and accounts from one-server.md. Only ../one-server.test.ts may start it. */
 import assert from 'node:assert'
 import { execFile } from 'node:child_process'
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { eventually, makeCertificate, request } from '@waiter/testkit'
+import { eventually, request } from '@waiter/testkit'
 import t from 'tap'
 
 assert.match(readFileSync('/proc/mounts', 'utf8'), /^waiter-test \/etc /m, 'this would change the real /etc')
@@ -13,6 +13,22 @@ const timeout = 600_000
 const TEAMS = ['red', 'blue']
 const NAMES = ['waiter', ...TEAMS].map(name => `${name}.example.com`)
 const CERTIFICATE = '/etc/waiter/tls/site.pem'
+const AUTHORITY = '/run/authority.pem'
+/** The server's address. The network `afar` reaches it as another machine would. */
+const SERVER = '192.0.2.1'
+const NETWORK = `
+ip netns add afar
+ip link add near type veth peer name far netns afar
+ip address add ${SERVER}/24 dev near; ip link set near up
+ip -n afar address add 192.0.2.2/24 dev far; ip -n afar link set far up`
+const NEW_KEY = 'openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes'
+/** This network has no ACME server. Setup keeps a certificate that it finds. */
+const CERTIFY = `
+${NEW_KEY} -subj /CN=authority -keyout authority.key -out ${AUTHORITY}
+${NEW_KEY} -subj /CN=site -CA ${AUTHORITY} -CAkey authority.key -keyout - \\
+  -addext subjectAltName=${NAMES.map(name => `DNS:${name}`).join()} > ${CERTIFICATE}`
+const WIPE = 'waiter setup --undo --yes; rm -r /etc/waiter /var/{lib,backups}/waiter; userdel waiter-red'
+const ADMIN = 'waiter --config /etc/waiter/admin.json'
 const PRELUDE = `sudo() { "$@"; }; waiter() { '${process.execPath}' '${resolve('packages/cli/bin/waiter.mjs')}' "$@"; }`
 
 function readBlocks(heading: string): string[] {
@@ -24,27 +40,42 @@ function readBlocks(heading: string): string[] {
 
 const [setup, settings, deploy] = readBlocks('Several teams')
 
-/** Runs commands in a user's home directory, which is also the folder of that user's site. */
+/** Runs commands in a user's home directory, which is also the folder of that user's site. Only root is on the server. */
 async function runAs(user: string, commands: string): Promise<string> {
   const cwd = `/run/home/${user}`
   mkdirSync(cwd, { recursive: true })
-  const trust = { NODE_EXTRA_CA_CERTS: CERTIFICATE, CURL_CA_BUNDLE: CERTIFICATE }
+  const trust = { NODE_EXTRA_CA_CERTS: AUTHORITY, CURL_CA_BUNDLE: AUTHORITY }
   const env = {
     ...trust,
     HOME: cwd,
     XDG_CONFIG_HOME: `${cwd}-config`,
     PATH: `${import.meta.dirname}:${process.env.PATH}`,
   }
-  return (await promisify(execFile)('bash', ['-ec', `${PRELUDE}\n${commands}`], { cwd, env })).stdout
+  const [program, ...args] = [...(user === 'root' ? [] : ['nsenter', '--net=/run/netns/afar']), 'bash', '-ec']
+  return (await promisify(execFile)(program, [...args, `${PRELUDE}\n${commands}`], { cwd, env })).stdout
+}
+
+/** Lists the files of Waiter and of applications that an account can read, even if it has to guess their names. */
+async function listReadable(account: string): Promise<string[]> {
+  const asAccount = `setpriv --reuid ${account} --regid ${account} --init-groups`
+  const check = `while read -r file; do [ ! -r "$file" ] || echo "$file"; done`
+  // Every instance runs `prelude.sh`, which is the same on all servers.
+  const files = 'find /etc/waiter /var/lib/waiter /var/backups/waiter -type f ! -empty ! -name prelude.sh'
+  return (await runAs('root', `${files} | ${asAccount} sh -c '${check}'`)).split('\n').slice(0, -1)
+}
+
+/** Returns the owners of those files, each once. */
+async function listOwnersReadBy(account: string): Promise<string[]> {
+  const files = await listReadable(account)
+  const lines = files.length === 0 ? '' : await runAs('root', `stat -c '%U %n' ${files.join(' ')} || true`)
+  return [...new Set(lines.match(/^root .*|^\S+/gm))]
 }
 
 t.setTimeout(timeout)
 t.test('two teams get keys, and deploy their sites over HTTPS', { timeout }, async t => {
   for (const folder of ['/run/systemd/system', '/etc/waiter/tls']) mkdirSync(folder, { recursive: true })
-  appendFileSync('/etc/hosts', `\n127.0.0.1 ${NAMES.join(' ')}\n`)
-  // This network has no certificate authority. Setup keeps a certificate that it finds.
-  const { cert, key } = await makeCertificate({ names: NAMES })
-  writeFileSync(CERTIFICATE, `${cert}\n${key}`)
+  appendFileSync('/etc/hosts', `\n${SERVER} ${NAMES.join(' ')}\n`)
+  await runAs('root', NETWORK + CERTIFY)
   const printed = await runAs('root', setup.replace(' --acme example.com', ''))
 
   for (const team of TEAMS) {
@@ -54,8 +85,31 @@ t.test('two teams get keys, and deploy their sites over HTTPS', { timeout }, asy
     t.match(await runAs(team, commands), new RegExp(` 301 .*The site of ${team}`, 's'))
   }
   await t.rejects(runAs('blue', 'waiter update red-site --version 2'), { code: 1 })
+  for (const account of ['waiter-red', 'waiter-blue']) t.strictSame(await listOwnersReadBy(account), [account])
+  t.strictSame(await listOwnersReadBy('waiter'), [], "the administrator's services read nothing either")
 
-  await runAs('root', 'waiter --config /etc/waiter/admin.json delete --in-use red-site')
+  const key = /key of red is (\w+)/.exec(printed)?.[1]
+  const call = `curl -sS -u red:${key} http://waiter.example.com/tokens`
+  t.match(await runAs('red', call), /only over HTTPS\. Use https:\/\/waiter\.example\.com\//)
+  t.match(await runAs('root', call), /red-site/, 'the server itself needs no HTTPS')
+  t.match(await runAs('root', 'curl -sS http://red.example.com/'), /The site of red/)
+  const auth = { type: 'bearer', bearer: { key } }
+  writeFileSync(
+    '/run/plain.json',
+    JSON.stringify({ clusters: [{ name: 'a', url: 'http://waiter.example.com', auth }] }),
+    {
+      mode: 0o600,
+    },
+  )
+  const traced = await runAs('red', 'waiter --config /run/plain.json --verbose tokens 2>&1 || true')
+  t.match(traced, /Use https:\/\/waiter\.example\.com\//)
+  t.strictSame(
+    traced.match(/\S+(?= → )/g),
+    ['http://waiter.example.com/waiter-auth'],
+    'the call with the key stays unsent',
+  )
+
+  await runAs('root', `${ADMIN} delete --in-use red-site`)
   const visit = () => request({ port: 443, tls: true, headers: { host: 'red.example.com' } })
   await t.resolves(eventually(async () => (await visit()).status === 401 || undefined, 'a 401 for the deleted site'))
 
@@ -73,11 +127,33 @@ t.test('a new server gets back an application with its secret and its data', { t
     'printf hush | waiter secrets set shop WORD --create; waiter deploy --name shop --host red.example.com --public',
   )
   await runAs('root', `${backUp}mkdir saved; cp -r --parents /etc/waiter /var/backups/waiter saved`)
-  await runAs(
-    'root',
-    'waiter setup --undo --yes; rm -r /etc/waiter /var/{lib,backups}/waiter; waiter setup --accounts --yes',
-  )
+  await runAs('root', `${WIPE}; waiter setup --yes`)
   await runAs('root', restore.replace('FILE', '*'))
   t.equal(await runAs('red', 'curl -fsS https://red.example.com/'), 'hush\nhush\n', 'each server has added a line')
   t.match(await runAs('red', 'waiter status'), /shop +running/)
 })
+
+t.test(
+  'a server with a shared account keeps it through a setup, until its operator separates it',
+  { timeout },
+  async t => {
+    const [, , restore] = readBlocks('Backups')
+    const [separate] = readBlocks('Separate the accounts')
+    const visit = () => runAs('red', 'curl -fsS https://red.example.com/')
+    // These are the owners that the setup of 0.6.0 has left.
+    await runAs('root', `${WIPE}; install -d -o waiter /var/lib/waiter; waiter setup --yes`)
+    await runAs(
+      'root',
+      restore.replace('FILE', '*').replace('sudo waiter setup', 'chown -R waiter: /var/lib/waiter; $&'),
+    )
+    t.equal(await visit(), 'hush\nhush\n')
+    t.ok((await listReadable('waiter')).includes('/var/lib/waiter/cluster-secret'))
+    t.match(await runAs('root', 'waiter setup --yes'), /#separate-the-accounts/)
+    t.equal(await visit(), 'hush\nhush\n', 'the instance has not started again')
+
+    await runAs('root', separate)
+    t.strictSame(await listOwnersReadBy('waiter'), [])
+    t.equal(await visit(), 'hush\nhush\nhush\n')
+    t.strictSame(await listOwnersReadBy('waiter-red'), ['waiter-red'])
+  },
+)

@@ -12,7 +12,7 @@ import type { Login } from './login-proof.ts'
 import { createLoginTest } from './login-test.ts'
 import { NOBODY } from './nobody.ts'
 import { createOneUser } from './one-user.ts'
-import { RequestAuthentication } from './request-authentication.ts'
+import { type ConnectionCheck, RequestAuthentication } from './request-authentication.ts'
 import { createSealedBox } from './sealed-box.ts'
 import { createTrustedHeader } from './trusted-header.ts'
 
@@ -36,6 +36,7 @@ export interface AuthenticationParts {
   readonly clientFacts: Pick<ClientFacts, 'isHttps' | 'httpsPort'>
   readonly isWaiterHost: (host: string) => boolean
   readonly isServedHost: (host: string) => boolean
+  readonly refuseConnection?: ConnectionCheck | undefined
   readonly log: Logger
 }
 
@@ -64,7 +65,7 @@ export function createAuthentication(
   const provider =
     identityProvider &&
     new IdentityProvider(identityProvider, { ...parts, secrets, clusterName, isOnlyWay, cookies, createIdentity })
-  const authentication = new RequestAuthentication(cookies, checks.authenticator, provider)
+  const authentication = new RequestAuthentication(cookies, checks.authenticator, provider, parts.refuseConnection)
   keySource?.onChange(() => {
     checks = createChecks()
     authentication.replaceAuthenticator(checks.authenticator)

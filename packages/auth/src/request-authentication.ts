@@ -3,9 +3,13 @@ import { type Credential, isFromBrowser, type WaiterHeaders } from '@waiter/serv
 import { AUTH_COOKIE, type AuthCookies } from './auth-cookies.ts'
 import type { Authentication, Authenticator } from './authenticator.ts'
 import type { IdentityProvider } from './identity-provider.ts'
+import type { RequestError } from './request-error.ts'
 import { bearerTokenOf, type Target } from './web-token/bearer-tokens.ts'
 
 type Known = Extract<Authentication, { kind: 'known' }>
+
+/** Returns the answer to a request whose connection is unfit for a login. */
+export type ConnectionCheck = (exchange: Exchange) => RequestError | undefined
 
 /**
  * The path prefix at which clients poll for the result of an asynchronous request. Routers forward these paths to
@@ -16,11 +20,18 @@ const ASYNC_PATH = '/waiter-async/'
 /** Authenticates a request: first by its explicit credential, then by its cookie, then by the remaining methods. */
 export class RequestAuthentication {
   readonly #cookies: AuthCookies
+  readonly #refuseConnection: ConnectionCheck | undefined
   #authenticator: Authenticator
   /** The provider of web tokens and logins, if there is one. */
   readonly identityProvider: IdentityProvider | undefined
 
-  constructor(cookies: AuthCookies, authenticator: Authenticator, identityProvider?: IdentityProvider) {
+  constructor(
+    cookies: AuthCookies,
+    authenticator: Authenticator,
+    identityProvider?: IdentityProvider,
+    refuseConnection?: ConnectionCheck,
+  ) {
+    this.#refuseConnection = refuseConnection
     this.#cookies = cookies
     this.#authenticator = authenticator
     this.identityProvider = identityProvider
@@ -55,7 +66,8 @@ export class RequestAuthentication {
     if (headers?.has('authentication')) return NO_SUCH_HEADER
     if (this.isOneUser) return this.#authenticateOneUser(exchange, headers, target)
     const known = this.#readCookie(exchange)
-    if (known === undefined) return this.anew(exchange, headers, target)
+    if (known === undefined || this.#refuseConnection?.(exchange) !== undefined)
+      return this.anew(exchange, headers, target)
     const authorization = exchange.head.get('authorization')
     if (authorization === undefined || bearerTokenOf(authorization) === undefined)
       return this.#readShown(exchange, known)
@@ -119,6 +131,7 @@ export class RequestAuthentication {
 
   /** The user of the request's cookie. */
   byCookie(exchange: Exchange): Known | undefined {
+    if (!this.isOneUser && this.#refuseConnection?.(exchange) !== undefined) return undefined
     return bearerTokenOf(exchange.head.get('authorization')) === undefined ? this.#readCookie(exchange) : undefined
   }
 
@@ -140,6 +153,8 @@ export class RequestAuthentication {
     target: Target,
     returnTo?: string,
   ): Authentication | Promise<Authentication> {
+    const error = this.isOneUser ? undefined : this.#refuseConnection?.(exchange)
+    if (error !== undefined) return { kind: 'refused', error }
     const next = (): Authentication | Promise<Authentication> => this.#authenticator.authenticate(exchange, headers)
     return this.identityProvider === undefined
       ? next()

@@ -57,6 +57,10 @@ export interface RouterOptions {
   readonly httpsPort?: () => number | undefined
   /** Returns true if browsers can reach this host name by HTTPS. Absent without TLS. */
   readonly hasCertificate?: ((host: string) => boolean) | undefined
+  /** Returns true if the certificate of this host name is valid and not self-signed. */
+  readonly hasIssuedCertificate?: ((host: string) => boolean) | undefined
+  /** True if other machines may log in over plain HTTP, although the router serves HTTPS. */
+  readonly allowsPlainLogins?: boolean
   readonly store: KeyValueStore
   /**
    * The directory for store snapshots while they are sent or checked. It defaults to the system's temporary directory.

@@ -409,7 +409,6 @@ t.test('M1 the defaults of all parameters', async t => {
 t.test('R14 the defaults of token metadata', async t => {
   t.match(createServicesConfig().token.defaults, {
     'fallback-period-secs': 300,
-    'https-redirect': false,
     'queue-timeout-ms': 300_000,
     'service-mapping': 'legacy',
     'socket-timeout-ms': 900_000,

@@ -210,7 +210,7 @@ spec:
                   items:
                     type: string
                 https-redirect:
-                  description: "Requests without TLS are redirected to HTTPS. Default: false."
+                  description: Whether requests without TLS are redirected to HTTPS. By default, visitors of a name with a certificate are.
                   type: boolean
                 idle-timeout-mins:
                   description: "The service is stopped after so long without a request. 0: never. Default: 30."

@@ -85,6 +85,11 @@ export class ServedCertificates<Context> {
     return loaded.context
   }
 
+  /** Returns true if the certificate that `find` gives this name has not expired. */
+  isValid(serverName: string): boolean {
+    return this.#expiryOf(this.#choose(foldHost(serverName))) > this.#options.clock.wallMs()
+  }
+
   findAnswer(challengeToken: string): string | undefined {
     return this.#answers.get(challengeToken)
   }

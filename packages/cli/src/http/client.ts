@@ -4,10 +4,11 @@ import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { setTimeout as wait } from 'node:timers/promises'
 import { type BackoffLimits, computeRetryMs, WaiterError } from '@waiter/base'
 import { readBody } from '@waiter/base/http'
+import { isLoopbackUrl } from '@waiter/base/proxy'
 import type { Cluster, HttpSettings } from '../config/cluster.ts'
 import { VERSION } from '../version.ts'
 import type { ApiAnswer, ApiRequest } from './messages.ts'
-import { connectionProblem } from './problems.ts'
+import { connectionProblem, readWaiterError } from './problems.ts'
 
 // Avoid `import`, because importing `node:http` also loads Node's WebSocket client, which takes 80 ms.
 const { Agent: HttpAgent, request: requestHttp } = process.getBuiltinModule('node:http')
@@ -17,6 +18,13 @@ export interface WaiterClient {
   readonly cluster: Cluster
   /** @throws WaiterError if no response arrives */
   send(request: ApiRequest): Promise<ApiAnswer>
+}
+
+interface ClientOptions {
+  readonly cluster: Cluster
+  readonly http: HttpSettings
+  /** For `--verbose`: one line per attempt, without credentials. */
+  readonly trace: (line: string) => void
 }
 
 /** Limits a buffered response. The largest is the overview, with 500 to 1,000 bytes for each token. */
@@ -31,30 +39,40 @@ const SERVICE_UNAVAILABLE = 503
  * Creates a client with bounded timeouts and retries. Writes and long waits are retried only if they were never sent.
  * Redirects are not followed, because credentials are only for the named host.
  */
-export function createClient(options: {
-  readonly cluster: Cluster
-  readonly http: HttpSettings
-  /** For `--verbose`: one line per attempt, without credentials. */
-  readonly trace: (line: string) => void
-}): WaiterClient {
-  const { cluster, http, trace } = options
+export function createClient(options: ClientOptions): WaiterClient {
+  const { cluster } = options
+  const url = new URL(cluster.url)
+  if (cluster.credentials === undefined || url.protocol === 'https:' || isLoopbackUrl(url))
+    return { cluster, send: request => sendWithRetries(options, request) }
+  // Before credentials cross a network unencrypted, a call without them asks whether that Waiter wants HTTPS.
+  const anonymous = { ...options, cluster: { ...cluster, credentials: undefined } }
+  let isPlainAccepted = false
   return {
     cluster,
     send: async request => {
-      for (let attempt = 0; ; attempt++) {
-        const isLast = attempt >= http.retries
-        const outcome = await attemptOnce(cluster, http, request, trace)
-        // Do not retry a call with its own long timeout, because it has already waited when it fails.
-        const isRepeatable = request.method === 'GET' && request.readTimeoutMs === undefined
-        if (outcome.kind === 'answer') {
-          if (isLast || !isRepeatable || outcome.answer.status !== SERVICE_UNAVAILABLE) return outcome.answer
-        } else if (isLast || (!isRepeatable && outcome.wasSent)) {
-          // A `WaiterError` comes from the request's `download` callback, so do not report it as a connection failure.
-          throw outcome.error instanceof WaiterError ? outcome.error : connectionProblem(cluster, outcome.error)
-        }
-        await wait(computeRetryMs(RETRY, attempt, Math.random))
+      if (!isPlainAccepted) {
+        const answer = await sendWithRetries(anonymous, { method: 'GET', path: '/waiter-auth' })
+        if (readWaiterError(answer)?.code === 'WTR_HTTPS_REQUIRED') return answer
+        isPlainAccepted = true
       }
+      return await sendWithRetries(options, request)
     },
+  }
+}
+
+async function sendWithRetries({ cluster, http, trace }: ClientOptions, request: ApiRequest): Promise<ApiAnswer> {
+  for (let attempt = 0; ; attempt++) {
+    const isLast = attempt >= http.retries
+    const outcome = await attemptOnce(cluster, http, request, trace)
+    // Do not retry a call with its own long timeout, because it has already waited when it fails.
+    const isRepeatable = request.method === 'GET' && request.readTimeoutMs === undefined
+    if (outcome.kind === 'answer') {
+      if (isLast || !isRepeatable || outcome.answer.status !== SERVICE_UNAVAILABLE) return outcome.answer
+    } else if (isLast || (!isRepeatable && outcome.wasSent)) {
+      // A `WaiterError` comes from the request's `download` callback, so do not report it as a connection failure.
+      throw outcome.error instanceof WaiterError ? outcome.error : connectionProblem(cluster, outcome.error)
+    }
+    await wait(computeRetryMs(RETRY, attempt, Math.random))
   }
 }
 

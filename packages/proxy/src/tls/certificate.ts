@@ -27,6 +27,7 @@ export class Certificate {
   readonly validToMs: number
   /** SHA-256 of the certificate, which is public. */
   readonly fingerprint: string
+  readonly isSelfSigned: boolean
   readonly #context: SecureContext
   readonly #secrets: SecureContextOptions
 
@@ -36,6 +37,7 @@ export class Certificate {
     this.validFromMs = Date.parse(leaf.validFrom)
     this.validToMs = Date.parse(leaf.validTo)
     this.fingerprint = leaf.fingerprint256
+    this.isSelfSigned = leaf.verify(leaf.publicKey)
     this.#secrets = secrets
     this.#context = createSecureContext(secrets)
   }

@@ -21,6 +21,7 @@ import { maintenanceError, requestErrorOf } from '../services/request-errors.ts'
 import type { Requester, Selection } from '../versions/descriptor-cache.ts'
 import type { CorsGate } from './cors-gate.ts'
 import { FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
+import type { HttpsGate } from './https-gate.ts'
 import type { Interstitials } from './interstitials.ts'
 
 /** The result of the admission checks for one request. */
@@ -67,6 +68,8 @@ export interface AdmissionOptions {
    */
   readonly consent?: (request: IncomingRequest, identity: Identity) => Descriptor | RequestError
   readonly interstitials: Interstitials
+  /** Absent without TLS. */
+  readonly https?: Pick<HttpsGate, 'redirect'> | undefined
   /** Returns true if browsers can reach this host name by HTTPS. Absent without TLS. */
   readonly hasCertificate?: ((host: string) => boolean) | undefined
 }
@@ -95,11 +98,10 @@ export class AdmissionGates {
     const { selection } = request
     if (!selection.discovery.ok) return refuse(requestErrorOf(selection.discovery.error))
     const discovery = selection.discovery.value
-    if (!selection.isPlain) {
-      const error = this.refuseEarly(request.exchange, discovery)
-      if (error !== undefined) return refuse(error)
-      if (discovery.isAuthenticationDisabled) return this.#permit(request, undefined, NO_HEADERS)
-    }
+    const early = selection.isPlain ? undefined : this.refuseEarly(request.exchange, discovery)
+    const error = early ?? this.#options.https?.redirect(request.exchange, discovery)
+    if (error !== undefined) return refuse(error)
+    if (discovery.isAuthenticationDisabled) return this.#permit(request, undefined, NO_HEADERS)
     const authentication = this.#options.authentication.authenticate(request.exchange, request.headers, discovery)
     return authentication instanceof Promise
       ? authentication.then(this.#onAuthenticated.bind(this, request))

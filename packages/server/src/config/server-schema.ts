@@ -63,6 +63,10 @@ export const server = z
       .describe(
         'Directory in which an ACME client puts `.well-known/acme-challenge`. Waiter serves these files for every host.',
       ),
+    'allow-plain-logins': z
+      .boolean()
+      .default(false)
+      .describe('Whether other machines may send keys and logins over plain HTTP, although Waiter serves HTTPS.'),
     'ssl-min-version': z.enum(['TLSv1.2', 'TLSv1.3']).default('TLSv1.2').describe('Oldest accepted version of TLS.'),
     'handshake-timeout-ms': positive(10_000, 'Longest TLS handshake.'),
     'handshakes-max': positive(

@@ -24,6 +24,10 @@ export function showSettings(settings: Settings): Readonly<Record<string, unknow
     messages: { ...DEFAULT_MESSAGES, ...settings.messages },
     'authenticator-config': { jwt: 'disabled', ...authenticator, 'one-user': { 'run-as-user': oneUserOf(settings) } },
     'service-description-defaults': defaults,
-    'token-config': { ...(shown['token-config'] as object), 'token-defaults': token.defaults },
+    // The original's clients expect a value for `https-redirect`.
+    'token-config': {
+      ...(shown['token-config'] as object),
+      'token-defaults': { 'https-redirect': false, ...token.defaults },
+    },
   }
 }

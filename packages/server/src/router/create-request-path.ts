@@ -22,6 +22,7 @@ import {
   DescriptorCache,
   ForeignPages,
   ForwardedFields,
+  HttpsGate,
   InternalGate,
   Interstitials,
   type KnownDescriptions,
@@ -119,7 +120,11 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
   const isOwnName = createWaiterHostTest(services, isToken)
   const isWaiterHost = withServiceAddresses(isOwnName, services)
   const clientFacts = createClientFacts(options.trustedProxies, options.httpsPort)
+  const https = createHttpsGate(options)
+  // With `trusted-header`, users log in at a proxy, and send no secret to Waiter.
+  const guardsLogins = !options.allowsPlainLogins && options.authentication.authenticator.kind !== 'trusted-header'
   const authentication = createAuthentication(options.authentication, {
+    refuseConnection: https && guardsLogins ? exchange => https.refuseLogin(exchange) : undefined,
     renderHeader,
     entitlements,
     clientFacts,
@@ -153,9 +158,20 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     cors,
     consent: consents.judge,
     hasCertificate: options.hasCertificate,
+    https,
     interstitials,
   })
   return { isWaiterHost, clientFacts, authentication, foreignPages, cors, consents, interstitials, admission }
+}
+
+function createHttpsGate(options: RouterOptions): HttpsGate | undefined {
+  const { hasCertificate, hasIssuedCertificate = () => false, trustedProxies } = options
+  const { httpsPort = () => undefined, insidePort = () => undefined } = options
+  const { nowMs } = systemClock
+  return (
+    hasCertificate &&
+    new HttpsGate({ hasCertificate, hasIssuedCertificate, trustedProxies, httpsPort, insidePort, nowMs })
+  )
 }
 
 /** Creates the request pipeline. Call it after building the API, because the pipeline passes requests to the API. */

@@ -100,7 +100,12 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     hasPrivateMetrics: !hasPublicMetrics(settings),
     httpsPort,
     insidePort: () => insidePort,
-    hasCertificate: tls && (host => tls.files.covers(host) || tls.acme?.find(host) !== undefined),
+    hasCertificate: tls && (host => (tls.files.find(host) ?? tls.acme?.find(host)) !== undefined),
+    hasIssuedCertificate: host => {
+      const file = tls?.files.find(host)
+      return file === undefined ? tls?.acme?.isValid(host) === true : !file.isSelfSigned
+    },
+    allowsPlainLogins: settings['server-options']['allow-plain-logins'],
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
     store,
     cluster,

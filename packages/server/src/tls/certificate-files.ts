@@ -72,11 +72,12 @@ export class CertificateFiles {
     return this.#entries.map(({ certificate }) => certificate)
   }
 
-  /** Returns true if a valid certificate has this host name. One for `localhost` is a placeholder, and does not count. */
-  covers(host: string): boolean {
+  /** Finds a valid certificate with this host name. One for `localhost` is a placeholder, and does not count. */
+  find(host: string): Certificate | undefined {
     const name = foldHost(host)
-    const isFor = (listed: string): boolean => [name, wildcardOf(name)].includes(foldHost(listed))
-    return name !== 'localhost' && this.certificates.some(one => one.validToMs > Date.now() && one.names.some(isFor))
+    const findFor = (wanted: string): Certificate | undefined =>
+      this.certificates.find(one => one.validToMs > Date.now() && one.names.some(own => foldHost(own) === wanted))
+    return name === 'localhost' ? undefined : (findFor(name) ?? findFor(wildcardOf(name)))
   }
 
   /** Warnings for the operator. */

@@ -97,8 +97,8 @@ export const METADATA_ENTRIES = {
   'https-redirect': {
     since: '0.1.0',
     check: booleanValue,
-    default: false,
-    about: 'Requests without TLS are [redirected](../operations/https.md) to HTTPS.',
+    about:
+      'Whether requests without TLS are [redirected](certificates.md#plain-http) to HTTPS. By default, visitors of a name with a certificate are.',
   },
   maintenance: {
     since: '0.1.0',

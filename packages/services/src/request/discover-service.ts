@@ -160,7 +160,7 @@ function assemble(
         ? undefined
         : { token: down.token, owner: down.record.owner, message: down.record.maintenance!.message },
     // The port for HTTPS is a public one.
-    isHttpsRedirected: metadata['https-redirect'] && merged.internal !== true,
+    isHttpsRedirected: metadata['https-redirect'] === true && merged.internal !== true,
     // Authentication can be disabled only if the request names a single token. Otherwise an anonymous request could
     // combine tokens to inject one token's variables into another user's service.
     isAuthenticationDisabled: names.length === 1 && records[0]?.record.authentication === 'disabled',

@@ -2,7 +2,7 @@ const KEEPS_METHOD = 307
 const PERMANENT = 301
 
 /**
- * Builds the redirect for a token with `https-redirect`: 301 for GET and HEAD (browsers cache it), and 307 for other
+ * Builds the redirect to HTTPS: 301 for GET and HEAD (browsers cache it), and 307 for other
  * methods, which must not change to GET.
  *
  * @param port the port of Waiter's TLS listener, if it is not 443
