@@ -14,7 +14,7 @@ const waiter = await shareWaiter()
 const statusOf = async (name: string) =>
   JSON.parse((await waiter.request({ path: `/explain?name=${name}` })).text).status
 
-t.test('deploy and status say that instances split sessions', async t => {
+t.test('the status says that instances split sessions', async t => {
   const cli = createCommandLine(waiter.url)
   t.teardown(() => cli.remove())
   const folder = createFolder(t, {
