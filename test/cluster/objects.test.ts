@@ -12,7 +12,7 @@ import { apply, createNamespace, get, grantIn, IMAGES, kubectl } from './fixture
 const MANY = SKIPS_LONG_TESTS ? 20 : 500
 const WAIT = { everyMs: 500, timeoutMs: 120_000 }
 const DEFINITION = fileURLToPath(new URL('../../deploy/helm/waiter/crds/waitertokens.yaml', import.meta.url))
-const SERVER = `node -e 'require("http").createServer((_, response) => response.end(process.env.WORD + process.env.SAID)).listen(8080)'`
+const SERVER = `exec node -e 'require("http").createServer((_, response) => response.end(process.env.WORD + process.env.SAID)).listen(8080); process.on("SIGTERM", process.exit)'`
 const SPEC = { image: IMAGES.shell, cpus: 0.01, mem: 128, cmd: SERVER, secrets: [{ name: 'words' }] }
 
 t.setTimeout(TEST_MS_MAX)

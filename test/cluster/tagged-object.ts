@@ -2,7 +2,7 @@
 import { OBJECT_API_VERSION, OBJECT_KIND } from '@waiter/services'
 import { apply, get, IMAGES, kubectl } from './fixture.ts'
 
-const SERVER = `exec node -e 'require("http").createServer((_, response) => response.end(process.env.WORD + process.env.SAID)).listen(8080)'`
+const SERVER = `exec node -e 'require("http").createServer((_, response) => response.end(process.env.WORD + process.env.SAID)).listen(8080); process.on("SIGTERM", process.exit)'`
 
 interface Pod {
   readonly spec: {

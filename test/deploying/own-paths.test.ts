@@ -27,6 +27,11 @@ t.test('a deployed application and its trial get /token, and Waiter still manage
     ['one /token', 'one /service-id', 'two /token'],
   )
   t.strictSame(await waiter.api('/token?token=own-paths'), before)
-  for (const line of ['ping own-paths', 'show own-paths', 'promote own-paths next --watch-secs 0', 'delete own-paths --in-use'])
+  for (const line of [
+    'ping own-paths',
+    'show own-paths',
+    'promote own-paths next --watch-secs 0',
+    'delete own-paths --in-use',
+  ])
     t.match(await cli.runHere(line.split(' ')), { code: 0 }, line)
 })
