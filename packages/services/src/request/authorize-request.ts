@@ -5,7 +5,7 @@ import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
 import type { PinnedVersion } from '../description/pinned-version.ts'
 import type { TokenRecord } from '../model/token.ts'
 import { findVersion, isOpenVersion } from '../tokens/addressed-version.ts'
-import type { DescriptionSource } from '../tokens/discovery.ts'
+import type { DescriptionSource, Discovery } from '../tokens/discovery.ts'
 import type { Descriptor, DescriptorError } from './descriptor.ts'
 
 const ADMINISTRATOR_ADVICE =
