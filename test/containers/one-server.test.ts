@@ -66,6 +66,8 @@ t.test('the page about HTTPS opens with a command that gives a folder a certific
   t.match(await shell(setup), /Waiter is running/)
   await shell(`waiter --config /etc/waiter/admin.json deploy examples/hello --host ${SITE} --public`)
   t.match(await shell(VISIT), /^Hello from process/)
+  const proxied = `-H 'host: ${SITE}' -H 'x-forwarded-for: 192.0.2.7' -H 'x-forwarded-proto: http'`
+  t.equal(await shell(`curl -sS -o /dev/null -w '%{redirect_url}' ${proxied} http://127.0.0.1/a`), `https://${SITE}/a`)
   await shell('waiter setup --undo --yes')
 })
 

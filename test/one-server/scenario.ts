@@ -42,7 +42,9 @@ t.test('setup shows its plan, and carries it out only with --yes', { timeout }, 
   t.match(await shell(SETUP), /write \/etc\/systemd\/system\/waiter\.service.*Nothing was changed/s)
   t.equal(await listChanges(), '')
   t.match(await shell(`umask 077; ${SETUP} --yes`), 'Waiter is running.')
-  const complaints = await shell('systemd-analyze verify /etc/systemd/system/waiter* 2>&1')
+  const complaints = await shell(
+    'systemd-analyze verify /etc/systemd/system/waiter*.service /etc/systemd/system/waiter*.timer 2>&1',
+  )
   t.strictSame(
     complaints.split('\n').filter(line => line.includes('waiter') && !line.includes('DelegateSubgroup')),
     [],
