@@ -24,8 +24,7 @@ type Access =
   /** Any authenticated user, or any client if the request's token disables authentication. */
   | 'token'
 
-const OPEN =
-  /^\/(?:|status|ready|favicon\.ico|images\/[^/]*|openapi\.json|metrics|\.well-known\/.*|oidc\/v1\/callback)$/
+const OPEN = /^\/(?:|status|ready|favicon\.ico|images\/[^/]*|openapi\.json|\.well-known\/.*|oidc\/v1\/callback)$/
 /** The paths that load balancers and the visitors of services need. All others manage Waiter, or show how it is set up. */
 const FOR_VISITORS =
   /^\/(?:status|ready|favicon\.ico|service-id|app-name|waiter-auth|(?:images|\.well-known|waiter-async|waiter-interstitial)(?:\/.*)?)$/
@@ -71,7 +70,7 @@ export async function enterApi(
   parts: AccessParts,
   exchange: Exchange,
   headers: WaiterHeaders,
-  hasPrivateMetrics = false,
+  hasPublicMetrics = false,
 ): Promise<Entry> {
   const { head } = exchange
   const remote =
@@ -81,7 +80,7 @@ export async function enterApi(
   const foreign = refuseForeignCall(parts, exchange, headers) ?? remote
   if (foreign !== undefined) return { isRefused: true, error: foreign, answerHeaders: [] }
   const cors = await corsHeaders(parts, exchange)
-  const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)
+  const access = hasPublicMetrics && head.path === '/metrics' ? 'open' : accessOf(head.path)
   const isOpen = access === 'ticket' && parts.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
   const discovery = access === 'token' ? await parts.finder.discover(exchange, headers) : undefined

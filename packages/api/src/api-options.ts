@@ -23,7 +23,7 @@ export type ApiOptions = Pick<
   | 'ejection'
   | 'accessLog'
   | 'tracer'
-  | 'hasPrivateMetrics'
+  | 'hasPublicMetrics'
   | 'insidePort'
   | 'measureControl'
   | 'measureSiblings'

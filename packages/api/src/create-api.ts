@@ -90,7 +90,7 @@ export function createApi(parts: ApiParts): Api {
       answerError(exchange, plain, refusal)
       return undefined
     }
-    const entry = await enterApi(parts, exchange, waiterHeaders, parts.options.hasPrivateMetrics)
+    const entry = await enterApi(parts, exchange, waiterHeaders, parts.options.hasPublicMetrics)
     const { answerHeaders } = entry
     if (entry.isRefused) {
       if (!exchange.isFinished) answerError(exchange, { ...plain, answerHeaders }, entry.error)

@@ -17,6 +17,7 @@ t.test('a path that resembles a public one is not public', async t => {
   for (const path of [
     '/status/x',
     '/images/a/b',
+    '/metrics',
     '/metrics/external',
     '/openapi.json/',
     '/x/status',
@@ -24,5 +25,5 @@ t.test('a path that resembles a public one is not public', async t => {
     '',
   ])
     t.equal(accessOf(path), 'user', path)
-  for (const path of ['/', '/status', '/images/x', '/metrics', '/favicon.ico']) t.equal(accessOf(path), 'open', path)
+  for (const path of ['/', '/status', '/images/x', '/favicon.ico']) t.equal(accessOf(path), 'open', path)
 })

@@ -32,7 +32,7 @@ const rows: readonly Row[] = [
   ['/favicon.ico', 'anybody', { GET: 200 }],
   ['/images/waiter.svg', 'anybody', { GET: 200 }],
   ['/logs?token=hello', 'users', { GET: 200 }],
-  ['/metrics', 'anybody', { GET: 200 }],
+  ['/metrics', 'users', { GET: 200 }],
   ['/metrics/external', 'users', { GET: 400, POST: 400, PUT: 400, DELETE: 400 }],
   ['/oidc/v1/callback', 'anybody', { GET: 501 }],
   ['/profiles', 'users', { GET: 200 }],

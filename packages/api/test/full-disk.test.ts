@@ -21,6 +21,7 @@ const withKey = (key: string) => ({ authorization: `Bearer ${key}` })
 
 let disks = [FULL]
 const { call, json } = await startTestRouter(t, {
+  hasPublicMetrics: true,
   listFullDisks: async () => disks,
   findContactProblem: (advice = 'Check the network.') => `Router is cut off. ${advice}`,
   authentication: {

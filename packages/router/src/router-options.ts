@@ -49,8 +49,8 @@ export interface RouterOptions {
   readonly consentMaxAgeSecs: number
   /** Addresses and networks of the proxies whose `x-forwarded-proto` is trusted. */
   readonly trustedProxies: readonly string[]
-  /** True if `/metrics` requires authentication. */
-  readonly hasPrivateMetrics?: boolean
+  /** If true, `/metrics` needs no login. */
+  readonly hasPublicMetrics?: boolean
   /** Returns this router's first port if it has a public port too. Internal services answer only there. */
   readonly insidePort?: () => number | undefined
   /** Returns this router's HTTPS port, if it has one. */

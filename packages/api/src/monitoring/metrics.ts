@@ -20,9 +20,9 @@ export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/metrics',
       summary: 'What this router measured',
       description:
-        'JSON; Prometheus text, of all workers of its node, with `format=prometheus`, or when `accept` asks for it.',
+        'JSON; Prometheus text, of all workers of its node, with `format=prometheus`, or when `accept` asks for it. With `public-metrics`, it needs no login.',
       tag: 'metrics',
-      access: 'public',
+      access: 'user',
       query: {
         'exclude-services': flag('Only what belongs to no service.'),
         'include-jvm-metrics': flag('Adds the process itself where it is left out.'),

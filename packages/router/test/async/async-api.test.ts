@@ -112,7 +112,7 @@ t.test('a request accepted by one router is polled and fetched through another, 
     state: { count: 1, 'service-id->count': { [serviceId]: 1 } },
   })
   t.match(
-    (await first.call({ path: '/metrics?format=prometheus' })).text,
+    (await first.call({ path: '/metrics?format=prometheus', headers: ALICE })).text,
     `waiter_requests_async{service="${serviceId}"`,
   )
 

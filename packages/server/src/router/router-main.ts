@@ -97,7 +97,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     cors: toCors(settings),
     consentMaxAgeSecs: settings['consent-expiry-days'] * SECS_PER_DAY,
     trustedProxies: settings['trusted-proxies'],
-    hasPrivateMetrics: !hasPublicMetrics(settings),
+    hasPublicMetrics: hasPublicMetrics(settings),
     httpsPort,
     insidePort: () => insidePort,
     hasCertificate: tls && (host => (tls.files.find(host) ?? tls.acme?.find(host)) !== undefined),
