@@ -10,6 +10,7 @@ import {
   validateDescription,
 } from '@waiter/services'
 import t from 'tap'
+import { chooseDeployedDefaults } from '../src/description/deployed-defaults.ts'
 import { validateOverrides } from '../src/description/overrides.ts'
 import { validateServicesConfig } from '../src/validate-config.ts'
 import { complete, posted, record } from './fixtures.ts'
@@ -99,6 +100,20 @@ t.test('M11 decides whether a service may scale to zero', async t => {
   t.equal(choose({ tokens: [changed] }).keepsOneUntilMs, changed['last-update-time'] + 300_000)
   const split = { ...changed, 'traffic-split': { percent: 10 } }
   t.equal(choose({ tokens: [split] }).keepsOneUntilMs, Number.POSITIVE_INFINITY)
+})
+
+t.test('idle-timeout-mins keeps the last instance, unless its owner has chosen a policy or a minimum', async t => {
+  const timed = { 'auto-tune': true, 'idle-timeout-mins': 60 }
+  for (const [said, scalesToZero] of [
+    [timed, false],
+    [{ ...timed, 'min-instances': 0 }, true],
+    [{ ...timed, 'scaling-policy': 'adaptive' }, true],
+    [{ 'auto-tune': true }, true],
+  ] as const) {
+    t.equal(choose({ said }).scalesToZero, scalesToZero, JSON.stringify(said))
+    const deployed = { ...chooseDeployedDefaults(said), ...said }
+    t.equal(choose({ said: deployed }).scalesToZero, scalesToZero, 'a deployment gives the same')
+  }
 })
 
 t.test('min-instances may be 0 unless the policy is waiter', async t => {

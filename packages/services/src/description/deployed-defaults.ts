@@ -16,9 +16,12 @@ export function chooseDeployedDefaults(chosen: JsonObject): JsonObject {
   const isTuned = (policy ?? 'adaptive') === 'adaptive' && chosen['auto-tune'] !== false
   // `auto-tune` implies the policy, but a leader of 0.6.0 would go by the original's settings.
   const namesPolicy = policy === undefined && (!isTuned || hasWaiterSetting(chosen))
+  const staysUntilIdle =
+    namesPolicy && chosen['idle-timeout-mins'] !== undefined && chosen['min-instances'] === undefined
   return {
     ...(chosen['own-paths'] === undefined && { 'own-paths': true }),
     ...(isTuned && { 'auto-tune': true, 'concurrency-level': TUNED_LEVEL }),
     ...(namesPolicy && { 'scaling-policy': 'adaptive' }),
+    ...(staysUntilIdle && { 'min-instances': 1 }),
   }
 }

@@ -98,7 +98,9 @@ export function chooseScaling(input: ScalingChoiceInput): ScalingChoice {
   const isSet = (name: keyof DefaultedParameters): boolean => isParameterSet(name, description, config)
   const policy = effective['scaling-policy'] ?? chooseUnsetPolicy(description, tokens, config)
   if (policy === 'waiter') return WAITER_SCALING
-  const hasMinimum = isSet('min-instances') && effective['min-instances'] > 0
+  // An owner who sets `idle-timeout-mins`, and names no policy, expects the last instance to stay for that time.
+  const staysUntilIdle = effective['scaling-policy'] === undefined && isSet('idle-timeout-mins')
+  const hasMinimum = isSet('min-instances') ? effective['min-instances'] > 0 : staysUntilIdle
   return {
     policy,
     // A service whose clients connect directly to its instances never scales to zero, because their requests bypass the
