@@ -56,9 +56,9 @@ t.test('setup shows its plan, and carries it out only with --yes', { timeout }, 
 t.test('the site is public, and the API is private', { timeout }, async t => {
   const page = readFileSync('docs/operations/one-server.md', 'utf8')
   const token = /```yaml\n(token:.*?)```/s.exec(page)?.[1] ?? ''
-  cpSync('test/support/holding-backend.ts', '/run/site.mts')
+  for (const name of ['holding-backend.ts', 'web-app.ts']) cpSync(`test/support/${name}`, `/run/site/${name}`)
   const cmd =
-    'cmd: exec /opt/waiter/current/bin/node /run/site.mts\nmin-instances: 1\nmax-instances: 1\nhttps-redirect: true'
+    'cmd: exec /opt/waiter/current/bin/node /run/site/holding-backend.ts\nmin-instances: 1\nmax-instances: 1\nhttps-redirect: true'
   writeFileSync('/run/site.yaml', token.replace(/^cmd: .*/m, cmd))
   await shell(`${ADMIN} apply -f /run/site.yaml`)
   t.match(await visit({ port: 443, tls: true }), { status: 200, text: /^waiter \d+$/ })
