@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
-import { detailsOfView } from '@waiter/protocol'
 import { createSimpleEntitlements } from '@waiter/services'
 import type { Settings } from '@waiter/status/diagnosis'
 import t from 'tap'
+import { detailsOfView } from '../../router/test/support/service-details.ts'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
 
 const ROUTE = 'GET /private-report'
@@ -80,5 +80,5 @@ t.test('an explanation has the level and the deciding rule of auto-tune', async 
     order: { cause: 'queue-grows' },
   })
   const { level, rule: absent } = await explain({})
-  t.strictSame([level, absent], [undefined, undefined], 'a leader of 0.5.0 reports neither')
+  t.strictSame([level, absent], [undefined, undefined], 'the leader may report neither')
 })

@@ -26,10 +26,6 @@ t.test('a single log is read directly, and very many take several calls', async 
   t.strictSame((await poll([...Array(70).keys()], onlyBSpeaks)).calls, ['probe 50', 'probe 20'])
 })
 
-t.test('a leader of an earlier release is asked for each log', async t => {
-  t.strictSame((await poll(['a', 'b'], () => undefined)).answers, ['lines of a', 'lines of b'])
-})
-
 t.test('every client gets the error of a failed call', async t => {
   t.strictSame((await poll(['a', 'b'], () => Promise.reject(new Error('no leader')))).answers, [
     'no leader',

@@ -1,4 +1,3 @@
-import { detailsOfView } from '@waiter/protocol'
 import {
   createServicesConfig,
   nextRollout,
@@ -10,6 +9,7 @@ import type { ServiceStatus, StatusChanges, StatusRow } from '@waiter/status'
 import type { Settings } from '@waiter/status/diagnosis'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { detailsOfView } from '../../router/test/support/service-details.ts'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
 import { ROWS_PER_SLICE } from '../src/monitoring/send-overview.ts'
 
@@ -206,7 +206,7 @@ t.test('a deployment says how much traffic stays on other versions, and what end
   }
 })
 
-t.test('a version in doubt is starting for a client that does not read the doubt', async t => {
+t.test('a version in doubt stays in probation, and the report says why', async t => {
   const { write, post, link, store } = await world(t)
   const details = detailsOfView(exampleView('waiter-service-alone'))
   let record: RolloutRecord | undefined
@@ -220,14 +220,13 @@ t.test('a version in doubt is starting for a client that does not read the doubt
   }
   await store.compareAndSet('rollouts/shop', 0, JSON.stringify(record))
   const reason = 'Its requests fail.'
-  const deploy = async (isInDoubt: boolean, query = '') => {
+  const deploy = async (isInDoubt: boolean) => {
     const successions = [{ version: status.sources[0]!.version, kind: 'ready', reason, isInDoubt } as const]
     link.explainServices = async () => [{ ...details, status: { ...status, successions } }]
-    return JSON.parse((await post(`/token-deploy?token=shop${query}`)).text)
+    return JSON.parse((await post('/token-deploy?token=shop')).text)
   }
   await eventually(async () => (await deploy(false)).state === 'probation' || undefined, 'the probation')
-  t.match(await deploy(true), { state: 'starting', reason })
-  t.match(await deploy(true, '&knows-doubt=true'), { state: 'probation', doubt: reason })
+  t.match(await deploy(true), { state: 'probation', doubt: reason })
 })
 
 t.test('an update that keeps the version is told from the settings that serve', async t => {
@@ -320,14 +319,14 @@ t.test('maintenance names the command that ends it', async t => {
   t.match(await rows(), [{ cause: 'maintenance', command: 'waiter maintenance stop shop', 'needs-attention': false }])
 })
 
-t.test('without a leader, and with one of the previous release', async t => {
+t.test('without a leader', async t => {
   const { link, call, json } = await world(t)
   link.failure = new Error('away')
   t.equal((await call({ path: '/overview' })).status, 503, 'it does not claim that everything is idle')
   link.failure = undefined
   link.services = [exampleView(RUNNING.id)]
   const services = [{ state: 'running', instances: 1, 'wanted-instances': 2, 'waiting-requests': 1 }]
-  t.match(await json({ path: '/overview' }), { services, warnings: [/earlier release/] })
+  t.match(await json({ path: '/overview' }), { services, warnings: { length: 0 } })
   t.match(await json({ path: `/explain?name=${RUNNING.id}` }), {
     events: [{ kind: 'instance-stopped' }, { kind: 'instance-failed' }],
   })
@@ -342,13 +341,12 @@ t.test('the history marks the writes that led to another service, and refuses ba
   await write('1')
   await write('2')
   await write('2', { 'https-redirect': false })
-  const { deployments, columns, warnings } = await json({ path: '/history?token=shop&period=24h' })
+  const { deployments, columns } = await json({ path: '/history?token=shop&period=24h' })
   t.strictSame(
     deployments.map(({ version }: { version: string }) => version),
     ['1', '2'],
   )
-  t.strictSame(columns.requests, new Array(288).fill(null), 'a leader of an earlier release knows nothing')
-  t.match(warnings.join(), 'earlier release')
+  t.equal(columns.requests.length, 288)
   const many = Array.from({ length: 51 }, (_, at) => `t${at}`).join()
   for (const query of ['period=1y', 'token=', 'token=shop&service-id=s', `token=${many}`])
     t.equal((await call({ path: `/history?${query}` })).status, 400, query.slice(0, 30))
@@ -360,11 +358,12 @@ t.test("the advice for a token takes only one place in the leader's queue of que
   await write('1')
   const openAtStarts: number[] = []
   let open = 0
-  link.readHistory = async () => {
+  const readHistory = link.readHistory.bind(link)
+  link.readHistory = async query => {
     openAtStarts.push(++open)
     await new Promise(resolve => setImmediate(resolve))
     open -= 1
-    return undefined
+    return await readHistory(query)
   }
   t.equal((await call({ path: '/advice?name=shop' })).status, 200)
   t.strictSame(openAtStarts, [1, 1, 1])

@@ -18,27 +18,6 @@ for (const key of ['always-on', 'data-directory', 'single-instance'])
     await t.resolves(requireKnownKeys(partsOf('0.1.0', body), 'shop', body), 'the token already has the key')
   })
 
-t.test('a variable is refused while a member runs a release that would reject it', async t => {
-  for (const env of [{ A: '' }, { A: 'x'.repeat(513) }, { _A: 'x' }, { 'a.b': 'x' }]) {
-    await t.rejects(requireKnownKeys(partsOf('0.2.0'), 'shop', { env }), {
-      status: 409,
-      message: /would reject .* env\./,
-    })
-    await t.resolves(requireKnownKeys(partsOf('0.3.0'), 'shop', { env }), 'all members are upgraded')
-  }
-  await t.resolves(requireKnownKeys(partsOf('0.2.0'), 'shop', { env: { A_1: 'x'.repeat(512) } }))
-})
-
-t.test('a pod field is refused while a member runs a release that would reject it', async t => {
-  const body = { 'pod-template': { spec: { volumes: [{ name: 'v', projected: {} }] } } }
-  await t.rejects(requireKnownKeys(partsOf('0.2.0'), 'shop', body), {
-    status: 409,
-    message: /would reject pod-template.spec.volumes\[0\].projected/,
-  })
-  await t.resolves(requireKnownKeys(partsOf('0.3.0'), 'shop', body), 'all members are upgraded')
-  await t.resolves(requireKnownKeys(partsOf('0.2.0', body), 'shop', body), 'the token already has the field')
-})
-
 t.test('standby is refused for earlier releases even if it is false, because it changes the service id', async t => {
   await t.rejects(requireKnownKeys(partsOf('0.1.0'), 'shop', { standby: false }), { status: 409 })
 })

@@ -1,4 +1,3 @@
-import t from 'tap'
 import { findCronProblems, planSchedule } from '@waiter/applications/schedule'
 import {
   type CallRecord,
@@ -9,8 +8,8 @@ import {
   type ScheduleRecord,
   validateTokenBody,
 } from '@waiter/services'
+import t from 'tap'
 import { timesOf } from '../src/schedule/cron-times.ts'
-import { listLaterCronParts } from '../../services/src/keys/checks/schedule-entry.ts'
 
 const at = (time: string): number => Date.parse(`${time}Z`)
 const short = (atMs: number | undefined) => (atMs === undefined ? undefined : new Date(atMs).toISOString().slice(5, 16))
@@ -176,14 +175,13 @@ t.test('a bad entry is refused with its place', async t => {
   })
 })
 
-t.test('a step may follow a single value, once all hosts know that', async t => {
-  for (const [cron, next, laterParts] of [
-    ['5/15 * * * *', '2027-01-01T00:35', 1],
-    ['0 0 1 feb/3 *', '2027-02-01T00:00', 1],
-    ['0-40/20 */2 * * *', '2027-01-01T00:40', 0],
+t.test('a step may follow a single value', async t => {
+  for (const [cron, next] of [
+    ['5/15 * * * *', '2027-01-01T00:35'],
+    ['0 0 1 feb/3 *', '2027-02-01T00:00'],
+    ['0-40/20 */2 * * *', '2027-01-01T00:40'],
   ] as const) {
     t.equal(timesOf({ ...HOURLY, cron })(at('2027-01-01T00:21')), at(next), cron)
-    t.equal(listLaterCronParts([{ cron }]).length, laterParts)
   }
 })
 

@@ -6,12 +6,12 @@ const membersOf = (...releases: string[]) =>
   releases.map((release, index) => ({ nodeId: `node-${index + 1}`, release }))
 
 t.test('only a default that a member lacks is left out', async t => {
-  const body = { mem: 512, 'keep-warm-secs': 60, 'stream-close-secs': 1, env: { 'a.b': 'c' }, hosts: ['a.example.com'] }
+  const body = { mem: 512, 'keep-warm-secs': 60, 'stream-close-secs': 1, hosts: ['a.example.com'] }
   const keep = (chosen: JsonObject[], ...releases: string[]) => keepKnownDefaults(body, chosen, membersOf(...releases))
   t.strictSame(keep([], '0.4.0', '0.3.0', ''), { body, notes: [] })
   t.strictSame(keep([], '0.4.0', '0.1.0').body, { mem: 512 })
-  t.strictSame(keep([{ hosts: [] }, { env: {}, 'stream-close-secs': 1 }], '0.4.0', '0.1.0'), {
-    body: { mem: 512, 'stream-close-secs': 1, env: body.env, hosts: body.hosts },
+  t.strictSame(keep([{ hosts: [] }, { 'stream-close-secs': 1 }], '0.4.0', '0.1.0'), {
+    body: { mem: 512, 'stream-close-secs': 1, hosts: body.hosts },
     notes: [
       'The default for keep-warm-secs is left out, because node-2 runs Waiter 0.1.0. Deploy again when all hosts are upgraded.',
     ],

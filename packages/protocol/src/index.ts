@@ -33,7 +33,6 @@ export { asSentence, ServiceJournal } from './journal/service-journal.ts'
 export {
   describeInstances,
   describeStatus,
-  detailsOfView,
   faultOfProblem,
   type LeaderFacts,
   stateOf,
@@ -106,7 +105,6 @@ export {
   type ClientCall,
   callUnary,
   fromServiceError,
-  isUnimplemented,
   notLeader,
   toServiceError,
 } from './rpc/call-unary.ts'
@@ -139,7 +137,7 @@ export { KeyValueServiceService } from './rpc/key-value-definition.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
 export { createNodeAuth, isWrongSecret, type NodeAuth } from './rpc/node-auth.ts'
 export { outdatedNode, refuseOutdatedCluster } from './rpc/outdated-nodes.ts'
-export { fillPiece, PIECE_SIZE, WHOLE_SIZE } from './rpc/pieces.ts'
+export { fillPiece, PIECE_SIZE } from './rpc/pieces.ts'
 export { askSeeds, type ListWitnesses } from './rpc/plain-nodes.ts'
 export { createRemoteStore } from './rpc/remote-store.ts'
 export { type RpcServer, type RpcService, startRpcServer } from './rpc/rpc-server.ts'

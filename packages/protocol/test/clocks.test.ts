@@ -1,7 +1,5 @@
-import { Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import t from 'tap'
 import { describeClocks, findBetterLeaders } from '../src/clocks/judge-clocks.ts'
-import { readSkewMs } from '../src/rpc/node-auth.ts'
 
 /** The readings of the nodes a, b, c … on hosts of their own, from seconds. */
 const readingsOf = (seconds: readonly (number | undefined)[]) =>
@@ -32,15 +30,4 @@ t.test('a host names the clock that differs from most, or the difference if ther
     t.equal(describeClocks('a', readingsOf(seconds).slice(1))?.split(' Hosts refuse')[0], expected)
   const oneHost = ['b-1', 'b-2', 'b-3'].map(nodeId => ({ nodeId, hostId: 'b', aheadMs: 120_000 }))
   t.match(describeClocks('a', oneHost), /^The clock of b-1 is 120 s ahead of that of a \(this host\)\. Hosts/)
-})
-
-t.test('the refusal of a released version gives its clock', async t => {
-  const read = (text: string) =>
-    readSkewMs({ code: status.UNAUTHENTICATED, details: text, metadata: new Metadata() } as ServiceError)
-  const refusal = (how: string) =>
-    `WTR_NODE_REFUSED: clocks are more than 60 s apart: that of the calling host is ${how} the one here; set both by NTP`
-  t.strictSame(
-    [refusal('120 s behind'), refusal('60 s ahead of'), 'WTR_NODE_REFUSED: wrong cluster secret'].map(read),
-    [120_001, -60_001, undefined],
-  )
 })

@@ -1,4 +1,4 @@
-import { createServicesConfig, findUnknown, listNovelties, type ServiceDescription } from '@waiter/services'
+import { createServicesConfig, type ServiceDescription } from '@waiter/services'
 import t from 'tap'
 import { config as base, complete, posted, postRefused } from './fixtures.ts'
 
@@ -37,13 +37,4 @@ t.test('on Kubernetes a data directory needs a single instance, and a release ke
   t.match(refusal({ scheduler: 'tasks' }), /data-directory is not available on the platform tasks/)
   const release = `sha256:${'0'.repeat(64)}`
   t.equal(posted({ body: { ...body, release, keep: ['uploads', '/data'] }, config }).kind, 'created')
-})
-
-t.test('state on Kubernetes waits until no member runs 0.3.0', async t => {
-  const unknown = (scheduler: string): string[] =>
-    findUnknown(listNovelties({ ...STATE, scheduler }, STATE, config), [{ nodeId: 'a', release: '0.3.0' }]).map(
-      ({ name }) => name,
-    )
-  t.strictSame(unknown('pods'), ['data-directory on the platform pods', 'single-instance on the platform pods'])
-  t.strictSame(unknown('hosts'), [])
 })

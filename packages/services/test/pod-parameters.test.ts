@@ -10,7 +10,6 @@ import {
 import t from 'tap'
 import { hideEnv } from '../src/access/visible-env.ts'
 import { validateDescription } from '../src/description/validate-description.ts'
-import { listLaterPodFields } from '../src/keys/pods/pod-checks.ts'
 import { redactEnv } from '../src/request/resolve-descriptor.ts'
 import { complete, record, resolved } from './fixtures.ts'
 
@@ -170,26 +169,6 @@ t.test('an extra field never opens Waiter’s own fields, or objects without a g
   ]
   for (const [kind, value, expected] of named)
     t.strictSame(grantsOf(withVolume({ [kind]: value }), [`spec.volumes.${kind}`]), [expected])
-})
-
-t.test('lists the fields that release 0.2.0 rejects', async t => {
-  const fresh = [
-    withVolume({ projected: {} }),
-    withVolume({ csi: { driver: 'd' } }),
-    withVolume({ nfs: {} }),
-    withApp({ resources: { limits: { cpu: '1' } } }),
-    withApp({ securityContext: { runAsNonRoot: true } }),
-    withApp({ securityContext: { capabilities: { drop: ['ALL'] } } }),
-    withApp({ name: 'side', image: 'i', readinessProbe: { tcpSocket: { port: 1 } } }),
-  ]
-  for (const one of fresh) t.equal(listLaterPodFields(one['pod-template']).length, 1, JSON.stringify(one))
-  const known = withApp({
-    name: 'side',
-    image: 'i',
-    resources: { limits: { cpu: '1' } },
-    securityContext: { runAsUser: 1 },
-  })
-  t.strictSame([listLaterPodFields(known['pod-template']), listLaterPodFields(undefined)], [[], []])
 })
 
 t.test('a user who changes what another user’s token runs gets none of its secrets', async t => {

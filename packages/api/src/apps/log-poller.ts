@@ -56,8 +56,8 @@ export class LogPoller {
   async #read(polls: readonly Poll[]): Promise<void> {
     try {
       const leader = leaderOf(this.#parts)
-      const silent = polls.length > 1 ? await leader.probeOutput(polls.map(({ query }) => query)) : undefined
-      for (const [at, { query, resolve }] of polls.entries()) resolve(silent?.[at] ?? leader.readOutput(query))
+      const silent = polls.length > 1 ? await leader.probeOutput(polls.map(({ query }) => query)) : []
+      for (const [at, { query, resolve }] of polls.entries()) resolve(silent[at] ?? leader.readOutput(query))
     } catch (error) {
       for (const { reject } of polls) reject(error)
     }

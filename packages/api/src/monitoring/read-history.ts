@@ -1,19 +1,15 @@
 import { BoundedMap, WaiterError } from '@waiter/base'
 import {
-  axisOf,
   type DeploymentMark,
-  describeAxis,
   findDeployments,
   HISTORY_TOKENS_MAX,
   type HistoryPeriod,
   type HistoryQuery,
-  mapColumns,
   type UsageHistory,
 } from '@waiter/status'
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 
-const OLD_LEADER = 'The leader runs an earlier release. The statistics begin when it is upgraded.'
 /** Viewers who ask the same within this time share one answer of the leader. */
 const SHARED_MS = 2_000
 const SHARED_MAX = 64
@@ -59,22 +55,9 @@ function share(parts: ApiParts, query: HistoryQuery, revision: string): Promise<
   const key = JSON.stringify({ ...query, user: undefined }) + revision
   const known = shared.get(key)
   if (known !== undefined) return known
-  const answer = ask(parts, query)
+  const answer = leaderOf(parts).readHistory(query)
   const forget = (): void => void shared.delete(key)
   shared.setNewest(key, answer)
   answer.then(() => setTimeout(forget, SHARED_MS).unref(), forget)
   return answer
-}
-
-async function ask(parts: ApiParts, query: HistoryQuery): Promise<UsageHistory> {
-  const history = await leaderOf(parts).readHistory(query)
-  if (history !== undefined) return history
-  const axis = axisOf(query.period, Date.now())
-  return {
-    ...describeAxis(axis),
-    columns: mapColumns(() => new Array<null>(axis.steps).fill(null)),
-    totals: mapColumns(() => null),
-    deployments: [],
-    warnings: [OLD_LEADER],
-  }
 }

@@ -1,4 +1,4 @@
-import type { DeploymentReport, StatusRow } from '@waiter/status'
+import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, integer, text } from '../contract/query.ts'
@@ -89,12 +89,6 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
   addDeploymentRoutes(endpoints, parts)
 }
 
-/** Clients before 0.4.0 take 5 s of `probation` for a success, and a verdict takes longer. They wait for `starting`. */
-function showDoubtAsStart(report: DeploymentReport): DeploymentReport {
-  const { state, doubt } = report
-  return state === 'probation' && doubt !== undefined ? { ...report, state: 'starting', reason: doubt } : report
-}
-
 function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const open = async (call: ApiCall, token: string | undefined) => {
     const { Deployments } = await import('../deployments/deployments.ts')
@@ -140,14 +134,13 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       query: {
         ...common.query,
         'for-owner': flag(FOR_OWNER),
-        'knows-doubt': flag('The client reads `doubt`. Otherwise, a version in doubt has the state `starting`.'),
       },
       answers: { 200: { description: 'How far the version has come.', json: deploymentSchema } },
     },
     async ({ call, query }) => {
       const report = await (await open(call, query.token)).deploy({ isForOwner: query['for-owner'] })
       const shown = await addPullToDeployment(parts, requireName('token', query.token), report)
-      return call.json(query['knows-doubt'] ? shown : showDoubtAsStart(shown))
+      return call.json(shown)
     },
   )
   endpoints.add(

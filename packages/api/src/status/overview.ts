@@ -5,7 +5,7 @@ import { warnOfDisks } from './disk-warnings.ts'
 import { NO_LEADER, noLeaderError } from './no-leader.ts'
 import { warnOfRedis } from './redis-warning.ts'
 import { type RowChange, RowTable } from './row-table.ts'
-import { OLD_LEADER, type StatusParts, TokenInspector } from './token-inspector.ts'
+import { type StatusParts, TokenInspector } from './token-inspector.ts'
 
 /** While there are subscribers, the leader is asked for changes this often. */
 const POLL_MS = 2_000
@@ -125,8 +125,8 @@ export class Overview {
     // leader already reports that failure.
     const asking = this.#parts.options.store.describeShared?.().then(warnOfRedis, () => redisBefore)
     try {
-      const { isOldLeader } = await table.services.update(this.inspector.link)
-      this.#warning = isOldLeader ? OLD_LEADER : undefined
+      await table.services.update(this.inspector.link)
+      this.#warning = undefined
       this.#isInformed = true
     } catch (error) {
       if (before !== NO_LEADER) this.#parts.options.log.warn({ err: error }, 'could not read the status of services')

@@ -4,11 +4,6 @@ import type { ServiceStatus, StatusCursor } from '@waiter/status'
 
 /** Limits the pages per update. If services change faster than they are read, the rest waits for the next update. */
 const PAGES_MAX = 200
-/**
- * The pause between two full listings of services, in ms per service (30 s for 10,000 services). It applies under a
- * leader of release 0.1.0, which cannot report only the changes.
- */
-const LISTING_PAUSE_MS_PER_SERVICE = 3
 const START: StatusCursor = { epoch: '', revision: 0 }
 
 /** Lists the tokens that have led to a service, or the token of a pinned one. */
@@ -27,7 +22,6 @@ export class StatusReplica {
    * feed has been read completely, which shows whether they still exist.
    */
   #unconfirmed = new Set<ServiceId>()
-  #nextListingMs = 0
 
   /** @param onChange gets the old and the new status of each service that changes */
   constructor(onChange: (service: ServiceStatus) => void) {
@@ -42,14 +36,9 @@ export class StatusReplica {
     return [...(this.#idsByToken.get(token) ?? [])].map(id => this.#services.get(id)!)
   }
 
-  async update(link: LeaderLink): Promise<{ readonly isOldLeader: boolean }> {
+  async update(link: LeaderLink): Promise<void> {
     for (let page = 0; page < PAGES_MAX; page++) {
-      const changes = await link.readStatus(this.#cursor)
-      if (changes === undefined) {
-        await this.#listAll(link)
-        return { isOldLeader: true }
-      }
-      const { epoch, revision, changed, removed, moreFollows } = changes
+      const { epoch, revision, changed, removed, moreFollows } = await link.readStatus(this.#cursor)
       if (epoch !== this.#cursor.epoch) this.#unconfirmed = new Set(this.#services.keys())
       this.#cursor = { epoch, revision }
       for (const service of changed) this.#set(service)
@@ -58,16 +47,6 @@ export class StatusReplica {
       for (const id of this.#unconfirmed) this.#remove(id)
       break
     }
-    return { isOldLeader: false }
-  }
-
-  async #listAll(link: LeaderLink): Promise<void> {
-    if (performance.now() < this.#nextListingMs) return
-    const services = await link.describeServices()
-    this.#nextListingMs = performance.now() + services.length * LISTING_PAUSE_MS_PER_SERVICE
-    this.#cursor = START
-    for (const id of this.#services.keys()) this.#remove(id)
-    for (const { status } of services) this.#set(status)
   }
 
   #set(service: ServiceStatus): void {

@@ -14,8 +14,8 @@ import {
   computeStanding,
   deploymentOf,
   diagnose,
-  explainLevel,
   type Explanation,
+  explainLevel,
   hasRouteNames,
   listOperatedServices,
   mayInspectRoutes,
@@ -29,8 +29,6 @@ import {
 import type { ApiOptions } from '../api-options.ts'
 import type { TokenService } from '../writers/token-service.ts'
 
-export const OLD_LEADER =
-  'The leader runs an earlier release. Latencies, errors, decisions and cold starts are missing until it is upgraded.'
 /** The maximum number of entries in each history list of an explanation. */
 const ENTRIES_MAX = 100
 
@@ -52,7 +50,6 @@ export interface StatusParts {
 
 interface Inspection {
   readonly details: readonly ServiceDetails[]
-  readonly warnings: readonly string[]
 }
 
 /**
@@ -176,14 +173,11 @@ export class TokenInspector {
   }
 
   async #ask(serviceIds: readonly ServiceId[], token?: string): Promise<Inspection> {
-    const details = await this.link.explainServices(serviceIds, token)
-    if (details !== undefined) return { details, warnings: [] }
-    const described = await Promise.all(serviceIds.map(id => this.link.describeServices(id)))
-    return { details: described.flat(), warnings: [OLD_LEADER] }
+    return { details: await this.link.explainServices(serviceIds, token) }
   }
 
   #render(
-    { details, warnings }: Inspection,
+    { details }: Inspection,
     subject: TokenStanding | ServiceStatus,
     current: readonly (ServiceId | undefined)[],
     requester: string,
@@ -192,7 +186,6 @@ export class TokenInspector {
     const { advice, output } = this.failureOf(details, current, requester, 'record' in subject ? subject : undefined)
     return {
       findings,
-      // A leader of an earlier release gives its own advice instead of facts.
       advice: findings[0]?.remedy ?? (findings.length > 0 ? advice : null),
       output,
       instances: merge(details, one => one.instances),
@@ -201,7 +194,7 @@ export class TokenInspector {
       'cold-starts': merge(details, one => one.coldStarts).slice(0, ENTRIES_MAX),
       'failed-places': merge(details, one => one.failedPlaces ?? []).slice(0, ENTRIES_MAX),
       ...explainLevel(details.find(({ status }) => status.id === current[0])),
-      warnings,
+      warnings: [],
     }
   }
 }

@@ -6,7 +6,7 @@ import { labelOf } from '../http/problems.ts'
 import { CALL_MS_MAX, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { belongsTo, type Destination, findDestinations } from '../lookup/find.ts'
-import { type AsMeOptions, describeOwnersService, runsAsCaller, warnOfLending } from '../lookup/owners-service.ts'
+import { type AsMeOptions, describeOwnersService } from '../lookup/owners-service.ts'
 import { printable } from '../output/printable.ts'
 import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
 import { tellProgress } from './tell-progress.ts'
@@ -75,7 +75,6 @@ async function pingOne(
 ): Promise<Json> {
   const { api } = found
   const what = `${found.kind} ${found.kind === 'token' ? found.token : found.serviceId} in ${labelOf(api.cluster)}`
-  if (found.kind === 'token' && runsAsCaller(found.stored.body)) await warnOfLending(io, api, found.token, options)
   io.out(`Pinging ${what} …`)
   const deadlineMs =
     performance.now() + (options.wait ? options.timeout : Math.min(options.timeout, NO_WAIT_S)) * MS_PER_S

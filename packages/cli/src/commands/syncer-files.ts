@@ -6,7 +6,7 @@ import type { CommandContext } from '../context.ts'
 import { readDocument } from '../documents/read-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { isJson, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
-import { type AsMeOptions, describeOwnersService, warnOfLending } from '../lookup/owners-service.ts'
+import { type AsMeOptions, describeOwnersService } from '../lookup/owners-service.ts'
 import { renderData } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
@@ -119,7 +119,6 @@ export interface PingTokenOptions extends AsMeOptions {
 export async function pingToken(context: CommandContext, token: string, options: PingTokenOptions): Promise<number> {
   const outcomes = await Promise.allSettled(
     context.apis.map(async api => {
-      await warnOfLending(context.io, api, token, options)
       const answer = await api.ping(token, options.queueTimeout, options)
       const owner = textOf(answer, 'started-for')
       if (owner !== '') context.io.err(`waiter: ${describeOwnersService(token, owner)}`)

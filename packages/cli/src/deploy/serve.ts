@@ -1,5 +1,4 @@
 import type { GitCommit, Symptom } from '@waiter/services'
-import { symptomOf } from '@waiter/status/diagnosis'
 import type { FormatOptions } from '../context.ts'
 import { APP_FILE } from '../documents/app-file.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -124,7 +123,7 @@ async function follow(
   const conflicts = written.isFirst ? [] : await nameConflicts(target, body, hasStarted)
   if (conflicts.length > 0) report['hidden-files'] = [report['hidden-files'] ?? [], conflicts].flat()
   if (outcome.state !== 'serving') {
-    for (const hint of version.listHints(body, symptomOf(outcome))) io.err(hint)
+    for (const hint of version.listHints(body, outcome.symptom ?? null)) io.err(hint)
     return EXIT.failed
   }
   await suggestStartingPage(target, body, rolloutMs)

@@ -15,7 +15,6 @@ import type {
   VersionStatus,
   VersionWritten,
 } from '@waiter/status'
-import { saysUnknownPath } from '@waiter/status/diagnosis'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError, ERRORS } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
@@ -184,7 +183,7 @@ export async function ask<Call extends keyof Answers>(
 /** Checks whether a call has failed because the router runs a release that lacks it. */
 export function isUnknownCall(error: unknown): boolean {
   if (!(error instanceof WaiterError)) return false
-  return (error.status === 404 && saysUnknownPath(error.message)) || isUnknownCall(error.cause)
+  return (error.status === 404 && error.message.endsWith(': Not found')) || isUnknownCall(error.cause)
 }
 
 /** Checks for a transient error, such as a router restart or a leader election. */

@@ -4,7 +4,7 @@ import type { Deployment, DeploymentReport } from '@waiter/status'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
-import { type AsMeOptions, describeOwnersService, warnOfLending } from '../lookup/owners-service.ts'
+import { type AsMeOptions, describeOwnersService } from '../lookup/owners-service.ts'
 import { printable } from '../output/printable.ts'
 import { ask, mayPass } from './status-api.ts'
 import { StepOutput } from './step-output.ts'
@@ -152,8 +152,7 @@ async function* pollDeployment(
   let hasSeenRunning = false
   let shown: string | undefined
   let owner: string | undefined
-  // The polls report a router that does not answer, and try again.
-  await warnOfLending(io, api, token, options).catch(() => undefined)
+  // Without `knows-doubt`, a router of 0.6.0 reports a version in doubt as starting.
   const read = () => startVersion(api, token, options, { 'knows-doubt': 'true' })
   const hasOwnLimit = (report: DeploymentReport): boolean =>
     report['is-step-running'] === true || isJobAwaited(report, options)

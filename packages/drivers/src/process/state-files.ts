@@ -14,7 +14,7 @@ import type { InstanceId, Logger, ServiceId, WaiterError } from '@waiter/base'
 import { type ReplaceOptions, replaceFile, withReserve } from '@waiter/base/node'
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import { withEndCause } from '@waiter/status/diagnosis'
+import { withEndCause } from '../migrations/end-causes.ts'
 import { removeUsersDirectory } from './remove-tree.ts'
 import { Sandboxes } from './sandboxes.ts'
 

@@ -159,7 +159,6 @@ function serveWatch(
 ): void {
   try {
     const end = current().watchInstances({
-      joinsPieces: call.request.joinsPieces,
       write: (change, moreFollows) => call.write({ ...fromInstancesChange(change), moreFollows }),
       onDrain: callback => void call.once('drain', callback),
       end: () => call.end(),

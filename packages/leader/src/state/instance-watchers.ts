@@ -1,5 +1,5 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
-import { fillPiece, type InstancesChange, PIECE_SIZE, WHOLE_SIZE } from '@waiter/protocol'
+import { fillPiece, type InstancesChange, PIECE_SIZE } from '@waiter/protocol'
 import type { ManagedService } from '../services/managed-service.ts'
 import { onLeaderClock } from '../services/tracked-instance.ts'
 
@@ -14,8 +14,6 @@ const sizeOf = (service: ServiceInstances): number => JSON.stringify(service).le
 export interface InstanceWatcher {
   write(change: InstancesChange, moreFollows: boolean): boolean
   onDrain(callback: () => void): void
-  /** True if the watcher accepts changes that are split into several messages. */
-  readonly joinsPieces: boolean
   /** Ends the watch. */
   end(): void
 }
@@ -93,8 +91,8 @@ export class InstanceWatchers {
         dirty.delete(serviceId)
         return this.#stateOf(serviceId)
       }
-      const services = [...fillPiece(dirty, take, sizeOf, watcher.joinsPieces ? PIECE_SIZE : WHOLE_SIZE)]
-      const moreFollows = watcher.joinsPieces && dirty.size > 0
+      const services = [...fillPiece(dirty, take, sizeOf, PIECE_SIZE)]
+      const moreFollows = dirty.size > 0
       const isFull = watching.isNew && !moreFollows
       if (isFull) watching.isNew = false
       if (watcher.write({ isFull, services }, moreFollows)) continue

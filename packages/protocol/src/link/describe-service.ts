@@ -9,11 +9,10 @@ import {
   findTroubles,
   QUOTED_SETTINGS,
   type RecentTraffic,
-  recognizeFault,
   type Settings,
   type TroubleFacts,
 } from '@waiter/status/diagnosis'
-import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
+import { asSentence } from '../journal/service-journal.ts'
 import type { ServiceView } from './leader-api.ts'
 import type { ServiceProblem, ServiceSummary } from './leader-link.ts'
 
@@ -115,12 +114,6 @@ export function faultOfProblem({ key, message, details }: ServiceProblem): Fault
   return { kind, text: asSentence(String(details.cause ?? message)), advice: String(details.advice ?? '') }
 }
 
-/** Returns the reason why the first or further instances do not start, from the summary of a released leader. */
-function obstacleOf({ problem, startTrouble }: ServiceSummary): Fault | undefined {
-  if (problem !== null) return recognizeFault(faultOfProblem(problem))
-  return startTrouble ? recognizeFault({ text: asSentence(startTrouble) }) : undefined
-}
-
 /** Describes the running instances and the most recent failure. */
 export function describeInstances(
   { definition, summary, instances, scaling }: ServiceView,
@@ -151,33 +144,4 @@ export function describeInstances(
 function outputOf(record: InstanceRecord | undefined): readonly string[] {
   const text = (record?.stderrTail || record?.findings?.stdoutTail || '').trimEnd()
   return text === '' ? [] : excerptOutput(text, { linesMax: OUTPUT_LINES_MAX }).split(/\r?\n/)
-}
-
-/**
- * Derives a service's details from the `ServiceView` that a leader of release 0.1.0 sends. Requests without a slot
- * count as waiting.
- */
-export function detailsOfView(view: ServiceView): ServiceDetails {
-  const { definition, summary, instances } = view
-  const journal = new ServiceJournal()
-  journal.orderCause = 'The leader does not record the cause.'
-  for (const record of instances) journal.observe(record, undefined, definition)
-  const status = describeStatus({
-    definition,
-    summary,
-    wanted: summary.requested,
-    waiting: Math.max(0, summary.outstanding - summary.healthy * definition.effective['concurrency-level']),
-    isScalingDown: summary.scalingState === 'scale-down',
-    known: { overridden: [], failures: {}, obstacle: obstacleOf(summary) },
-    sinceMs: summary.problem === null ? null : journal.firstFailureMs,
-    recent: null,
-    errorsSinceMs: null,
-  })
-  return {
-    status,
-    ...describeInstances(view, status),
-    events: journal.events(instances),
-    decisions: [],
-    coldStarts: [],
-  }
 }

@@ -92,21 +92,16 @@ export interface InstancesChange {
 export interface LeaderApi {
   /** Fetches the leader's view of one or all services. @throws WaiterError WTR_CONTROL_UNREACHABLE */
   viewServices(serviceId?: ServiceId): Promise<ClusterView>
-  /** Reads status changes after a cursor. Like `explainServices`, it resolves to undefined if the leader runs 0.1.0. */
-  readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined>
+  /** Reads status changes after a cursor. */
+  readStatus(cursor: StatusCursor): Promise<StatusChanges>
   /** @param token adds this token's superseded services that still run */
-  explainServices(serviceIds: readonly ServiceId[], token?: string): Promise<readonly ServiceDetails[] | undefined>
-  /** Derives service details from `viewServices`, for a leader of release 0.1.0. */
-  describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]>
+  explainServices(serviceIds: readonly ServiceId[], token?: string): Promise<readonly ServiceDetails[]>
   deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }>
   listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]>
   readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece>
   readOutput(query: OutputQuery): Promise<MergedOutput>
-  /**
-   * Checks logs for new lines. The result has one entry per query, which is null if that log may have new lines.
-   * Resolves to undefined if the leader's release lacks this call.
-   */
-  probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[] | undefined>
+  /** Checks logs for new lines. The result has one entry per query, which is null if that log may have new lines. */
+  probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]>
   /**
    * Resolves when the signal is accepted, not when the instance has stopped. `isFound` is false for an unknown
    * instance.
@@ -130,8 +125,7 @@ export interface LeaderApi {
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }>
   /** Returns a token's requests in the last `seconds`, as far as they are recorded. */
   readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand>
-  /** Resolves to undefined if the leader's release keeps no history. */
-  readHistory(query: HistoryQuery): Promise<UsageHistory | undefined>
+  readHistory(query: HistoryQuery): Promise<UsageHistory>
   /** Chooses the host for a task of a service. */
   placeTask(definition: ServiceDefinition): Promise<string>
   /** Starts a task, unless it has started before. @returns why it waits, or undefined */

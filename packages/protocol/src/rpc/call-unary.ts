@@ -90,13 +90,6 @@ function statusOf(error: ServiceError): number {
   return Number.isInteger(given) && given >= 400 && given < 600 ? given : 500
 }
 
-/** Returns true if the other node runs an earlier release that does not implement the call. */
-export function isUnimplemented(error: unknown): boolean {
-  for (let cause = error; cause instanceof Error; cause = cause.cause)
-    if ((cause as Partial<ServiceError>).code === status.UNIMPLEMENTED) return true
-  return false
-}
-
 /** Starts a unary call on the client that it is given. */
 export type ClientCall<Client, Response> = (
   client: Client,

@@ -11,7 +11,6 @@ import {
 import type { WaiterError } from '@waiter/base'
 import { BoundedMap, type Clocks, SetClock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import { recognizeSkewMs } from '@waiter/status/diagnosis'
 import { CLOCK_SKEW_MS_MAX } from '../clocks/judge-clocks.ts'
 import { type ListWitnesses, NONCE_MARK, PlainNodes } from './plain-nodes.ts'
 import {
@@ -74,10 +73,10 @@ export function isWrongSecret({ code, message, cause }: WaiterError): boolean {
 }
 
 /** Returns how far another node's clock is ahead of this one's, if it has refused a call for that reason. */
-export function readSkewMs({ code, details, metadata }: ServiceError): number | undefined {
+export function readSkewMs({ code, metadata }: ServiceError): number | undefined {
   if (code !== status.UNAUTHENTICATED) return undefined
   const [given] = metadata.get(SKEW_KEY)
-  return given === undefined ? recognizeSkewMs(details) : Number(given)
+  return given === undefined ? undefined : Number(given)
 }
 
 /** Describes a clock skew in an error. This is safe, because the caller has already proved that it has the secret. */

@@ -5,8 +5,6 @@
 
 /** Large data is sent as several messages (pieces). A piece takes no more items once it has this many characters. */
 export const PIECE_SIZE: number = 1024 * 1024
-/** The size limit for receivers that cannot join split messages. It is just below `RPC_MESSAGE_BYTES_MAX`. */
-export const WHOLE_SIZE: number = 60 * 1024 * 1024
 
 /** Converts items until their total size fills one piece. The remaining items are not consumed. */
 export function* fillPiece<Item, Made>(

@@ -1,4 +1,4 @@
-import { type ServiceError, status } from '@grpc/grpc-js'
+import type { ServiceError } from '@grpc/grpc-js'
 import { type Clock, type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import {
@@ -7,12 +7,10 @@ import {
   type ClusterView,
   type ControlLocator,
   callUnary,
-  detailsOfView,
   type ExternalMetricsRow,
   fromServiceError,
   type InstanceSignal,
   type InstancesChange,
-  isUnimplemented,
   type LeaderApi,
   leaderChange,
   type MergedOutput,
@@ -95,18 +93,14 @@ export class LeaderCalls implements LeaderApi {
     }
   }
 
-  readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined> {
-    return this.#callIfKnown((client, ...rest) => client.readStatus(cursor, ...rest))
+  readStatus(cursor: StatusCursor): Promise<StatusChanges> {
+    return this.#callForJson((client, ...rest) => client.readStatus(cursor, ...rest))
   }
 
-  explainServices(serviceIds: readonly ServiceId[], token = ''): Promise<readonly ServiceDetails[] | undefined> {
-    return this.#callIfKnown((client, ...rest) =>
+  explainServices(serviceIds: readonly ServiceId[], token = ''): Promise<readonly ServiceDetails[]> {
+    return this.#callForJson((client, ...rest) =>
       client.explainServices({ serviceIds: [...serviceIds], token }, ...rest),
     )
-  }
-
-  async describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]> {
-    return (await this.viewServices(serviceId)).services.map(detailsOfView)
   }
 
   async deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }> {
@@ -133,20 +127,12 @@ export class LeaderCalls implements LeaderApi {
 
   async readOutput(query: OutputQuery): Promise<MergedOutput> {
     const request = { queryJson: JSON.stringify(query) }
-    const response = await this.#call<ReadOutputResponse>((client, ...rest) =>
-      client.readOutput(request, ...rest),
-    ).catch(error => {
-      if (!isUnimplemented(error)) throw error
-      throw new WaiterError('The leader runs a release that keeps no logs. Upgrade it.', {
-        code: 'WTR_PROTOCOL',
-        status: 404,
-      })
-    })
+    const response = await this.#call<ReadOutputResponse>((client, ...rest) => client.readOutput(request, ...rest))
     return JSON.parse(response.outputJson) as MergedOutput
   }
 
   probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderApi['probeOutput']> {
-    return this.#callIfKnown((client, ...rest) => client.probeOutput({ queriesJson: JSON.stringify(queries) }, ...rest))
+    return this.#callForJson((client, ...rest) => client.probeOutput({ queriesJson: JSON.stringify(queries) }, ...rest))
   }
 
   async signalInstance({ kind, ...signal }: InstanceSignal): Promise<{ readonly isFound: boolean }> {
@@ -157,7 +143,7 @@ export class LeaderCalls implements LeaderApi {
   }
 
   withdrawVersion(wish: Parameters<LeaderApi['withdrawVersion']>[0]): ReturnType<LeaderApi['withdrawVersion']> {
-    return this.#callIfKnown((client, ...rest) => client.withdrawVersion(wish, ...rest))
+    return this.#callForJson((client, ...rest) => client.withdrawVersion(wish, ...rest))
   }
 
   async askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers> {
@@ -174,8 +160,8 @@ export class LeaderCalls implements LeaderApi {
     }
   }
 
-  readHistory(query: HistoryQuery): Promise<UsageHistory | undefined> {
-    return this.#callIfKnown((client, ...rest) => client.readHistory({ queryJson: JSON.stringify(query) }, ...rest))
+  readHistory(query: HistoryQuery): Promise<UsageHistory> {
+    return this.#callForJson((client, ...rest) => client.readHistory({ queryJson: JSON.stringify(query) }, ...rest))
   }
 
   async placeTask(definition: ServiceDefinition): Promise<string> {
@@ -193,13 +179,7 @@ export class LeaderCalls implements LeaderApi {
   async readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand> {
     const response = await this.#call<ReadDemandResponse>((client, ...rest) =>
       client.readDemand({ token, seconds, user }, ...rest),
-    ).catch(error => {
-      if (!isUnimplemented(error)) throw error
-      throw new WaiterError('The leader runs a release that records no demand. Upgrade it.', {
-        code: 'WTR_PROTOCOL',
-        status: 404,
-      })
-    })
+    )
     return JSON.parse(response.demandJson) as RecordedDemand
   }
 
@@ -257,13 +237,7 @@ export class LeaderCalls implements LeaderApi {
     }
   }
 
-  /** Calls the leader. @returns undefined if the leader runs a release that does not implement the call */
-  async #callIfKnown<Answer>(start: StartCall<{ json: string }>): Promise<Answer | undefined> {
-    const response = await this.#call<{ json: string } | undefined>((client, metadata, options, callback) =>
-      start(client, metadata, options, (error, got) =>
-        callback(error?.code === status.UNIMPLEMENTED ? null : error, got),
-      ),
-    )
-    return response && (JSON.parse(response.json) as Answer)
+  async #callForJson<Answer>(start: StartCall<{ json: string }>): Promise<Answer> {
+    return JSON.parse((await this.#call(start)).json) as Answer
   }
 }

@@ -1,26 +1,26 @@
 import { createStoreSealer } from '@waiter/auth'
 import { silentLogger } from '@waiter/base'
-import {
-  type AnswerQuestion,
-  type ClusterView,
-  detailsOfView,
-  type ExternalMetricsRow,
-  type InstanceSignal,
-  type InstancesChange,
-  type LeaderLink,
-  type RouterAnswers,
-  type ServiceView,
+import type {
+  AnswerQuestion,
+  ClusterView,
+  ExternalMetricsRow,
+  InstanceSignal,
+  InstancesChange,
+  LeaderLink,
+  RouterAnswers,
+  ServiceView,
 } from '@waiter/protocol'
 import { createProxyServer, renderHeader } from '@waiter/proxy'
 import type { LogPiece, LogRange } from '@waiter/schedulers'
 import { type Router, startRouter } from '@waiter/server'
 import { createServicesConfig, createSimpleEntitlements, type ServiceDefinition } from '@waiter/services'
 import { DEFAULT_EJECTION } from '@waiter/slots'
-import type { ServiceDetails } from '@waiter/status'
+import { axisOf, describeAxis, type HistoryQuery, mapColumns } from '@waiter/status'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { request, type TestRequest, type TestResponse } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import type { RouterOptions } from '../../src/router-options.ts'
+import { detailsOfView } from './service-details.ts'
 
 export const ROUTER_ID = 'node-1-0123'
 export const PASSWORD = 'the-password-of-a-service'
@@ -53,13 +53,14 @@ export class FakeLink implements LeaderLink {
     }
   }
 
-  /** It answers as a leader of release 0.1.0 does, unless a test replaces these two. */
-  readStatus: LeaderLink['readStatus'] = async () => undefined
-  explainServices: LeaderLink['explainServices'] = async () => undefined
-
-  async describeServices(serviceId?: string): Promise<readonly ServiceDetails[]> {
-    return (await this.viewServices(serviceId)).services.map(detailsOfView)
+  #epoch = 0
+  /** Each answer begins a new feed, so the reader drops the services that are gone. */
+  readStatus: LeaderLink['readStatus'] = async () => {
+    const changed = (await this.viewServices()).services.map(view => detailsOfView(view).status)
+    return { epoch: String(++this.#epoch), revision: 0, changed, removed: [], moreFollows: false }
   }
+  explainServices: LeaderLink['explainServices'] = async ids =>
+    (await this.viewServices()).services.filter(({ definition }) => ids.includes(definition.id)).map(detailsOfView)
 
   async deleteService(serviceId: string): Promise<{ readonly isDeleted: boolean }> {
     this.deleted.push(serviceId)
@@ -81,7 +82,7 @@ export class FakeLink implements LeaderLink {
   /** Set by `startTestRouter`: this router answers for itself. */
   answer: AnswerQuestion = async () => null
 
-  probeOutput: LeaderLink['probeOutput'] = async () => undefined
+  probeOutput: LeaderLink['probeOutput'] = async queries => queries.map(() => null)
   readOutput: LeaderLink['readOutput'] = async () => ({ chunks: [], positions: [], isCut: false, warnings: [] })
 
   async readLog(_service: string, _instance: string, _path: string, range: LogRange): Promise<LogPiece> {
@@ -104,8 +105,10 @@ export class FakeLink implements LeaderLink {
     return { answers: [{ routerId: ROUTER_ID, answer }], silentRouterIds: this.silentRouterIds }
   }
 
-  async readHistory(): ReturnType<LeaderLink['readHistory']> {
-    return undefined
+  async readHistory({ period }: HistoryQuery): ReturnType<LeaderLink['readHistory']> {
+    const axis = axisOf(period, Date.now())
+    const columns = mapColumns(() => new Array<null>(axis.steps).fill(null))
+    return { ...describeAxis(axis), columns, totals: mapColumns(() => null), deployments: [], warnings: [] }
   }
 
   async placeTask(): Promise<string> {

@@ -3,7 +3,7 @@ import { checkDeployCommit } from './checks/deploy-commit.ts'
 import { checkHosts } from './checks/host-entry.ts'
 import { checkCorsRules, checkDeployKeys, checkMaintenance, checkWakes } from './checks/metadata-checks.ts'
 import { checkNoWake } from './checks/no-wake.ts'
-import { checkSchedule, listLaterCronParts } from './checks/schedule-entry.ts'
+import { checkSchedule } from './checks/schedule-entry.ts'
 import { checkTrafficSplit } from './checks/traffic-split.ts'
 import type { KeyEntry } from './key-entry.ts'
 
@@ -135,7 +135,6 @@ export const METADATA_ENTRIES = {
     since: '0.3.0',
     mayBeIgnored: 'off',
     isTokenOnly: true,
-    listLaterParts: listLaterCronParts,
     check: checkSchedule,
     about: 'The [times](schedules.md) at which instances are kept, or a path is called.',
   },

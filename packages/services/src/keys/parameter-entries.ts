@@ -11,7 +11,7 @@ import {
 import { checkAffinity } from './checks/affinity.ts'
 import { checkAutomaticKeys } from './checks/automatic-keys.ts'
 import { checkKeep } from './checks/kept-paths.ts'
-import { checkAllowedParams, checkEnv, checkMetadata, listLaterVariables } from './checks/map-checks.ts'
+import { checkAllowedParams, checkEnv, checkMetadata } from './checks/map-checks.ts'
 import {
   checkCommandType,
   checkInstanceCount,
@@ -34,7 +34,6 @@ import {
   checkSecrets,
   checkServiceAccount,
   checkTolerations,
-  listLaterPodFields,
 } from './pods/pod-checks.ts'
 
 /** Ways to choose the instance that gets a request. Each has its picker in `packages/slots/src/balancing/policies.ts`. */
@@ -146,7 +145,6 @@ export const PARAMETER_ENTRIES = {
   },
   env: {
     since: '0.1.0',
-    listLaterParts: listLaterVariables,
     check: checkEnv,
     default: {},
     about: 'Environment variables of the instances.',
@@ -319,7 +317,6 @@ export const PARAMETER_ENTRIES = {
   },
   'pod-template': {
     since: '0.2.0',
-    listLaterParts: listLaterPodFields,
     check: checkPodTemplate,
     about: '[Further fields](pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
   },

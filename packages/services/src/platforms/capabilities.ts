@@ -89,7 +89,7 @@ const PROCESS: Capabilities = {
 const KUBERNETES: Capabilities = {
   builds: RELEASE_URL,
   'config-maps': YES,
-  'data-directory': { state: 'yes', needs: 'a [storage class](data-directories.md#on-kubernetes)', since: '0.4.0' },
+  'data-directory': { state: 'yes', needs: 'a [storage class](data-directories.md#on-kubernetes)' },
   dockerfiles: REFUSED,
   'fixed-port': NO_FIXED_PORT,
   gpus: YES,
@@ -102,7 +102,7 @@ const KUBERNETES: Capabilities = {
   'release-cmd': YES,
   secrets: YES,
   'service-account': YES,
-  'single-instance': { state: 'yes', since: '0.4.0' },
+  'single-instance': { state: 'yes' },
   standby: BUDGET,
   tasks: YES,
   'token-secrets': YES,

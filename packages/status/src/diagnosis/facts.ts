@@ -47,7 +47,7 @@ export const QUOTED_SETTINGS = [
 export type Settings = Pick<EffectiveDescription, (typeof QUOTED_SETTINGS)[number]>
 
 export interface TroubleFacts {
-  /** Absent if the leader runs a released version, whose faults may have only a text (see `withCauses`). */
+  /** Without it, a router of 0.6.0 would guess the causes from the texts of the faults. */
   readonly hasCauses?: true
   readonly settings: Settings
   /** The names of the parameters that an override sets. */

@@ -10,13 +10,4 @@ export {
 } from './facts.ts'
 export { faultOfObstacle } from './faults.ts'
 export { findTroubles } from './find-troubles.ts'
-export {
-  recognizeFault,
-  recognizeObstacle,
-  recognizeSkewMs,
-  saysUnknownPath,
-  saysWrongSecret,
-  symptomOf,
-  withEndCause,
-} from './released-messages.ts'
 export { doInstancesFail } from './trouble.ts'

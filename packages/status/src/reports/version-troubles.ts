@@ -1,16 +1,15 @@
 import type { TokenContext } from '../diagnosis/facts.ts'
 import { findTroubles } from '../diagnosis/find-troubles.ts'
-import { withCauses } from '../diagnosis/released-messages.ts'
 import type { Trouble } from '../diagnosis/trouble.ts'
 import type { ServiceStatus } from './service-status.ts'
 import type { TokenStanding, VersionStanding } from './token-standing.ts'
 
-/** Finds the troubles of a service. A leader of an earlier release gives no facts, but only its own sentence. */
+/** Finds the troubles of a service. */
 export function troublesOf(service: ServiceStatus, context?: TokenContext): readonly Trouble[] {
   const { facts, needsAttention, reason, state } = service
   if (facts === undefined)
     return needsAttention ? [{ cause: 'unknown', reason, remedy: null, command: null, isUrgent: true, weight: 0 }] : []
-  const troubles = findTroubles({ ...service, facts: withCauses(facts) }, context)
+  const troubles = findTroubles({ ...service, facts }, context)
   // The sentence of a stopped service also says that the trouble belongs to its last start.
   return state === 'idle' && facts.isHopeless ? troubles.slice(0, 1).map(one => ({ ...one, reason })) : troubles
 }

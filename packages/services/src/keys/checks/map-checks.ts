@@ -1,18 +1,15 @@
 import { utf8Length } from '@waiter/base'
 import { isJsonObject } from '../../values/json.ts'
 import { TEXT_LIST_SCHEMA, TEXT_MAP_SCHEMA, type TypedCheck, withSchema } from '../../values/value-checks.ts'
-import type { LaterPart } from '../key-entry.ts'
 
 /** A POSIX name, in which dots may follow the first character, as in `spring.profiles.active`. */
 const ENV_NAME = /^[A-Za-z_][\w.]*$/
-/** The names that `allowed-params` takes. Releases 0.1.0 and 0.2.0 accept only these in `env`, too. */
+/** The names that `allowed-params` takes. */
 const PLAIN_ENV_NAME = /^[A-Za-z]\w*$/
 const METADATA_NAME = /^[a-z][a-z0-9-]*$/
 /** The limit on key length in `env`, `metadata` and `allowed-params`. */
 export const KEY_CHARS_MAX = 512
 export const ENV_VALUE_BYTES_MAX: number = 32 * 1024
-/** The longest value of `env` that releases 0.1.0 and 0.2.0 accept. */
-const EARLIER_ENV_VALUE_CHARS_MAX = 512
 export const METADATA_VALUE_CHARS_MAX = 999
 export const ENTRIES_MAX = 99
 const RESERVED_ENV_NAME = /^(?:LOGNAME|USER|MARATHON_.*|MESOS_.*|PORT\d+|WAITER_(?!CONFIG_).*)$/
@@ -25,17 +22,6 @@ export function isReservedEnvName(name: string): boolean {
 /** Returns true if a variable may have this name. `__proto__` may not, because JavaScript objects lose that key. */
 export function isEnvName(name: string): boolean {
   return ENV_NAME.test(name) && name.length <= KEY_CHARS_MAX && name !== '__proto__'
-}
-
-/** Returns the variables of an `env` whose name or value releases 0.1.0 and 0.2.0 reject. */
-export function listLaterVariables(env: unknown): readonly LaterPart[] {
-  const isNew = ([name, value]: [string, unknown]): boolean =>
-    isEnvName(name) &&
-    typeof value === 'string' &&
-    (!PLAIN_ENV_NAME.test(name) || value === '' || value.length > EARLIER_ENV_VALUE_CHARS_MAX)
-  return Object.entries(isJsonObject(env) ? env : {})
-    .filter(isNew)
-    .map(([name]) => ({ name: `the name or value of env.${name}`, since: '0.3.0' }))
 }
 
 /**

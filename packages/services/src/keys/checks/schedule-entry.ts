@@ -1,7 +1,6 @@
-import { canonicalJson, isJsonObject, type JsonObject } from '../../values/json.ts'
+import { canonicalJson, type JsonObject } from '../../values/json.ts'
 import { listOfMaps, textLike } from '../../values/list-checks.ts'
 import { integerBetween, oneOf, withSchema } from '../../values/value-checks.ts'
-import type { LaterPart } from '../key-entry.ts'
 
 export const SCHEDULE_ENTRIES_MAX = 10
 export const CALL_TIMEOUT_SECS_MAX = 3_600
@@ -49,14 +48,6 @@ const checkEntries = listOfMaps({
   required: ['cron'],
   checkEntry,
 })
-
-/** Earlier releases cannot read a step after a single value, as in `0/15`. */
-export function listLaterCronParts(schedule: unknown): readonly LaterPart[] {
-  const isLater = (entry: unknown): boolean => isJsonObject(entry) && /(?:^|[ ,])\w+\//.test(String(entry['cron']))
-  return Array.isArray(schedule) && schedule.some(isLater)
-    ? [{ name: 'a step such as 0/15 in cron', since: '0.4.0' }]
-    : []
-}
 
 /** Checks the form of `schedule`. The meaning of expressions and zones needs `croner`: see `findCronProblems`. */
 export const checkSchedule = withSchema<readonly ScheduleEntry[]>(checkEntries.schema, (value, name) => {

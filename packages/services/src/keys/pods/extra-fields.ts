@@ -48,10 +48,7 @@ export function inspectExtraField(
   if (findExtraFieldProblem(field) !== undefined) found.problems.push(refusal)
   else if (allowed !== 'any' && !allowed.includes(field))
     found.problems.push(`${refusal} If Kubernetes has this field, an administrator can add ${field} ${HOW_TO_ALLOW}`)
-  else {
-    found.laterFields.push({ name: path, since: '0.3.0' })
-    unknownField(field.slice(field.lastIndexOf('.') + 1), 0)(value, path, found)
-  }
+  else unknownField(field.slice(field.lastIndexOf('.') + 1), 0)(value, path, found)
 }
 
 /** Accepts any JSON of limited size, and records the grants for the objects that it names. Kubernetes checks the rest. */

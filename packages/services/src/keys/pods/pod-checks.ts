@@ -9,7 +9,6 @@ import {
   type ValueSchema,
 } from '../../values/value-checks.ts'
 import { isReservedEnvName } from '../checks/map-checks.ts'
-import type { LaterPart } from '../key-entry.ts'
 import { inspectExtraField } from './extra-fields.ts'
 import { type PodTemplate, podTemplate } from './pod-template.ts'
 import {
@@ -129,18 +128,10 @@ function podCheck<Value>(schema: ValueSchema, shape: Shape): PodCheck<Value> {
   return Object.assign(check, { schema, shape })
 }
 
-/** Lists the fields of a pod template that came with a later release than the template itself. */
-export function listLaterPodFields(template: unknown): readonly LaterPart[] {
-  const found = startInspection('any')
-  podTemplate(template, 'pod-template', found)
-  return found.laterFields
-}
-
 export function startInspection(extraFields: readonly string[] | 'any', serviceAccount = 'default'): Inspection {
   const found: Inspection = {
     problems: [],
     grants: [],
-    laterFields: [],
     serviceAccount,
     inspectExtra: (value, path, refusal) => inspectExtraField({ value, path, refusal }, extraFields, found),
   }

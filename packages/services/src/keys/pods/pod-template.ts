@@ -2,7 +2,6 @@ import { isJsonObject, type JsonObject } from '../../values/json.ts'
 import { booleanValue, integerBetween, integerFrom, nameText, oneOf } from '../../values/value-checks.ts'
 import {
   absolutePath,
-  addedIn,
   checked,
   fields,
   type GrantKind,
@@ -75,14 +74,11 @@ const spread = fields({
 
 const reference = (kind: GrantKind, more: Readonly<Record<string, Shape>> = {}): Shape =>
   fields({ name: granted(kind), optional: flag, ...more }, ['name'])
-const fieldRef = fields({ apiVersion: addedIn('0.3.0', text), fieldPath: text })
-const resourceFieldRef = addedIn(
-  '0.3.0',
-  fields({ containerName: objectName, divisor: quantity, resource: text }, ['resource']),
-)
+const fieldRef = fields({ apiVersion: text, fieldPath: text })
+const resourceFieldRef = fields({ containerName: objectName, divisor: quantity, resource: text }, ['resource'])
 const items = listOf(fields({ key: text, path: text, mode: count }))
 const files = { defaultMode: count, items }
-const podFacts = listOf(fields({ path: text, fieldRef, mode: addedIn('0.3.0', count), resourceFieldRef }))
+const podFacts = listOf(fields({ path: text, fieldRef, mode: count, resourceFieldRef }))
 
 /** A token of the pod's service account. It needs that account's grant, even if the account is `default`. */
 const serviceAccountToken: Shape = (value, path, found) => {
@@ -110,11 +106,11 @@ const volume = fields(
   {
     name: objectName,
     configMap: reference('config-maps', files),
-    csi: addedIn('0.3.0', csi),
-    downwardAPI: fields({ defaultMode: addedIn('0.3.0', count), items: podFacts }),
+    csi: csi,
+    downwardAPI: fields({ defaultMode: count, items: podFacts }),
     emptyDir: fields({ medium: text, sizeLimit: quantity }),
     persistentVolumeClaim: fields({ claimName: granted('volume-claims'), readOnly: flag }, ['claimName']),
-    projected: addedIn('0.3.0', fields({ defaultMode: count, sources: listOf(projection) })),
+    projected: fields({ defaultMode: count, sources: listOf(projection) }),
     secret: fields({ secretName: granted('secrets'), optional: flag, ...files }, ['secretName']),
   },
   ['name'],
@@ -158,7 +154,7 @@ const storage = { 'ephemeral-storage': quantity }
 const amounts = fields({ cpu: quantity, memory: quantity, ...storage })
 
 const only = (safe: boolean | string): Shape => onlyBy(value => value === safe, String(safe))
-const runtimeDefault = addedIn('0.3.0', fields({ type: only('RuntimeDefault') }, ['type']))
+const runtimeDefault = fields({ type: only('RuntimeDefault') }, ['type'])
 /** The security settings of both pods and containers. No value is less strict than Waiter's own. */
 const security = {
   appArmorProfile: runtimeDefault,
@@ -182,11 +178,11 @@ const containerFields = {
   envFrom: listOf(fields({ prefix: text, configMapRef: reference('config-maps'), secretRef: reference('secrets') })),
   imagePullPolicy: checked(oneOf(['Always', 'IfNotPresent', 'Never'])),
   lifecycle: fields({ postStart: hook, preStop: hook }),
-  resources: fields({ requests: fields(storage), limits: fields({ cpu: addedIn('0.3.0', cpuAmount), ...storage }) }),
+  resources: fields({ requests: fields(storage), limits: fields({ cpu: cpuAmount, ...storage }) }),
   securityContext: fields({
     ...security,
     allowPrivilegeEscalation: only(false),
-    capabilities: addedIn('0.3.0', capabilities),
+    capabilities: capabilities,
     privileged: only(false),
     readOnlyRootFilesystem: flag,
   }),
@@ -198,9 +194,9 @@ const otherContainer = fields(
   {
     ...containerFields,
     image: checked(nameText(1024)),
-    livenessProbe: addedIn('0.3.0', probe),
-    readinessProbe: addedIn('0.3.0', probe),
-    startupProbe: addedIn('0.3.0', probe),
+    livenessProbe: probe,
+    readinessProbe: probe,
+    startupProbe: probe,
     ports: listOf(fields({ name: text, containerPort: count, protocol: text })),
     resources: fields({ requests: amounts, limits: amounts }),
     restartPolicy: checked(oneOf(['Always'])),
@@ -236,12 +232,12 @@ export const podTemplate: Shape = fields({
     dnsConfig: fields({ nameservers: texts, searches: texts, options: listOf(fields({ name: text, value: text })) }),
     dnsPolicy: checked(oneOf(['ClusterFirst', 'Default', 'None'])),
     hostAliases: listOf(fields({ ip: text, hostnames: texts })),
-    hostUsers: addedIn('0.3.0', flag),
+    hostUsers: flag,
     imagePullSecrets: listOf(fields({ name: granted('secrets') }, ['name'])),
     initContainers: listOf(otherContainer, CONTAINERS_MAX),
     priorityClassName: granted('priority-classes'),
     runtimeClassName: granted('runtime-classes'),
-    securityContext: fields({ ...security, fsGroup: count, fsGroupChangePolicy: addedIn('0.3.0', text) }),
+    securityContext: fields({ ...security, fsGroup: count, fsGroupChangePolicy: text }),
     topologySpreadConstraints: listOf(spread),
     volumes: listOf(volume),
   }),

@@ -1,8 +1,6 @@
 import { isJsonObject } from '../../values/json.ts'
 import { DESCRIPTION_STRING_CHARS_MAX, type ValueCheck } from '../../values/value-checks.ts'
 import { ENTRIES_MAX, listed } from '../checks/map-checks.ts'
-import type { LaterPart } from '../key-entry.ts'
-import type { WaiterRelease } from '../releases.ts'
 
 /** The kinds of resources that a pod may use only with an administrator's grant. The names are configuration keys. */
 export type GrantKind =
@@ -25,8 +23,6 @@ export interface NeededGrant {
 export interface Inspection {
   readonly problems: string[]
   readonly grants: NeededGrant[]
-  /** The fields that some release rejects, named by their paths. */
-  readonly laterFields: LaterPart[]
   /** The service account as which the pod runs. */
   readonly serviceAccount: string
   /** Checks a field that Waiter does not allow by itself. `refusal` is the problem unless an administrator allows it. */
@@ -74,19 +70,11 @@ export function granted(kind: GrantKind, shape: Shape = objectName): Shape {
   }
 }
 
-/** Names the release that introduced a field, so that no token gets the field while a member would reject it. */
-export function addedIn(since: WaiterRelease, shape: Shape): Shape {
-  return (value, path, found) => {
-    shape(value, path, found)
-    found.laterFields.push({ name: path, since })
-  }
-}
-
 /** Accepts the given values. Others are accepted only if an administrator has allowed the field. */
 export function onlyBy(safe: (value: unknown) => boolean, phrase: string): Shape {
-  return addedIn('0.3.0', (value, path, found) => {
+  return (value, path, found) => {
     if (!safe(value)) found.inspectExtra(value, path, `${path} is not allowed. Allowed here: ${phrase}.`)
-  })
+  }
 }
 
 export function listOf(item: Shape, itemsMax: number = ENTRIES_MAX): Shape {

@@ -151,9 +151,9 @@ export interface RouterHello {
   joinsPieces: boolean;
   /** It understands `Assignment.deferred_service_ids`. */
   keepsDeferred: boolean;
-  /** It obeys a `RouteOrders.in_flight` of 0. Earlier routers take that for 1. */
+  /** It obeys a `RouteOrders.in_flight` of 0. */
   obeysPermits: boolean;
-  /** Lets other processes on its machine find out that it has ended. Empty from routers of releases before 0.6.0. */
+  /** Lets other processes on its machine find out that it has ended. */
   processMark: string;
 }
 
@@ -179,7 +179,7 @@ export interface Welcome {
 /** Rows of services whose figures changed since the last report; a row replaces the earlier one. */
 export interface LoadReport {
   services: ServiceLoad[];
-  /** The router has no requests for any service that is not listed. Routers of 0.2.0 and earlier never set it. */
+  /** The router has no requests for any service that is not listed. */
   isComplete: boolean;
 }
 
@@ -202,7 +202,7 @@ export interface ServiceLoad {
   latencyCounts: number[];
   /** The duration of the slowest successful request of the last one to two hours, in milliseconds. */
   slowestSuccessMs: number;
-  /** The integral of `outstanding` over time since this router started, in milliseconds. 0 from routers of release 0.1.0. */
+  /** The integral of `outstanding` over time since this router started, in milliseconds. */
   outstandingMs: number;
   /** Requests that got no slot, since this router started: queue time-outs, full queues and deployment errors. */
   refused: number;
@@ -212,22 +212,21 @@ export interface ServiceLoad {
   sessionWaiting: number;
   /** Of `finished`: answers with a status from 400 to 499. */
   clientErrors: number;
-  /** No leader has got these totals or earlier ones. Routers of releases before 0.3.0 never set it. */
+  /** No leader has got these totals or earlier ones. */
   isFirst: boolean;
-  /** Absent from routers of releases before 0.4.0. */
   work:
     | ServiceWork
     | undefined;
   /**
    * Requests by the time from their arrival to the head of the answer, or to their end without one (latencyBucket).
-   * Trailing zeros are left out. Routers of releases before 0.4.0 send none.
+   * Trailing zeros are left out.
    */
   delayCounts: number[];
-  /** The instances at which requests have ended since the last report, or hang. Empty from routers of releases before 0.4.0. */
+  /** The instances at which requests have ended since the last report, or hang. */
   outcomes: InstanceOutcomes[];
-  /** A scheduled call that runs on an instance, such as "POST /jobs/nightly". Empty from routers of releases before 0.4.0. */
+  /** A scheduled call that runs on an instance, such as "POST /jobs/nightly". */
   runningCall: string;
-  /** The router sorts requests into routes under pressure. Routers of releases before 0.5.0 never set it. */
+  /** The router sorts requests into routes under pressure. */
   knowsRoutes: boolean;
   /** The routes that have requests, or news since the last report. */
   routes: RouteLoad[];
@@ -265,7 +264,6 @@ export interface InstanceOutcomes {
   hanging: number;
   hangingMs: number;
   isOvertaken: boolean;
-  /** Both are absent from routers of releases before 0.5.0. */
   overloads?: number | undefined;
   faults?: number | undefined;
 }
@@ -301,11 +299,11 @@ export interface InstanceLoad {
   sessionIdleMs?:
     | number
     | undefined;
-  /** None of `consecutive_failures` was a refused connection. Routers of releases before 0.4.0 never set it. */
+  /** None of `consecutive_failures` was a refused connection. */
   isListening?:
     | boolean
     | undefined;
-  /** The upgraded connections of this router, also on borrowed slots. Routers of releases before 0.6.0 never set it. */
+  /** The upgraded connections of this router, also on borrowed slots. */
   sockets?:
     | number
     | undefined;
@@ -404,7 +402,7 @@ export interface Assignment {
    * lists the routers. Only for routers that join pieces.
    */
   moreFollows: boolean;
-  /** Instances that nobody can reach. The router ends the requests that run there. Routers of 0.2.0 and earlier ignore it. */
+  /** Instances that nobody can reach. The router ends the requests that run there. */
   unreachable: UnreachableInstance[];
   /** With `full`: services without instances that are not listed, but follow in later messages. The router keeps them. */
   deferredServiceIds: string[];
@@ -442,18 +440,15 @@ export interface ServiceAssignment {
   lenderIds: string[];
   /** With `affinity`: all instances for which a session may wait, including those on which this router has no slot. */
   sessionInstances: SessionInstance[];
-  /** Clients are giving up, so the newest requests are served first. Routers of releases before 0.4.0 ignore it. */
+  /** Clients are giving up, so the newest requests are served first. */
   isNewestFirst: boolean;
-  /** Absent if there are none. Routers of releases before 0.5.0 ignore them. */
+  /** Absent if there are none. */
   routeOrders:
     | RouteOrders
     | undefined;
-  /**
-   * Each request goes to the instance with the fewest in flight, and not to the oldest. Routers of releases before
-   * 0.5.0 ignore it.
-   */
+  /** Each request goes to the instance with the fewest in flight, and not to the oldest. */
   isSpread: boolean;
-  /** See `ServiceLeases` (packages/protocol). Routers of releases before 0.6.0 ignore it. */
+  /** See `ServiceLeases` (packages/protocol). */
   soleInstance: AssignedInstance | undefined;
 }
 
@@ -518,9 +513,9 @@ export interface ServiceSummary {
   recentFailure: string;
   /** Since when it has no healthy instance, by the leader's wall clock. 0 if it has one. */
   startingSinceMs: number;
-  /** The single instance of an earlier version has a job, and serves until that has ended. Never set before 0.4.0. */
+  /** The single instance of an earlier version has a job, and serves until that has ended. */
   awaitsJob: boolean;
-  /** No instance is healthy, but one that has served still runs. Never set before 0.6.0. */
+  /** No instance is healthy, but one that has served still runs. */
   isUnresponsive?: boolean | undefined;
 }
 
@@ -702,7 +697,7 @@ export interface ReadDemandRequest {
   token: string;
   /** How far to look back. */
   seconds: number;
-  /** Who asks. Users take turns. Releases before 0.4.0 leave it empty. */
+  /** Who asks. Users take turns. */
   user: string;
 }
 
@@ -774,7 +769,7 @@ export interface ReadStatusResponse {
 
 export interface ExplainServicesRequest {
   serviceIds: string[];
-  /** Adds the superseded services of this token that still run. Leaders of releases before 0.4.0 ignore it. */
+  /** Adds the superseded services of this token that still run. */
   token: string;
 }
 
@@ -7181,7 +7176,7 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadLogResponse): Buffer => Buffer.from(ReadLogResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadLogResponse => ReadLogResponse.decode(value),
   },
-  /** Reads the output of all instances of some services. Leaders of earlier releases do not know it. */
+  /** Reads the output of all instances of some services. */
   readOutput: {
     path: "/waiter.v1.CoordinatorService/ReadOutput" as const,
     requestStream: false as const,
@@ -7191,7 +7186,7 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadOutputResponse): Buffer => Buffer.from(ReadOutputResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadOutputResponse => ReadOutputResponse.decode(value),
   },
-  /** Answers the queries that find no new line. Leaders of earlier releases do not know it. */
+  /** Answers the queries that find no new line. */
   probeOutput: {
     path: "/waiter.v1.CoordinatorService/ProbeOutput" as const,
     requestStream: false as const,
@@ -7245,7 +7240,7 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadDemandResponse): Buffer => Buffer.from(ReadDemandResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadDemandResponse => ReadDemandResponse.decode(value),
   },
-  /** The recorded past of services, for `/history`. Releases before 0.3.0 lack this call. */
+  /** The recorded past of services, for `/history`. */
   readHistory: {
     path: "/waiter.v1.CoordinatorService/ReadHistory" as const,
     requestStream: false as const,
@@ -7255,7 +7250,7 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadHistoryResponse): Buffer => Buffer.from(ReadHistoryResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadHistoryResponse => ReadHistoryResponse.decode(value),
   },
-  /** Chooses the host for a task. Releases before 0.4.0 lack this call and the next. */
+  /** Chooses the host for a task. */
   placeTask: {
     path: "/waiter.v1.CoordinatorService/PlaceTask" as const,
     requestStream: false as const,
@@ -7299,7 +7294,7 @@ export const CoordinatorServiceService = {
       Buffer.from(WatchInstancesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchInstancesResponse => WatchInstancesResponse.decode(value),
   },
-  /** The statuses of services that changed after a revision, for `/overview`. Release 0.1.0 lacks this and the next call. */
+  /** The statuses of services that changed after a revision, for `/overview`. */
   readStatus: {
     path: "/waiter.v1.CoordinatorService/ReadStatus" as const,
     requestStream: false as const,
@@ -7334,9 +7329,9 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   listLogs: handleUnaryCall<ListLogsRequest, ListLogsResponse>;
   /** Reads a piece of a file in one instance's working directory. */
   readLog: handleUnaryCall<ReadLogRequest, ReadLogResponse>;
-  /** Reads the output of all instances of some services. Leaders of earlier releases do not know it. */
+  /** Reads the output of all instances of some services. */
   readOutput: handleUnaryCall<ReadOutputRequest, ReadOutputResponse>;
-  /** Answers the queries that find no new line. Leaders of earlier releases do not know it. */
+  /** Answers the queries that find no new line. */
   probeOutput: handleUnaryCall<ProbeOutputRequest, ProbeOutputResponse>;
   /** Replaces or stops one instance at a user's request. */
   signalInstance: handleUnaryCall<SignalInstanceRequest, SignalInstanceResponse>;
@@ -7346,9 +7341,9 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   askRouters: handleUnaryCall<AskRoutersRequest, AskRoutersResponse>;
   /** The recent demand for a token, for the simulator. */
   readDemand: handleUnaryCall<ReadDemandRequest, ReadDemandResponse>;
-  /** The recorded past of services, for `/history`. Releases before 0.3.0 lack this call. */
+  /** The recorded past of services, for `/history`. */
   readHistory: handleUnaryCall<ReadHistoryRequest, ReadHistoryResponse>;
-  /** Chooses the host for a task. Releases before 0.4.0 lack this call and the next. */
+  /** Chooses the host for a task. */
   placeTask: handleUnaryCall<PlaceTaskRequest, PlaceTaskResponse>;
   /** Starts a task, unless it has started before or must wait. */
   startTask: handleUnaryCall<StartTaskRequest, StartTaskResponse>;
@@ -7356,7 +7351,7 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   reportExternalMetrics: handleUnaryCall<ReportExternalMetricsRequest, ReportExternalMetricsResponse>;
   /** Healthy instances of all services: everything first, then every service whose healthy instances changed. */
   watchInstances: handleServerStreamingCall<WatchInstancesRequest, WatchInstancesResponse>;
-  /** The statuses of services that changed after a revision, for `/overview`. Release 0.1.0 lacks this and the next call. */
+  /** The statuses of services that changed after a revision, for `/overview`. */
   readStatus: handleUnaryCall<ReadStatusRequest, ReadStatusResponse>;
   /** Decisions, events and cold starts of some services, for `/explain`. */
   explainServices: handleUnaryCall<ExplainServicesRequest, ExplainServicesResponse>;
@@ -7431,7 +7426,7 @@ export interface CoordinatorServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadLogResponse) => void,
   ): ClientUnaryCall;
-  /** Reads the output of all instances of some services. Leaders of earlier releases do not know it. */
+  /** Reads the output of all instances of some services. */
   readOutput(
     request: ReadOutputRequest,
     callback: (error: ServiceError | null, response: ReadOutputResponse) => void,
@@ -7447,7 +7442,7 @@ export interface CoordinatorServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadOutputResponse) => void,
   ): ClientUnaryCall;
-  /** Answers the queries that find no new line. Leaders of earlier releases do not know it. */
+  /** Answers the queries that find no new line. */
   probeOutput(
     request: ProbeOutputRequest,
     callback: (error: ServiceError | null, response: ProbeOutputResponse) => void,
@@ -7527,7 +7522,7 @@ export interface CoordinatorServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadDemandResponse) => void,
   ): ClientUnaryCall;
-  /** The recorded past of services, for `/history`. Releases before 0.3.0 lack this call. */
+  /** The recorded past of services, for `/history`. */
   readHistory(
     request: ReadHistoryRequest,
     callback: (error: ServiceError | null, response: ReadHistoryResponse) => void,
@@ -7543,7 +7538,7 @@ export interface CoordinatorServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadHistoryResponse) => void,
   ): ClientUnaryCall;
-  /** Chooses the host for a task. Releases before 0.4.0 lack this call and the next. */
+  /** Chooses the host for a task. */
   placeTask(
     request: PlaceTaskRequest,
     callback: (error: ServiceError | null, response: PlaceTaskResponse) => void,
@@ -7601,7 +7596,7 @@ export interface CoordinatorServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchInstancesResponse>;
-  /** The statuses of services that changed after a revision, for `/overview`. Release 0.1.0 lacks this and the next call. */
+  /** The statuses of services that changed after a revision, for `/overview`. */
   readStatus(
     request: ReadStatusRequest,
     callback: (error: ServiceError | null, response: ReadStatusResponse) => void,
