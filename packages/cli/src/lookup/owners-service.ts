@@ -1,12 +1,6 @@
-import type { Json } from '../http/waiter-api.ts'
-
 export interface AsMeOptions {
   /** True if a token without `run-as-user` may run under an administrator's own account. */
   readonly asMe?: boolean | undefined
-}
-
-export function runsAsCaller(body: Json): boolean {
-  return (body['run-as-user'] ?? '*') === '*'
 }
 
 export function describeOwnersService(token: string, user: string): string {
