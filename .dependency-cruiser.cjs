@@ -90,7 +90,7 @@ const FLOORS = {
   server: [
     'launch',
     'launcher|control|router',
-    'reload|cluster-access',
+    'decisions|reload|cluster-access',
     'host|listening|node-security|telemetry|tls',
     'process',
     'config|logging',
@@ -130,7 +130,12 @@ const FLOORS = {
   acme: ['leader|router', 'dns', 'client', 'decide'],
   protocol: ['link|releases', 'journal|rpc', 'clocks'],
   cluster: ['group|leading|host|data|history', 'releases', 'decide|remote'],
-  drivers: ['applications', 'marathon|containers', 'process|kubernetes|mesos', 'release-download|images|tasks|migrations'],
+  drivers: [
+    'applications',
+    'marathon|containers',
+    'process|kubernetes|mesos',
+    'release-download|images|tasks|migrations',
+  ],
   router: [
     'stop-serving',
     'pipeline',

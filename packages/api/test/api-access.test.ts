@@ -1,6 +1,6 @@
 import t from 'tap'
-import { accessOf } from '../src/api-access.ts'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
+import { accessOf } from '../src/api-access.ts'
 
 t.test('each path requires the access that its specification declares', async t => {
   const { call } = await startTestRouter(t)

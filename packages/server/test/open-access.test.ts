@@ -1,6 +1,6 @@
 import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
-import { findOpenAccess } from '../src/launcher/open-access.ts'
+import { findOpenAccess } from '../src/decisions/open-access.ts'
 
 t.test('warns about remote access without authentication', t => {
   const keys = `{ keys: [{ user: alice, sha256: ${'a'.repeat(64)} }] }`

@@ -4,8 +4,8 @@
  */
 import { hasLogins } from '../config/login-defaults.ts'
 import type { Settings } from '../config/schema.ts'
-import { findOpenAccess } from '../launcher/open-access.ts'
 import { type Guard, lineToAdd } from './decision.ts'
+import { findOpenAccess } from './open-access.ts'
 import { guardPublicAddress } from './public-address.ts'
 import { TRUSTED_DOMAIN } from './trusted-domain.ts'
 

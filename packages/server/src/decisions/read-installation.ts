@@ -1,9 +1,8 @@
-import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
 import { apiKeyList } from '../config/api-keys-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { readWatchedFile } from '../config/watched-file.ts'
-import { isNewDataDirectory } from '../launcher/data-directory.ts'
 import type { Installation, LoggedRequest } from './decision.ts'
 import { readSettled } from './settled-file.ts'
 
@@ -26,6 +25,11 @@ export function readInstallation(
     listRequests: () => (requests ??= readRequests(settings['request-log'].directory ?? join(dataDirectory, 'logs'))),
     listKeyUsers: () => readKeyUsers(settings),
   }
+}
+
+/** Whether no Waiter has used this directory yet. It may still exist, for example as an empty volume. */
+function isNewDataDirectory(path: string): boolean {
+  return !['host.json', 'members.json'].some(name => existsSync(join(path, name)))
 }
 
 async function readKeyUsers({ 'authenticator-config': config }: Settings): Promise<readonly string[]> {

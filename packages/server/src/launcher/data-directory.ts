@@ -41,11 +41,6 @@ const DIRECTORY_MODE = 0o700
  */
 const PASSABLE_MODE = 0o711
 
-/** Whether no Waiter has used this directory yet. It may still exist, for example as an empty volume. */
-export function isNewDataDirectory(path: string): boolean {
-  return !['host.json', 'members.json'].some(name => existsSync(join(path, name)))
-}
-
 /**
  * Prepares the data directory and locks it for this process.
  *

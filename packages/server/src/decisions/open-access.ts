@@ -1,7 +1,7 @@
 import type { Settings } from '../config/schema.ts'
-import { type Decision, lineToAdd } from '../decisions/decision.ts'
 import { isLoopback } from '../host.ts'
 import { ownUserName } from '../own-user.ts'
+import { type Decision, lineToAdd } from './decision.ts'
 
 /** Returns the problem if Waiter is reachable remotely without authentication. */
 export function findOpenAccess(settings: Settings): Decision | undefined {
