@@ -269,8 +269,6 @@ export { APP_CONTAINER, cpuLimitOf, type PodTemplate, type TemplateContainer } f
 export { parseQuantity } from './keys/pods/quantity.ts'
 export type { GrantKind } from './keys/pods/shapes.ts'
 export {
-  FEATURES_SINCE,
-  findMemberLacking,
   lacks,
   type MemberRelease,
   OLDEST_PEER_RELEASE,

@@ -5,19 +5,6 @@ export type WaiterRelease = (typeof WAITER_RELEASES)[number]
 /** The oldest release whose nodes can be in one cluster with this one. The stored data of all releases can be read. */
 export const OLDEST_PEER_RELEASE: WaiterRelease = '0.6.0'
 
-/** The features of the API that work only if all members of the cluster have them, and the release of each. */
-export const FEATURES_SINCE = {
-  'build-secrets': '0.4.0',
-  deployments: '0.4.0',
-  detach: '0.5.0',
-  'for-owner': '0.4.0',
-  'object-commands': '0.5.0',
-  objects: '0.3.0',
-  release: '0.3.0',
-  secrets: '0.3.0',
-  tasks: '0.4.0',
-} as const satisfies Record<string, WaiterRelease>
-
 /** A control node, with the release that it reports. */
 export interface MemberRelease {
   readonly nodeId: string

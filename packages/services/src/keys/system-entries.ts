@@ -1,6 +1,5 @@
 import type { Millis } from '@waiter/base'
 import type { BaseEntry } from './key-entry.ts'
-import { FEATURES_SINCE } from './releases.ts'
 
 /** The token metadata that Waiter itself sets. */
 export interface TokenSystemMetadata {
@@ -39,7 +38,7 @@ export const SYSTEM_ENTRIES: Readonly<Record<keyof TokenSystemMetadata | 'previo
   cluster: { since: '0.1.0', about: 'The cluster to which the token belongs.' },
   deleted: { since: '0.1.0', about: 'True if the token is deleted.' },
   'kubernetes-object': {
-    since: FEATURES_SINCE.objects,
+    since: '0.3.0',
     isHidden: true,
     about: 'The uid of the Kubernetes object that manages the token.',
   },
@@ -48,7 +47,7 @@ export const SYSTEM_ENTRIES: Readonly<Record<keyof TokenSystemMetadata | 'previo
   previous: { since: '0.1.0', about: 'The token as it was before that write.' },
   root: { since: '0.1.0', about: 'The cluster that created the token.' },
   'secrets-id': {
-    since: FEATURES_SINCE.secrets,
+    since: '0.3.0',
     isHidden: true,
     about: "The id of the token's secrets.",
   },
