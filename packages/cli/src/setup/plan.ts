@@ -1,5 +1,6 @@
 /** Plans the steps that bring the machine to its desired state. Planning changes nothing. */
 import { readdirSync, rmdirSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { cliError } from '../errors.ts'
 import { ACCOUNT_FILES, type Accounts, adaptToAccounts, planAccounts } from './accounts.ts'
 import { planAcmeSection } from './acme-section.ts'
@@ -77,13 +78,14 @@ export function planUndo(machine: Machine): readonly Step[] {
       ? ifBooted(machine, commandStep('turn off', 'systemctl', 'stop', INSTANCES_UNIT))
       : []),
     ...paths.map(path => removalStep(machine, path)),
-    {
-      text: `remove ${PROGRAMS} if it is empty`,
-      run: () => {
-        const folder = machine.locate(PROGRAMS)
-        if (machine.has(PROGRAMS) && readdirSync(folder).length === 0) rmdirSync(folder)
-      },
-    },
+    ...[PROGRAMS, ...ACCOUNT_FILES.map(file => dirname(file))]
+      .filter(path => machine.has(path))
+      .map(path => ({
+        text: `remove ${path} if it is empty`,
+        run: () => {
+          if (readdirSync(machine.locate(path)).length === 0) rmdirSync(machine.locate(path))
+        },
+      })),
     ...ifBooted(machine, READ_UNITS),
   ]
 }
