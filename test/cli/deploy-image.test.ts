@@ -44,6 +44,8 @@ t.test('an image is tried under a tag, and promoted', async t => {
 
 t.test('without an engine, a folder is read as if it had no Dockerfile', async t => {
   writeFiles(join(directory, 'site'), { Dockerfile: 'FROM nginx', 'index.html': '' })
+  t.match(await run(['deploy', 'site']), { code: 1, stderr: /docker build.*files for a server: Dockerfile/s })
+  writeFiles(join(directory, 'site'), { '.waiterignore': 'Dockerfile' })
   t.match(await run(['deploy', 'site', '--dry-run']), {
     code: 0,
     stderr: /Found index.html.*Dockerfile is not used. The platform \S+ builds no Dockerfile/s,

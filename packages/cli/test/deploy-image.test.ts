@@ -102,6 +102,7 @@ t.test('an image in place of the folder is pointed to --image', async t => {
 
 t.test('a Dockerfile is used unless the settings or the cluster rule it out', async t => {
   const files = { Dockerfile: 'FROM a', 'index.html': '', 'web/Other': 'FROM b' }
+  await t.rejects(read(t, files, false).then(planOf), /files for a server: Dockerfile\./)
   for (const [settings, mayUse, start] of [
     [{}, true, { dockerfile: 'Dockerfile' }],
     [{}, false, { static: '.' }],
@@ -109,7 +110,10 @@ t.test('a Dockerfile is used unless the settings or the cluster rule it out', as
     [{ cmd: 'x' }, true, { cmd: 'x' }],
     [{ dockerfile: 'web/Other', cmd: 'x' }, false, { dockerfile: 'web/Other' }],
   ] as const)
-    t.strictSame(planOf(await read(t, { ...files, 'waiter-app.yaml': settings }, mayUse)).start, start)
+    t.strictSame(
+      planOf(await read(t, { ...files, '.waiterignore': 'Dockerfile', 'waiter-app.yaml': settings }, mayUse)).start,
+      start,
+    )
   await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: '../x' } }), /inside the folder/)
   await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: 'x', build: 'y' } }), /not both/)
   await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: 'x' } }), /cannot read x/)

@@ -35,8 +35,13 @@ async function deploy(t: Test, files: Files, fileKeys: JsonObject = {}, more: Pa
   const known = { token: 'shop', stored: {}, secrets: [], routerUrl: 'https://waiter.test', ...more }
   const before = await planFolder(directory, known)
   const source = openSource(await readProject(directory, '.'))
-  const { plan, notes } = meetNeeds(source, before, { ...known, given: [fileKeys] })
-  return { before, plan, said: notes.join('\n'), body: composeBody({ ...known, plan, fileKeys, user: 'ann' }) }
+  const { plan, notes, exposures } = meetNeeds(source, before, { ...known, given: [fileKeys] })
+  return {
+    before,
+    plan,
+    said: [...notes, ...exposures.map(({ text }) => text)].join('\n'),
+    body: composeBody({ ...known, plan, fileKeys, user: 'ann' }),
+  }
 }
 
 /** Runs a command with stand-ins for the servers, which print a variable or their arguments. */

@@ -1,8 +1,16 @@
 import { WaiterError } from '@waiter/base'
 import type { JsonObject } from '../documents/json-document.ts'
-import { objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { JUPYTER_LAUNCHER } from './detect/jupyter-launcher.ts'
 import { STATIC_SERVER } from './token-body.ts'
+
+/** Whether a deployed token with these keys admits others than its owner and the user as whom it runs. */
+export function admitsOthers(keys: Json, user: string): boolean {
+  const owner = keys['owner'] ?? user
+  const runAs = keys['run-as-user'] ?? owner
+  const permitted = keys['permitted-user'] ?? runAs
+  return keys['authentication'] === 'disabled' || permitted === '*' || (permitted !== owner && permitted !== runAs)
+}
 
 /** Says how far the login protects a service from other users. Returns undefined if it is public, or if there are none. */
 export async function describePrivacy(api: WaiterApi, body: JsonObject): Promise<string | undefined> {

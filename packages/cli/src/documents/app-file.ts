@@ -26,6 +26,8 @@ export interface AppFile {
   readonly static?: string | undefined
   /** The path of the Dockerfile, relative to the folder. False means that the folder's Dockerfile is not used. */
   readonly dockerfile?: string | false | undefined
+  /** The findings that must not stop a deployment: `DEBUG`, the variable of a secret key, or the path of a private key. */
+  readonly skipChecks?: readonly string[] | undefined
   /** All other keys, which go into the token as they are. */
   readonly keys: JsonObject
 }
@@ -56,6 +58,7 @@ export function parseAppFile(file: DocumentFile): AppFile {
     'build-secrets': buildSecrets,
     static: directory,
     dockerfile,
+    'skip-checks': skipChecks,
     ...keys
   } = (map?.value ?? {}) as JsonObject
   return {
@@ -66,6 +69,7 @@ export function parseAppFile(file: DocumentFile): AppFile {
     buildSecrets: buildSecrets as readonly string[] | undefined,
     static: typeof directory === 'string' ? posix.normalize(`${directory}/`).slice(0, -1) : undefined,
     dockerfile: dockerfile as string | false | undefined,
+    skipChecks: skipChecks as readonly string[] | undefined,
     keys,
   }
 }
@@ -78,6 +82,7 @@ function findProblems(map: WrittenMap): readonly DocumentProblem[] {
     'build-secrets': secrets,
     static: directory,
     dockerfile,
+    'skip-checks': skipChecks = [],
     release,
     ...body
   } = map.value
@@ -93,6 +98,8 @@ function findProblems(map: WrittenMap): readonly DocumentProblem[] {
   if (buildMem !== undefined && !(typeof buildMem === 'number' && buildMem > 0))
     refuse('build-mem', 'write a number of MiB, such as 2048')
   if (!isNameList(secrets)) refuse('build-secrets', 'list names of secrets without their values, such as [NPM_TOKEN]')
+  if (!(Array.isArray(skipChecks) && skipChecks.every(name => typeof name === 'string')))
+    refuse('skip-checks', 'list the names that waiter deploy has printed, such as [JWT_SECRET]')
   if (release !== undefined) refuse('release', 'waiter deploy writes this itself; leave it out')
   if (dockerfile !== undefined && dockerfile !== false) {
     if (!isInnerPath(dockerfile))

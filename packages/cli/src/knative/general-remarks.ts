@@ -4,7 +4,7 @@ import type { ConvertOptions } from './convert-service.ts'
 const REMARKS = [
   'pods get USER and LOGNAME, but not K_SERVICE, K_CONFIGURATION or K_REVISION, and an API token only with `service-account`',
   "containers run without NET_RAW and privilege escalation, with the runtime's default seccomp profile",
-  "a pod does not get Knative's time-out to stop. In a node drain its requests have `eviction-wait-secs` (default: 30), and after SIGTERM it has up to 3 s unless you set `termination-grace-period-secs`",
+  "a pod does not get Knative's time-out to stop. In a node drain its requests have `eviction-wait-secs` (default: 30), and after SIGTERM it has up to 3 s (30 s with --objects) unless you set `termination-grace-period-secs`",
   '`socket-timeout-ms` (default: 900 s) limits only the wait for a response. A response breaks off after a silence of `streaming-timeout-ms` (default: 60 s)',
   'one HTTP health check, by default of /status, decides readiness and liveness. A `health-check-url` must answer 2xx, and an instance that keeps failing is replaced',
   'a new service starts no pod before its first request, unless it is always on. Without max-scale it has at most `max-instances` (default: 500)',

@@ -13,11 +13,12 @@ import { findOtherLanguage } from './other-languages.ts'
 import { checkAccessFiles } from './php-server.ts'
 import type { Source } from './provider.ts'
 import { NOTEBOOK_SERVER } from './python-notebooks.ts'
-import { refuseServerCode } from './server-code.ts'
+import { refusePrivateKeys, refuseServerCode } from './server-code.ts'
 
 /** @throws WaiterError that says what to write, if the folder has no plan */
 export function choosePlan(project: Project, source: Source): Plan {
   const plan = detectAnyPlan(project, source)
+  if ('static' in plan.start) refusePrivateKeys(source, plan.start.static, project.file.skipChecks)
   if ('static' in plan.start && project.file.static === undefined) refuseServerCode(source, plan.start.static)
   if ('cmd' in plan.start) checkAccessFiles(source, plan.start.cmd)
   return { ...plan, notes: [...plan.notes, ...checkFrontEnd(project, source, plan)] }

@@ -1,4 +1,6 @@
 // A static site runs none of its files, and lets visitors download them all. So only its owner can call a folder with server code a site.
+import { lstatSync } from 'node:fs'
+import { join } from 'node:path'
 import { quoteWord } from '@waiter/base'
 import { APP_FILE } from '../../documents/app-file.ts'
 import { cliError } from '../../errors.ts'
@@ -51,6 +53,16 @@ const KINDS: readonly Kind[] = [
   { file: /(?<!\bThumbs)\.(?:db3?|sqlite3?|duckdb|mdb|accdb|sql|sql\.gz)$/i },
   // Rules within <Files> and rewrite rules are the boilerplate of many plain sites.
   { file: /(?:^|\/)\.htaccess$/, text: /^(?:[ \t]*AuthType\s|Require\s+(?!all\s+granted)|Deny\s+from)/im },
+  // Settings, logs and backups often hold passwords. A Dockerfile may also protect the site, or publish only a part of it.
+  { file: /(?<!\bdesktop)\.(?:ini|conf|inc|log|bak|tfstate|tfvars)$/i },
+  {
+    file: /(?:^|\/)(?:(?:Docker|Container)file(?:\.(?!html?$)\w+)?|(?:docker-)?compose(?:\.\w+)?\.ya?ml|htpasswd|credentials)$/i,
+  },
+  // Translations have such names too.
+  {
+    file: /(?:^|\/)(?:auth|secrets?|credentials|client_secret[\w.-]*)\.(?:json|ya?ml|toml)$/i,
+    text: /(?:password|secret|token|key|oauth)["']?\s*[:=]\s*(?:\{\s*"[\w.]+\.\w+"|["']?[\w/+.-]*\d)/i,
+  },
 ]
 /** The static server hides names that begin with a dot, and installed libraries are public anyway. */
 const HARMLESS = /(?:^|\/)(?:\.(?!well-known\/|htaccess$)|(?:node_modules|bower_components)\/)/
@@ -62,13 +74,47 @@ const TOOL =
 const CHARS_MAX = 200_000
 const FILES_READ_MAX = 5_000
 const PATHS_SHOWN_MAX = 3
+const KEY_STORE = /\.(?:p12|pfx|jks|keystore|kdbx)$/i
+/** The keys of SSH have no extension, and those of cloud accounts are JSON. */
+const MAY_BE_KEY = /\.(?:pem|key|priv|p8|ppk|asc|crt|json|txt)$|(?:^|\/)[^./]+$/i
+const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----|^PuTTY-User-Key-File/
+const KEY_BYTES_MAX = 32_768
+
+function isInSite(path: string, site: string): boolean {
+  return site === '.' || path.startsWith(`${site}/`) || COPIED.test(path)
+}
+
+/**
+ * The line `static` does not allow a key, because the key may have come into the folder long after that line.
+ *
+ * @throws WaiterError if visitors could download a private key that is not among the `allowed` paths
+ */
+export function refusePrivateKeys(source: Source, site: string, allowed: readonly string[] = []): void {
+  const holdsKey = (path: string): boolean => {
+    const stats = lstatSync(join(source.directory, path), { throwIfNoEntry: false })
+    return stats?.isFile() === true && stats.size <= KEY_BYTES_MAX && PRIVATE_KEY.test(source.read(path))
+  }
+  const keys = source.paths
+    .filter(path => isInSite(path, site) && !HARMLESS.test(path) && !allowed.includes(path))
+    .filter(path => KEY_STORE.test(path) || (MAY_BE_KEY.test(path) && holdsKey(path)))
+  if (keys.length === 0) return
+  throw cliError(
+    'document',
+    [
+      `Visitors of this site could download private keys: ${nameSome(keys, PATHS_SHOWN_MAX)}.`,
+      'Move these files out of the folder, or list them in .waiterignore. If an earlier deployment had them, replace the keys.',
+      `To publish them on purpose, write in ${APP_FILE}:`,
+      `  skip-checks: ${JSON.stringify([...allowed, ...keys])}`,
+    ].join('\n'),
+  )
+}
 
 /**
  * @param site the directory that Waiter would serve
  * @throws WaiterError that names the lines to choose from, if the folder has server code or a database
  */
 export function refuseServerCode(source: Source, site: string): void {
-  const isPublished = (path: string): boolean => site === '.' || path.startsWith(`${site}/`) || COPIED.test(path)
+  const isPublished = (path: string): boolean => isInSite(path, site)
   const paths = source.paths.filter(path => !HARMLESS.test(path) && (isPublished(path) || !TOOL.test(path)))
   const counts = ({ text = ALWAYS, serves }: Kind, path: string): boolean => {
     const pattern = isPublished(path) ? text : serves

@@ -2,6 +2,7 @@ import { quoteWord } from '@waiter/base'
 import { APP_FILE } from '../../documents/app-file.ts'
 import { findDjangoDirectory, findDjangoModule, renderWrapper } from '../detect/django.ts'
 import { HOST } from '../detect/provider.ts'
+import { listDebugPages } from './django-debug.ts'
 import { type Application, type Deployment, exportDefault, type Need } from './need.ts'
 
 const MANAGE = /^(?:[\w-]+\/)?manage\.py$/
@@ -87,15 +88,7 @@ export const DJANGO_NEEDS: readonly Need[] = [
     advise: () =>
       "This command serves none of Django's static files. Use WhiteNoise, or remove the command, so that Waiter chooses one that does.",
   },
-  {
-    file: MANAGE,
-    advise: ({ search }) => {
-      const path = search(/^DEBUG\s*=\s*True/m)?.path
-      return path?.endsWith('settings.py')
-        ? `${path} has DEBUG = True, so error pages show visitors the code and the settings.`
-        : undefined
-    },
-  },
+  { file: MANAGE, exposes: listDebugPages },
 ]
 
 /** A router without `http` serves no pages, and Channels 2 has an older interface than the handler of static files. */

@@ -13,7 +13,7 @@ import { openApplication } from './application.ts'
 import { adviseKeep } from './data-paths.ts'
 import { DJANGO_NEEDS } from './django.ts'
 import { FRAMEWORK_NEEDS } from './frameworks.ts'
-import type { Application, Deployment, Edit, Need } from './need.ts'
+import type { Application, Deployment, Edit, Exposure, Need } from './need.ts'
 import { PUMA_NEED } from './puma.ts'
 import { SESSION_NEEDS } from './sessions.ts'
 import { TABLE_NEEDS } from './tables.ts'
@@ -40,15 +40,18 @@ export interface Circumstances {
   /** The names of the token's secrets. */
   readonly secrets: readonly string[]
   readonly routerUrl: string
+  /** The findings that the owner has called wrong. */
+  readonly skipChecks?: readonly string[] | undefined
 }
 
 export interface MetNeeds {
   readonly plan: Plan
   readonly notes: readonly string[]
+  readonly exposures: readonly Exposure[]
 }
 
 export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstances): MetNeeds {
-  if ('static' in plan.start) return { plan, notes: [] }
+  if ('static' in plan.start) return { plan, notes: [], exposures: [] }
   const application = openApplication(source, 'cmd' in plan.start ? plan.start.cmd : '', plan.provider)
   const deployment = describeDeployment(circumstances, plan.defaults)
   const variables = listVariables(deployment, circumstances)
@@ -74,6 +77,7 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
       ...(unseen ? [`With ${unseen.name}, affinity now binds every client from its first request.`] : []),
       ...advise(needs, application, deployment, circumstances),
     ],
+    exposures: listExposures(needs, application, deployment, circumstances),
   }
 }
 
@@ -81,12 +85,11 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
 export function adviseAhead(source: Source, lines: string, circumstances: Circumstances): readonly string[] {
   const application = openApplication(source, lines)
   const deployment = describeDeployment(circumstances, {})
-  return advise(
-    findNeeds(application, listVariables(deployment, circumstances)),
-    application,
-    deployment,
-    circumstances,
-  )
+  const needs = findNeeds(application, listVariables(deployment, circumstances))
+  return [
+    ...listExposures(needs, application, deployment, circumstances).map(({ text }) => text),
+    ...advise(needs, application, deployment, circumstances),
+  ]
 }
 
 function findNeeds(application: Application, variables: readonly string[]): readonly Need[] {
@@ -224,16 +227,29 @@ function advise(
 ): readonly string[] {
   const variables = listVariables(deployment, circumstances)
   const isSet = (name: string): boolean => variables.includes(name)
-  const commands = needs
-    .flatMap(({ secrets }) => secrets?.(application) ?? [])
+  return needs
+    .flatMap(need => need.advise?.(application, deployment, isSet) ?? [])
+    .map(note => note.replaceAll('<token>', () => quoteWord(circumstances.token)))
+}
+
+function listExposures(
+  needs: readonly Need[],
+  application: Application,
+  deployment: Deployment,
+  circumstances: Circumstances,
+): readonly Exposure[] {
+  const { token, secrets, skipChecks = [] } = circumstances
+  const { env } = deployment.keys
+  // Code such as `process.env.KEY || 'dev'` takes an empty variable for a missing one.
+  const isSet = (name: string): boolean => secrets.includes(name) || (isMap(env) && (env[name] ?? '') !== '')
+  const missingKeys = needs
+    .flatMap(need => need.secrets?.(application) ?? [])
     .filter(names => !names.some(isSet))
-    .map(([name]) => `\n  openssl rand -hex 32 | waiter secrets set <token> ${name} --create`)
-  return [
-    ...(commands.length === 0
-      ? []
-      : [
-          `The application reads a secret key that the token lacks. Set the one that its data needs, or else a random one:${commands.join('')}`,
-        ]),
-    ...needs.flatMap(need => need.advise?.(application, deployment, isSet) ?? []),
-  ].map(note => note.replaceAll('<token>', () => quoteWord(circumstances.token)))
+    .map(([name = '']) => ({
+      name,
+      text: `The application reads the secret key ${name}, which the token lacks. With a default from the code, visitors could forge logins. Set the key that its data needs, or else a random one:\n  openssl rand -hex 32 | waiter secrets set ${quoteWord(token)} ${name} --create`,
+    }))
+  return [...needs.flatMap(need => need.exposes?.(application, deployment, isSet) ?? []), ...missingKeys].filter(
+    ({ name }) => !skipChecks.includes(name),
+  )
 }

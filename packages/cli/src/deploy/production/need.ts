@@ -50,6 +50,14 @@ export interface Sessions {
   readonly beginsUnseen?: true
 }
 
+/** A finding that only the owner may live with. It stops a deployment that others can reach. */
+export interface Exposure {
+  /** How `skip-checks` calls it. */
+  readonly name: string
+  /** What is wrong, and what to write or run. */
+  readonly text: string
+}
+
 /** An entry of a table. It applies if all of its conditions hold. */
 export interface Need {
   /** How messages call it. The default is the package that has matched. */
@@ -69,6 +77,7 @@ export interface Need {
   readonly commonState?: string
   /** Returns the variables that must hold a random key. Of the names in an inner list, one is enough. */
   secrets?(application: Application): readonly (readonly string[])[]
+  exposes?(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): readonly Exposure[]
   /** Returns why the application must not be deployed, and what to change. */
   refuse?(application: Application): string
   /** Returns the lines that the user must write, if no default can help. */
