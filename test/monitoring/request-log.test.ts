@@ -24,7 +24,7 @@ t.test('every request has a line, and a killed router leaves whole lines', async
   t.equal(proxied.status, 200)
   t.match(await lineOf('proxied'), {
     path: '/some/path',
-    'query-string': 'q=1',
+    'query-string': 'REDACTED',
     'request-header-x-tenant': 'a"b',
     'request-type': 'waiter-proxy',
     status: 200,

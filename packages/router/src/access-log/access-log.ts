@@ -2,6 +2,7 @@ import type { Exchange, HeaderGetter, Refusal } from '@waiter/proxy'
 import { type Descriptor, sessionHeaderOf } from '@waiter/services'
 import type { OwnEnding, ProxiedEnding, RequestType, ResponseLogPart, ServiceLogPart } from './entries.ts'
 import { field, key, redact } from './fields.ts'
+import { HIDDEN_QUERY, hideApiQuery, hideInUrl } from './hide-query.ts'
 import { LineWriter, type Piece, ready } from './line-writer.ts'
 import { NOTHING, RepeatedFields } from './repeated-fields.ts'
 import { WallClock } from './wall-clock.ts'
@@ -125,7 +126,7 @@ export class AccessLog {
     const line = this.#line
     line.begin()
     line.raw(json)
-    line.wireField(KEY.location, location)
+    line.wireField(KEY.location, hideInUrl(location))
     for (const [name, headerKey] of this.#responseHeaders) line.wireField(headerKey, get(name))
     return { json: line.takePiece(), contentLength }
   }
@@ -205,7 +206,8 @@ export class AccessLog {
     line.raw(this.#repeated.clientOf(exchange))
     line.raw(this.#repeated.kindOf(exchange, type))
     line.wireField(KEY.path, head.path)
-    if (head.query !== null) line.wireField(KEY.query, head.query)
+    if (head.query !== null)
+      line.wireField(KEY.query, type === 'waiter-api' ? hideApiQuery(head.path, head.query) : HIDDEN_QUERY)
     if (!this.#isShort) this.#usualHeaders(exchange)
     for (const [name, headerKey] of this.#requestHeaders) line.wireField(headerKey, head.get(name))
   }
@@ -214,7 +216,7 @@ export class AccessLog {
     const line = this.#line
     line.wireField(KEY.userAgent, head.get('user-agent'))
     line.wireField(KEY.origin, head.get('origin'))
-    line.wireField(KEY.referer, head.get('referer'))
+    line.wireField(KEY.referer, hideInUrl(head.get('referer')))
     line.intField(KEY.cookieLength, head.get('cookie')?.length ?? -1)
     if (head.bodyKind !== 'none') {
       line.wireField(KEY.requestType, head.get('content-type'))

@@ -1,9 +1,8 @@
 /** Describes a request with the attributes of OpenTelemetry's conventions for HTTP spans. */
 import type { BackendProtocol, RequestHead } from '@waiter/proxy'
+import { HIDDEN_QUERY } from '../access-log/hide-query.ts'
 import type { SpanEnd } from './tracer.ts'
 
-/** The conventions require the query. Its names can be as secret as its values, so all of it is replaced. */
-const HIDDEN_QUERY = 'REDACTED'
 const DEFAULT_PORTS = { http: 80, https: 443 } as const
 
 export interface SpanRequest {

@@ -113,7 +113,7 @@ t.test('logs all known fields of a proxied request', async t => {
       'internal-protocol': 'HTTP/1.1',
       'request-header-count': 7,
       path: '/a/b',
-      'query-string': 'c=d&e="',
+      'query-string': 'REDACTED',
       'user-agent': 'curl/8 "x"\\',
       origin: 'https://example.com',
       referer: 'https://example.com/p',
@@ -201,6 +201,26 @@ t.test('logs the configured headers, but no credentials', async t => {
   for (const name of Object.keys(lines[0]!)) t.notMatch(name, /-header-(?:.*authorization|.*cookie)$/)
 })
 
+t.test('hides queries, except for the subject of a call to the API', async t => {
+  const { log, lines } = logOf()
+  const rows = [
+    ['waiter-proxy', '/reset?token=secret', 'REDACTED'],
+    ['websocket-upgrade', '/?secret', 'REDACTED'],
+    ['waiter-api', '/token-rollback?token=shop&to=2', 'token=shop&to=2'],
+    ['waiter-api', '/tokens?env.KEY=secret&token=shop', 'token=shop&REDACTED'],
+    ['waiter-api', '/oidc/v1/callback?code=secret&state=secret', 'REDACTED'],
+    ['waiter-api', '/waiter-consent/reset?token=secret', 'REDACTED'],
+  ] as const
+  for (const [type, path, query] of rows) {
+    log.own(exchangeOf({ path }).exchange, { cid: 'cid-1', type, status: 200 })
+    t.equal(lines.at(-1)?.['query-string'], query, path)
+  }
+  const { exchange } = exchangeOf({ headers: { referer: 'https://example.com/reset?token=secret' } })
+  const response = log.responsePart(name => (name === 'location' ? '/welcome#token=secret' : undefined), 1)
+  log.proxied(exchange, endingOf(log, { response }))
+  t.has(lines.at(-1), { referer: 'https://example.com/reset?REDACTED', 'response-location': '/welcome#REDACTED' })
+})
+
 t.test('omits the fields that the configuration or a service redacts', async t => {
   const { log, lines } = logOf({ omittedFields: ['remote-addr'] })
   const env = { WAITER_CONFIG_REDACTED_REQUEST_FIELDS: 'query-string, user-agent,,no-such' }
@@ -209,7 +229,7 @@ t.test('omits the fields that the configuration or a service redacts', async t =
   log.proxied(exchange, endingOf(log))
   t.match(lines[0], { path: '/p', status: 200 })
   for (const name of ['query-string', 'user-agent', 'remote-addr']) t.notOk(name in lines[0]!, name)
-  t.match(lines[1], { 'query-string': 'secret', 'user-agent': 'secret' })
+  t.match(lines[1], { 'query-string': 'REDACTED', 'user-agent': 'secret' })
   t.notOk('remote-addr' in lines[1]!)
 })
 
