@@ -1,6 +1,7 @@
 /** Logins at the certified `oidc-provider`. The router's configuration has only the issuer and the client. */
 import { generateKeyPairSync } from 'node:crypto'
 import t, { type Test } from 'tap'
+import { parse } from 'yaml'
 import { logInAt, startForLogins } from '../../packages/router/test/support/logins.ts'
 import { identityProvider } from '../../packages/server/src/config/identity-provider-schema.ts'
 import { toIdentityProvider } from '../../packages/server/src/config/to-identity-provider.ts'
@@ -19,9 +20,10 @@ const signedWith = (algorithm: string) => ({ idTokenSigningAlgValues: [algorithm
 
 interface Case extends Partial<ProviderSetUp> {
   readonly jwt?: object
+  readonly trustedDomain?: string
 }
 
-async function start(t: Test, { jwt, client, ...setUp }: Case) {
+async function start(t: Test, { jwt, trustedDomain, client, ...setUp }: Case) {
   const registration = { client_secret: SECRET, ...client }
   const claims = user('ada@example.com')
   const issuer = await startCertifiedProvider(t, { keys: [RSA], claims, ...setUp, client: registration })
@@ -32,7 +34,7 @@ async function start(t: Test, { jwt, client, ...setUp }: Case) {
     'oidc-client-secret': registration.client_secret,
     ...jwt,
   })
-  const { router, logged } = await startForLogins(t, toIdentityProvider(config))
+  const { router, logged } = await startForLogins(t, toIdentityProvider(config, trustedDomain))
   return { logged, logIn: (visit = visitLoginPage) => logInAt(router, visit) }
 }
 
@@ -129,4 +131,18 @@ t.test('the default subject-regex takes valid addresses, but none that would nam
     claims.email = email
     t.equal((await logIn()).user, name, email)
   }
+})
+
+t.test('a guest can log in only after the operator has added the line that the refusal names', async t => {
+  const claims = user('ada@Example.com')
+  const setUp = { claims, trustedDomain: 'example.com' }
+  const { logIn } = await start(t, setUp)
+  t.equal((await logIn()).principal, claims.email)
+  for (const email of ['ada@example.com.other.example', 'ada@sub.example.com', "o'neil@other.example"]) {
+    claims.email = email
+    t.has(await logIn(), { status: 401, principal: undefined }, email)
+  }
+  const [, line = ''] = /add "(.*)" under/.exec((await logIn()).reason ?? '') ?? []
+  const withGuests = await start(t, { ...setUp, jwt: parse(line) })
+  t.equal((await withGuests.logIn()).principal, claims.email)
 })

@@ -88,7 +88,23 @@ t.test('an upgrade asks for the domain unless users have none', t => {
     ['a new host behind a proxy', { login: PROXY }, []],
     ['a provider of addresses, even on a new host', { login: PROVIDER }, choices('YOUR-DOMAIN')],
     ['a provider of plain names', { login: { ...PROVIDER, jwt: { ...PROVIDER.jwt, 'subject-regex': '[a-z]+' } } }, []],
-    ['the answer', { login: { ...PROVIDER, 'trusted-domain': 'example.com' }, past: [ada, guest] }, []],
+    ['the answer', { login: { ...PROVIDER, 'trusted-domain': 'example.com' }, past: [ada] }, []],
+  ])
+})
+
+t.test('an upgrade asks about guests unless the log shows that there are none', t => {
+  const admit = (domains: string) => `subject-regex: ([a-zA-Z0-9._+'-]+)@(${domains})`
+  const choices = (guests: string, own = 'example[.]com') => [admit(own), admit(`${own}|${guests}`)]
+  const login = { ...PROVIDER, 'trusted-domain': 'example.com' }
+  const [ada, guest] = [{ principal: 'ada@Example.com' }, { principal: 'bob@other.example' }]
+  return check(t, [
+    ['a guest', { login, past: [ada, guest] }, choices('other[.]example', 'example[.]com|Example[.]com')],
+    ['no log', { login, past: [] }, choices('THEIR-DOMAIN')],
+    ['no guest', { login, past: [ada] }, []],
+    ['a guest with a key', { login: { ...login, ...withKeys(guest.principal) }, past: [ada, guest] }, []],
+    ['a new host', { login }, []],
+    ['no trusted domain', { login: { ...login, 'trusted-domain': 'none' }, past: [guest] }, []],
+    ['the answer', { login: { ...login, jwt: { ...login.jwt, 'subject-regex': '.+@.+' } }, past: [guest] }, []],
   ])
 })
 

@@ -38,6 +38,7 @@ export {
   preflightHeaders,
   ruleFor,
 } from './access/cors.ts'
+export { patternOfDomains } from './access/domain-pattern.ts'
 export { mayOperate } from './access/editor-access.ts'
 export { createSimpleEntitlements, createUserNames, domainOf, type Entitlements } from './access/entitlements.ts'
 export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
@@ -161,7 +162,6 @@ export { chooseDeployedDefaults, IMAGE_SERVER_DEFAULTS } from './description/dep
 export { DEPLOYMENT_MESSAGES, suggestGraceSecs } from './description/deployment-messages.ts'
 export {
   computeEffectiveDescription,
-  inferMetricGroup,
   mergeDefaults,
   RELEASE_LINE_FILES,
   type ServiceOverrides,

@@ -46,10 +46,13 @@ t.test('the chart asks for the decisions that a pod cannot ask for', { skip }, a
   const login = (keys: object) => ({ config: { 'authenticator-config': keys } })
   const serviceMonitor = { enabled: true }
   const users = [{ name: 'ada@example.com', sha256: DIGEST }]
+  const jwt = { issuer: 'https://login.example.com' }
   const rows: [values: object, refusal: RegExp][] = [
     [{ serviceMonitor }, /serviceMonitor\.apiKeySecret.*public-metrics=true/],
     [{ serviceMonitor, ...login({ 'public-metrics': true }) }, /^$/],
     [{ users }, /trusted-domain=/],
+    [login({ 'trusted-domain': 'example.com', jwt }), /subject-regex: .*@\(example\[\.\]com\)/],
+    [login({ 'trusted-domain': 'example.com', jwt: { ...jwt, 'subject-regex': '.+' } }), /^$/],
     [login({ kind: 'trusted-header' }), /trusted-domain=/],
     [{ users, ...login({ kind: 'trusted-header', 'trusted-domain': 'none' }) }, /^$/],
   ]

@@ -10,3 +10,7 @@
 {{- if and $hasDomains (not (get $login "trusted-domain")) }}
 {{- fail "Waiter must know the domain of your users, because ada@example.com and ada@other.example are two people: --set config.authenticator-config.trusted-domain=YOUR-DOMAIN. If names have no domain, or all should keep it, set the value none." }}
 {{- end }}
+{{- $domain := get $login "trusted-domain" }}
+{{- if and .Release.IsUpgrade (hasKey $login "jwt") (ne $domain "none") (not (dig "jwt" "subject-regex" "" $login)) }}
+{{- fail (printf "By default, only the users of %s may log in at the identity provider, and the chart cannot see whether you have others. Say who may: add \"subject-regex: ([a-zA-Z0-9._+'-]+)@(%s)\" under config.authenticator-config.jwt, with |THEIR-DOMAIN before the last parenthesis for each domain of guests." $domain (replace "." "[.]" $domain)) }}
+{{- end }}

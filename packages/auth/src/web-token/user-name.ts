@@ -1,4 +1,4 @@
-import { compilePattern, type Pattern } from '@waiter/services'
+import { compilePattern, domainOf, type Pattern, patternOfDomains } from '@waiter/services'
 
 /** A user's claims, from a token or from the UserInfo endpoint. */
 export type Claims = Readonly<Record<string, unknown>>
@@ -12,6 +12,8 @@ export interface UserNameRules {
    * A user name that matches this pattern is preferred, even if it comes from a claim that is later in `subjectKeys`.
    */
   readonly preferredSubjectPattern?: string | undefined
+  /** If this is given, the users of all other domains are refused. */
+  readonly onlyDomain?: string | undefined
   /** Accept an `email` that the provider has not verified. */
   readonly isUnverifiedEmailTaken: boolean
 }
@@ -59,14 +61,21 @@ function createUserNaming(rules: UserNameRules, pattern: Pattern): UserNaming {
   return claims => {
     const readings = rules.subjectKeys.map(key => readClaim(claims, key))
     const problems = readings.flatMap(reading => (reading.kind === 'unnamed' ? [reading] : []))
-    return (
-      readings.find(({ kind }) => kind === 'named') ??
-      unnamed(
-        problems.map(({ reason }) => reason).join(', and '),
-        problems.some(({ isIncomplete }) => isIncomplete),
-      )
+    const named = readings.find(reading => reading.kind === 'named')
+    if (named !== undefined) return refuseGuest(named.principal, rules) ?? named
+    return unnamed(
+      problems.map(({ reason }) => reason).join(', and '),
+      problems.some(({ isIncomplete }) => isIncomplete),
     )
   }
+}
+
+function refuseGuest(principal: string, { onlyDomain }: UserNameRules): UserName | undefined {
+  if (onlyDomain === undefined || domainOf(principal) === onlyDomain.toLowerCase()) return undefined
+  const domain = principal.slice(principal.indexOf('@') + 1)
+  const line = `subject-regex: ${patternOfDomains([onlyDomain, domain])}`
+  const advice = `To let the users of ${domain} log in and run commands, add "${line}" under authenticator-config.jwt`
+  return unnamed(`only the users of ${onlyDomain} may log in. ${advice}`, false)
 }
 
 function unnamed(reason: string, isIncomplete: boolean): UserName {

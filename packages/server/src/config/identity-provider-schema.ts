@@ -75,7 +75,9 @@ export const identityProvider = z
       .min(1)
       .max(1_024)
       .default(DEFAULT_SUBJECT_PATTERN)
-      .describe('Pattern that must match the whole name. The default matches e-mail addresses without `/`.'),
+      .describe(
+        'Pattern that must match the whole name. With the default, only e-mail addresses of `trusted-domain` log in.',
+      ),
     'max-expiry-duration-ms': positive(
       MS_PER_DAY,
       'Bearer tokens that are valid for longer than this are refused. A `strict` login ends after this at the latest.',

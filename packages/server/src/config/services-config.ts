@@ -215,7 +215,7 @@ export function toAuthentication(settings: Settings, clusterSecrets: readonly st
   return {
     authenticator: toAuthenticator(settings),
     oneUser: oneUserOf(settings),
-    identityProvider: config.jwt && toIdentityProvider(config.jwt),
+    identityProvider: config.jwt && toIdentityProvider(config.jwt, trustedDomainOf(settings)),
     secrets: clusterSecrets,
     clusterName: settings['cluster-config'].name,
     cookie: { maxAgeSecs: config.cookie['max-age-secs'], sameSite: config.cookie['same-site'] },

@@ -14,8 +14,13 @@ const MS_PER_S = 1_000
  */
 const PLAIN_ADDRESS = '[a-zA-Z0-9._-]+@[a-zA-Z0-9.-]+'
 
+/** Returns the only domain whose users the provider may log in. A `subject-regex` of the operator decides that by itself. */
+export function onlyDomainOf(config: IdentityProviderConfig, trustedDomain: string | undefined): string | undefined {
+  return config['subject-regex'] === DEFAULT_SUBJECT_PATTERN ? trustedDomain : undefined
+}
+
 /** Converts the identity provider's configuration to the router's settings. */
-export function toIdentityProvider(config: IdentityProviderConfig): IdentityProviderSettings {
+export function toIdentityProvider(config: IdentityProviderConfig, trustedDomain?: string): IdentityProviderSettings {
   const issuers = typeof config.issuer === 'string' ? [config.issuer] : config.issuer
   return {
     endpoints: {
@@ -35,6 +40,7 @@ export function toIdentityProvider(config: IdentityProviderConfig): IdentityProv
     subjectKeys: config['subject-key'] === undefined ? ['sub', 'email'] : [config['subject-key']],
     subjectPattern: config['subject-regex'],
     preferredSubjectPattern: config['subject-regex'] === DEFAULT_SUBJECT_PATTERN ? PLAIN_ADDRESS : undefined,
+    onlyDomain: onlyDomainOf(config, trustedDomain),
     isUnverifiedEmailTaken: config['allow-unverified-email?'],
     expiryMsMax: config['max-expiry-duration-ms'],
     clockSkewMs: config['clock-skew-secs'] * MS_PER_S,

@@ -5,6 +5,7 @@
 import { hasLogins } from '../config/login-defaults.ts'
 import type { Settings } from '../config/schema.ts'
 import { type Guard, lineToAdd } from './decision.ts'
+import { GUESTS } from './guests.ts'
 import { findOpenAccess } from './open-access.ts'
 import { guardPublicAddress } from './public-address.ts'
 import { TRUSTED_DOMAIN } from './trusted-domain.ts'
@@ -74,6 +75,7 @@ export const GUARDS: readonly Guard[] = [
   REMOTE_ACCESS,
   guardPublicAddress(),
   TRUSTED_DOMAIN,
+  GUESTS,
   PUBLIC_METRICS,
   ALLOW_COMMANDS,
   SEPARATE_OWNERS,

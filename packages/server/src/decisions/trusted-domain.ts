@@ -1,8 +1,9 @@
 import { domainOf } from '@waiter/services'
+import { DEFAULT_SUBJECT_PATTERN } from '../config/identity-provider-defaults.ts'
 import { hasLogins } from '../config/login-defaults.ts'
 import { type Guard, type Installation, lineToAdd } from './decision.ts'
 
-const DOMAINS_SHOWN_MAX = 5
+export const DOMAINS_SHOWN_MAX = 5
 
 /**
  * Without `trusted-domain`, a user's name keeps its domain. Releases before 0.7.0 dropped every domain, so their tokens
@@ -21,21 +22,25 @@ export const TRUSTED_DOMAIN: Guard = {
     const domains = [...new Set(users.flatMap(user => domainOf(user) ?? []))].slice(0, DOMAINS_SHOWN_MAX)
     if (!hasAddresses && isTelling && domains.length === 0) return undefined
     const seen = domains.length === 0 ? '' : ` This host has users of ${domains.join(', ')}.`
+    const [guests, everybody] =
+      jwt?.['subject-regex'] === DEFAULT_SUBJECT_PATTERN
+        ? ['. By default they cannot log in at the provider', '. Every account at the provider can then log in']
+        : ['', '']
     return {
       problem:
         'Waiter must know the domain of your users, because ada@example.com and ada@other.example are two people, ' +
         `and only one of them can own the tokens of ada.${seen}`,
       choices: [
         `name your domain: ${lineToAdd(this.key, domains.length === 1 ? domains[0]! : 'YOUR-DOMAIN')}. Users of ` +
-          'other domains keep their whole name, so give their tokens that name (docs/reference/permissions.md)',
-        `if names have no domain, or all should keep it: ${lineToAdd(this.key, 'none')}`,
+          `other domains keep their whole name, so give their tokens that name (docs/reference/permissions.md)${guests}`,
+        `if names have no domain, or all should keep it: ${lineToAdd(this.key, 'none')}${everybody}`,
       ],
     }
   },
 }
 
 /** Lists the users whom this host knows. `isTelling` is false if it knows none of those whom a proxy or provider names. */
-async function findUsers(installation: Installation): Promise<{ users: readonly string[]; isTelling: boolean }> {
+export async function findUsers(installation: Installation): Promise<{ users: readonly string[]; isTelling: boolean }> {
   const { kind, jwt } = installation.settings['authenticator-config']
   const withKeys = await installation.listKeyUsers()
   if (kind === 'api-keys' && jwt === undefined) return { users: withKeys, isTelling: true }
