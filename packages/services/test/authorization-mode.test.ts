@@ -81,6 +81,7 @@ t.test('V1 a token from 0.1.0 keeps Waiter’s credentials after any write', asy
     latest,
     to: undefined,
     rollout: undefined,
+    config,
     viewer: { requester: latest.owner, entitlements: createSimpleEntitlements() },
   })
   if (!plan.ok) throw new Error(plan.error.message)

@@ -2,16 +2,16 @@ import { createPrng } from '@waiter/base'
 import t from 'tap'
 import { createSimpleEntitlements } from '../src/access/entitlements.ts'
 import { createServicesConfig } from '../src/config.ts'
+import { HostClaims } from '../src/hosts/host-claims.ts'
+import { matchRoute } from '../src/hosts/host-routes.ts'
+import { tokenUrls } from '../src/hosts/token-urls.ts'
+import { checkHosts, formatHostEntry, HOSTS_MAX, parseHostEntry } from '../src/keys/checks/host-entry.ts'
+import type { TokenRecord } from '../src/model/token.ts'
+import { findHostToken } from '../src/tokens/host-token.ts'
+import { tokenEtag } from '../src/tokens/token-etag.ts'
+import { validateServicesConfig } from '../src/validate-config.ts'
 import { hostKey } from '../src/values/host-names.ts'
 import { planRollback } from '../src/versions/token-versions.ts'
-import { HostClaims } from '../src/hosts/host-claims.ts'
-import { checkHosts, formatHostEntry, HOSTS_MAX, parseHostEntry } from '../src/keys/checks/host-entry.ts'
-import { matchRoute } from '../src/hosts/host-routes.ts'
-import { findHostToken } from '../src/tokens/host-token.ts'
-import type { TokenRecord } from '../src/model/token.ts'
-import { tokenEtag } from '../src/tokens/token-etag.ts'
-import { tokenUrls } from '../src/hosts/token-urls.ts'
-import { validateServicesConfig } from '../src/validate-config.ts'
 import { post, root } from './fixtures.ts'
 
 const config = createServicesConfig({ waiterHostnames: ['localhost', 'waiter.example.com'], machineHostname: 'web1' })
@@ -219,6 +219,7 @@ t.test('a rollback keeps the current hosts', async t => {
     rollout: undefined,
     to: undefined,
     viewer,
+    config,
   })
   t.match(body, { value: { version: '1', hosts: ['new.com'] } })
 })

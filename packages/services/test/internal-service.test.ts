@@ -32,7 +32,7 @@ t.test('going back never makes a service public', async t => {
   const viewer = { requester: 'alice', entitlements: createSimpleEntitlements() }
   const rollBack = (...writes: object[]) => {
     const latest = writes.reduce((previous, write) => record({ ...write, previous }), {}) as ReturnType<typeof record>
-    const plan = planRollback({ token: 'db', latest, rollout: undefined, to: undefined, viewer })
+    const plan = planRollback({ token: 'db', latest, rollout: undefined, to: undefined, viewer, config })
     return plan.ok ? [plan.value['version'], plan.value['internal']] : plan.error.message
   }
   const second = { ...complete, version: 'v2' }

@@ -349,8 +349,8 @@ t.test('RO1 RO4 RO9 a good version can serve after any writes, whatever the leng
 t.test('RO20 a rollback skips the versions that have failed to start and have never served', async t => {
   const viewer = { requester: 'alice', entitlements: createSimpleEntitlements() }
   const notStarting = (story: Story) => story.step({ kind: 'not-starting', etag: tokenEtag(story.token!) })
-  const targetOf = ({ token, record }: Story, to?: string) => {
-    const plan = planRollback({ token: 'app', latest: token!, rollout: record, to, viewer })
+  const targetOf = ({ token, record, config }: Story, to?: string) => {
+    const plan = planRollback({ token: 'app', latest: token!, rollout: record, to, viewer, config })
     return plan.ok ? plan.value['version'] : plan.error.status
   }
   const failed = notStarting(good().write('2')).write('3').serves().pass(PROBATION_MS).step()
@@ -373,6 +373,16 @@ function findRolledBack(writes: readonly (string | readonly [string, JsonObject]
 t.test('RB1 a write that returns to an earlier description leaves the writes since then', async t => {
   t.strictSame(findRolledBack(['1', '2', '1']), [1])
   t.strictSame(findRolledBack(['0', '1', '2', '3', '1']), [2, 3])
+  const [open, closed] = [{ 'permitted-user': '*' }, { 'permitted-user': 'bob' }]
+  t.strictSame(
+    findRolledBack([
+      ['1', open],
+      ['2', closed],
+      ['1', closed],
+    ]),
+    [1],
+    'with the present access',
+  )
   t.strictSame(findRolledBack(['1', '2', '1', '2']), [0, 1, 2], 'the newest write of a version decides')
   const steps = [10, 20, 30, 40, 50, 60, 70].map(percent => ['2', split(percent)] as const)
   t.strictSame(findRolledBack(['1', ...steps, '1']), [1, 2, 3, 4, 5, 6, 7], 'the fallback has left the history')

@@ -129,6 +129,7 @@ export class Deployments {
       to,
       viewer: { requester, entitlements: this.#parts.options.entitlements },
       rollout,
+      config: this.#parts.options.services,
     })
     if (!body.ok) throw tokenFailure(body.error)
     await requireUsableRelease(this.#parts, this.#call, body.value)

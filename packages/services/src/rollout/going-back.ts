@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
+import { admitsMore } from '../access/keep-access.ts'
 import { wouldPublish } from '../access/would-publish.ts'
 import type { ServicesConfig } from '../config.ts'
-import { profileParameters } from '../description/effective-description.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import type { PreviousToken } from '../model/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
@@ -25,15 +25,5 @@ export function allowsWithdrawal(write: PreviousToken, config: ServicesConfig): 
 
 /** Returns true if going back would admit somebody whom the later write excludes, or publish a guarded version. */
 export function barsWayBack(earlier: PreviousToken, later: PreviousToken, config: ServicesConfig): boolean {
-  if (wouldPublish(earlier, later, config)) return true
-  const [before, after] = [accessOf(earlier, config), accessOf(later, config)]
-  return (before.isAnonymous && !after.isAnonymous) || (after.user !== '*' && after.user !== before.user)
-}
-
-function accessOf(write: PreviousToken, config: ServicesConfig): { isAnonymous: boolean; user: string } {
-  const merged = { ...profileParameters(write.profile, config), ...write }
-  return {
-    isAnonymous: merged.authentication === 'disabled',
-    user: merged['permitted-user'] ?? merged['run-as-user'] ?? '*',
-  }
+  return wouldPublish(earlier, later, config) || admitsMore(earlier, later, config)
 }

@@ -1,6 +1,6 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import { previousOf, type PreviousToken, type TokenRecord, writesOf } from '../model/token.ts'
+import { type PreviousToken, previousOf, type TokenRecord, writesOf } from '../model/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { pickEditable, truncateHistory } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
@@ -163,7 +163,7 @@ function applyWrite(record: RolloutRecord, write: PreviousToken, key: string, co
   // A version takes over anew when its share of the requests changes, and when it is retried.
   const goesOn = isSame && !usesFallback(record) && !splitsTraffic(write)
   const takeover = goesOn ? record.takeover : undefined
-  const left = isSame ? [] : findLeftWrites(record, write)
+  const left = isSame ? [] : findLeftWrites(record, write, config)
   const rolledBack = [...new Set([...left, ...(record.rolledBack ?? [])])].slice(0, IDS_MAX)
   return { ...record, latest, parentEtag, takeover, fallback, withdrawn, ...(left.length > 0 && { rolledBack }) }
 }

@@ -1,3 +1,5 @@
+import { keepAccess } from '../access/keep-access.ts'
+import type { ServicesConfig } from '../config.ts'
 import { type PreviousToken, type SourceToken, writesOf } from '../model/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { carryKeptPaths } from '../versions/carry-kept-paths.ts'
@@ -9,10 +11,16 @@ import { type FindRollout, keyWithoutSecrets, type RolloutRecord, usesFallback }
  *
  * @param record the record before the write
  */
-export function findLeftWrites({ latest, fallback }: RolloutRecord, write: PreviousToken): readonly string[] {
+export function findLeftWrites(
+  { latest, fallback }: RolloutRecord,
+  write: PreviousToken,
+  config: ServicesConfig,
+): readonly string[] {
   const key = keyWithoutSecrets(write)
   const isRestored = (one: PreviousToken): boolean =>
-    [one, carryKeptPaths(one, latest.token)].some(form => keyWithoutSecrets(form) === key)
+    [one, keepAccess(carryKeptPaths(one, latest.token), latest.token, config)].some(
+      form => keyWithoutSecrets(form) === key,
+    )
   if (isRestored(latest.token) || isOfFirstSecret(write, latest.token)) return []
   const earlier = writesOf(write).slice(1)
   const restored = earlier.findIndex(isRestored)

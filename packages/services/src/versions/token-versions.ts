@@ -1,5 +1,7 @@
 import { err, ok, quoteWord, type Result, type ServiceId } from '@waiter/base'
+import { keepAccess } from '../access/keep-access.ts'
 import { mayReadVersion, type TokenViewer } from '../access/version-access.ts'
+import type { ServicesConfig } from '../config.ts'
 import { type PreviousToken, type TokenError, type TokenRecord, writesOf } from '../model/token.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
@@ -100,6 +102,7 @@ export interface RollbackInput {
   /** The rollback target: a `version` parameter or a prefix of an etag. */
   readonly to: string | undefined
   readonly viewer: TokenViewer
+  readonly config: ServicesConfig
 }
 
 /**
@@ -112,7 +115,8 @@ const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'hosts', 'mai
  * Returns the token body to write for a rollback. The default target is the newest write that describes a different
  * service, was not withdrawn as a bad version, and has not failed to start.
  */
-export function planRollback({ token, latest, rollout, to, viewer }: RollbackInput): Result<JsonObject, TokenError> {
+export function planRollback(input: RollbackInput): Result<JsonObject, TokenError> {
+  const { token, latest, rollout, to, viewer, config } = input
   const writes = writesOf(latest)
   const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn ?? []).map(({ write }) => write)]
   // Do not roll back to a former owner's version, because its variables may be that user's secrets. A change of owner
@@ -120,14 +124,14 @@ export function planRollback({ token, latest, rollout, to, viewer }: RollbackInp
   const mayRestore = (record: PreviousToken): boolean =>
     record.owner === latest.owner && mayReadVersion(latest, writes.includes(record) ? record : latest, viewer)
   const earlier = withRecorded(writes, recorded).slice(1).filter(mayRestore)
-  const target = to === undefined ? findLastGood(latest, earlier, rollout) : findNamed(earlier, to)
+  const target = to === undefined ? findLastGood(earlier, input) : findNamed(earlier, to)
   if (target === undefined) {
     const what = to === undefined ? 'to go back to' : JSON.stringify(to)
     return err(
       tokenError(409, `${token} has no earlier version ${what}. See: waiter history ${quoteWord(token)}`, { token }),
     )
   }
-  return ok({ ...restore(target, latest, KEPT_KEYS), ...keepInternal(latest) })
+  return ok(restore(keepAccess(target, latest, config), latest, KEPT_KEYS))
 }
 
 /** Returns the token body that makes a tagged version the latest one. It has run with the present access, which stays. */
@@ -145,15 +149,9 @@ function restore(target: PreviousToken, latest: TokenRecord, keptKeys: ReadonlyS
   return { ...(latest['own-paths'] === true && { 'own-paths': true }), ...Object.fromEntries([...restored, ...kept]) }
 }
 
-/** A rollback never makes a service public. */
-function keepInternal({ internal }: PreviousToken): { readonly internal?: true } {
-  return internal === true ? { internal } : {}
-}
-
 function findLastGood(
-  latest: TokenRecord,
   earlier: readonly PreviousToken[],
-  rollout: RolloutRecord | undefined,
+  { latest, rollout, config }: RollbackInput,
 ): PreviousToken | undefined {
   // A rollback keeps the secrets, so versions that differ only in having them count as the same.
   const withdrawn = (rollout?.withdrawn ?? []).map(({ key, write }) => (write ? keyWithoutSecrets(write) : key))
@@ -165,7 +163,7 @@ function findLastGood(
   const isUnwanted = (record: PreviousToken): boolean =>
     unwanted.has(descriptionKey(record)) || unwanted.has(keyWithoutSecrets(record))
   return versions.find(
-    record => !isUnwanted(record) && !isUnwanted({ ...carryKeptPaths(record, latest), ...keepInternal(latest) }),
+    record => !isUnwanted(record) && !isUnwanted(keepAccess(carryKeptPaths(record, latest), latest, config)),
   )
 }
 
