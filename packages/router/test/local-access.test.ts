@@ -78,6 +78,38 @@ t.test('without logins, the clients of a proxy use services, and manage nothing'
   t.ok(isAdmitted(await visit(ON_THE_FLY)), 'this machine may describe a service')
 })
 
+t.test("a proxy that passes on one site's name publishes no other token", async t => {
+  const { visit } = await start(t, false)
+  for (const headers of [{ host: SHOP }, { host: `${SHOP}.localhost`, ...FORWARDED }]) {
+    t.match(await visit({ ...headers, 'x-waiter-token': 'blog' }), REFUSED)
+    t.ok(isAdmitted(await visit({ ...headers, 'x-waiter-token': SHOP })), 'the header may repeat the token')
+  }
+  t.match(await visit({ host: 'nothing.internal', 'x-waiter-token': 'blog' }), REFUSED)
+  t.ok(isAdmitted(await visit({ host: 'blog', 'x-waiter-token': SHOP })), 'this machine may name any token')
+})
+
+t.test('the clients of a proxy reach only the versions that have an open tag', async t => {
+  const { router, visit } = await start(t, false)
+  const setOpen = async (open: boolean) => {
+    const call = { method: 'PUT', path: '/token-tags?token=blog&tag=next', body: JSON.stringify({ open }) }
+    t.equal((await router.call(call)).status, 200)
+  }
+  const addresses = [
+    { host: 'blog---next' },
+    { host: 'blog', 'x-waiter-token': 'blog---next' },
+    { host: 'blog', 'x-waiter-version': 'next' },
+    { 'x-waiter-token': 'blog---next' },
+  ]
+  await setOpen(false)
+  t.match(await router.call({ path: '/', headers: { ...addresses[0], ...FORWARDED } }), REFUSED, 'without any header')
+  for (const address of addresses) {
+    t.match(await visit({ ...address, ...FORWARDED }), REFUSED)
+    t.ok(isAdmitted(await visit(address)), 'this machine may')
+  }
+  await setOpen(true)
+  for (const address of addresses) t.ok(isAdmitted(await visit({ ...address, ...FORWARDED })))
+})
+
 t.test('the same holds for WebSockets and HTTP/2', async t => {
   const { router, visit } = await start(t, false)
   const upgrade = {
@@ -106,4 +138,5 @@ t.test('allow-remote-access lets them manage Waiter', async t => {
   const { write, visit } = await start(t, true)
   t.equal((await write('theirs', { ...FORWARDED, host: 'waiter.example.com' })).status, 200)
   t.ok(isAdmitted(await visit({ ...FORWARDED, ...ON_THE_FLY })))
+  t.ok(isAdmitted(await visit({ host: SHOP, 'x-waiter-token': 'blog' })))
 })

@@ -172,7 +172,10 @@ export class AdmissionGates {
     const page = origin === undefined ? this.#admitWithoutOrigin(request) : this.#admitPage(request, origin)
     if ('status' in page) return refuse(page, identity)
     let answerHeaders = page.answerHeaders.length === 0 ? cookies : [...cookies, ...page.answerHeaders]
-    const misplaced = headers && foreignPages.refuseHeaders(exchange, headers, discoveryOf(selection))
+    const discovery = discoveryOf(selection)
+    const misplaced = headers
+      ? foreignPages.refuseHeaders(exchange, headers, discovery)
+      : foreignPages.refuseClosedVersion(exchange, discovery)
     if (misplaced !== undefined) return refuse(misplaced, identity)
     let resolution = selection.resolveFor(identity ?? NOBODY, exchange.head)
     if (!resolution.ok && resolution.error.kind === 'consent-required' && consent && identity) {

@@ -46,6 +46,22 @@ const PAGE_OF_A_TOKEN: RequestError = {
 
 const REFUSALS = { allowed: undefined, 'page-of-a-token': PAGE_OF_A_TOKEN, 'foreign-name': FOREIGN_HOST } as const
 
+/** Something that only this machine may do without logins, and what to do instead. */
+interface LocalRight {
+  readonly act: string
+  readonly advice: string
+}
+
+const MANAGING: LocalRight = { act: 'manage Waiter', advice: 'Call Waiter directly at localhost' }
+const OTHER_TOKEN: LocalRight = {
+  act: "name another token than the host's own in x-waiter-token",
+  advice: 'Send a host name of that token in Host',
+}
+const CLOSED_VERSION: LocalRight = {
+  act: 'call a version that has no open tag',
+  advice: 'Open a tag with `waiter tag open`, call the version directly at localhost',
+}
+
 /** The values of `sec-fetch-site` that mark a cross-origin browser request. */
 const FOREIGN_SITES: ReadonlySet<string> = new Set(['cross-site', 'same-site'])
 /** Matches IPv4 and IPv6 addresses. Unlike host names, they are not vulnerable to DNS rebinding. */
@@ -130,7 +146,9 @@ export class ForeignPages {
     discovery: Discovery | undefined,
     isIdOnly = false,
   ): RequestError | undefined {
-    const remote = this.#isManaging(headers, discovery) ? this.refuseRemote(exchange) : undefined
+    const remote = this.#isManaging(headers, discovery)
+      ? this.refuseRemote(exchange)
+      : (this.#refuseOtherToken(exchange, headers, discovery) ?? this.refuseClosedVersion(exchange, discovery))
     if (remote !== undefined || this.#isOwnHost(exchange)) return remote
     if (this.describes(headers, discovery)) return this.#judge(exchange, isIdOnly ? 'service' : 'description')
     if (!headers.has('token')) return undefined
@@ -138,15 +156,34 @@ export class ForeignPages {
   }
 
   /** Returns an error if only this machine may manage Waiter, and the request may come from another one. */
-  refuseRemote({ head }: Exchange): RequestError | undefined {
+  refuseRemote({ head }: Exchange, { act, advice }: LocalRight = MANAGING): RequestError | undefined {
     const { isLocalOnly, isWaiterHost } = this.#options
     const sign = isLocalOnly ? findSignOfProxy(head, isWaiterHost) : undefined
     if (sign === undefined) return undefined
     return {
       status: 403,
-      message: `Without logins, only this machine may manage Waiter, and the header ${sign} shows that this request may come from another one. Call Waiter directly at localhost, or have users log in (docs/operations/security.md). To let everybody who reaches this address run commands, add "allow-remote-access: true" under authenticator-config.one-user`,
+      message: `Without logins, only this machine may ${act}, and the header ${sign} shows that this request may come from another one. ${advice}, or have users log in (docs/operations/security.md). To let everybody who reaches this address run commands, add "allow-remote-access: true" under authenticator-config.one-user`,
       errorClass: 'waiter.ServiceForbidden',
     }
+  }
+
+  /** Without logins, a request from another machine counts as the one user's, but it must not reach closed versions. */
+  refuseClosedVersion(exchange: Exchange, discovery: Discovery | undefined): RequestError | undefined {
+    const version = discovery?.version?.found
+    return version === undefined || isOpenVersion(version) ? undefined : this.refuseRemote(exchange, CLOSED_VERSION)
+  }
+
+  /**
+   * A proxy that passes on the name of one site publishes only that site. Under Waiter's own names, a request has no
+   * other way to choose a token than the header.
+   */
+  #refuseOtherToken(
+    exchange: Exchange,
+    headers: WaiterHeaders,
+    discovery: Discovery | undefined,
+  ): RequestError | undefined {
+    if (!this.#options.isLocalOnly || !headers.has('token') || this.#isOwnHost(exchange)) return undefined
+    return this.#isHostOf(exchange, discovery?.records[0]?.token) ? undefined : this.refuseRemote(exchange, OTHER_TOKEN)
   }
 
   /** Returns true if the headers ask for more than the service of one token. */
