@@ -69,7 +69,7 @@ function ignoreOwnFiles(keep: readonly string[] = []): { readonly keep?: readonl
 const OTHER_METRIC_GROUP = 'other'
 
 /** Returns the group of the first mapping whose pattern matches the whole name, or `other` if none does. */
-export function inferMetricGroup(name: string | undefined, config: ServicesConfig): string {
+function inferMetricGroup(name: string | undefined, config: ServicesConfig): string {
   if (name === undefined) return OTHER_METRIC_GROUP
   for (const mapping of config.metricGroupMappings) {
     const pattern = compilePattern(mapping.pattern)
