@@ -106,6 +106,7 @@ t.test('idle-timeout-mins keeps the last instance, unless its owner has chosen a
   const timed = { 'auto-tune': true, 'idle-timeout-mins': 60 }
   for (const [said, scalesToZero] of [
     [timed, false],
+    [{ ...timed, 'auto-tune': false }, false],
     [{ ...timed, 'min-instances': 0 }, true],
     [{ ...timed, 'scaling-policy': 'adaptive' }, true],
     [{ 'auto-tune': true }, true],

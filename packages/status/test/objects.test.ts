@@ -328,7 +328,7 @@ t.test('an object gets the defaults of waiter deploy, unless its spec or the ope
     [{}, 'true,250,'],
     [{ affinity: 'cookie' }, 'true,250,'],
     [{ 'concurrency-level': 1 }, 'true,1,'],
-    [{ 'idle-timeout-mins': 5 }, 'true,250,adaptive'],
+    [{ 'idle-timeout-mins': 5 }, 'true,250,'],
     [{ 'auto-tune': false }, 'false,80,adaptive'],
     [{ 'scaling-policy': 'kpa' }, ',80,kpa'],
     [{}, 'true,8,', operator({ 'concurrency-level': 8 })],

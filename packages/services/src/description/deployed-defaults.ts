@@ -1,7 +1,7 @@
 // The defaults of a service that `waiter deploy` or a Kubernetes object describes. They are written into its token, so
 // that every release runs the same service. A token from the API has the original's defaults instead.
 import type { JsonObject } from '../values/json.ts'
-import { hasWaiterSetting, TUNED_LEVEL } from './scaling-choice.ts'
+import { TUNED_LEVEL } from './scaling-choice.ts'
 
 /** The defaults of an image, of whose server nothing is known. The level applies without `auto-tune`. */
 export const IMAGE_SERVER_DEFAULTS = { 'concurrency-level': 80, 'termination-grace-period-secs': 30 } as const
@@ -14,8 +14,8 @@ export const IMAGE_SERVER_DEFAULTS = { 'concurrency-level': 80, 'termination-gra
 export function chooseDeployedDefaults(chosen: JsonObject): JsonObject {
   const policy = chosen['scaling-policy']
   const isTuned = (policy ?? 'adaptive') === 'adaptive' && chosen['auto-tune'] !== false
-  // `auto-tune` implies the policy, but a leader of 0.6.0 would go by the original's settings.
-  const namesPolicy = policy === undefined && (!isTuned || hasWaiterSetting(chosen))
+  // `auto-tune` implies the policy. Without it, one of the original's settings would choose another.
+  const namesPolicy = policy === undefined && !isTuned
   const staysUntilIdle =
     namesPolicy && chosen['idle-timeout-mins'] !== undefined && chosen['min-instances'] === undefined
   return {
