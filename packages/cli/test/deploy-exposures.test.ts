@@ -110,3 +110,15 @@ t.test('DEBUG is read from the settings that the server loads', async t => {
     t.match(refusal, isOn ? /turns DEBUG on/ : /^$/, JSON.stringify([files, env]))
   }
 })
+
+t.test("Flask's debugger stops a public deployment only if the command turns it on", async t => {
+  const app = 'from flask import Flask\napp = Flask(__name__)\nif __name__ == "__main__": app.run(debug=True)'
+  const files = { 'requirements.txt': 'flask', 'app.py': app, 'init_db.py': '' }
+  for (const [cmd, keys, refusal] of [
+    ['python app.py', PUBLIC, /app\.py runs the server with debug=True/],
+    ['flask --app app run --debug', PUBLIC, /runs Flask with --debug/],
+    ['python init_db.py && gunicorn app:app', PUBLIC, /^$/],
+    ['python app.py', {}, /^$/],
+  ] as const)
+    t.match((await deploy(t, { ...files, Procfile: `web: ${cmd}` }, keys)).refusal ?? '', refusal, cmd)
+})

@@ -368,12 +368,6 @@ t.test('the printed lines are valid settings, and their servers listen in a pod'
   t.match(adviseNewToken('shop', await readProject(createFolder(t, rails), '.'), 'rails'), [/shop RAILS_MASTER_KEY/])
 })
 
-t.test('debug=True is refused only if the command runs that line', async t => {
-  const files = flask('if __name__ == "__main__": app.run(debug=True)')
-  await t.rejects(deploy(t, { ...files, Procfile: 'web: python app.py' }), /app\.py runs the server with debug=True/)
-  await t.resolves(deploy(t, files))
-})
-
 t.test('an application starts in its subdirectory if only that has its templates', async t => {
   const files = {
     'api/main.py':

@@ -1,5 +1,5 @@
 import { APP_FILE } from '../../documents/app-file.ts'
-import { type Application, exportDefault, type Need, setVariable } from './need.ts'
+import { type Application, type Exposure, exportDefault, type Need, setVariable } from './need.ts'
 
 const AUTH_JS = /^(?:next-auth|@auth\/(?:core|express|sveltekit|qwik|solid-start)|auth-astro)$/
 const MAILED_LOGIN =
@@ -9,7 +9,9 @@ const EMAIL_TYPE = /\btype(?<!:\s{0,20}\{[^{}]{0,200})["']?\s*:\s*["'`]email["'`
 const SECURE_COOKIE = /\bcookies?\b[^;]{0,300}?\bsecure\s*:(?!\s*(?:false|["']auto))/i
 /** The end of the address in the command that Waiter has chosen. */
 const OWN_THREADS = /:"\$PORT" --threads 8 /
-const DEBUG_SERVER = /\.run(?:_server)?\([^\n]{0,200}\bdebug\s*=\s*True/
+const DEBUG_SERVER = /^[^#\n]*\.run(?:_server)?\([^\n]{0,200}\bdebug\s*=\s*True/m
+const SCRIPTS = /\bpython[\d.]* (?:-u )?'?(?:\.\/)?([\w./-]+\.py)\b/g
+const DEBUG_FLAG = /\bflask\b[^;&|]* --debug(?![\w-])/
 const KEY_NAMES = [
   'SESSION_SECRET',
   'COOKIE_SECRET',
@@ -21,13 +23,7 @@ const KEY_NAMES = [
 ]
 
 export const FRAMEWORK_NEEDS: readonly Need[] = [
-  {
-    package: /^(?:dash|flask)$/,
-    cmd: /\bpython[\d.]* \S+\.py\b/,
-    code: DEBUG_SERVER,
-    refuse: ({ search }) =>
-      `${search(DEBUG_SERVER)!.path} runs the server with debug=True, so error pages would show visitors the code. Remove that argument.`,
-  },
+  { package: /^(?:dash|flask)$/, exposes: listDebuggers },
   {
     package: /^dash$/,
     cmd: /\bpython[\d.]* \S+\.py\b/,
@@ -200,4 +196,15 @@ function askForTrust(name: RegExp, unlessCode: RegExp, line: string, code?: RegE
     advise: () =>
       `Nobody can log in, because the application sets its secure cookie only if it trusts the router. Write where it makes its server:\n  ${line}`,
   }
+}
+
+/** Finds a debugger that the command turns on, by an option or in a script that it runs. */
+function listDebuggers({ cmd, paths, read }: Application): readonly Exposure[] {
+  const scripts = [...cmd.matchAll(SCRIPTS)].map(([, script]) => script)
+  // The command may have changed its directory.
+  const isRun = (path: string): boolean => scripts.some(script => `/${path}`.endsWith(`/${script}`))
+  const path = paths.find(one => isRun(one) && DEBUG_SERVER.test(read(one)))
+  if (path === undefined && !DEBUG_FLAG.test(cmd)) return []
+  const cause = path === undefined ? 'The command runs Flask with --debug' : `${path} runs the server with debug=True`
+  return [{ name: 'DEBUG', text: `${cause}, so error pages would show visitors the code. Remove that argument.` }]
 }

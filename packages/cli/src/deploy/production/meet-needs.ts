@@ -60,7 +60,6 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
     edit && 'cmd' in plan.start && !plan.start.cmd.includes(edit.mark) ? edit : [],
   )
   const added = edits.filter(({ mark }) => !variables.includes(mark.replaceAll(/\W/g, ''))).map(({ name }) => name)
-  for (const { refuse } of needs) if (refuse !== undefined) throw cliError('document', refuse(application))
   const common = keepCommonState(needs, deployment.keys)
   const sessions = keepSessions(needs, { ...deployment.keys, ...common.defaults }, circumstances.stored)
   const unseen = findEndOfGuess(needs, circumstances)

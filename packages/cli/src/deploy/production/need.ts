@@ -78,8 +78,6 @@ export interface Need {
   /** Returns the variables that must hold a random key. Of the names in an inner list, one is enough. */
   secrets?(application: Application): readonly (readonly string[])[]
   exposes?(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): readonly Exposure[]
-  /** Returns why the application must not be deployed, and what to change. */
-  refuse?(application: Application): string
   /** Returns the lines that the user must write, if no default can help. */
   advise?(application: Application, deployment: Deployment, isSet: (variable: string) => boolean): string | undefined
 }
