@@ -247,6 +247,10 @@ async function upgradeHosts(t: Test): Promise<void> {
         await expectSharedTask(t, follower, leader, leads)
         await expectPrivateSite(t, all, follower, `site-by-${who}`)
         await expectOverview(t, upgraded, leads)
+        if (leader === old) {
+          const refused = await upgraded.request({ method: 'POST', path: '/token-withdraw?token=before&status=500' })
+          t.match(refused, { status: 409, text: /leader runs an earlier release/ }, `${leads}: no withdrawal`)
+        }
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
         await expectBorrowing(t, { lender: upgraded, borrower: old }, `from-new-to-released-${who}`, leads)
       }

@@ -1,4 +1,4 @@
-import type { ServiceError } from '@grpc/grpc-js'
+import { type ServiceError, status } from '@grpc/grpc-js'
 import { type Clock, type InstanceId, type ServiceId, WaiterError } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import {
@@ -143,7 +143,12 @@ export class LeaderCalls implements LeaderApi {
   }
 
   withdrawVersion(wish: Parameters<LeaderApi['withdrawVersion']>[0]): ReturnType<LeaderApi['withdrawVersion']> {
-    return this.#callForJson((client, ...rest) => client.withdrawVersion(wish, ...rest))
+    return this.#callForJson((client, metadata, options, callback) =>
+      client.withdrawVersion(wish, metadata, options, (error, response) =>
+        // A leader of 0.6.0 lacks this call.
+        error?.code === status.UNIMPLEMENTED ? callback(null, { json: 'null' }) : callback(error, response),
+      ),
+    )
   }
 
   async askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers> {

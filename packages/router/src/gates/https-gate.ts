@@ -46,8 +46,8 @@ export class HttpsGate {
     if (exchange.isSecure || metadata['https-redirect'] !== undefined) return undefined
     const { head } = exchange
     // Clients of WebSockets and gRPC cannot follow a redirect.
-    if (head.isUpgrade || isGrpcRequest(head) || !this.#options.hasIssuedCertificate(head.host)) return undefined
-    const target = this.#isExposed(exchange) ? this.#findTarget(exchange) : undefined
+    if (head.isUpgrade || isGrpcRequest(head) || !this.#isExposed(exchange)) return undefined
+    const target = this.#options.hasIssuedCertificate(head.host) ? this.#findTarget(exchange) : undefined
     return target && renderRedirect(target.status, target.location, [CACHING])
   }
 
