@@ -50,6 +50,10 @@ t.test('the chart asks for the decisions that a pod cannot ask for', { skip }, a
   const rows: [values: object, refusal: RegExp][] = [
     [{ serviceMonitor }, /serviceMonitor\.apiKeySecret.*public-metrics=true/],
     [{ serviceMonitor, ...login({ 'public-metrics': true }) }, /^$/],
+    [
+      { serviceMonitor: { enabled: true, apiKeySecret: 'key' }, config: { 'server-options': { 'ssl-port': 9443 } } },
+      /plain HTTP/,
+    ],
     [{ users }, /trusted-domain=/],
     [login({ 'trusted-domain': 'example.com', jwt }), /subject-regex: .*@\(example\[\.\]com\)/],
     [login({ 'trusted-domain': 'example.com', jwt: { ...jwt, 'subject-regex': '.+' } }), /^$/],

@@ -16,3 +16,7 @@
 {{- if and $isFromEarlier (hasKey $login "jwt") (ne $domain "none") (not (dig "jwt" "subject-regex" "" $login)) }}
 {{- fail (printf "By default, only the users of %s may log in at the identity provider, and the chart cannot see whether you have others. Say who may: add \"subject-regex: ([a-zA-Z0-9._+'-]+)@(%s)\" under config.authenticator-config.jwt, with |THEIR-DOMAIN before the last parenthesis for each domain of guests." $domain (replace "." "[.]" $domain)) }}
 {{- end }}
+{{- $server := get (include "waiter.config" . | fromYaml) "server-options" | default dict }}
+{{- if and .Values.serviceMonitor.enabled (hasKey $server "ssl-port") (ne $login.kind "one-user") (not (get $login "public-metrics")) (not (get $server "allow-plain-logins")) }}
+{{- fail "Routers that serve HTTPS refuse keys over plain HTTP, and the ServiceMonitor would send its key that way. Let everybody read the metrics: --set config.authenticator-config.public-metrics=true. Or, if the network is encrypted: --set config.server-options.allow-plain-logins=true" }}
+{{- end }}
