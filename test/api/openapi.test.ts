@@ -225,6 +225,8 @@ t.test('status and deployments', async t => {
     await check(t, { path })
   for (const action of ['deploy', 'restart', 'rollback']) await check(t, post(`/token-${action}?token=shown`, {}))
   await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
+  await postToken(waiter, 'unstarted', helloService('unstarted'))
+  await check(t, { ...post('/token-withdraw?token=unstarted&status=500', {}), status: 409 })
   await check(t, { path: '/token-release-step?token=shown', status: 404 })
   for (const id of ['the-first', 'the-second']) await check(t, post(`/token-deployments?token=shown&id=${id}`, {}))
   await check(t, { method: 'PUT', path: '/token-deployments?token=shown&id=the-second' })

@@ -31,7 +31,9 @@ const programs = unpackPrograms(LATEST_RELEASE)
 const startBoth = (config: Record<string, unknown>) =>
   Promise.all([start({ config, ...programs.options }), start({ config })])
 const [oneUser, severalUsers] = await Promise.all([startBoth(RECORDED_CONFIG), startBoth(TEAM_CONFIG)])
-const isDocumented = readManual((await oneUser[0].waiter.request({ path: '/openapi.json' })).text)
+// Both releases get the request, because their metrics count it.
+const [openApi] = await Promise.all(oneUser.map(({ waiter }) => waiter.request({ path: '/openapi.json' })))
+const isDocumented = readManual(openApi!.text)
 const needed = new Set<Correction>()
 
 /** Returns the documented facts of the release that are gone without a correction, and what has taken their place. */

@@ -8,4 +8,15 @@ export interface Correction {
 }
 
 /** Empty this list when you record a new release. */
-export const CORRECTIONS: readonly Correction[] = []
+export const CORRECTIONS: readonly Correction[] = [
+  {
+    probe: 'the default configuration',
+    facts: /capacity-wait-secs/,
+    reason: 'Requests failed after 5 s while Kubernetes added a node.',
+  },
+  {
+    probe: 'the OpenAPI document',
+    facts: /knows-doubt/,
+    reason: 'Without this option, a version in doubt was reported as starting.',
+  },
+]

@@ -17,6 +17,8 @@ const VOLATILE: readonly (readonly [RegExp, string])[] = [
   [/\b1\d{12}\b/g, 'TIME'],
   [/\b\d+(\.\d+)? ?(ms|s|min)\b/g, 'DURATION'],
   [/(?<=-[0-9a-f]{32})\.[0-9a-z]+-[0-9a-z]+/g, '.INSTANCE'],
+  // A command gets this if the machine's own Node has no security fixes.
+  [/export PATH="\$\(sh \.waiter\/choose-node\.sh\)\$PATH"; /g, ''],
   [/\bE-[0-9a-f]+/g, 'ETAG'],
   [/(?<=\b(run|step)-)[0-9a-f]{32}\b/g, 'TASK'],
   [/(?<=--from )[0-9a-f]{10}\b/g, 'ENTRY'],

@@ -103,7 +103,7 @@ t.test('a line in cmd runs on each host but not after a failure, until a deploym
   writeFileSync(blog.locked, '')
   t.match(await blog.deploy('2', inCommand), { code: 1, stderr: /\| the table is locked\n.*release step failed/s })
   rmSync(blog.locked)
-  t.match(await blog.deploy('3'), { code: 0, stderr: /\+ release-cmd: "sh step\.sh"/ })
+  t.match(await blog.deploy('3'), { code: 0, stderr: /\+ release-cmd: ".*sh step\.sh"/ })
   t.strictSame([blog.runs(), await blog.get()], ['1 1 1 2 3', '3'])
   t.match(await run(['retry', 'blog']), { code: 1, stderr: /runs again only with --release-step/ })
   t.match(await run(['retry', 'blog', '--release-step']), { code: 0 })

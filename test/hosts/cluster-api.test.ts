@@ -12,7 +12,11 @@ const hello = { 'x-waiter-token': 'everywhere' }
 await postToken(
   waiter,
   'everywhere',
-  helloService('everywhere', { 'min-instances': 1, cmd: `echo started; ${helloService('x').cmd}` }),
+  helloService('everywhere', {
+    'min-instances': 1,
+    'health-check-url': '/',
+    cmd: `echo started; ${helloService('x').cmd}`,
+  }),
 )
 const id = await serviceIdOf(waiter, hello)
 const details = (port = first) => waiter.api(`/apps/${id}`, port)

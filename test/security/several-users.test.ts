@@ -106,14 +106,14 @@ t.test('a token without a run-as-user asks the visitor for consent first', async
 t.test('a browser sees a page while a service starts, and then the service', async t => {
   await post('slow', { 'run-as-user': 'alice', 'permitted-user': '*', 'interstitial-secs': 30 })
   const headers = { host: 'slow', accept: 'text/html', ...as('bob') }
-  const shown = await first.request({ path: '/a', headers })
+  const shown = await first.request({ path: '/', headers })
   t.match(shown, { status: 303, headers: { 'x-waiter-interstitial': 'true' } })
   const page = await first.request({ path: shown.headers.location as string, headers })
   const next = (/url=([^"]+)"/.exec(page.text)?.[1] ?? '').replaceAll('&amp;', '&')
-  t.match(next, /^\/a\?x-waiter-bypass-interstitial=/)
+  t.match(next, /^\/\?x-waiter-bypass-interstitial=/)
   const served = await first.request({ path: next, headers })
   t.equal(served.status, 200, served.text)
-  t.equal((await first.request({ path: '/a', headers })).status, 200, 'it runs: no page any more')
+  t.equal((await first.request({ path: '/', headers })).status, 200, 'it runs: no page any more')
 })
 
 t.test('only the owner gets advice, Waiter does not apply it, and its command works when pasted', async t => {
