@@ -9,9 +9,9 @@ export function describeService(cmd: string, changes: Description = {}): Descrip
   return { cmd, cpus: 0.1, mem: 256, version: '1', ...changes }
 }
 
-/** The quickest hello-world there is. `name` makes it a service of its own. */
+/** The quickest hello-world there is. It behaves as those of `web-app.ts` do. `name` makes it a service of its own. */
 export function helloService(name: string, changes: Description = {}): Description {
-  return describeService(fastKitchenCommand(), { name, ...changes })
+  return describeService(`${fastKitchenCommand()} web-app`, { name, ...changes })
 }
 
 /** The backend that tells how it was treated: see `witness.ts`. */
