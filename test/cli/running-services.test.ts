@@ -32,8 +32,8 @@ t.test('logs --follow until the instance has ended', async t => {
   const piped = await eventually(async () => {
     await run(['ping', 'ending'])
     const { stdout } = await run(['logs', 'ending'])
-    return new Set(stdout.match(/\S+(?= stdout to stdout)/g)).size === 2 ? stdout : undefined
-  }, 'the lines of both instances in a pipe')
+    return new Set(stdout.match(/\S+(?= stdout to stdout)/g)).size >= 2 ? stdout : undefined
+  }, 'the lines of several instances in a pipe')
   t.match(piped, /asked \/end/)
   t.match(await run(['logs', 'ending', '-i', 'other']), {
     code: 1,

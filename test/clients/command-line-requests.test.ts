@@ -38,7 +38,7 @@ async function ask(method: string, path: string, more: { etag?: string; body?: u
   return answer
 }
 
-const DESCRIPTION = helloService('remote')
+const DESCRIPTION = helloService('remote', { 'health-check-url': '/' })
 const READ = '/token?token=remote&include=metadata&include=deleted'
 
 t.test('create, update, show, ping, maintenance, kill, delete', async t => {

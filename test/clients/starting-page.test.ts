@@ -68,7 +68,7 @@ t.test('the starting page in Chromium', { skip: missing('chromium') }, async t =
   })
 
   await t.test('it turns into the error of a failed start', async t => {
-    const { text, statuses } = await (await wake('broken.example', 'echo no database >&2; exit 1')).goOn()
+    const { text, statuses } = await (await wake('broken.localhost', 'echo no database >&2; exit 1')).goOn()
     t.strictSame(statuses, [202, 503])
     t.match(text, /Deployment Error.*no database/s)
   })

@@ -20,10 +20,10 @@ t.test('every request has a line, and a killed router leaves whole lines', async
 
   await postToken(waiter, 'logged', helloService('logged'))
   const headers = { 'x-waiter-token': 'logged', 'x-tenant': 'a"b' }
-  const proxied = await waiter.request({ path: '/some/path?q=1', headers: { ...headers, 'x-cid': 'proxied' } })
+  const proxied = await waiter.request({ path: '/?q=1', headers: { ...headers, 'x-cid': 'proxied' } })
   t.equal(proxied.status, 200)
   t.match(await lineOf('proxied'), {
-    path: '/some/path',
+    path: '/',
     'query-string': 'REDACTED',
     'request-header-x-tenant': 'a"b',
     'request-type': 'waiter-proxy',

@@ -17,6 +17,8 @@ export async function startMockWaiter() {
     'GET /token': (_, query) =>
       query.get('token') === 'shop' ? [200, { owner: 'ann', cmd: 'true' }] : refuse(404, 'There is no such token.'),
     'POST /token': () => refuse(400, 'The mock stores no tokens.'),
+    'POST /token-deployments': () => [200, { ahead: [] }],
+    'PUT /token-deployments': () => [200, { ahead: [] }],
     'PUT /releases': body => {
       uploads.push(listModes(gunzipSync(body)))
       return [201, {}]

@@ -75,8 +75,11 @@ t.test('stopping an instance closes its WebSockets cleanly when its time is up',
 t.test('an instance that dies causes an abnormal closure', async t => {
   const socket = await open()
   const closed = closeOf(socket)
-  for (const { pid } of waiter.instanceProcesses()) process.kill(pid, 'SIGKILL')
+  const killed = waiter.instanceProcesses().map(({ pid }) => pid)
+  for (const pid of killed) process.kill(pid, 'SIGKILL')
   t.equal(await closed, '1006')
+  // A process that is still dying would accept the next test's connection.
+  await eventually(() => !waiter.instanceProcesses().some(({ pid }) => killed.includes(pid)) || undefined, 'their end')
 })
 
 t.test('stopping Waiter immediately sends a close frame on every WebSocket', async t => {
