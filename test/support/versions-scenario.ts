@@ -40,7 +40,7 @@ export async function runScenario(options: ScenarioOptions): Promise<{ versions:
   const { waiter, modes, phaseMs, perSecond, isHasty = false } = options
   const [first, ...others] = modes
   await writeVersion(waiter, first ?? 'good', 0)
-  await waiter.request({ path: '/warm', headers: { 'x-waiter-token': TOKEN } })
+  await waiter.request({ headers: { 'x-waiter-token': TOKEN } })
   const load = new SteadyLoad({ port: waiter.port, token: TOKEN, perSecond })
   load.start()
   await pause(isHasty ? HASTY_MS : phaseMs)
