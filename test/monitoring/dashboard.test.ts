@@ -171,6 +171,8 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
       )
     }
     await write('app', { version: 'second', 'queue-timeout-ms': 60_000 })
+    // The page loads the history and the tags separately.
+    await sees('[aria-label=Versions]', 'tags: v1')
     const text = await sees('[aria-label=Versions]', 'app---next')
     t.match(text, /app---[0-9a-f]{10}\s*tags: v1/)
     t.match(text, /app---next\s*<img src=x>.*\s*closed/)
