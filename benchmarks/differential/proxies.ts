@@ -23,7 +23,10 @@ export interface StartedProxy {
 export async function startWaiterProxy(directory: string): Promise<StartedProxy> {
   const file = join(directory, 'waiter.jsonl')
   writeFileSync(file, '')
-  const waiter = await startWaiter()
+  // The odd requests name their token under a foreign host, which a Waiter without logins refuses by default.
+  const waiter = await startWaiter({
+    config: { 'authenticator-config': { 'one-user': { 'allow-remote-access': true } } },
+  })
   try {
     const description = {
       cmd: `exec '${process.execPath}' '${BACKEND}' $PORT0 '${file}'`,
