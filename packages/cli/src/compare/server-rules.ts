@@ -35,7 +35,8 @@ export function readServerRules(settings: Json): ServerRules {
     token: {
       ...base.token,
       liveTokensPerOwnerMax: numberOf(tokens, 'limit-per-owner') || base.token.liveTokensPerOwnerMax,
-      defaults: { ...base.token.defaults, ...objectOf(tokens, 'token-defaults') },
+      // Waiter's own settings show this value too, although the key has no built-in default.
+      defaults: { 'https-redirect': false, ...base.token.defaults, ...objectOf(tokens, 'token-defaults') },
     },
     hasSharedNamespaces: [...platforms.values()].includes('kubernetes'),
   })
