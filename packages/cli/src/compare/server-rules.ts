@@ -2,6 +2,9 @@ import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { type Json, numberOf, objectOf, textOf } from '../http/waiter-api.ts'
 import { readPlatforms } from '../lookup/platforms.ts'
 
+/** Waiter's settings show this value too, although the key has no built-in default. */
+const SHOWN_DEFAULTS = { 'https-redirect': false }
+
 /** The server settings that determine how a token behaves on that server. */
 export interface ServerRules {
   /** True if the server is Two Sigma's original Waiter. */
@@ -35,8 +38,7 @@ export function readServerRules(settings: Json): ServerRules {
     token: {
       ...base.token,
       liveTokensPerOwnerMax: numberOf(tokens, 'limit-per-owner') || base.token.liveTokensPerOwnerMax,
-      // Waiter's own settings show this value too, although the key has no built-in default.
-      defaults: { 'https-redirect': false, ...base.token.defaults, ...objectOf(tokens, 'token-defaults') },
+      defaults: { ...SHOWN_DEFAULTS, ...base.token.defaults, ...objectOf(tokens, 'token-defaults') },
     },
     hasSharedNamespaces: [...platforms.values()].includes('kubernetes'),
   })
