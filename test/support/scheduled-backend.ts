@@ -7,7 +7,7 @@ import { createWebApp } from './web-app.ts'
 const { appendFileSync } = process.getBuiltinModule('node:fs')
 
 const released = Promise.withResolvers<void>()
-createWebApp(['/', '/jobs/*', '/release'], async ({ method, url = '', headers }, response) => {
+createWebApp(['/', '/up', '/jobs/*', '/release'], async ({ method, url = '', headers }, response) => {
   if (url.startsWith('/jobs/')) appendFileSync(process.argv[2]!, `${JSON.stringify({ method, url, headers })}\n`)
   if (url === '/release') released.resolve()
   if (url === '/jobs/held') await released.promise
