@@ -50,7 +50,7 @@ export interface Plan {
   readonly python?: string | undefined
   /** What the build needs on the hosts. */
   readonly runtimes?: readonly string[]
-  /** What the user can do if the build fails. */
+  /** The lines of advice that the command prints if the build fails. */
   readonly buildAdvice?: readonly string[]
 }
 

@@ -85,7 +85,7 @@ export class HttpsGate {
   /** Returns undefined if the client came through a port that says nothing about the one for HTTPS. */
   #findTarget({ head, localPort }: Exchange) {
     const asked = Number(/:(\d+)$/.exec(head.authority)?.[1] ?? HTTP_PORT)
-    // Whatever forwards port 80 to this router is expected to forward port 443 too.
+    // If port 80 is forwarded to this router, Waiter assumes that port 443 is forwarded too.
     if (asked !== localPort && asked !== HTTP_PORT) return undefined
     const port = asked === localPort ? this.#options.httpsPort() : undefined
     return {

@@ -107,7 +107,7 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
     if (url !== undefined) this.replacedLocation = this.environment.renderHeader('location', url)
   }
 
-  /** Has a stream or a tunnel ended once the version that the request names is no longer there for its caller. */
+  /** Ends this stream or tunnel when its address stops leading its caller to its version. */
   protected followAddress(isTunnel: boolean, get: HeaderGetter): void {
     const { descriptor, exchange } = this.parts
     if (descriptor.discovery.version === undefined || (!isTunnel && get('content-length') !== undefined)) return

@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { Settings } from '../config/schema.ts'
 
-/** What Waiter knows about a host before it starts there. */
+/** The facts about a host that the guards read before Waiter starts there. */
 export interface Installation {
   readonly settings: Settings
   readonly roles: 'both' | 'router' | 'control'

@@ -4,7 +4,7 @@
 import type { ScalingPolicyName } from '../model/parameters.ts'
 import type { PreviousToken } from '../model/token.ts'
 
-/** What applies to a service of these tokens in place of today's defaults. */
+/** The defaults of 0.1.0, which replace today's for a service of these tokens. */
 interface FormerDefaults {
   readonly authorizationMode?: 'waiter' | 'client-or-waiter'
   readonly scalingPolicy?: ScalingPolicyName

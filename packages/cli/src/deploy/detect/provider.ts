@@ -43,7 +43,7 @@ export interface Finding {
   readonly build?: string | undefined
   /** The build's memory limit in MiB, if it needs more than a server. */
   readonly buildMem?: number | undefined
-  /** What the user can do if `build` fails. */
+  /** The advice that the command prints if `build` fails. */
   readonly buildAdvice?: string | undefined
   /** Shell commands that prepare any build of the folder, also one that the user has written. */
   readonly beforeBuild?: string | undefined

@@ -12,9 +12,9 @@ import type { Source } from './provider.ts'
 /** A kind of file that is not meant for browsers. */
 interface Kind {
   readonly file: RegExp
-  /** What a file must contain to count, if files for browsers have such names too. */
+  /** A file is server code only if it matches this. Set it if files for browsers have such names too. */
   readonly text?: RegExp
-  /** What a file must contain to count although the site leaves it out. Without this, it is a tool of the build there. */
+  /** A file outside the site is server code only if it matches this. Other files there are tools of the build. */
   readonly serves?: RegExp
   /** Returns the command that would run it. */
   cmd?(path: string): string

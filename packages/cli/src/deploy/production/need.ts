@@ -54,7 +54,7 @@ export interface Sessions {
 export interface Exposure {
   /** How `skip-checks` calls it. */
   readonly name: string
-  /** What is wrong, and what to write or run. */
+  /** The message, which names the problem and the line or command that mends it. */
   readonly text: string
 }
 
