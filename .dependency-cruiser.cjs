@@ -143,7 +143,7 @@ const FLOORS = {
     'services',
     'routes',
     'errors|agent',
-    'access-log|client|metrics|peers|questions|tokens',
+    'access-log|client|links|metrics|peers|questions|tokens',
     'http|util',
   ],
 }

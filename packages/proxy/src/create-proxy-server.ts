@@ -70,6 +70,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
       upstreamTls: options.upstreamTls ?? {},
       http2Limits: options.http2Limits ?? {},
       onRefusal: options.onRefusal,
+      greet: options.greet,
       onStreamLimit: options.onStreamLimit,
     })
     this.context.pool = new UpstreamPool(this.context, undefined)

@@ -25,6 +25,7 @@ export type {
   RequestHead,
   StreamWriter,
 } from './contract/exchange.ts'
+export type { Greet } from './contract/greeting.ts'
 export { isValidHeaderName, isValidHeaderValue, renderHeader } from './contract/header-lines.ts'
 export type { HeaderPolicy } from './contract/header-policy.ts'
 export { DEFAULT_LIMITS, type ProxyLimits } from './contract/limits.ts'

@@ -1,5 +1,6 @@
 import type { Logger } from '@waiter/base'
 import type { Exchange, RequestHead } from './contract/exchange.ts'
+import type { Greet } from './contract/greeting.ts'
 import type { HeaderPolicy } from './contract/header-policy.ts'
 import type { ProxyLimits } from './contract/limits.ts'
 import type { Http2Limits } from './h2/index.ts'
@@ -37,6 +38,7 @@ export interface ProxyServerOptions {
    * further requests back, so that the server cannot see them.
    */
   readonly onStreamLimit?: (remoteAddress: string) => void
+  readonly greet?: Greet | undefined
   readonly clock?: Clock
   /** The TLS settings for connections to backends. */
   readonly upstreamTls?: UpstreamTls

@@ -252,6 +252,7 @@ export type {
   ServiceDescription,
   StatusPage,
 } from './model/description.ts'
+export type { Link, LinkClaim } from './model/link.ts'
 export { type BackendProto, findParameter, type LoadBalancing } from './model/parameters.ts'
 export { PLATFORM_KINDS } from './model/platform-kinds.ts'
 export {

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import type { Greet } from '../contract/greeting.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { renderRefusal } from '../engine/own-response.ts'
 import { type HeadScanner, Scan } from '../h1/head-scanner.ts'
@@ -10,6 +11,7 @@ import { WheelTimer } from '../time/timer-wheel.ts'
 import type { BodyPeek, BodySink } from './body-sink.ts'
 import type { ConnectionOwner } from './connection-owner.ts'
 import type { ExchangeSide } from './exchange-side.ts'
+import { GreetingReader, isGreeting } from './greeting-reader.ts'
 import { type ChunkWriter, CONTINUE, HalfCloseProbe } from './half-close-probe.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { RequestBody } from './request-body.ts'
@@ -56,6 +58,7 @@ export class ClientConnection implements SocketListener {
   #lastWritableLength = 0
   /** True until the first request arrives. */
   #isFirst = true
+  #greeting: GreetingReader | undefined
   /** Whether the first byte of the final response has been written. */
   hasResponseStarted = false
   /** Whether the connection may be reused after this request. */
@@ -422,6 +425,8 @@ export class ClientConnection implements SocketListener {
 
   #readHead(): boolean {
     const input = this.#input
+    const { greet } = this.context
+    if (this.#isFirst && greet !== undefined && isGreeting(input, this.#socket)) return this.#readGreeting(greet)
     this.#scanner ??= this.context.takeScanner()
     const scanner = this.#scanner
     const wasInside = scanner.isInside
@@ -447,6 +452,11 @@ export class ClientConnection implements SocketListener {
     this.#returnScanner()
     this.#begin(head)
     return true
+  }
+
+  #readGreeting(greet: Greet): boolean {
+    this.#greeting ??= new GreetingReader(greet, this.#socket, message => this.refuse(403, message, null))
+    return this.#greeting.read(this.#input)
   }
 
   /** Handles an invalid request head, which may also be the (partial) connection preface of an HTTP/2 client. */

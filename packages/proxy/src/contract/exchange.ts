@@ -181,6 +181,8 @@ export interface Exchange {
   readonly localPort: number
   /** Whether the client's connection to the proxy is encrypted. */
   readonly isSecure: boolean
+  /** What the client has proved in a `Greeting` at the start of its connection. */
+  readonly proof?: object | undefined
   /** Whether the request has headers that are listed in `HeaderPolicy.withholdRequest`. */
   readonly hasWithheldFields: boolean
   /** The time (`Clock.nowMs`) at which the request headers were complete. */

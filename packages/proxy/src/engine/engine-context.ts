@@ -1,5 +1,6 @@
 import type { Logger, Writable } from '@waiter/base'
 import type { Exchange } from '../contract/exchange.ts'
+import type { Greet } from '../contract/greeting.ts'
 import type { ProxyLimits } from '../contract/limits.ts'
 import type { CompiledPolicy } from '../h1/compiled-policy.ts'
 import { type HeadLimits, HeadScanner } from '../h1/head-scanner.ts'
@@ -41,6 +42,7 @@ export class EngineContext {
   readonly log: Logger
   readonly renderError: RenderError
   readonly onExchange: (exchange: Exchange) => void
+  readonly greet: Greet | undefined
   readonly onRefusal: ((refusal: Refusal) => void) | undefined
   readonly onStreamLimit: ((remoteAddress: string) => void) | undefined
   readonly waitingBudget: WaitingBudget
@@ -104,6 +106,7 @@ export class EngineContext {
     onExchange: (exchange: Exchange) => void
     upstreamTls: UpstreamTls
     http2Limits: Partial<Http2Limits>
+    greet?: Greet | undefined
     onRefusal?: ((refusal: Refusal) => void) | undefined
     onStreamLimit?: ((remoteAddress: string) => void) | undefined
   }) {
@@ -120,6 +123,7 @@ export class EngineContext {
     this.log = options.log
     this.renderError = options.renderError
     this.onExchange = options.onExchange
+    this.greet = options.greet
     this.onRefusal = options.onRefusal
     this.onStreamLimit = options.onStreamLimit
     this.waitingBudget = new WaitingBudget(limits.waitingBodiesBytesMax * READ_AHEAD_PART, bytes =>

@@ -53,6 +53,10 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     return this.client.readRemotePort()
   }
 
+  get proof(): object | undefined {
+    return this.client.socket.proof
+  }
+
   get localPort(): number {
     return this.client.localPort
   }

@@ -22,7 +22,7 @@ export interface Http2Peer {
   readonly localPort: number
   readonly isSecure: boolean
   readonly streamCount: number
-  readonly socket: { readonly hasVanished: boolean; readRemotePort(): number }
+  readonly socket: { readonly hasVanished: boolean; readonly proof?: object | undefined; readRemotePort(): number }
 }
 
 /** The exchange of an HTTP/2 client: one stream. */
@@ -53,6 +53,10 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
 
   readRemotePort(): number {
     return this.#peer.socket.readRemotePort()
+  }
+
+  get proof(): object | undefined {
+    return this.#peer.socket.proof
   }
 
   get localPort(): number {

@@ -30,6 +30,8 @@ export class ClientSocket {
   readonly isSecure: boolean
   /** Whether the client stopped acknowledging packets without closing the connection. */
   hasVanished = false
+  /** The result of the client's greeting. */
+  proof: object | undefined
   readonly #socket: Socket
   readonly #writer: TextWriter
   readonly #readBuffer: Buffer | null

@@ -38,6 +38,10 @@ export class LoggedExchange implements Exchange {
     return this.#inner.readRemotePort?.() ?? 0
   }
 
+  get proof(): object | undefined {
+    return this.#inner.proof
+  }
+
   get localPort(): number {
     return this.#inner.localPort
   }
