@@ -108,7 +108,7 @@ t.test('a folder of static files', async t => {
   const built = await serve(t, 'dist', { 'dist/index.html': 'home', 'source.txt': 'secret' })
   symlinkSync('../source.txt', join(built.cwd, 'dist/link.txt'))
   t.match(await built.get('/orders/7', HTML), { status: 200, text: 'home' }, 'a browser gets the page for any route')
-  t.equal((await built.get('/orders/7')).status, 404)
+  t.match(await built.get('/orders/7'), { status: 404, headers: { 'cache-control': 'no-cache' } })
   for (const path of ['/old.js', '/.git/config', '/../source.txt', '/link.txt'])
     t.equal((await built.get(path, HTML)).status, 404, path)
   const cached = { 'if-none-match': String((await get('/')).headers['etag']) }
@@ -117,7 +117,7 @@ t.test('a folder of static files', async t => {
 
 t.test('a site with a 404 page uses it, and a site without an index does not start', async t => {
   const { cwd, get } = await serve(t, 'dist', { 'dist/index.html': 'home', 'dist/404.html': 'lost' })
-  t.match(await get('/orders/7', HTML), { status: 404, text: 'lost' })
+  t.match(await get('/orders/7', HTML), { status: 404, text: 'lost', headers: { 'cache-control': 'no-cache' } })
   const ended = spawnSync(process.execPath, ['.waiter/serve.mjs', 'build'], { cwd, encoding: 'utf8' })
   t.match(ended, { status: 1, stderr: /has no build\/index.html.*static: DIRECTORY/s })
 })

@@ -72,6 +72,8 @@ const COMPRESSED_BYTES_MIN = 1_024
 const HIDDEN = /(?!^\/\.well-known(?:\/|$))\/\./
 /** Longer than the time for which routers keep idle connections, so that the router closes them first. */
 const KEEP_ALIVE_MS = 620_000
+/** Any answer may change with the next deployment, even a 404 or a redirect. */
+const NO_CACHE = { 'cache-control': 'no-cache' }
 
 const isPrivate = process.argv[2] === '--private'
 /** A NetworkPolicy guards a pod. Its template keeps the first password, which a new cluster secret would make wrong for good. */
@@ -122,7 +124,7 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   const fallback = await find(isRoute ? '/index.html' : '/404.html')
   if (fallback === undefined) return refuse(response, 404)
   if (isRoute) return await send(request, response, fallback)
-  response.writeHead(404, { 'content-type': fallback.type, 'content-length': fallback.bytes })
+  response.writeHead(404, { ...NO_CACHE, 'content-type': fallback.type, 'content-length': fallback.bytes })
   await pipeline(createReadStream(fallback.path), response)
 }
 
@@ -170,7 +172,7 @@ async function send(request: IncomingMessage, response: ServerResponse, { path, 
     isCompressible && range === undefined && /\bgzip\b(?!;\s*q=0(?![.\d]*[1-9]))/.test(`${headers['accept-encoding']}`)
   const common = {
     etag: isCompressed ? `W/${etag}` : etag,
-    'cache-control': 'no-cache',
+    ...NO_CACHE,
     ...(isCompressible && { vary: 'accept-encoding' }),
   }
   if (headers['if-none-match']?.includes(etag)) return void response.writeHead(304, common).end()
@@ -201,6 +203,6 @@ function parseRange(header: string | undefined, bytes: number): { start: number;
 
 /** Answers with a status and its name. */
 function refuse(response: ServerResponse, status: number, headers: Record<string, string> = {}): void {
-  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8', ...headers })
+  response.writeHead(status, { ...NO_CACHE, 'content-type': 'text/plain; charset=utf-8', ...headers })
   response.end(`${response.statusMessage}\n`)
 }
