@@ -100,6 +100,25 @@ function summaryOf(healthy: number, successions: readonly SuccessionState[]): Se
   }
 }
 
+type Call = Record<string, string>
+const PAGE: Call = { method: 'GET', path: '/cart', accept: 'text/html' }
+const FROM_PAGE: Call = { method: 'GET', referer: 'http://app/cart' }
+const SCRIPT: Call = { ...FROM_PAGE, path: '/app.js' }
+const API_CALL: Call = { ...FROM_PAGE, path: '/api/items' }
+const FORM: Call = { ...FROM_PAGE, method: 'POST', path: '/cart' }
+
+/** Returns a client that keeps its cookie. It tells the version that answers a call, and whether the call is judged. */
+function visitor(choice: Choice) {
+  let cookie: string | undefined
+  return (call: Call, keepsCookie = true): string => {
+    const head = { ...call, authority: 'app', get: (name: string) => (name === 'cookie' ? cookie : call[name]) }
+    const picked = choice.splitter?.pick(head) ?? choice.resolution
+    if (!picked.ok) return picked.error.kind
+    if (keepsCookie) cookie = picked.answerHeaders[0]?.[1].split(';')[0] ?? cookie
+    return `${picked.value.core.version}${picked.isUnjudged ? ' unjudged' : ''}`
+  }
+}
+
 t.test('an earlier version serves only the callers whom it admits itself', async t => {
   const entitlements = createSimpleEntitlements()
   const own = { 'run-as-user': undefined, 'permitted-user': undefined } as unknown as Partial<TokenRecord>
@@ -328,6 +347,20 @@ t.test('a traffic split', async t => {
     t.ok(Math.abs(newest / 500 - 0.3) < 0.07, `${newest} of 500 users`)
   })
 
+  await t.test('keeps a browser on one version without a setting, and deals out the calls of a program', async t => {
+    const w = split({})
+    w.tell(1, 1)
+    w.tell(2, 1, [w.state(1, 'ready')])
+    const choice = w.choose()
+    const play = (calls: readonly Call[]): string => {
+      const visit = visitor(choice)
+      return [...new Set(calls.map(call => visit(call)))].sort().join()
+    }
+    const visits = Array.from({ length: 10 }, () => play([PAGE, SCRIPT, API_CALL, FORM, PAGE]))
+    t.strictSame(new Set(visits), new Set(['1', '2']))
+    t.equal(play(new Array(10).fill({ method: 'GET', path: '/api/items' })), '1,2')
+  })
+
   await t.test('pins a user to a version by a cookie', async t => {
     const w = split({ sticky: 'cookie' })
     w.tell(1, 1)
@@ -484,6 +517,73 @@ t.test('during a comparison, each request goes to one of the two versions', asyn
   t.equal(countOld(), 0, 'none afterwards')
 })
 
+t.test('the visitors of a version in doubt', async t => {
+  const doubt = (flags: Partial<SuccessionState>, keys: Partial<TokenRecord> = {}) => {
+    const w = world(t, [keys, keys])
+    const report = (more: Partial<SuccessionState>) => w.tell(2, 1, [{ ...w.state(1, 'ready'), ...more }])
+    w.tell(1, 1)
+    report(flags)
+    const choice = w.choose()
+    return { ...w, report, arrive: () => visitor(choice) }
+  }
+
+  await t.test('stay on the version of their page, until they load one after the comparison', async t => {
+    const w = doubt({ isCompared: true })
+    const visits = [w.arrive(), w.arrive()]
+    const play = (...calls: Call[]) => visits.map(visit => calls.map(call => visit(call)).join())
+    t.strictSame(play(PAGE, SCRIPT, API_CALL, FORM, PAGE), ['2,2,2,2,2', '1,1,1,1,1'])
+    w.report({})
+    t.strictSame(play(FORM, PAGE, FORM), ['2,2,2', '1,2,2'])
+  })
+
+  await t.test('reach no old code by a cookie, unless there has been a comparison and the code still runs', async t => {
+    const w = doubt({ isCompared: true })
+    const [, visit] = [w.arrive(), w.arrive()].filter(one => one(PAGE))
+    w.tell(2, 1)
+    w.report({ isInDoubt: true })
+    t.equal(visit!(FORM), '2')
+    w.report({ isCompared: true })
+    t.equal(visit!(FORM), '1')
+    w.tell(1, 0)
+    t.equal(visit!(FORM), '2')
+  })
+
+  await t.test('judge it in place of old tabs', async t => {
+    for (const keys of [{}, { 'single-instance': true }]) {
+      const w = doubt({ isInDoubt: true }, keys)
+      const [old, fresh] = [w.arrive(), w.arrive()]
+      t.strictSame([old(FORM), old(SCRIPT), old(API_CALL)], ['2 unjudged', '2 unjudged', '2'])
+      t.strictSame([fresh(PAGE), fresh(FORM), old(API_CALL)], ['2', '2', '2 unjudged'])
+      t.strictSame([old(PAGE), old(FORM)], ['2', '2'], 'a reloaded tab counts')
+    }
+  })
+
+  await t.test('do not stand for other programs, or for other calls', async t => {
+    const w = doubt({ isInDoubt: true })
+    const call = { method: 'POST', path: '/orders', 'user-agent': 'app/1' }
+    const [old, fresh] = [w.arrive(), w.arrive()]
+    t.strictSame([fresh(PAGE), fresh(API_CALL), old(call), fresh(call)], ['2', '2', '2', '2'])
+    t.strictSame(
+      [old(call), old({ ...call, path: '/hook' }), old({ ...call, 'user-agent': 'curl' })],
+      ['2 unjudged', '2', '2'],
+    )
+  })
+
+  await t.test('are compared by their calls if their pages come from elsewhere', async t => {
+    const w = doubt({ isCompared: true })
+    const visits = [w.arrive(), w.arrive()].map(visit => [visit(API_CALL), visit(API_CALL), visit(API_CALL)].join())
+    t.strictSame(visits, ['2,2,2', '1,1,1'])
+  })
+
+  await t.test('get no cookie before the doubt or after the probation', async t => {
+    const w = doubt({})
+    t.equal(w.choose().splitter, undefined)
+    w.report({ isInDoubt: true })
+    w.tell(2, 1)
+    t.equal(w.choose().splitter, undefined)
+  })
+})
+
 t.test(
   'a comparison never reaches old code beside a single instance, or another version than the last good one',
   async t => {
@@ -495,8 +595,8 @@ t.test(
       const w = world(t, changes)
       w.tell(1, 1)
       w.tell(changes.length, 1, [{ ...w.state(1, 'ready'), isCompared: true }])
-      const choice = w.choose()
-      t.strictSame([w.versionOf(choice), choice.splitter], [String(changes.length), undefined])
+      const visit = visitor(w.choose())
+      t.strictSame(new Set(Array.from({ length: 9 }, () => visit(PAGE, false))), new Set([String(changes.length)]))
     }
   },
 )

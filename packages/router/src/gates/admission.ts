@@ -34,6 +34,7 @@ export type Admission =
       readonly descriptor: Descriptor
       /** The service of the tokens' current version, if an older version serves in its place. */
       readonly fallbackFrom: ServiceId | undefined
+      readonly isUnjudged?: boolean | undefined
       /** Undefined when the token disables authentication. */
       readonly identity: Identity | undefined
       /** The headers that the admission checks add to the response. */
@@ -202,9 +203,9 @@ export class AdmissionGates {
     const interstitial = request.fixedAnswer ? undefined : interstitials.check(exchange, descriptor)
     if (interstitial?.redirect !== undefined)
       return { ...refuse(interstitial.redirect, identity, answerHeaders), descriptor }
-    const { fallbackFrom } = resolution
+    const { fallbackFrom, isUnjudged } = resolution
     const requestTarget = interstitial?.requestTarget
-    return { kind: 'admitted', descriptor, fallbackFrom, identity, answerHeaders, requestTarget }
+    return { kind: 'admitted', descriptor, fallbackFrom, isUnjudged, identity, answerHeaders, requestTarget }
   }
 
   #admitWithoutOrigin({ exchange, headers }: IncomingRequest): PageAdmission {

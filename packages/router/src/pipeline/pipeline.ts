@@ -394,6 +394,7 @@ export class Pipeline {
       authorization,
       answerHeaders,
       requestTarget,
+      isUnjudged: admission.isUnjudged,
     }
     if (request.fixedAnswer !== undefined) {
       this.noWake.serve(parts, request.fixedAnswer)

@@ -134,7 +134,7 @@ export abstract class JudgedRequest extends TargetedRequest {
   /** Records the instance's success or failure, which is used to evaluate new versions. */
   protected tally(failure: FailureKind | undefined, nowMs: number = this.environment.nowMs()): void {
     if (failure !== undefined) this.load.noteFailure(failure)
-    this.load.record(failure !== undefined, nowMs - this.grantedAtMs)
+    if (this.parts.isUnjudged !== true) this.load.record(failure !== undefined, nowMs - this.grantedAtMs)
   }
 
   /** Returns the latency for load balancing. A quick failure must not make an instance look fast. */

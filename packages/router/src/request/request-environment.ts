@@ -78,6 +78,8 @@ export interface ProxiedRequestParts {
   readonly session?: RequestSession | undefined
   /** The path and query for the backend, if they differ from the client's. */
   readonly requestTarget?: string | undefined
+  /** True if the result must not count for or against the version. */
+  readonly isUnjudged?: boolean | undefined
   /** Set for a `no-wake` request, which is counted here instead of in `runtime`. */
   readonly load?: RequestLoad
 }

@@ -9,6 +9,8 @@ export interface Selected {
   readonly fallbackFrom: ServiceId | undefined
   /** Response headers that pin the client's next request to the same version. */
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]
+  /** True if the request's result says nothing about the version, because another one may have served its page. */
+  readonly isUnjudged?: boolean
 }
 
 /** The result of resolving a request to a service. */

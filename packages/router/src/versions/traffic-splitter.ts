@@ -6,15 +6,13 @@ import {
   splitCookieName,
   type TrafficSplit,
 } from '@waiter/services'
+import { acceptsHtml, type HeaderReader, isFromOwnHost } from '../http/page-calls.ts'
 import type { Selected } from './resolution.ts'
 
 /** The lifetime of the sticky cookie, which keeps a user on the same version for a month. */
 const COOKIE_SECS = 30 * 86_400
 
-/** Gives a traffic splitter access to the request headers. */
-export interface HeaderReader {
-  get(lowerName: string): string | undefined
-}
+export type { HeaderReader }
 
 /** Stands for the headers where there is no request of a client, as in a scheduled call. */
 export const NO_HEAD: HeaderReader = { get: () => undefined }
@@ -22,6 +20,7 @@ export const NO_HEAD: HeaderReader = { get: () => undefined }
 /** Splits a token's requests between the newest version and the previous one. */
 export class TrafficSplitter {
   readonly #token: string
+  readonly #cookieName: string
   readonly #split: TrafficSplit
   readonly #newest: Selected
   readonly #former: Selected
@@ -39,6 +38,7 @@ export class TrafficSplitter {
     readonly nextCount: () => number
   }) {
     this.#token = options.token
+    this.#cookieName = splitCookieName(options.token)
     this.#split = options.split
     this.#newest = options.newest
     this.#former = options.former
@@ -47,20 +47,30 @@ export class TrafficSplitter {
 
   pick(head: HeaderReader): Selected {
     const { sticky } = this.#split
-    if (sticky === undefined) return this.#chosen(bucketOfCount(this.#nextCount()))
-    if (sticky !== 'cookie') {
-      const value = head.get(sticky.slice('header:'.length))
-      return this.#chosen(value === undefined ? bucketOfCount(this.#nextCount()) : bucketOf(this.#token, value))
-    }
-    const name = splitCookieName(this.#token)
-    const known = readSplitCookie(head.get('cookie'), name)
+    const value = sticky?.startsWith('header:') ? head.get(sticky.slice('header:'.length)) : undefined
+    if (value !== undefined) return this.#chosen(bucketOf(this.#token, value))
+    const known = readSplitCookie(head.get('cookie'), this.#cookieName)
     if (known !== undefined) return this.#chosen(known)
     const bucket = bucketOfCount(this.#nextCount())
-    const cookie = `${name}=${bucket}; Path=/; Max-Age=${COOKIE_SECS}; HttpOnly; SameSite=Lax`
-    return { ...this.#chosen(bucket), answerHeaders: [['set-cookie', cookie]] }
+    // A page works only with the version that has served it, so a browser always gets the cookie.
+    const isSticky = sticky === 'cookie' || acceptsHtml(head) || isFromOwnHost(head)
+    const chosen = this.#chosen(bucket)
+    return isSticky ? withCookie(chosen, `${this.#cookieName}=${bucket}`, COOKIE_SECS) : chosen
   }
 
   #chosen(bucket: number): Selected {
     return isForNewest(bucket, this.#split) ? this.#newest : this.#former
+  }
+}
+
+/** A shared cache must not store the cookie, or it would send all of its clients to one version. */
+export function withCookie(selected: Selected, pair: string, lifeSecs: number): Selected {
+  const cookie = `${pair}; Path=/; Max-Age=${lifeSecs}; HttpOnly; SameSite=Lax`
+  return {
+    ...selected,
+    answerHeaders: [
+      ['set-cookie', cookie],
+      ['cache-control', 'private'],
+    ],
   }
 }

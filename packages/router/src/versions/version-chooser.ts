@@ -12,6 +12,7 @@ import {
   type ResolveInput,
   refuseAddress,
   resolveDescriptor,
+  splitCookieName,
   stopsBeforeStart,
   type TokenRecord,
   tokenEtag,
@@ -21,6 +22,7 @@ import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { AddressChange } from './addressed-streams.ts'
+import { DoubtedVersion } from './doubted-version.ts'
 import type { Resolution, Selected } from './resolution.ts'
 import { listServingVersions, Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { RolloutRequests } from './rollout-requests.ts'
@@ -82,10 +84,10 @@ export class VersionChooser implements VersionFacts {
   readonly #started = new BoundedMap<ServiceId, true>(STARTED_MAX)
   /** The services that awaited a job at their last update. */
   readonly #awaitingJob = new BoundedMap<ServiceId, true>(STARTED_MAX)
+  readonly #doubted = new BoundedMap<ServiceId, DoubtedVersion>(STARTED_MAX)
   readonly #options: VersionChooserOptions
   readonly #followedByService = new Map<ServiceId, Set<Followed>>()
   #count = 0
-  #comparedCount = 0
 
   constructor(options: VersionChooserOptions) {
     this.#options = options
@@ -112,7 +114,7 @@ export class VersionChooser implements VersionFacts {
     // A user who is not authorized for the current version must not get a previous version either.
     if (rollout === undefined || !resolution.ok) {
       if (resolution.ok) this.#options.references.note(latest)
-      return { resolution, splitter: undefined }
+      return { resolution, splitter: this.#watch(latest, undefined, requester) }
     }
     // Subscribe to all candidate versions, because a router knows the health only of services that it subscribes to.
     for (const { serviceId } of rollout.versions) this.#options.table.follow(serviceId)
@@ -328,7 +330,8 @@ export class VersionChooser implements VersionFacts {
     }
     const isJobNews = this.awaitsJob(serviceId) !== this.#awaitingJob.delete(serviceId)
     if (this.awaitsJob(serviceId)) this.#awaitingJob.set(serviceId, true)
-    if (isJobNews || summary?.successions.some(isUnrecorded)) this.onOutdated()
+    const isDoubtNews = this.#noteDoubt(serviceId, summary?.successions ?? [])
+    if (isJobNews || isDoubtNews || summary?.successions.some(isUnrecorded)) this.onOutdated()
     for (const followed of this.#followedByService.get(serviceId) ?? []) this.#arm(followed, this.#update(followed))
   }
 
@@ -349,7 +352,8 @@ export class VersionChooser implements VersionFacts {
     followed.resolution = this.#permit(chosen, isFallback ? rollout.versions[0]!.serviceId : undefined, requester)
     if (isIdleSplit) followed.splitter = { pick: head => this.#pickAfresh(followed, head) }
     else if (chosen !== newest) followed.splitter = undefined
-    else followed.splitter = partner ? this.#split(newest, partner, requester) : this.#compare(state, requester)
+    else if (partner !== undefined) followed.splitter = this.#split(newest, partner, requester)
+    else followed.splitter = this.#watch(newest, state.predecessor, requester)
     if (followed.resolution.ok) this.#options.references.note(chosen)
     // The reference to the newest write makes the leader judge the version.
     if (rollout.isPassedOver()) this.#options.references.note(rollout.versions[0]!)
@@ -411,25 +415,38 @@ export class VersionChooser implements VersionFacts {
   }
 
   /**
-   * Sends some of the requests to the predecessor while the leader compares the two versions. It gets half of them, or
-   * its share of the instances if it has shrunk. It is never started for that.
+   * Picks for a version that has been in doubt. While the leader compares it with its predecessor, that gets half of the new
+   * visitors, or its share of the instances if it has shrunk. It is never started for that.
    */
-  #compare({ newest, predecessor }: RolloutState, requester: string | undefined): Choice['splitter'] {
-    if (predecessor === undefined || !this.isHealthy(predecessor.serviceId)) return undefined
-    const [summary, former] = [this.#summaryOf(newest.serviceId), this.#summaryOf(predecessor.serviceId)!]
-    const isWanted = (state: SuccessionState): boolean =>
-      state.isCompared === true &&
-      state.predecessorId === predecessor.serviceId &&
-      isAbout(newest)(state) &&
-      this.#isFallback(predecessor, state.token)
-    if (!summary?.successions.some(isWanted)) return undefined
-    const own = this.#permit(newest, undefined, requester)
-    const other = this.#permit(predecessor, newest.serviceId, requester)
-    if (!own.ok || !other.ok) return undefined
-    const split = { percent: 100 * Math.max(1 / 2, summary.healthy / (summary.healthy + former.healthy)) }
-    const nextCount = (): number => this.#comparedCount++
-    const splitter = new TrafficSplitter({ token: '', split, newest: own, former: other, nextCount })
-    return { pick: head => (head === NO_HEAD ? own : splitter.pick(head)) }
+  #watch(version: Descriptor, predecessor: Descriptor | undefined, requester: string | undefined): Choice['splitter'] {
+    const doubted = this.#doubted.get(version.serviceId)
+    const newest = doubted && this.#permit(version, undefined, requester)
+    if (doubted === undefined || !newest?.ok) return undefined
+    const { healthy = 0, successions = [] } = this.#summaryOf(version.serviceId) ?? {}
+    const mayServe = doubted.wasCompared && predecessor !== undefined && this.isHealthy(predecessor.serviceId)
+    const state = successions.find(
+      one =>
+        mayServe &&
+        one.predecessorId === predecessor.serviceId &&
+        isAbout(version)(one) &&
+        this.#isFallback(predecessor, one.token),
+    )
+    const other = state && this.#permit(predecessor!, version.serviceId, requester)
+    const former = other?.ok ? other : undefined
+    const all = healthy + ((former && this.#summaryOf(former.value.serviceId)?.healthy) ?? 0)
+    const percent = former && state?.isCompared ? 100 * Math.max(1 / 2, healthy / all) : undefined
+    return { pick: head => (head === NO_HEAD ? newest : doubted.pick(head, { newest, former, percent })) }
+  }
+
+  /** Returns true if a service has come into doubt for the first time, or the probation of such a service has ended. */
+  #noteDoubt(serviceId: ServiceId, successions: readonly SuccessionState[]): boolean {
+    if (!successions.some(({ kind }) => kind === 'ready')) return this.#doubted.delete(serviceId)
+    if (!successions.some(({ isInDoubt, isCompared }) => isInDoubt || isCompared)) return false
+    const known = this.#doubted.get(serviceId)
+    const doubted = known ?? new DoubtedVersion(splitCookieName(serviceId))
+    doubted.wasCompared ||= successions.some(({ isCompared }) => isCompared)
+    this.#doubted.set(serviceId, doubted)
+    return known === undefined
   }
 
   /** The leader has checked only that the token's fallback admits no further users, and no other earlier version. */
