@@ -119,7 +119,7 @@ t.test('a trial leaves the token alone, and its promotion keeps the files that w
   t.strictSame([await ask('blog'), await ask('blog---next'), await ask('blog---next', 'owner')], ['one', '403', 'two'])
 
   t.equal(await ask('blog', 'caller', 'PUT'), 'one and a photo')
-  await run('update blog --hosts ["blog.apps.test"]')
+  await run('update blog --hosts ["blog.apps.test"] --env DATABASE=moved')
   const promoted = await run('promote blog next --watch-secs 0 --json', { user: 'editor' })
   t.has(
     JSON.parse(promoted.stdout),
@@ -127,6 +127,8 @@ t.test('a trial leaves the token alone, and its promotion keeps the files that w
     promoted.stderr,
   )
   t.notMatch(promoted.stderr, /Building|Packed|hosts/)
+  t.match(promoted.stderr, /changed since the trial, and stay as they are: env\.DATABASE\n/)
+  t.match((await run('show blog --json')).stdout, /"DATABASE": ?"moved"/)
   t.equal(await ask('blog'), 'two and a photo')
 })
 
@@ -197,9 +199,20 @@ t.test('a promotion drops no path that the token has begun to keep since the tri
     await ask(token, 'caller', 'PUT')
     t.match(await run(`data keep ${token} uploads`), { code: 0, stderr: /the tag next no longer answers/ })
     const { code, stderr } = await run(`promote ${token} next --watch-secs 0`)
-    const found = [code, /keeps uploads.*has not written/s.test(stderr), await ask(token)]
-    t.strictSame(found, isAutomatic ? [0, false, 'two and a photo'] : [1, true, 'one and a photo'], stderr)
+    t.strictSame([code, await ask(token)], [0, 'two and a photo'], stderr)
   }
+})
+
+t.test('a rollback starts its version without a request', async t => {
+  await deploy('diary', 'one')
+  await deploy('diary', 'two')
+  const { version } = await read('rollback diary')
+  const hasStarted = async () => {
+    const [{ state, version: latest }] = (await read('history diary')).versions
+    return (latest === version && ['probation', 'serving'].includes(state)) || undefined
+  }
+  await eventually(hasStarted, 'the takeover')
+  t.equal(await ask('diary'), 'one')
 })
 
 t.test('a trial says what it leaves out, and why it fails', async t => {

@@ -132,3 +132,26 @@ t.test("a user's queues are limited, and those of killed commands are removed", 
   t.equal((await begin('eve', 'b')).status, 200)
   t.equal(await store.get('deployments/forgotten'), undefined)
 })
+
+t.test('the trials of a tag take turns among themselves, and an earlier one never replaces a later one', async t => {
+  const { begin, write, send, store } = await world(t)
+  const beginTrial = (id: string, tag = 'next') =>
+    send('bob', 'POST', `/token-deployments?token=shop&id=deployment-${id}&tag=${tag}`, {})
+  const writeTrial = (id: string) =>
+    send('bob', 'PUT', `/token-tags?token=shop&tag=next&deployment=deployment-${id}`, {
+      description: { ...BASE, version: id },
+    })
+  await begin('bob', 'token')
+  for (const tag of ['next', 'other']) t.equal((await beginTrial('a', tag)).text, '{"ahead":[]}', tag)
+  t.equal((await beginTrial('a', 'No/tag')).status, 400)
+  await beginTrial('b')
+  t.match(await writeTrial('b'), { status: 409, text: /WTR_DEPLOYMENT_WAITS/ })
+  t.equal((await write('bob', 'token', '3')).status, 200)
+  const { key, value, version } = (await store.get(`${KEY}/next`))!
+  const [first, second] = JSON.parse(value)
+  await store.compareAndSet(key, version, JSON.stringify([{ ...first, heardAtMs: Date.now() - 60_000 }, second]))
+  t.equal((await writeTrial('b')).status, 200)
+  t.match(await writeTrial('a'), { status: 409, text: /bob has deployed version b, which began later/ })
+  await send('bob', 'DELETE', '/token-tags?token=shop&tag=next')
+  t.match(await writeTrial('b'), { status: 409, text: /the tag next has been removed/ })
+})

@@ -395,6 +395,7 @@ export {
 } from './versions/latency-histogram.ts'
 export { MIGRATIONS_ENTRY, refuseMigration } from './versions/migration-under-tags.ts'
 export { Probation, type TrafficLook, type VersionTraffic, type VersionVerdict } from './versions/probation.ts'
+export { findReplaced, listReplaced, planPromotion } from './versions/promotion.ts'
 export {
   joinTokenSets,
   ReferenceHistory,
@@ -434,7 +435,6 @@ export {
   editableOf,
   listKeptAccess,
   listVersions,
-  planPromotion,
   planRollback,
   resolvePinned,
   resolveVersion,

@@ -1,5 +1,5 @@
 import { listAmendedEtags } from '@waiter/applications'
-import { quoteWord, type WaiterError } from '@waiter/base'
+import { quoteWord, WaiterError } from '@waiter/base'
 import {
   chooseStarter,
   descriptionKey,
@@ -145,8 +145,10 @@ export class Deployments {
     await requireUsableRelease(this.#parts, this.#call, body.value)
     const { etag, record } = await this.#write(latest, body.value, { isRetry: false })
     // A withdrawal outlasts writes, but a user who names a withdrawn version wants it to be tried again.
-    if (!rollout?.withdrawn.some(({ key }) => key === descriptionKey(record)))
+    if (!rollout?.withdrawn.some(({ key }) => key === descriptionKey(record))) {
+      await this.#startWritten(record)
       return { etag, version: record.version ?? null, ...kept }
+    }
     const { standing } = await this.#inspector.inspect(token, record, requester)
     return { ...(await this.#tryAgain(record, standing.latest.service)), ...kept }
   }
@@ -183,8 +185,22 @@ export class Deployments {
   async #tryAgain(record: TokenRecord, service: ServiceStatus | undefined): Promise<VersionWritten> {
     // Delete the old service. Its failures would count against the retry, and its backoff would delay the next start.
     if (service !== undefined && (await this.#isOnlyOurs(service))) await this.#inspector.link.deleteService(service.id)
-    const { etag } = await this.#write(record, editableOf(record), { isRetry: true })
-    return { etag, version: record.version ?? null }
+    const written = await this.#write(record, editableOf(record), { isRetry: true })
+    await this.#startWritten(written.record)
+    return { etag: written.etag, version: record.version ?? null }
+  }
+
+  /** Starts a version that has just been written. If that fails, the write still holds, and the next request starts it. */
+  async #startWritten(record: TokenRecord): Promise<void> {
+    const { token, requester } = this.#call
+    // Such a token has a service for each user, and only their requests say which ones are needed.
+    if (record['run-as-user'] === '*') return
+    try {
+      const { standing } = await this.#inspector.inspect(token, record, requester)
+      if (deploymentOf(standing).state === 'idle') this.#start(standing, requester)
+    } catch (error) {
+      if (!(error instanceof WaiterError)) throw error
+    }
   }
 
   /**

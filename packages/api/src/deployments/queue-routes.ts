@@ -1,5 +1,5 @@
 import type { DeploymentQueue } from '@waiter/applications'
-import { COMMIT_ID, checkTokenName, type JsonObject, refuseOtherWriter } from '@waiter/services'
+import { COMMIT_ID, checkTokenName, isTagName, type JsonObject, refuseOtherWriter, TAG_RULE } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -23,22 +23,24 @@ export function addQueueRoutes(endpoints: Endpoints, parts: ApiParts): void {
     path: '/token-deployments',
     tag: 'tokens',
     access: 'change-token',
-    query: { token: text('The token.'), id: text('8 to 64 letters, digits, `-` or `_`, which the client chooses.') },
+    query: {
+      token: text('The token.'),
+      id: text('8 to 64 letters, digits, `-` or `_`, which the client chooses.'),
+      tag: text('For a trial: its tag. The trials of each tag have a queue of their own.'),
+    },
     answers: {
       200: { description: 'The deployments for which this one waits, the earliest first.', json: turnSchema },
     },
   } as const
-  const open = async (
-    call: ApiCall,
-    query: { readonly token: string | undefined; readonly id: string | undefined },
-  ) => {
-    const { token = '' } = query
+  const open = async (call: ApiCall, query: Readonly<Record<'token' | 'id' | 'tag', string | undefined>>) => {
+    const { token = '', tag } = query
+    if (tag !== undefined && !isTagName(tag)) throw badRequest(`The query parameter tag names no tag. ${TAG_RULE}`)
     const name = checkTokenName(token, parts.options.services)
     if (!name.ok) throw tokenFailure(name.error)
     const otherWriter = refuseOtherWriter(token, parts.tokens.find(token)?.record)
     if (otherWriter !== undefined) throw tokenFailure(otherWriter)
     await ownerForUpload(call, parts, token)
-    return { token, queue: new StoredQueue(parts.options.store, token), named: nameDeployment(call, query.id) }
+    return { token, queue: new StoredQueue(parts.options.store, token, tag), named: nameDeployment(call, query.id) }
   }
 
   endpoints.add(

@@ -11,7 +11,7 @@ import {
   writeRollback,
 } from '@waiter/applications'
 import { ok, type Result, updateRecord, WaiterError } from '@waiter/base'
-import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import { type PreviousToken, STORE_PREFIXES, type TokenRecord, tagsOf } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 import { type Companion, isAtomicWithTokens, type TokenService, tokenBusy } from '../writers/token-service.ts'
 
@@ -32,16 +32,21 @@ const REFUSALS: Readonly<Record<QueueRefusal['kind'], { code: WaiterError['code'
 type Decided = Result<DeploymentQueue, QueueRefusal>
 type Named = Omit<DeploymentCall, 'nowMs'>
 
-/** The queue of one token's deployments in the store. Routers change it by compare-and-set, without the leader. */
+/**
+ * The queue of one token's deployments in the store, or of the trials of one of its tags. Routers change it by
+ * compare-and-set, without the leader.
+ */
 export class StoredQueue {
   readonly #store: KeyValueStore
   readonly #token: string
+  readonly #tag: string | undefined
   readonly #key: string
 
-  constructor(store: KeyValueStore, token: string) {
+  constructor(store: KeyValueStore, token: string, tag?: string) {
     this.#store = store
     this.#token = token
-    this.#key = STORE_PREFIXES.deployments + token
+    this.#tag = tag
+    this.#key = STORE_PREFIXES.deployments + (tag === undefined ? token : `${token}/${tag}`)
   }
 
   /** @returns the deployments for which this one waits */
@@ -50,7 +55,7 @@ export class StoredQueue {
     // The token is read after the queue. If an earlier deployment writes in between, the queue has changed too.
     const decide = async (queue: DeploymentQueue): Promise<Decided> => {
       const { record } = await tokens.read(this.#token)
-      return beginDeployment(queue, atPresent(named), liveOf(record))
+      return beginDeployment(queue, atPresent(named), this.#targetOf(record))
     }
     return listAhead(await this.#update(decide), atPresent(named))
   }
@@ -64,13 +69,15 @@ export class StoredQueue {
     await this.#update(queue => ok(endDeployment(queue, atPresent(named))))
   }
 
-  /** Makes a write of the token the write of this deployment. */
+  /** Makes a write of the token or of the tag the write of this deployment. */
   asDeployment(named: Named): Companion {
     return async () => {
       const { queue, replace } = await this.#read()
       const isAtomic = await isAtomicWithTokens(this.#store)
-      return (existing, after) =>
-        replace(this.#accept(writeDeployment(queue, atPresent(named), { before: liveOf(existing), after, isAtomic })))
+      return (existing, written) => {
+        const change = { before: this.#targetOf(existing), after: this.#targetOf(written) ?? written, tag: this.#tag }
+        return replace(this.#accept(writeDeployment(queue, atPresent(named), { ...change, isAtomic })))
+      }
     }
   }
 
@@ -80,6 +87,12 @@ export class StoredQueue {
       const { queue, replace } = await this.#read()
       return (_, after) => (queue.length === 0 ? undefined : replace(writeRollback(queue, user, after)))
     }
+  }
+
+  /** Returns the write that the deployments of this queue replace. */
+  #targetOf(record: TokenRecord | undefined): PreviousToken | undefined {
+    if (record?.deleted === true) return undefined
+    return this.#tag === undefined ? record : tagsOf(record).find(({ name }) => name === this.#tag)?.write
   }
 
   async #update(decide: (queue: DeploymentQueue) => Decided | Promise<Decided>): Promise<DeploymentQueue> {
@@ -129,10 +142,6 @@ export class StoredQueue {
 
 function atPresent<Call extends Named>(named: Call): Call & DeploymentCall {
   return { ...named, nowMs: Date.now() }
-}
-
-function liveOf(record: TokenRecord | undefined): TokenRecord | undefined {
-  return record?.deleted === true ? undefined : record
 }
 
 function parseQueue(text: string | undefined): DeploymentQueue {

@@ -3,11 +3,14 @@ import { z } from 'zod'
 import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
+import { nameDeployment } from '../deployments/queue-routes.ts'
+import { StoredQueue } from '../deployments/stored-queue.ts'
 import { tagSetSchema, tagsSchema, warningsSchema } from '../schemas/tags.ts'
 import { withKeys } from '../schemas/token-keys.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 
 const NAME_CHARS_MAX = 64
+const NEWER_SHOWN_MAX = 20
 const EXPIRY = `expires-after-hours must be null, or a whole number from 1 to ${TAG_EXPIRY_HOURS_MAX}.`
 
 /** Registers the endpoints for the tags of versions. Their code is loaded on first use. */
@@ -54,6 +57,7 @@ export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
       description:
         'A tag keeps what the body does not give. `version` is a tag, an id or a `version` parameter; a new tag names ' +
         'the latest version by default. With `description`, the tag names a trial, and the token stays as it is.',
+      query: { ...common.query, deployment: text('The id with which the trial has taken its turn.') },
       body: z.strictObject({
         version: z.string('version must be a text.').optional(),
         description: description.optional(),
@@ -75,7 +79,11 @@ export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
         runsReleaseStep: body['release-step'],
         expiresAfterHours: body['expires-after-hours'],
       }
-      return call.json(await (await open(call, query.token)).set(wish, body.description as JsonObject | undefined))
+      const tags = await open(call, query.token)
+      const queue = new StoredQueue(parts.options.store, query.token ?? '', wish.name)
+      const turn =
+        query.deployment === undefined ? undefined : queue.asDeployment(nameDeployment(call, query.deployment))
+      return call.json(await tags.set(wish, body.description as JsonObject | undefined, turn))
     },
   )
   endpoints.add(
@@ -93,10 +101,17 @@ export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'get',
       path: '/token-promotion',
       summary: 'The token that makes a tagged version the latest one',
-      description: 'This changes nothing. Write the answer with `POST /token`.',
+      description:
+        'This changes nothing. Write the answer with `POST /token`. The header `x-waiter-newer-settings` lists the keys that have changed since the trial, and stay.',
       answers: { 200: { description: 'The token to write.', json: withKeys('Token', z.looseObject({})) } },
     },
-    async ({ call, query }) => call.json(await (await open(call, query.token)).planPromotion(requireTag(query.tag))),
+    async ({ call, query }) => {
+      const { body, newer } = await (await open(call, query.token)).planPromotion(requireTag(query.tag))
+      const names = newer
+        .slice(0, NEWER_SHOWN_MAX)
+        .map(name => encodeURIComponent(name.slice(0, NAME_CHARS_MAX).toWellFormed()))
+      return call.json(body, 200, names.length === 0 ? {} : { 'x-waiter-newer-settings': names.join(', ') })
+    },
   )
   endpoints.add(
     {

@@ -2,9 +2,12 @@ import { keepsByItself } from '@waiter/applications'
 import { quoteWord, type WaiterError } from '@waiter/base'
 import {
   endTag,
+  findReplaced,
+  findUnmetCondition,
   isPermitted,
   isSingleInstance,
   type JsonObject,
+  listReplaced,
   type PreviousToken,
   parseTokenBody,
   planPromotion,
@@ -17,6 +20,7 @@ import {
   type TagWish,
   type TokenRecord,
   tagsOf,
+  tokenEtag,
 } from '@waiter/services'
 import { warnOfCallers } from '@waiter/services/use'
 import type { TagEntry } from '@waiter/status'
@@ -26,7 +30,7 @@ import { presentOf, warnOfTagsOf } from '../deployments/tag-warnings.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { allowStepAgain, readStepRun } from '../status/release-steps.ts'
 import { requireKnownKeys } from '../version-gate.ts'
-import { checkCronTimes, tokenFailure } from '../writers/token-service.ts'
+import { type Companion, checkCronTimes, tokenFailure } from '../writers/token-service.ts'
 import { Addresses } from './addresses.ts'
 import { readUse } from './read-use.ts'
 
@@ -52,10 +56,14 @@ export class TokenTags {
     return { tags: await this.#render(record), ...(refusal !== undefined && { refusal }) }
   }
 
-  /** @param description a whole token, which becomes a version under this tag alone */
+  /**
+   * @param description a whole token, which becomes a version under this tag alone
+   * @param turn joins the queue of the tag's trials to the write
+   */
   async set(
     wish: Omit<TagWish, 'trial'>,
     description: JsonObject | undefined,
+    turn?: Companion,
   ): Promise<{ readonly tag: TagEntry; readonly warnings: readonly string[] }> {
     const [parts, token] = [this.#parts, this.#token]
     const read = this.#requireWriter(await this.#read())
@@ -64,7 +72,10 @@ export class TokenTags {
     const refusal = isNew && refuseAllTags(presentOf(parts, token, await this.#withStore(read)))
     if (refusal) throw this.#refusal(409, `The tag ${wish.name} would not answer beside another version. ${refusal}`)
     const findHostHolder = (host: string): string | undefined => parts.tokens.listHolders(host)[0]
-    const { record, warnings } = await this.#change(wish.name, live => {
+    const { record, warnings } = await this.#change(wish.name, turn, live => {
+      const ifMatch = this.#call.req.header('if-match')
+      const unmet = findUnmetCondition({ ifMatch }, { token, etag: tokenEtag(live), isPresent: true })
+      if (unmet !== undefined) throw tokenFailure(unmet)
       // The trial was checked for the owner that the token had then.
       if (this.#requireWriter(live).owner !== (trial?.owner ?? live.owner))
         throw this.#refusal(409, 'A trial cannot have another owner than its token')
@@ -85,7 +96,7 @@ export class TokenTags {
   }
 
   async remove(name: string): Promise<{ readonly warnings: readonly string[] }> {
-    const { warnings } = await this.#change(name, live => {
+    const { warnings } = await this.#change(name, undefined, live => {
       const record = endTag(this.#requireWriter(live), { name, time: Date.now(), cause: 'removed' })
       if (record === undefined) throw this.#noSuchTag(name)
       return record
@@ -93,12 +104,13 @@ export class TokenTags {
     return { warnings }
   }
 
-  /** Returns the token to write, so that a tagged version gets all requests. */
-  async planPromotion(name: string): Promise<JsonObject> {
+  /** Returns the token to write, so that a tagged version gets all requests, and the settings that are newer than it. */
+  async planPromotion(name: string): Promise<{ readonly body: JsonObject; readonly newer: readonly string[] }> {
     const record = this.#requireWriter(await this.#read())
     const tag = tagsOf(record).find(one => one.name === name)
     if (tag === undefined) throw this.#noSuchTag(name)
-    return planPromotion(tag.write, record)
+    const body = planPromotion(tag.write, record, findReplaced(tag, record))
+    return { body, newer: Object.keys(listReplaced(body, planPromotion(tag.write, record))) }
   }
 
   /** Says what a write would do to the tags. A body that the write would refuse gets no warning. */
@@ -117,13 +129,14 @@ export class TokenTags {
   }
 
   /** Changes one tag, and says what that does to its callers. */
-  async #change(name: string, change: (live: TokenRecord) => TokenRecord) {
+  async #change(name: string, turn: Companion | undefined, change: (live: TokenRecord) => TokenRecord) {
     const [{ tokenService, versionUse }, token] = [this.#parts, this.#token]
     let before: TokenRecord | undefined
-    const record = await tokenService.changeTags(token, live => {
+    const noting = (live: TokenRecord): TokenRecord => {
       before = live
       return change(live)
-    })
+    }
+    const record = await tokenService.changeTags(token, noting, undefined, turn)
     const use = await versionUse.read(token, before!)
     return { record, warnings: warnOfCallers({ token, name, before: before!, after: record }, use, Date.now()) }
   }

@@ -184,8 +184,10 @@ export class TokenService {
     name: string,
     change: (live: TokenRecord) => TokenRecord | undefined,
     confirm?: Confirm,
+    companion?: Companion,
   ): Promise<TokenRecord> {
-    return await this.#write({ name, planGates: existing => planTagGates(name, existing), confirm }, existing => {
+    const planGates: PlanGates = existing => planTagGates(name, existing)
+    return await this.#write({ name, planGates, confirm, companion }, existing => {
       if (existing === undefined || existing.deleted === true)
         throw tokenFailure({ status: 404, message: `Couldn't find token ${name}`, details: { token: name } })
       const record = change(existing)

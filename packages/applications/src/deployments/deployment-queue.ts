@@ -37,6 +37,8 @@ export interface DeploymentCall {
 export interface TokenChange {
   readonly before: PreviousToken | undefined
   readonly after: PreviousToken
+  /** For a trial, the writes are those that this tag names. */
+  readonly tag?: string | undefined
   /** True if the queue and the token are stored in one step. */
   readonly isAtomic?: boolean
 }
@@ -130,8 +132,9 @@ function codeOf(token: PreviousToken | undefined): string {
 }
 
 /** Describes the write that has given the token other code than the expected ones, and than the deployment's own. */
-function findForeignWrite(expected: readonly string[], { before, after }: TokenChange): string | undefined {
+function findForeignWrite(expected: readonly string[], { before, after, tag }: TokenChange): string | undefined {
   if (isExpected([...expected, codeOf(after)], before)) return undefined
+  if (tag !== undefined) return `the tag ${tag} has ${before ? `got ${nameVersion(before)}` : 'been removed'}`
   if (before === undefined) return 'the token has been deleted'
   return `the token has got ${nameVersion(before)}, and was last written by ${before['last-update-user']}`
 }

@@ -1,24 +1,31 @@
 // A deployment from top to bottom. Each step has a folder, takes a value and returns one, and imports no other step.
 
+import { quoteWord } from '@waiter/base'
 import type { CommandContext, FormatOptions } from '../context.ts'
-import { type DeployOptions, type Deployment, type WaitFlags, type WrittenVersion, compose } from './deployment.ts'
 import { EXIT } from '../errors.ts'
-import { beginTurn } from './turn.ts'
-import { bodyOf, openTarget } from './target.ts'
-import { buildVersion } from './build/build-version.ts'
-import { checkTrial, writeTrial } from './write/write-trial.ts'
-import { explainingEnd } from './explaining-end.ts'
 import { findCopies } from '../lookup/find.ts'
+import { buildVersion } from './build/build-version.ts'
+import {
+  compose,
+  type Deployment,
+  type DeployOptions,
+  type WaitFlags,
+  type WrittenTrial,
+  type WrittenVersion,
+} from './deployment.ts'
+import { explainingEnd } from './explaining-end.ts'
 import { followTrial } from './follow/follow-trial.ts'
 import { followVersion } from './follow/follow-version.ts'
 import { keepWrittenFiles, warnOfLostFiles } from './keep/keep-written.ts'
-import { mayWriteAgain, writeVersion } from './write/write-version.ts'
 import { planDeployment } from './plan/plan-deployment.ts'
-import { quoteWord } from '@waiter/base'
-import { readSource, readTagged } from './read/read-source.ts'
 import { showDryRun, writeAppFile } from './preview.ts'
+import { readSource, readTagged } from './read/read-source.ts'
 import { withReport } from './report.ts'
 import { withRetries } from './retry.ts'
+import { bodyOf, openTarget } from './target.ts'
+import { beginTurn } from './turn.ts'
+import { checkTrial, writeTrial } from './write/write-trial.ts'
+import { mayWriteAgain, writeVersion } from './write/write-version.ts'
 
 /** `waiter deploy`: turns a folder or an image into a running service. Progress goes to stderr, and the URL to stdout. */
 export async function deploy(
@@ -83,14 +90,27 @@ async function deployToToken(planned: Deployment, flags: WaitFlags): Promise<num
   }
 }
 
-/** A trial is a version that is deployed to a tag alone. It takes no turn, because it does not write the token. */
+/** A trial is a version that is deployed to a tag alone. It waits only for earlier trials of that tag. */
 async function deployToTag(planned: Deployment, name: string, options: DeployOptions): Promise<number> {
-  const { io, token, stored } = planned
+  const { io, api, token, user, tell } = planned
   const unchanged = `The token ${token} and its tags are unchanged.`
   const mayBeSet = `The token ${token} is unchanged. To see its tags: waiter tag list ${quoteWord(token)}`
   await checkTrial(planned, name)
-  const built = await explainingEnd(io, unchanged, () => buildVersion(planned))
-  const wish = { name, wantsStep: options.releaseStep === true, ...compose(built, stored) }
-  const trial = await explainingEnd(io, mayBeSet, () => writeTrial(built, wish), undefined, unchanged)
-  return await explainingEnd(io, mayBeSet, () => followTrial(built, trial, options))
+  const turn = await explainingEnd(io, unchanged, () => beginTurn(planned, name))
+  try {
+    const built = await explainingEnd(io, unchanged, () => buildVersion(planned), turn.end)
+    await explainingEnd(io, unchanged, () => withRetries(tell, turn.wait), turn.end)
+    // The trial gets the settings that have changed during its build. Otherwise its promotion would undo them.
+    const write = async (): Promise<WrittenTrial> => {
+      await turn.wait()
+      const present = await api.readToken(token)
+      const stored = bodyOf(present, user) ?? {}
+      const wish = { name, wantsStep: options.releaseStep === true, etag: present?.etag, ...compose(built, stored) }
+      return await writeTrial({ ...built, stored }, turn, wish)
+    }
+    const trial = await explainingEnd(io, mayBeSet, () => withRetries(tell, write, mayWriteAgain), turn.end, unchanged)
+    return await explainingEnd(io, mayBeSet, () => followTrial(built, trial, options), turn.end)
+  } finally {
+    await turn.end()
+  }
 }

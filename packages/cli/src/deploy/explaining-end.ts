@@ -1,11 +1,11 @@
+import { WaiterError } from '@waiter/base'
 import type { Io } from '../io.ts'
 import { OVERTAKEN } from './turn.ts'
-import { WaiterError } from '@waiter/base'
 
 /** The exit code of a shell command that SIGINT has ended. */
 const INTERRUPTED = 130
-/** The statuses for a token that is invalid or forbidden, or that a node of the cluster would not understand. */
-const REFUSALS: readonly unknown[] = [400, 403, 409]
+/** The statuses for a token that is invalid, forbidden or changed, or that a node of the cluster would not understand. */
+const REFUSALS: readonly unknown[] = [400, 403, 409, 412]
 
 /**
  * Runs a step. If the step throws or the user presses Ctrl-C, `state` tells the user what became of the token.
@@ -17,7 +17,7 @@ export async function explainingEnd<Result>(
   state: string,
   step: () => Promise<Result>,
   beforeExit?: () => Promise<void>,
-  ifRefused = state,
+  ifRefused: string | (() => string) = state,
 ): Promise<Result> {
   let exit: Promise<never> | undefined
   const interrupt = (): void => {
@@ -32,7 +32,8 @@ export async function explainingEnd<Result>(
     // A deployment that is out of date does not go on, and its message says what became of the token.
     if (!(error instanceof WaiterError) || error.code === OVERTAKEN) throw error
     const { code, status, details } = error
-    const end = REFUSALS.includes(status) ? ifRefused : state
+    const ending = REFUSALS.includes(status) ? ifRefused : state
+    const end = typeof ending === 'string' ? ending : ending()
     throw new WaiterError(`${error.message}\n${end}`, { code, status, details, cause: error })
   } finally {
     await exit

@@ -1,18 +1,18 @@
-import type { ApiRequest } from '../http/messages.ts'
-import type { Deployment } from './deployment.ts'
-import { RENEW_MS } from '@waiter/applications'
-import type { Target } from './target.ts'
-import { cliError } from '../errors.ts'
-import { poll } from '../status/wait.ts'
 import { randomUUID } from 'node:crypto'
-import { renderTime } from '../status/text.ts'
-import { shortCommitId } from '@waiter/services'
 import { setTimeout as wait } from 'node:timers/promises'
+import { RENEW_MS } from '@waiter/applications'
+import { lacks, shortCommitId } from '@waiter/services'
+import { cliError } from '../errors.ts'
+import type { ApiRequest } from '../http/messages.ts'
+import { renderTime } from '../status/text.ts'
+import { poll } from '../status/wait.ts'
+import type { Deployment } from './deployment.ts'
 import { withRetries } from './retry.ts'
+import type { Target } from './target.ts'
 
 /** The place of a deployment among those of its token. */
 export interface Turn {
-  readonly id: string
+  readonly id: string | undefined
   /** Waits until the deployments that began earlier have ended. @throws WaiterError if this one is out of date */
   wait(): Promise<void>
   /** Lets the next deployment go on. It may be called again, and does not fail. */
@@ -32,12 +32,20 @@ const RENEW_MS_MAX = 5_000
 /** The cluster notices by itself that a command has gone, so the end is not worth a long wait. */
 const END_MS_MAX = 2_000
 
-/** Begins a deployment. The cluster checks here whether the user may write the draft. */
-export async function beginTurn(deployment: Deployment): Promise<Turn> {
-  const { api, token, tell, draft, commit } = deployment
-  const begun = { description: draft, commit: commit?.id }
+const NO_TURN: Turn = { id: undefined, wait: async () => undefined, end: async () => undefined }
+
+/**
+ * Begins a deployment. The cluster checks here whether the user may write the draft.
+ *
+ * @param tag for a trial, which takes turns with the other trials of its tag
+ */
+export async function beginTurn(deployment: Deployment, tag?: string): Promise<Turn> {
+  const { api, token, tell, draft, commit, members } = deployment
+  // An earlier router would take the trial for a deployment of the token.
+  if (tag !== undefined && members.some(({ release }) => lacks(release, '0.7.0'))) return NO_TURN
+  const begun = { description: tag === undefined ? draft : undefined, commit: commit?.id }
   const id = randomUUID()
-  const path = `/token-deployments?${new URLSearchParams({ token, id })}`
+  const path = `/token-deployments?${new URLSearchParams({ token, id, ...(tag && { tag }) })}`
   await withRetries(tell, () => api.call({ method: 'POST', path, body: JSON.stringify(begun) }))
   return keepPlace(deployment, id, path)
 }

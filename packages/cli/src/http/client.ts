@@ -70,7 +70,8 @@ async function sendWithRetries({ cluster, http, trace }: ClientOptions, request:
       if (isLast || !isRepeatable || outcome.answer.status !== SERVICE_UNAVAILABLE) return outcome.answer
     } else if (isLast || (!isRepeatable && outcome.wasSent)) {
       // A `WaiterError` comes from the request's `download` callback, so do not report it as a connection failure.
-      throw outcome.error instanceof WaiterError ? outcome.error : connectionProblem(cluster, outcome.error)
+      if (outcome.error instanceof WaiterError) throw outcome.error
+      throw connectionProblem(cluster, outcome.error, outcome.wasSent && !['GET', 'HEAD'].includes(request.method))
     }
     await wait(computeRetryMs(RETRY, attempt, Math.random))
   }

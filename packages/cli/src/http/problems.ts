@@ -12,8 +12,8 @@ export function labelOf({ name, url }: Cluster): string {
   return name === url ? url : `${name} (${url})`
 }
 
-/** Builds the error for a request that got no response. */
-export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
+/** Builds the error for a request that got no response. @param mayHaveActed true for a write that was sent */
+export function connectionProblem(cluster: Cluster, error: Error, mayHaveActed = false): WaiterError {
   const code = (error as NodeJS.ErrnoException).code
   const hint =
     code === 'ECONNREFUSED'
@@ -21,7 +21,9 @@ export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
         'After `waiter setup`, add --config /etc/waiter/admin.json.'
       : code?.startsWith('ERR_TLS') || code?.includes('CERT') || code?.includes('SIGNED')
         ? 'Its certificate is not trusted: give the authority that signed it in NODE_EXTRA_CA_CERTS.'
-        : 'Check the URL and whether a Waiter runs there.'
+        : mayHaveActed
+          ? 'The request was sent, so Waiter may have carried it out.'
+          : 'Check the URL and whether a Waiter runs there.'
   // Strip credentials, because Node's message includes the proxy's URL with its password.
   const what = error.message === '' ? (code ?? 'failed') : error.message.replaceAll(/\/\/[^\s/]*@/g, '//')
   const via = cluster.proxy === undefined ? '' : ` through the proxy ${cluster.proxy.host} (NO_PROXY avoids it)`

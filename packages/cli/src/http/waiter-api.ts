@@ -160,6 +160,16 @@ export class WaiterApi {
     return warningsOf(this.#json(request, await this.#expect(request)))
   }
 
+  /** Returns the token that a promotion writes, and names the settings in it that are newer than the trial. */
+  async planPromotion(
+    token: string,
+    tag: string,
+  ): Promise<{ readonly body: Json; readonly newer: string | undefined }> {
+    const request: ApiRequest = { method: 'GET', path: `/token-promotion?${query({ token, tag })}` }
+    const answer = await this.#client.send(request)
+    return { body: this.#json(request, answer), newer: answer.header('x-waiter-newer-settings') }
+  }
+
   async listTokens(parameters: Query): Promise<readonly Json[]> {
     return await this.#list(`/tokens?${query(parameters)}`)
   }

@@ -1,6 +1,5 @@
 import type { ChoiceOutcome } from '@waiter/applications'
 import { WaiterError } from '@waiter/base'
-import type { JsonObject } from '@waiter/documents'
 import type { AsideRow, DiskReport, RecoveryState, TemporaryFilesNotice } from '@waiter/services/data'
 import type {
   CertificateStatus,
@@ -129,7 +128,6 @@ interface Answers {
   'PUT /token-tags': { readonly tag: TagEntry; readonly warnings: readonly string[] }
   'DELETE /token-tags': { readonly warnings: readonly string[] }
   'POST /token-tags-check': { readonly warnings: readonly string[] }
-  'GET /token-promotion': JsonObject
   'POST /token-deploy': DeploymentReport
   'GET /token-release-step': StepOutputReport
   'POST /token-rollback': RolledBack
@@ -157,21 +155,28 @@ const SLOW_CALLS: readonly (keyof Answers)[] = [
 const SLOW_CALL_MS = 340_000
 const PASSING_STATUSES = [502, 503, 504]
 
+/** @param ifMatch the etag that the token must still have */
 export async function ask<Call extends keyof Answers>(
   api: WaiterApi,
   call: Call,
   query: Readonly<Record<string, string | undefined>>,
   json?: object,
+  ifMatch?: string,
 ): Promise<Answers[Call]> {
   const [method, path] = call.split(' ') as ['GET' | 'POST' | 'PUT' | 'DELETE', string]
   const search = new URLSearchParams(
     Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined),
   )
   const limit = SLOW_CALLS.includes(call) ? { readTimeoutMs: SLOW_CALL_MS } : {}
-  const body = json && { body: JSON.stringify(json), headers: { 'content-type': 'application/json' } }
-  try {
-    return (await api.call({ method, path: `${path}?${search}`, ...limit, ...body })) as Answers[Call]
-  } catch (error) {
+  const headers = { ...(json && { 'content-type': 'application/json' }), ...(ifMatch && { 'if-match': ifMatch }) }
+  const body = json && { body: JSON.stringify(json) }
+  const request = { method, path: `${path}?${search}`, headers, ...limit, ...body }
+  return (await api.call(request).catch(explainUnknownCall(api, path))) as Answers[Call]
+}
+
+/** Returns a handler that throws each error again, and names the cause if the router's release lacks the path. */
+export function explainUnknownCall(api: WaiterApi, path: string): (error: unknown) => never {
+  return error => {
     if (!isUnknownCall(error)) throw error
     throw cliError(
       'refused',

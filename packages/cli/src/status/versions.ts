@@ -25,9 +25,8 @@ import {
   waitIfWanted,
   wantsWait,
 } from './wait.ts'
+import { ETAG_CHARS, writeRollback } from './write-rollback.ts'
 
-/** The length of a displayed etag, which is enough to distinguish a token's versions. */
-const ETAG_CHARS = 8
 /**
  * The CLI stops waiting for a service after this many polls find it idle. A failing service is idle only briefly, while
  * it restarts, so one that stays idle was scaled to zero.
@@ -91,7 +90,7 @@ export async function rollback(
   const format = formatOf(options)
   const before = await findToken(context, token)
   const { api } = before
-  const { etag, version, 'kept-access': kept } = await ask(api, 'POST /token-rollback', { token, to: options.to })
+  const { etag, version, 'kept-access': kept } = await writeRollback(io, token, before, options.to)
   const { changes, warning } = (await readChanges({ ...before, token }, etag)) ?? {}
   if (format === 'text') {
     io.out(printable(`Successfully rolled ${token} back to version ${version ?? '-'}.`))

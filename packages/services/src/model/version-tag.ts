@@ -1,5 +1,8 @@
 import type { Millis } from '@waiter/base'
 
+/** For each setting in which a trial differed from its token, a hash of the token's value at that time. */
+export type ReplacedValues = Readonly<Record<string, string>>
+
 /** A name that the owner has given to a version. */
 export interface VersionTag<Write> {
   readonly name: string
@@ -11,6 +14,8 @@ export interface VersionTag<Write> {
   readonly 'is-open': boolean
   /** The version is a trial whose owner has asked for its release step. */
   readonly 'runs-release-step'?: true | undefined
+  /** Present if the version was made as a trial. Its promotion learns from it which settings have changed since. */
+  readonly replaced?: ReplacedValues | undefined
   readonly 'expires-after-hours'?: number | undefined
   /** The token's former editor, who set the tag or wrote its version. The version runs again once the tag is opened. */
   readonly 'former-editor'?: string | undefined

@@ -110,7 +110,7 @@ export interface RollbackInput {
  * token, under which names it is reached, whether it is in maintenance, whether its files are kept, or which of
  * its tags outlast migrations.
  */
-const KEPT_KEYS: ReadonlySet<string> = new Set([
+export const KEPT_KEYS: ReadonlySet<string> = new Set([
   'owner',
   'editor',
   'hosts',
@@ -155,12 +155,8 @@ function findTarget(input: RollbackInput): PreviousToken | undefined {
   return to === undefined ? findLastGood(earlier, input) : findNamed(earlier, to)
 }
 
-/** Returns the token body that makes a tagged version the latest one. It has run with the present access, which stays. */
-export function planPromotion(write: PreviousToken, latest: TokenRecord): JsonObject {
-  return restore(write, latest, new Set([...KEPT_KEYS, ...ACCESS_PARAMETERS]))
-}
-
-function restore(target: PreviousToken, latest: TokenRecord, keptKeys: ReadonlySet<string>): JsonObject {
+/** Returns the body that gives a token the keys of another write, except for the kept ones. */
+export function restore(target: PreviousToken, latest: TokenRecord, keptKeys: ReadonlySet<string>): JsonObject {
   // Drop `traffic-split`, because it would send a share of the requests to the version that the user is leaving.
   const restored = Object.entries(editableOf(carryKeptPaths(target, latest))).filter(
     ([key]) => !keptKeys.has(key) && key !== 'traffic-split',

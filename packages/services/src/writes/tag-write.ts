@@ -12,6 +12,7 @@ import {
 } from '../tokens/addressed-version.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { isTagName, joinVersionName, TAG_RULE } from '../tokens/version-names.ts'
+import { listReplaced } from '../versions/promotion.ts'
 import { type PresentToken, refuseAllTags, refuseVersion, stepOf } from '../versions/refuse-version.ts'
 
 /** Each tag keeps a release and the result of its release step. */
@@ -66,6 +67,7 @@ export function setTag(wish: TagWish, input: TagInput): Result<TokenRecord, Toke
     write: withoutHistory(write),
     'is-open': wish.isOpen ?? (isMoved && wish.trial !== undefined ? false : (before?.['is-open'] ?? true)),
     ...(runsStep === true && !isLatest && { 'runs-release-step': true }),
+    ...noteReplaced(wish, id, record),
     ...(typeof hours === 'number' && { 'expires-after-hours': hours }),
     ...keepFormerEditor(before, id, wish),
     time: nowMs,
@@ -119,6 +121,12 @@ function closeIfOfFormerEditor(tag: Tag, { editor, owner }: TokenRecord, written
   const isReplaced = editor !== undefined && editor !== owner && editor !== written.editor
   const isTheirs = tag.user === editor || tag.write['last-update-user'] === editor
   return isReplaced && isTheirs ? { ...tag, 'is-open': false, 'former-editor': editor } : tag
+}
+
+/** The record of a trial goes with its version to any further tag. */
+function noteReplaced({ trial }: TagWish, id: string, record: TokenRecord): Pick<Tag, 'replaced'> {
+  const replaced = trial ? listReplaced(trial, record) : tagsOf(record).find(tag => tag.id === id)?.replaced
+  return replaced === undefined ? {} : { replaced }
 }
 
 /** Only opening or moving a tag says that its code is trusted. */

@@ -50,8 +50,13 @@ export interface CommonFacts extends ClusterFacts {
 
 export type FolderCode = { readonly kind: 'folder'; readonly plan: Plan }
 export type ImageCode = { readonly kind: 'image'; readonly image: string }
-/** `tagged` is the write of the token that has the tag. */
-export type TaggedCode = { readonly kind: 'tag'; readonly tag: string; readonly tagged: JsonObject }
+/** `tagged` is the token that the promotion writes if the stored one is still `plannedFor`. */
+export type TaggedCode = {
+  readonly kind: 'tag'
+  readonly tag: string
+  readonly tagged: JsonObject
+  readonly plannedFor: JsonObject
+}
 
 export type FolderFacts = CommonFacts & FolderCode
 export type ImageFacts = CommonFacts & ImageCode

@@ -1,27 +1,27 @@
-import { APP_FILE, type Plan, deriveTokenName } from '@waiter/buildpack'
-import type { CommandContext } from '../../context.ts'
-import type { DeployOptions, FolderSource, Source } from '../deployment.ts'
-import type { Io } from '../../io.ts'
+import { join } from 'node:path'
+import { APP_FILE, deriveTokenName, type Plan } from '@waiter/buildpack'
+import { explainName, type JsonObject } from '@waiter/documents'
 import {
-  type PreviousToken,
-  TAG_RULE,
   checkTokenName,
   commitOf,
   createServicesConfig,
   isTagName,
+  type PreviousToken,
+  TAG_RULE,
 } from '@waiter/services'
-import type { ReadProject } from '../folder/read-project.ts'
-import { type Report, reportPlan } from '../report.ts'
-import type { TaggedCode } from '../keys/rule.ts'
-import type { Target } from '../target.ts'
-import { ask } from '../../status/status-api.ts'
-import { chooseProject } from './choose-project.ts'
+import type { CommandContext } from '../../context.ts'
 import { cliError } from '../../errors.ts'
-import { explainName } from '@waiter/documents'
-import { join } from 'node:path'
-import { markRebuild, readFlagKeys } from './flag-keys.ts'
-import { parseImageName, tokenNameOf } from '../image-name.ts'
+import type { Io } from '../../io.ts'
+import { explainUnknownCall } from '../../status/status-api.ts'
+import type { DeployOptions, FolderSource, Source } from '../deployment.ts'
 import { readGitCommit } from '../folder/git-commit.ts'
+import type { ReadProject } from '../folder/read-project.ts'
+import { parseImageName, tokenNameOf } from '../image-name.ts'
+import type { TaggedCode } from '../keys/rule.ts'
+import { type Report, reportPlan } from '../report.ts'
+import type { Target } from '../target.ts'
+import { chooseProject } from './choose-project.ts'
+import { markRebuild, readFlagKeys } from './flag-keys.ts'
 
 const ENV_FILES_SHOWN_MAX = 5
 /** The names of these providers say no more than the file that was found. */
@@ -52,12 +52,18 @@ export async function readSource(
 }
 
 /** Reads the version that a promotion deploys. */
-export async function readTagged({ api, token }: Target, tag: string, report: Report): Promise<Source & TaggedCode> {
+export async function readTagged(
+  { api, token, stored, tell }: Target,
+  tag: string,
+  report: Report,
+): Promise<Source & TaggedCode> {
   report['cluster'] = api.cluster.name
-  const tagged = await ask(api, 'GET /token-promotion', { token, tag })
+  const { body, newer } = await api.planPromotion(token, tag).catch(explainUnknownCall(api, '/token-promotion'))
+  if (newer !== undefined) tell(`These settings have changed since the trial, and stay as they are: ${newer}`)
+  const tagged = body as JsonObject
   const commit = commitOf(tagged as PreviousToken)
   Object.assign(report, { commit, release: tagged['release'], image: tagged['image'] })
-  return { kind: 'tag', token, tag, tagged, commit, fileKeys: {}, flagKeys: {} }
+  return { kind: 'tag', token, tag, tagged, plannedFor: stored, commit, fileKeys: {}, flagKeys: {} }
 }
 
 async function readFolder(

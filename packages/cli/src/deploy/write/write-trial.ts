@@ -10,25 +10,34 @@ import type { Composed } from '../keys/compose-token.ts'
 import { applyVersion } from '../keys/promotion.ts'
 import { withRetries } from '../retry.ts'
 import type { Target } from '../target.ts'
+import type { Turn } from '../turn.ts'
 import { showChanges, withCommit } from './write-version.ts'
+
+interface TrialWish extends Composed {
+  readonly name: string
+  readonly wantsStep: boolean
+  /** The etag of the token from which the trial was composed. */
+  readonly etag: string | undefined
+}
 
 /** Gives the tag to the composed version, with the token's present values of the keys that a promotion leaves alone. */
 export async function writeTrial(
   target: Deployment,
-  { name, wantsStep, body: wanted, origins }: Composed & { readonly name: string; readonly wantsStep: boolean },
+  turn: Turn,
+  { name, wantsStep, etag, body: wanted, origins }: TrialWish,
 ): Promise<WrittenTrial> {
-  const { io, api, token, stored, commit, report, tell } = target
+  const { io, api, token, stored, commit, report, tell, tellOnce } = target
   report['origins'] = origins
   const composed = withCommit(wanted, commit)
   const body = applyVersion(composed, stored)
   const unapplied = [...new Set(computeChanges(body, composed).map(({ path }) => path[0]))]
   if (unapplied.length > 0) {
     report['unapplied-keys'] = unapplied
-    tell(`Neither a trial nor its promotion changes ${unapplied.join(', ')}. For that, deploy without --tag.`)
+    tellOnce(`Neither a trial nor its promotion changes ${unapplied.join(', ')}. For that, deploy without --tag.`)
   }
   const step = planStep(target, body, wantsStep)
   const wish = { description: body, 'release-step': step === 'run' || undefined }
-  const { tag, warnings } = await withRetries(tell, () => ask(api, 'PUT /token-tags', { token, tag: name }, wish))
+  const { tag, warnings } = await ask(api, 'PUT /token-tags', { token, tag: name, deployment: turn.id }, wish, etag)
   Object.assign(report, { tag, version: tag.version })
   tell(
     `Set the tag ${name} in ${api.cluster.name}. ${tag.latest ? 'The token has this version already.' : 'The token is unchanged.'}`,
@@ -62,12 +71,12 @@ export async function checkTrial({ api, token, stored, draft, tell }: Deployment
 }
 
 /** Decides about the release step of a trial, and tells the user. */
-function planStep({ stored, tell }: Target, body: JsonObject, isWanted: boolean): 'run' | 'skip' | 'none' {
+function planStep({ stored, tellOnce }: Target, body: JsonObject, isWanted: boolean): 'run' | 'skip' | 'none' {
   const [present, own] = [stored, body].map(one => releaseStepOf(one as PreviousToken)?.key)
   if (own === undefined || own === present) {
-    if (isWanted) tell('The trial has no release step of its own.')
+    if (isWanted) tellOnce('The trial has no release step of its own.')
     return 'none'
   }
-  if (!isWanted) tell('The trial leaves out its release step. To run it, add --release-step.')
+  if (!isWanted) tellOnce('The trial leaves out its release step. To run it, add --release-step.')
   return isWanted ? 'run' : 'skip'
 }
