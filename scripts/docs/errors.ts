@@ -32,6 +32,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
       '503. The router could not learn from the leader which instance has the [session](sessions.md). No instance got the request, so you can send it again.',
     WTR_SHARE_USED_UP:
       '503. The service has used up [its share of the router](sharing.md#sharing-a-router). No instance got the request, so you can send it again.',
+    WTR_LOOP: '508. Services have passed the request [around in a loop](requests.md#a-service-in-front-of-another).',
     WTR_STOPPING: '503. Waiter is stopping. No instance got the request, so you can send it again.',
     WTR_STARTING: '503. The router is still starting. Try again.',
     WTR_BODY_MALFORMED: '400. The request body breaks the rules of HTTP.',

@@ -33,6 +33,7 @@ import { EVENTS_MAX } from '../../packages/protocol/src/journal/event-log.ts'
 import { PENDING_LIMITS } from '../../packages/protocol/src/rpc/pending-connections.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
+import { SERVICE_HOPS_MAX } from '../../packages/router/src/gates/request-loops.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
@@ -108,6 +109,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['head of a response', bytes(DEFAULT_LIMITS.headBytesMax), '502; `details.reason` names the limit', FIXED],
       ['header fields of a response', count(DEFAULT_LIMITS.responseFieldsMax), 'the same', FIXED],
       ['body of a request to a service, or of its response', 'none', '', ''],
+      ['services that pass one request on', count(SERVICE_HOPS_MAX), '508', FIXED],
       ['tokens in `x-waiter-token`', count(TOKENS_PER_REQUEST_MAX), '400', FIXED],
       ['JSON in an `x-waiter-` header', `${count(HEADER_JSON_LIMITS.charsMax)} characters`, '400', FIXED],
     ],

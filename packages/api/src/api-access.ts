@@ -160,8 +160,8 @@ async function corsHeaders(parts: AccessParts, exchange: Exchange): Promise<read
   if (cors.isAllowedInApi(exchange, origin)) return cors.answerHeaders(origin, true)
   if (!isCorsByToken(head.path)) return []
   const discovery = await parts.finder.discover(exchange, NO_HEADERS)
-  const verdict = cors.judge(exchange, origin, discovery?.metadata['cors-rules'])
-  return verdict.isAllowed ? cors.answerHeaders(origin, true) : []
+  const verdict = cors.judge(exchange, origin, discovery)
+  return verdict.isAllowed ? cors.answerHeaders(origin, true, verdict) : []
 }
 
 const NO_HEADERS: WaiterHeaders = new Map()

@@ -7,7 +7,13 @@ import { type StartedRouter, startTestRouter } from './support/started-router.ts
 const LOGIN = 'https://login.example'
 const RULES = [{ 'origin-regex': 'https://login\\.example', 'target-path-regex': '/acs', methods: ['POST'] }]
 const DESCRIPTION = { cmd: 'serve', cpus: 1, mem: 1, 'run-as-user': 'alice', 'permitted-user': '*' }
-const TOKENS = { ruled: { 'cors-rules': RULES }, plain: {}, open: { authentication: 'disabled' } }
+const TOKENS = {
+  ruled: { 'cors-rules': RULES },
+  plain: {},
+  open: { authentication: 'disabled' },
+  public: { authentication: 'disabled', 'cors-rules': RULES },
+  confirmed: { 'cors-rules': [...RULES, { ...RULES[0], credentials: true }] },
+}
 
 /** What browsers send with a form that a page of another site posts by going to it. */
 const FORM = {
@@ -73,6 +79,42 @@ t.test('a form post that navigates from another site', async t => {
   for (const host of Object.keys(TOKENS)) t.match(await post(strict, host, FORM), { status: 403 }, host)
 })
 
+t.test('a rule lets a page read as its visitor only with credentials: true', async t => {
+  const router = await start(t, patterns)
+  const script = { ...FORM, 'sec-fetch-mode': 'cors' }
+  const rows = [
+    ['public', script, 'anonymous'],
+    ['public', { ...script, authorization: 'Bearer of-the-page' }, 'anonymous'],
+    ['public', { ...script, cookie: 'session=1' }, 'refused'],
+    ['ruled', script, 'refused'],
+    ['confirmed', { ...script, cookie: 'session=1' }, 'as the visitor'],
+    ['confirmed', { ...script, origin: 'https://evil.example' }, 'refused'],
+  ] as const
+  const rightsOf = ({ status, headers }: TestResponse): string => {
+    if (status === 403) return 'refused'
+    t.equal(headers['access-control-allow-origin'], LOGIN)
+    return headers['access-control-allow-credentials'] === 'true' ? 'as the visitor' : 'anonymous'
+  }
+  for (const [host, headers, rights] of rows) {
+    t.equal(rightsOf(await post(router, host, headers)), rights, `${host}: ${rights}`)
+    const preflight = { host, ...headers, 'access-control-request-method': 'POST' }
+    t.equal(rightsOf(await router.call({ method: 'OPTIONS', path: '/acs', headers: preflight })), rights)
+  }
+  const rules = [{ 'origin-regex': 'https://login\\.example' }]
+  const body = JSON.stringify({ ...DESCRIPTION, version: '1', authentication: 'disabled', 'cors-rules': rules })
+  await router.call({ method: 'POST', path: '/token?token=chat', body })
+  const upgrade = {
+    host: 'chat',
+    origin: LOGIN,
+    connection: 'upgrade',
+    upgrade: 'websocket',
+    'x-waiter-queue-timeout': '1',
+  }
+  t.ok(isAdmitted(await router.call({ headers: upgrade })))
+  for (const login of [{ cookie: 'session=1' }, { authorization: 'Basic YTpi' }])
+    t.equal((await router.call({ headers: { ...upgrade, ...login } })).status, 403, 'a WebSocket with a login')
+})
+
 t.test('the rejection says how to allow the request', async t => {
   const detailsOf = async (router: StartedRouter, headers: Record<string, string>) =>
     JSON.parse((await post(router, 'plain', { accept: 'application/json', ...headers })).text)['waiter-error'].details
@@ -81,7 +123,7 @@ t.test('the rejection says how to allow the request', async t => {
   const { advice, rule } = await detailsOf(byPattern, FORM)
   t.match(advice, /cors-rules of the token/)
   t.strictSame(rule, RULES[0])
-  t.match(await detailsOf(byPattern, script), { advice: /allowed-origins/, pattern: 'https://login\\.example' })
+  t.strictSame((await detailsOf(byPattern, script)).rule, { ...RULES[0], credentials: true })
   t.match(await detailsOf(await start(t, { kind: 'token-parameter' }), script), { rule: RULES[0] })
   t.notOk('advice' in (await detailsOf(await start(t, { kind: 'deny-all' }), FORM)))
 

@@ -179,7 +179,8 @@ t.test('pages of other origins', async t => {
   t.ok(isAdmitted(await get(strict, 'app')))
   t.ok(isAdmitted(await get(strict, 'app', { origin: 'http://app' })), 'the same origin')
   t.ok(isAdmitted(await get(strict, 'app', { origin: 'https://app' })), 'TLS may end in front of us')
-  t.match(await get(strict, 'app', foreign, '/ok'), { status: 403, text: /Cross-origin request not allowed/ })
+  t.ok(isAdmitted(await get(strict, 'app', foreign, '/ok')), 'the page of a rule')
+  t.match(await get(strict, 'app', foreign, '/other'), { status: 403, text: /Cross-origin request not allowed/ })
   t.match(await get(strict, 'app', { origin: 'null' }), { status: 403 })
   const upgrade = { ...foreign, connection: 'upgrade', upgrade: 'websocket' }
   t.match(await get(strict, 'app', upgrade), { status: 403 }, 'a WebSocket, too')

@@ -16,6 +16,7 @@ const gate = new HttpsGate({
   httpsPort: () => 8443,
   insidePort: () => INSIDE_PORT,
   trustedProxies: ['10.0.0.9'],
+  isPassedOn: ({ head }) => head.has('x-waiter-hop-secret'),
   nowMs: () => 0,
   readInterfaces: () =>
     ({
@@ -65,6 +66,10 @@ for (const [title, request, redirect, login] of [
   ['two proxies', { headers: { 'x-forwarded-proto': 'https, http' } }],
   ['a proxy with the standard header', { headers: { forwarded: 'for=x;proto=https' } }],
   ['a proxy that names no scheme', { headers: CLIENT }],
+  [
+    'a front end on this machine',
+    { remoteAddress: '::1', headers: { ...CLIENT, 'x-forwarded-proto': 'http', 'x-waiter-hop-secret': 'x' } },
+  ],
   ['a trusted proxy without headers', { remoteAddress: '10.0.0.9' }],
   [
     'a local proxy without TLS',

@@ -170,7 +170,12 @@ t.test('a change of the key', async t => {
 })
 
 t.test('without a public port, only direct callers on this machine are inside', async t => {
-  const gate = new InternalGate({ insidePort: () => undefined, config: {}, entitlements: createSimpleEntitlements() })
+  const gate = new InternalGate({
+    insidePort: () => undefined,
+    config: {},
+    entitlements: createSimpleEntitlements(),
+    frontEnds: { isOf: () => false },
+  })
   const admits = (remoteAddress: string, header?: string, isSecure = false): boolean => {
     const head = { host: 'ledger', get: (name: string) => (name === header ? '192.0.2.1' : undefined) }
     return gate.admitsTo({ head, remoteAddress, isSecure } as Exchange, { token: 'ledger', owner: 'ada' })

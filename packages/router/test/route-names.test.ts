@@ -106,7 +106,12 @@ t.test("a client's address is the last one that no trusted proxy has, and a prox
       head: headOf({ headers: chain === undefined ? {} : { 'x-forwarded-for': chain } }),
     })
     fake.hasWithheldFields = chain !== undefined
-    const addresses = new ClientAddresses(address => isTrusted && !address.startsWith('192.'))
-    t.strictSame(addresses.of(fake.exchange), { id, isProxy }, chain)
+    const addresses = new ClientAddresses(address => isTrusted && !address.startsWith('192.'), { isOf: () => false })
+    t.strictSame(addresses.of(fake.exchange, 'ada'), { id, isProxy }, chain)
   }
+  const passedOn = new FakeExchange({ head: headOf({ headers: { 'x-forwarded-for': '192.0.2.9, 192.0.2.1' } }) })
+  passedOn.hasWithheldFields = true
+  const addresses = new ClientAddresses(() => false, { isOf: user => user === 'ada' })
+  t.equal(addresses.of(passedOn.exchange, 'ada').id, '192.0.2.1', 'a front end of the same user names the client')
+  t.equal(addresses.of(passedOn.exchange, 'eve').id, '127.0.0.1')
 })

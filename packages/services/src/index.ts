@@ -227,7 +227,6 @@ export {
   bucketOfCount,
   isForNewest,
   readSplitCookie,
-  SPLIT_COOKIE_PREFIX,
   splitCookieName,
   type TrafficSplit,
 } from './keys/checks/traffic-split.ts'

@@ -87,7 +87,10 @@ t.test("K3 allows the origins that a token's cors-rules list", async t => {
 
 t.test('K4 builds the response headers of an allowed preflight', async t => {
   const told = Object.fromEntries(
-    preflightHeaders(['GET', 'PUT'], { origin: 'https://p', requestedHeaders: 'x-a, x-b', maxAgeSecs: 7 }),
+    preflightHeaders(
+      { isAllowed: true, methods: ['GET', 'PUT'] },
+      { origin: 'https://p', requestedHeaders: 'x-a, x-b', maxAgeSecs: 7 },
+    ),
   )
   t.strictSame(told, {
     'access-control-allow-credentials': 'true',
@@ -97,7 +100,10 @@ t.test('K4 builds the response headers of an allowed preflight', async t => {
     'access-control-max-age': '7',
     vary: 'origin',
   })
-  const plain = preflightHeaders([], { origin: 'https://p', requestedHeaders: undefined, maxAgeSecs: 7 })
+  const plain = preflightHeaders(
+    { isAllowed: true, methods: [] },
+    { origin: 'https://p', requestedHeaders: undefined, maxAgeSecs: 7 },
+  )
   t.equal(Object.fromEntries(plain)['access-control-allow-headers'], '*')
 })
 

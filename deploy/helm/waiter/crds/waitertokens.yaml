@@ -133,6 +133,8 @@ spec:
                         type: array
                         items:
                           type: string
+                      credentials:
+                        type: boolean
                 cpus:
                   description: "Processors that each pod requests. Default: 0.1."
                   type: number

@@ -10,17 +10,21 @@ export interface ClientFacts {
   protocolOf(exchange: Exchange): string
 }
 
-/** @param trustedProxies addresses and networks of load balancers that set `x-forwarded-proto` themselves */
+/**
+ * @param trustedProxies addresses and networks of load balancers that set `x-forwarded-proto` themselves
+ * @param isPassedOn returns true if an instance has passed a request on, with the headers that it got from a router
+ */
 export function createClientFacts(
   trustedProxies: readonly string[],
   ownHttpsPort: () => number | undefined = () => undefined,
+  isPassedOn: (exchange: Exchange) => boolean = () => false,
 ): ClientFacts {
   const isTrusted = trustedProxies.length === 0 ? () => false : createAddressTest(trustedProxies)
   return {
     isHttps: exchange => {
       if (exchange.isSecure) return true
-      const forwarded = isTrusted(exchange.remoteAddress) ? exchange.head.get('x-forwarded-proto') : undefined
-      return forwarded === undefined ? exchange.isSecure : forwarded.toLowerCase() === 'https'
+      if (exchange.head.get('x-forwarded-proto')?.toLowerCase() !== 'https') return false
+      return isTrusted(exchange.remoteAddress) || isPassedOn(exchange)
     },
     httpsPort: exchange => (isTrusted(exchange.remoteAddress) ? undefined : ownHttpsPort()),
     protocolOf: exchange => {

@@ -1,17 +1,17 @@
 import { createCookieTest } from '@waiter/base'
-import { SESSION_COOKIE_PREFIX, SPLIT_COOKIE_PREFIX } from '@waiter/services'
 
 /** Tells a router that a request is the reload of the starting page. */
 export const STARTING_COOKIE = 'x-waiter-starting'
 
-/** Name prefixes of Waiter's own cookies. Backends can neither see nor set these cookies. */
+/**
+ * Name prefixes of the cookies that backends can neither see nor set. The cookies that choose an instance or a version
+ * grant nothing, and are hidden only from their own service, because a front end must pass on those of its callees.
+ */
 export const OWN_COOKIES: readonly string[] = [
   'x-auth-expires-at=',
   'x-waiter-auth=',
   'x-waiter-consent=',
   'x-waiter-oidc-challenge-',
-  SESSION_COOKIE_PREFIX,
-  SPLIT_COOKIE_PREFIX,
   `${STARTING_COOKIE}=`,
 ]
 

@@ -65,6 +65,8 @@ export interface ForwardTarget {
   readonly changedRequestField?: { readonly name: string; readonly value: string } | undefined
   /** Renames the request's host in `host`, `origin`, `referer`, `forwarded` and `x-forwarded-host`. */
   readonly renamedHost?: RenamedHost | undefined
+  /** Name prefixes of further cookies that the backend can neither see nor set. Pass the same array each time. */
+  readonly hiddenCookies?: readonly string[] | undefined
   /** Additional response header lines, created with `renderHeader`. The engine reads them after `onResponseHead`. */
   readonly extraResponseHead: string
   /**

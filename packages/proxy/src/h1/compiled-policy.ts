@@ -9,6 +9,8 @@ export interface CompiledPolicy {
   readonly rewriters: readonly ((value: string) => string | null)[]
   /** Tests whether a backend is forbidden to set a cookie. */
   readonly isDroppedCookie: CookieTest
+  /** Returns the policy for a target with `hiddenCookies`. It needs a rewriter for `cookie`. */
+  hiding(cookies: readonly string[] | undefined): CompiledPolicy
 }
 
 /** A rewriter's index is stored as `FieldCode.REWRITE + index`, which must fit in one byte. */
@@ -31,7 +33,9 @@ export function compilePolicy(policy: HeaderPolicy): CompiledPolicy {
   const dropped = policy.dropRequest.names.map(name => name.toLowerCase())
   const expectCode = dropped.includes('expect') ? FieldCode.EXPECT_DROP : FieldCode.EXPECT
   const drop = (names: readonly string[]): (readonly [string, number])[] => names.map(name => [name, FieldCode.DROP])
-  return {
+  const variants = new WeakMap<readonly string[], CompiledPolicy>()
+  const cookieIndex = rewriters.findIndex(([name]) => name === 'cookie')
+  const compiled: CompiledPolicy = {
     requestTable: new FieldTable(
       [
         ...FRAMING,
@@ -54,5 +58,27 @@ export function compilePolicy(policy: HeaderPolicy): CompiledPolicy {
     ),
     rewriters: rewriters.map(([, rewrite]) => rewrite),
     isDroppedCookie: createCookieTest(policy.dropResponseCookiePrefixes ?? []),
+    hiding: cookies => {
+      if (cookies === undefined) return compiled
+      if (!variants.has(cookies)) variants.set(cookies, hideCookies(compiled, cookieIndex, createCookieTest(cookies)))
+      return variants.get(cookies)!
+    },
+  }
+  return compiled
+}
+
+function hideCookies(policy: CompiledPolicy, cookieIndex: number, isHidden: CookieTest): CompiledPolicy {
+  const hide = (value: string | null): string | null =>
+    value
+      ?.split(';')
+      .filter(entry => !isHidden(entry))
+      .join(';')
+      .trim() || null
+  return {
+    ...policy,
+    rewriters: policy.rewriters.map((rewrite, index) =>
+      index === cookieIndex ? value => hide(rewrite(value)) : rewrite,
+    ),
+    isDroppedCookie: (text, start) => policy.isDroppedCookie(text, start) || isHidden(text, start),
   }
 }

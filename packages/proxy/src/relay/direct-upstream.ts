@@ -37,7 +37,7 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
     const { client, head } = this.#front
     // An HTTP/1.0 request may come without a Host header, so use the backend's address in that case.
     const authority = head.authority === '' ? renderAuthority(host, port) : head.authority
-    const { policy } = this.context
+    const policy = this.context.policy.hiding(this.target.hiddenCookies)
     this.text = renderRequestHead(head, policy, extraRequestHead + idLineOf(requestId), authority, requestTarget)
     if (renamedHost !== undefined) this.text = renameInHead(this.text, renamedHost)
     if (client.body.isComplete) this.flush()
@@ -84,7 +84,7 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
     // Upgrade is a hop-by-hop field, but the client needs the one in a 426 response (RFC 9110 §15.5.22).
     if (head.status === UPGRADE_REQUIRED && head.upgradeProtocol !== '')
       lines += `connection: upgrade\r\nupgrade: ${head.upgradeProtocol}\r\n`
-    return renderResponseHead(head, this.context.policy, lines)
+    return renderResponseHead(head, this.context.policy.hiding(this.target.hiddenCookies), lines)
   }
 }
 

@@ -16,7 +16,7 @@ export function openUpstreamSide(
   const { requestTarget, extraRequestHead, changedRequestField, protocol = 'http' } = target
   const request: OutgoingRequest = {
     head,
-    policy: context.policy,
+    policy: context.policy.hiding(target.hiddenCookies),
     extraRequestHead,
     idField: idFieldOf(target.requestId),
     target: requestTarget,

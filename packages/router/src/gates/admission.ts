@@ -21,9 +21,11 @@ import { maintenanceError, requestErrorOf } from '../services/request-errors.ts'
 import type { Requester, Selection } from '../versions/descriptor-cache.ts'
 import type { CorsGate } from './cors-gate.ts'
 import { FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
+import type { FrontEnds } from './front-ends.ts'
 import type { HttpsGate } from './https-gate.ts'
 import type { InternalGate } from './internal-gate.ts'
 import type { Interstitials } from './interstitials.ts'
+import { refuseLoop } from './request-loops.ts'
 
 /** The result of the admission checks for one request. */
 export type Admission =
@@ -64,6 +66,7 @@ export interface AdmissionOptions {
   readonly clientFacts: ClientFacts
   readonly foreignPages: ForeignPages
   readonly cors: CorsGate
+  readonly frontEnds: Pick<FrontEnds, 'find'>
   readonly internalGate: Pick<InternalGate, 'isUnpublishedFor'>
   /**
    * Checks that the requester has agreed to let the service run under their user account. Returns the descriptor of
@@ -88,7 +91,7 @@ const NO_PAGE: PageAdmission = { answerHeaders: NO_HEADERS }
 const NOBODY: Requester = { principal: undefined }
 
 /**
- * Runs the admission checks for a request to a service, in this order: maintenance, HTTPS redirect, authentication or
+ * Runs the admission checks for a request to a service, in this order: loops, maintenance, HTTPS redirect, authentication or
  * its bypass, cross-origin rules, service resolution and authorization, consent, interstitial page. The checks are
  * synchronous unless the authenticator has to wait.
  */
@@ -102,6 +105,8 @@ export class AdmissionGates {
   admit(request: IncomingRequest): Admission | Promise<Admission> {
     const { selection } = request
     if (!selection.discovery.ok) return refuse(requestErrorOf(selection.discovery.error))
+    const loop = refuseLoop(request.exchange.head)
+    if (loop !== undefined) return refuse(loop)
     const discovery = selection.discovery.value
     const early = selection.isPlain ? undefined : this.refuseEarly(request.exchange, discovery)
     const error = early ?? this.#options.https?.redirect(request.exchange, discovery)
@@ -209,18 +214,21 @@ export class AdmissionGates {
   }
 
   #admitWithoutOrigin({ exchange, headers }: IncomingRequest): PageAdmission {
-    return headers !== undefined && this.#options.foreignPages.isForeignSite(exchange) ? FOREIGN_ORIGIN : NO_PAGE
+    const { foreignPages, frontEnds } = this.#options
+    if (headers === undefined || !foreignPages.isForeignSite(exchange)) return NO_PAGE
+    return frontEnds.find(exchange) === undefined || foreignPages.describes(headers) ? FOREIGN_ORIGIN : NO_PAGE
   }
 
   #admitPage({ exchange, headers, selection }: IncomingRequest, origin: string): PageAdmission {
-    const { foreignPages, cors } = this.#options
+    const { foreignPages, cors, frontEnds } = this.#options
     if (
       headers !== undefined &&
       foreignPages.describes(headers, discoveryOf(selection)) &&
       !cors.isAllowedInApi(exchange, origin)
     )
       return FOREIGN_ORIGIN
-    return cors.admit(exchange, origin, discoveryOf(selection))
+    // The page has called the front end, whose rules have admitted it, and whose response gets the CORS headers.
+    return frontEnds.find(exchange) === undefined ? cors.admit(exchange, origin, discoveryOf(selection)) : NO_PAGE
   }
 }
 

@@ -4,7 +4,6 @@ import {
   allowsFormPost,
   type CorsPolicy,
   type CorsRequest,
-  type CorsRule,
   type CorsVerdict,
   type Discovery,
   judgeCors,
@@ -42,11 +41,11 @@ export class CorsGate {
     return head.method === 'OPTIONS' && head.has('origin') && head.has('access-control-request-method')
   }
 
-  /** Decides whether an origin is allowed. @param rules the CORS rules of the token for the request's host */
-  judge(exchange: Exchange, origin: string, rules: readonly CorsRule[] | undefined): CorsVerdict {
+  /** Decides whether an origin is allowed. @param discovery the tokens that the request names */
+  judge(exchange: Exchange, origin: string, discovery: Discovery | undefined): CorsVerdict {
     const { policy, foreignPages } = this.#options
     if (foreignPages.isOwnOrigin(origin, exchange.head.authority)) return judgeCors({ kind: 'allow-all' }, NO_REQUEST)
-    return judgeCors(policy, this.#requestOf(exchange, origin, rules))
+    return judgeCors(policy, this.#requestOf(exchange, origin, discovery))
   }
 
   /**
@@ -59,37 +58,40 @@ export class CorsGate {
     origin: string,
     discovery: Discovery | undefined,
   ): { readonly answerHeaders: readonly HeaderPair[] } | RequestError {
-    const rules = discovery?.metadata['cors-rules']
-    const verdict = this.judge(exchange, origin, rules)
+    const verdict = this.judge(exchange, origin, discovery)
     // Omit the CORS headers for a same-origin request with `origin: null`. Any page can have that origin, so a cached
     // response that allowed it could be read by other sites.
     const isNamed = origin !== 'null' || exchange.head.get('sec-fetch-site') !== 'same-origin'
-    if (verdict.isAllowed) return { answerHeaders: isNamed ? this.answerHeaders(origin, false) : [] }
-    const request = this.#requestOf(exchange, origin, rules)
+    if (verdict.isAllowed) return { answerHeaders: isNamed ? this.answerHeaders(origin, false, verdict) : [] }
+    const request = this.#requestOf(exchange, origin, discovery)
     const isFormPost = isNavigationByForm(exchange)
     const isOpen = discovery?.isAuthenticationDisabled ?? false
     if (isFormPost && allowsFormPost(this.#options.policy, request, isOpen)) return { answerHeaders: [] }
     return refusal(verdict.reason, 'waiter.CorsRequestForbidden', this.#adviceFor(request, isFormPost))
   }
 
-  #requestOf(exchange: Exchange, origin: string, rules: readonly CorsRule[] | undefined): CorsRequest {
+  #requestOf(exchange: Exchange, origin: string, discovery: Discovery | undefined): CorsRequest {
     const { head } = exchange
     const method = this.isPreflight(exchange) ? (head.get('access-control-request-method') ?? '') : head.method
     const scheme = this.#options.isHttps(exchange) ? 'https' : 'http'
     const fetchSite = head.get('sec-fetch-site')
-    return { origin, scheme, authority: head.authority, path: head.path, method, rules, fetchSite }
+    const rules = discovery?.metadata['cors-rules']
+    // A browser adds its stored logins to a WebSocket, and lets the page read it whatever the CORS headers say.
+    const hasLogin = head.has('cookie') || (head.isUpgrade && head.has('authorization'))
+    const isAnonymous = discovery?.isAuthenticationDisabled === true && !discovery.isUnpublished && !hasLogin
+    return { origin, scheme, authority: head.authority, path: head.path, method, rules, fetchSite, isAnonymous }
   }
 
   /** Returns advice on how to allow a rejected request. */
   #adviceFor(request: CorsRequest, isFormPost: boolean): Readonly<Record<string, unknown>> {
     const { kind } = this.#options.policy
+    if (kind === 'deny-all') return {}
     const rule = ruleFor(request)
-    if (kind === 'token-parameter' || (isFormPost && kind === 'patterns'))
-      return { advice: 'To allow this, add the rule to cors-rules of the token', rule }
-    if (kind !== 'patterns') return {}
+    const advice = 'To allow this, add the rule to cors-rules of the token'
+    if (kind === 'token-parameter' || isFormPost || request.isAnonymous) return { advice, rule }
     return {
-      advice: 'To allow this, add the pattern to cors-config.patterns.allowed-origins in the configuration of Waiter',
-      pattern: rule['origin-regex'],
+      advice: `${advice}. With credentials: true, that page can act and read as its visitors`,
+      rule: { ...rule, credentials: true },
     }
   }
 
@@ -114,7 +116,7 @@ export class CorsGate {
     const { head } = exchange
     if (!verdict.isAllowed) return refusal(verdict.reason, 'waiter.CorsPreflightForbidden')
     const requested = head.get('access-control-request-headers')
-    const headers = preflightHeaders(verdict.methods, {
+    const headers = preflightHeaders(verdict, {
       origin: head.get('origin') ?? '',
       requestedHeaders: requested !== undefined && REQUESTED_HEADERS.test(requested) ? requested : undefined,
       maxAgeSecs: this.#options.maxAgeSecs,
@@ -124,10 +126,14 @@ export class CorsGate {
   }
 
   /** Returns the CORS headers for the response to an allowed request. */
-  answerHeaders(origin: string, isApi: boolean): readonly (readonly [name: string, value: string])[] {
+  answerHeaders(
+    origin: string,
+    isApi: boolean,
+    { isAnonymous }: { readonly isAnonymous?: boolean } = {},
+  ): readonly HeaderPair[] {
     const { exposedHeaders } = this.#options
     return [
-      ['access-control-allow-credentials', 'true'],
+      ...(isAnonymous ? [] : [['access-control-allow-credentials', 'true'] as const]),
       ['access-control-allow-origin', origin],
       ...(isApi && exposedHeaders.length > 0
         ? [['access-control-expose-headers', exposedHeaders.join(', ')] as const]

@@ -22,6 +22,8 @@ export interface HttpsGateOptions {
   /** Returns the port that only callers inside the cluster reach, if the router has one. */
   readonly insidePort: () => number | undefined
   readonly trustedProxies: readonly string[]
+  /** Returns true if an instance has passed the request on. */
+  readonly isPassedOn: (exchange: Exchange) => boolean
   /** Returns true if a certificate has this host name. */
   readonly hasCertificate: (host: string) => boolean
   /** Returns true if that certificate is valid and not self-signed. */
@@ -75,10 +77,12 @@ export class HttpsGate {
    * Returns true if a request without TLS is known to have crossed a network in that form. Any proxy is believed,
    * because a redirect behind one that ends TLS would never end, and a client that lies harms only itself.
    */
-  #isExposed({ head, remoteAddress, localPort }: Exchange): boolean {
+  #isExposed(exchange: Exchange): boolean {
+    const { head, remoteAddress, localPort } = exchange
     const scheme = readForwardedScheme(head)
     const isProxied = head.has('x-forwarded-for') || head.has('forwarded') || this.#isTrustedProxy(remoteAddress)
-    if (isProxied) return scheme === 'http'
+    // The client's connection was judged before a front end got the request, and a key is the front end's own.
+    if (isProxied && !this.#options.isPassedOn(exchange)) return scheme === 'http'
     return scheme !== 'https' && localPort !== this.#options.insidePort() && !this.#isThisMachine(remoteAddress)
   }
 

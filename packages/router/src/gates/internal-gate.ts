@@ -7,14 +7,14 @@ import {
   type OwnedName,
   type ServicesConfig,
 } from '@waiter/services'
-
-const LOOPBACK = /^(?:(?:::ffff:)?127\.|::1$)/
+import { type FrontEnds, isLoopback } from './front-ends.ts'
 
 export interface InternalGateOptions {
   /** Returns the router's first port if the router has a public port too, and otherwise undefined. */
   readonly insidePort: () => number | undefined
   readonly config: Pick<ServicesConfig, 'routerService'>
   readonly entitlements: Entitlements
+  readonly frontEnds: Pick<FrontEnds, 'isOf'>
 }
 
 /** Decides which requests reach the services that are meant for callers inside. */
@@ -29,12 +29,19 @@ export class InternalGate {
   admits(exchange: Exchange, discovery: Discovery, pinger?: string): boolean {
     if (pinger !== undefined && mayPingInternal(pinger, discovery, this.#options.entitlements)) return true
     const named = discovery.source === 'host' ? discovery.records[0] : undefined
-    return named !== undefined && this.admitsTo(exchange, { token: named.token, owner: named.record.owner })
+    if (named === undefined) return false
+    return this.admitsTo(exchange, { token: named.token, owner: named.record.owner }, discovery.template['run-as-user'])
   }
 
-  /** Returns true if the request comes from inside, under a name that this token may have there. */
-  admitsTo(exchange: Exchange, token: OwnedName): boolean {
-    return this.#isFromInside(exchange) && isInternalName(exchange.head.host, token, this.#options.config)
+  /**
+   * Returns true if the request comes from inside, under a name that this token may have there.
+   *
+   * @param user the user as whom the token's service runs, and whose front ends may pass requests on to it
+   */
+  admitsTo(exchange: Exchange, token: OwnedName, user: string | undefined = token.owner): boolean {
+    const { frontEnds, config } = this.#options
+    const isInside = this.#isFromInside(exchange) || frontEnds.isOf(user, exchange)
+    return isInside && isInternalName(exchange.head.host, token, config)
   }
 
   /** Returns true if a caller from outside asks for a Kubernetes object that has no public host name. */
@@ -53,7 +60,5 @@ export class InternalGate {
 }
 
 function isFromThisMachine({ head, isSecure, remoteAddress }: Exchange): boolean {
-  return (
-    !isSecure && LOOPBACK.test(remoteAddress) && (head.get('x-forwarded-for') ?? head.get('forwarded')) === undefined
-  )
+  return !isSecure && isLoopback(remoteAddress) && (head.get('x-forwarded-for') ?? head.get('forwarded')) === undefined
 }

@@ -18,6 +18,8 @@ const API_PATHS: readonly string[] = [
 ]
 const READY_PATH = '/ready'
 const WAITER_HEADER_PREFIX = 'x-waiter-'
+/** The headers that routers add for instances. If a front end passes them on, they ask nothing of Waiter. */
+const FOR_INSTANCES = /^(?:authorization|auth(?:enticated)?-principal|caller|hop-secret|jwt(?:-payload)?)$/
 const API_PATH_PREFIXES = /^\/waiter-(?:async\/(?:v2\/)?(?:complete|result|status)\/|auth(?:$|\/)|consent|interstitial)/
 
 /** The classification of a request: whether it is for the API, and its `x-waiter-` headers. */
@@ -33,11 +35,11 @@ export interface Classified {
  * @param isWaiterHost whether the host (without port) is one of Waiter's own names
  */
 export function classifyRequest(head: RequestHead, isWaiterHost: (host: string) => boolean): Classified {
-  const waiterHeaders = collectWaiterHeaders(head)
+  const isNamed = head.host !== '' && !isWaiterHost(head.host)
+  const waiterHeaders = collectWaiterHeaders(head, isNamed)
   const path = head.path
   if (API_PATHS.includes(path) || (path.startsWith('/waiter-') && API_PATH_PREFIXES.test(path)))
     return { isApi: true, waiterHeaders }
-  const isNamed = head.host !== '' && !isWaiterHost(head.host)
   // Accept `/ready` on any IP address, because some load balancers cannot set `Host`. No token is named like an IP
   // address, so this hides no service's own `/ready`.
   const isProbe = path === READY_PATH && isIP(head.host.replace(/^\[(.*)\]$/, '$1')) !== 0
@@ -46,12 +48,13 @@ export function classifyRequest(head: RequestHead, isWaiterHost: (host: string) 
   return { isApi: hasOnlyDebug, waiterHeaders }
 }
 
-function collectWaiterHeaders(head: RequestHead): Map<string, string> | undefined {
+function collectWaiterHeaders(head: RequestHead, isNamed: boolean): Map<string, string> | undefined {
   let headers: Map<string, string> | undefined
   head.forEach((name, value) => {
     if (!isWaiterHeaderName(name)) return
-    headers ??= new Map()
     const key = name.slice(WAITER_HEADER_PREFIX.length).toLowerCase()
+    if (isNamed && FOR_INSTANCES.test(key)) return
+    headers ??= new Map()
     const earlier = headers.get(key)
     headers.set(key, earlier === undefined ? value : `${earlier},${value}`)
   }, WAITER_HEADER_PREFIX)

@@ -149,9 +149,9 @@ export class Pipeline {
       responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),
       requestLinesOf: request => options.backendFields.linesOf(request),
       // With a single user, everybody is logged in as that user.
-      clientOf: ({ identity, exchange }) =>
+      clientOf: ({ identity, exchange, descriptor }) =>
         identity === undefined || options.authentication.onlyPrincipal !== null
-          ? options.clientAddresses.of(exchange)
+          ? options.clientAddresses.of(exchange, descriptor.effective['run-as-user'])
           : { id: identity.principal, isProxy: false },
       asyncRequests: options.asyncRequests,
       addressedStreams: this.addressedStreams,
@@ -315,11 +315,10 @@ export class Pipeline {
     const exchange = this.#logged(original, context, isApi ? 'waiter-api' : 'waiter-proxy', meant)
     const origin = head.get('origin') ?? ''
     const { discovery } = this.#options.finder.selectKnown(exchange, undefined)
-    const rules = discovery.ok ? discovery.value.metadata['cors-rules'] : undefined
     const verdict =
       isApi && !isCorsByToken(head.path)
         ? this.#options.cors.judgeApi(exchange, origin)
-        : this.#options.cors.judge(exchange, origin, rules)
+        : this.#options.cors.judge(exchange, origin, discovery.ok ? discovery.value : undefined)
     const answer = this.#options.cors.answerPreflight(verdict, exchange)
     if ('message' in answer) this.#options.ownAnswers.answerError(exchange, context, answer)
     else exchange.respond({ ...answer, headers: [...answer.headers, ...this.#options.ownAnswers.headersOf(context)] })
@@ -429,7 +428,8 @@ export class Pipeline {
   #noteUse(exchange: Exchange, { descriptor, identity }: Admitted): void {
     const { versionUse, clientAddresses } = this.#options
     const agent = exchange.head.get('user-agent') ?? ''
-    versionUse.note(descriptor.discovery, identity?.user ?? '', clientAddresses.of(exchange).id, agent)
+    const client = clientAddresses.of(exchange, descriptor.effective['run-as-user'])
+    versionUse.note(descriptor.discovery, identity?.user ?? '', client.id, agent)
   }
 
   #noteQuietSender({ id }: ServiceRuntime, { head }: Exchange): void {

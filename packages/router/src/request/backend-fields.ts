@@ -7,6 +7,7 @@ import {
   type Descriptor,
   type ServicesConfig,
 } from '@waiter/services'
+import { endsWithLoopback, type FrontEnds, HOP_HEADER, isLoopback } from '../gates/front-ends.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
@@ -54,6 +55,7 @@ export interface BackendFieldsOptions {
   readonly tokens: Pick<TokenReplica, 'find'>
   readonly authentication: Pick<RequestAuthentication, 'holdsCredential'>
   readonly forwarded: Pick<ForwardedFields, 'linesOf'>
+  readonly frontEnds: Pick<FrontEnds, 'isOf' | 'seal'>
 }
 
 /** A request on its way to a service. */
@@ -62,6 +64,14 @@ export interface OutgoingParts {
   readonly runtime: ServiceRuntime
   readonly identity: Identity | undefined
   readonly authorization: BackendAuthorization
+}
+
+/** What the header lines that requests share depend on, besides the service. */
+interface SharedFacts {
+  readonly identity: Identity | undefined
+  readonly mode: AuthorizationMode
+  readonly via: string
+  readonly isAfterLoopback: boolean
 }
 
 /** Renders the header lines that Waiter adds to a request for a service. */
@@ -105,27 +115,46 @@ export class BackendFields {
     const { clientLines } = authorization
     const mode = clientLines === '' ? authorization.mode : 'client'
     const via = this.#viaByVersion[exchange.head.httpVersion]
+    const { forwarded, frontEnds } = this.#options
+    const isPassedOn =
+      exchange.hasWithheldFields && frontEnds.isOf(runtime.definition.effective['run-as-user'], exchange)
+    const chain = isPassedOn ? exchange.head.get('x-forwarded-for') : undefined
+    const isAfterLoopback = chain ? endsWithLoopback(chain) : isLoopback(exchange.remoteAddress)
     const known = runtime.requestLines
-    const isSame = known?.via === via && known.identity === identity && known.mode === mode
-    const shared = isSame ? known.lines : this.#renderShared(runtime, identity, mode, via)
-    return shared + clientLines + this.#options.forwarded.linesOf(exchange)
+    const isSame =
+      known?.via === via &&
+      known.identity === identity &&
+      known.mode === mode &&
+      known.isAfterLoopback === isAfterLoopback
+    const shared = isSame ? known.lines : this.#renderShared(runtime, { identity, mode, via, isAfterLoopback })
+    return shared + clientLines + forwarded.linesOf(exchange, isPassedOn)
   }
 
   /** Renders the lines of a request that Waiter makes itself: its credentials, and no user's identity. */
   ownLinesOf(runtime: ServiceRuntime, descriptor: Descriptor): string {
-    return this.#renderShared(runtime, undefined, this.modeOf(descriptor), this.#viaByVersion['1.1'])
+    const [mode, via] = [this.modeOf(descriptor), this.#viaByVersion['1.1']]
+    return this.#renderShared(runtime, { identity: undefined, mode, via, isAfterLoopback: true })
   }
 
   /** Renders the lines that all requests of one user to a service share. */
-  #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, mode: AuthorizationMode, via: string): string {
-    const { passwordFor, renderHeader } = this.#options
-    // Cache the credentials, because deriving the password is the most expensive step here.
-    const credentials =
-      runtime.requestLines?.credentials ?? Buffer.from(`waiter:${passwordFor(runtime.id)}`).toString('base64')
-    const fields = CREDENTIAL_FIELDS[mode].map(name => renderHeader(name, `Basic ${credentials}`))
-    const lines = joinLines(...fields, identity?.requestLines ?? '', via)
-    runtime.requestLines = { identity, mode, via, lines, credentials }
+  #renderShared(runtime: ServiceRuntime, { identity, mode, via, isAfterLoopback }: SharedFacts): string {
+    const { renderHeader } = this.#options
+    // Cache the secrets, because deriving them is the most expensive step here.
+    const secrets = runtime.requestLines?.secrets ?? this.#deriveSecrets(runtime)
+    const fields = CREDENTIAL_FIELDS[mode].map(name => renderHeader(name, secrets.password))
+    const hop = isAfterLoopback ? secrets.afterLoopback : secrets.afterOthers
+    const lines = joinLines(...fields, hop, identity?.requestLines ?? '', via)
+    runtime.requestLines = { identity, mode, via, isAfterLoopback, lines, secrets }
     return lines
+  }
+
+  #deriveSecrets({ id: serviceId, definition }: ServiceRuntime) {
+    const { passwordFor, renderHeader, frontEnds } = this.#options
+    const user = definition.effective['run-as-user'] ?? ''
+    const hopLine = (isAfterLoopback: boolean): string =>
+      renderHeader(HOP_HEADER, frontEnds.seal({ serviceId, user, isAfterLoopback }))
+    const password = `Basic ${Buffer.from(`waiter:${passwordFor(serviceId)}`).toString('base64')}`
+    return { password, afterLoopback: hopLine(true), afterOthers: hopLine(false) }
   }
 
   /** Returns the authorization mode. A service that is named by its id gets the same mode as through its tokens. */

@@ -51,9 +51,13 @@ export class ForwardedFields {
     this.#log = log
   }
 
-  /** Renders the forwarding headers. Host and address need no escaping, because neither can contain a line break. */
-  linesOf(exchange: Exchange): string {
-    if (exchange.hasWithheldFields) return this.#render(exchange)
+  /**
+   * Renders the forwarding headers. Host and address need no escaping, because neither can contain a line break.
+   *
+   * @param isPassedOn true if a front end of the same user has passed the request on. It is no further proxy.
+   */
+  linesOf(exchange: Exchange, isPassedOn = false): string {
+    if (exchange.hasWithheldFields) return this.#render(exchange, isPassedOn)
     const { head, remoteAddress, isSecure } = exchange
     const last = this.#last
     if (last.address === remoteAddress && last.authority === head.authority && last.isSecure === isSecure) {
@@ -67,11 +71,12 @@ export class ForwardedFields {
     return this.#render(exchange)
   }
 
-  #render(exchange: Exchange): string {
+  #render(exchange: Exchange, isPassedOn = false): string {
     const { head, remoteAddress: peer, isSecure } = exchange
-    const given = exchange.hasWithheldFields ? this.#givenBy(exchange) : undefined
+    const given = exchange.hasWithheldFields ? this.#givenBy(exchange, isPassedOn) : undefined
     const chain = given?.get('x-forwarded-for')
-    let lines = `x-forwarded-for: ${chain === undefined ? peer : `${chain}, ${peer}`}\r\n`
+    const addresses = chain === undefined || isPassedOn ? (chain ?? peer) : `${chain}, ${peer}`
+    let lines = `x-forwarded-for: ${addresses}\r\n`
     if (!given?.has('x-forwarded-proto'))
       lines += isSecure ? 'x-forwarded-proto: https\r\n' : 'x-forwarded-proto: http\r\n'
     if (!given?.has('x-forwarded-host') && head.authority !== '') lines += `x-forwarded-host: ${head.authority}\r\n`
@@ -81,13 +86,13 @@ export class ForwardedFields {
   }
 
   /** Returns the forwarding headers that the peer sent, if the peer is trusted. */
-  #givenBy({ head, remoteAddress: peer }: Exchange): ReadonlyMap<string, string> | undefined {
+  #givenBy({ head, remoteAddress: peer }: Exchange, isPassedOn: boolean): ReadonlyMap<string, string> | undefined {
     const given = new Map<string, string>()
     for (const name of FORWARDED_FIELDS) {
       const value = head.get(name)
       if (value !== undefined && value !== '') given.set(name, value)
     }
-    if (given.size === 0 || this.#isTrusted(peer)) return given
+    if (given.size === 0 || isPassedOn || this.#isTrusted(peer)) return given
     if (this.#loggedPeers.size < LOGGED_PEERS_MAX && !this.#loggedPeers.has(peer)) {
       this.#loggedPeers.add(peer)
       this.#log.warn(

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import type { HeaderPair, SealedBox } from '@waiter/auth'
 import { BoundedMap } from '@waiter/base'
-import { type Descriptor, SESSION_COOKIE_PREFIX } from '@waiter/services'
+import { type Descriptor, SESSION_COOKIE_PREFIX, splitCookieName } from '@waiter/services'
 import type { SessionPlace } from '@waiter/slots'
 
 /** The limit on the value of a session cookie, which holds the ids of a service and an instance. */
@@ -19,7 +19,6 @@ const PRIVATE: HeaderPair = ['cache-control', 'private']
  */
 export class SessionCookies {
   readonly #box: SealedBox
-  readonly #names = new WeakMap<Descriptor, { readonly scope: string; readonly prefix: string }>()
   readonly #opened = new BoundedMap<string, SessionPlace & { readonly scope: string }>(OPENED_MAX)
 
   constructor(box: SealedBox) {
@@ -29,7 +28,7 @@ export class SessionCookies {
   /** Returns the instance that a `cookie` header names, or undefined if it has no valid cookie for these tokens. */
   read(cookies: string | undefined, descriptor: Descriptor): SessionPlace | undefined {
     if (cookies === undefined) return undefined
-    const { scope, prefix } = this.#nameOf(descriptor)
+    const { scope, prefix } = namesOf(descriptor)
     const entries = cookies.split(';').map(entry => entry.trim())
     for (const entry of entries.filter(one => one.startsWith(prefix)).slice(0, NAMESAKES_MAX)) {
       const place = this.#open(entry.slice(prefix.length), scope)
@@ -40,7 +39,7 @@ export class SessionCookies {
 
   /** Returns the response headers that begin a session. The cookie lasts until the browser closes. */
   write({ serviceId, instanceId }: SessionPlace, descriptor: Descriptor, isHttps: boolean): readonly HeaderPair[] {
-    const { scope, prefix } = this.#nameOf(descriptor)
+    const { scope, prefix } = namesOf(descriptor)
     // Pages of other sites need the cookie too, but browsers accept `SameSite=None` only with `Secure`.
     const reach = isHttps ? 'Secure; SameSite=None' : 'SameSite=Lax'
     const value = this.#box.seal([serviceId, instanceId], scope)
@@ -57,14 +56,27 @@ export class SessionCookies {
     this.#opened.set(Buffer.from(value, 'latin1').toString('latin1'), place)
     return place
   }
+}
 
-  /** Each token has a cookie of its own, because tokens may share a host. */
-  #nameOf(descriptor: Descriptor): { readonly scope: string; readonly prefix: string } {
-    const known = this.#names.get(descriptor)
-    if (known !== undefined) return known
-    const scope = descriptor.tokens.map(({ token }) => token).join(',') || descriptor.serviceId
-    const name = { scope, prefix: `${SESSION_COOKIE_PREFIX}${hash('sha256', scope).slice(0, 12)}=` }
-    this.#names.set(descriptor, name)
-    return name
-  }
+/** Lists the cookies that choose this service's instance and version. It gets those of other tokens, to pass them on. */
+export function listRoutingCookies(descriptor: Descriptor): readonly string[] | undefined {
+  const hasAny = descriptor.effective.affinity ?? descriptor.discovery.metadata['traffic-split']
+  return hasAny === undefined ? undefined : namesOf(descriptor).all
+}
+
+const names = new WeakMap<
+  Descriptor,
+  { readonly scope: string; readonly prefix: string; readonly all: readonly string[] }
+>()
+
+/** Each token has a cookie of its own, because tokens may share a host. */
+function namesOf(descriptor: Descriptor) {
+  const known = names.get(descriptor)
+  if (known !== undefined) return known
+  const tokens = descriptor.tokens.map(({ token }) => token)
+  const scope = tokens.join(',') || descriptor.serviceId
+  const prefix = `${SESSION_COOKIE_PREFIX}${hash('sha256', scope).slice(0, 12)}=`
+  const found = { scope, prefix, all: [prefix, ...tokens.map(token => `${splitCookieName(token)}=`)] }
+  names.set(descriptor, found)
+  return found
 }

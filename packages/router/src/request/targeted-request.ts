@@ -8,6 +8,7 @@ import { locationForClient } from './instance-location.ts'
 import { LoggedRequest } from './logged-request.ts'
 import { abandonedTimeoutMs, grpcTimeLeft, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
+import { listRoutingCookies } from './session-cookies.ts'
 import { locationOnVersionHost, renameVersionHost } from './version-host.ts'
 
 /** nginx keeps its idle connections to backends for the same time. */
@@ -47,6 +48,10 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
   get renamedHost(): ForwardTarget['renamedHost'] {
     const { descriptor, exchange } = this.parts
     return descriptor.discovery.version && renameVersionHost(descriptor, exchange.head)
+  }
+
+  get hiddenCookies(): readonly string[] | undefined {
+    return listRoutingCookies(this.parts.descriptor)
   }
 
   get requestId(): string {

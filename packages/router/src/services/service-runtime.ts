@@ -100,7 +100,8 @@ export class ServiceRuntime extends ServiceCounts implements SharedService {
         readonly mode: string
         readonly via: string
         readonly lines: string
-        readonly credentials: string
+        readonly isAfterLoopback: boolean
+        readonly secrets: { readonly password: string; readonly afterLoopback: string; readonly afterOthers: string }
       }
     | undefined
   /** When the router last asked the leader for this service while it had no assignment. */

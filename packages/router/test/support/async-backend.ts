@@ -6,6 +6,7 @@ interface Page {
   readonly status: number
   readonly location?: string
   readonly body?: string
+  readonly cookies?: readonly string[]
 }
 
 /** A backend that says what the test wants, path by path, and remembers what it was asked. */
@@ -16,8 +17,14 @@ export class AsyncBackend {
     const { method = '', url = '', headers } = request
     this.asked.push({ method, url, headers })
     const path = url.replace(/\?.*/, '')
-    const { status, location, body = path } = this.pages.get(`${method} ${path}`) ?? this.pages.get(path) ?? GONE
+    const {
+      status,
+      location,
+      cookies = [],
+      body = path,
+    } = this.pages.get(`${method} ${path}`) ?? this.pages.get(path) ?? GONE
     request.resume()
+    response.setHeader('set-cookie', cookies)
     response.writeHead(status, location === undefined ? {} : { location })
     response.end(body)
   })

@@ -23,8 +23,9 @@ export async function serveTokens(
   router: StartedRouter,
   hosts: readonly string[],
   user: Readonly<Record<string, string>> = {},
+  backend = new AsyncBackend(),
 ): Promise<(host: string, headers?: Readonly<Record<string, string | readonly string[]>>) => Promise<Seen>> {
-  const backend = await new AsyncBackend().start(t)
+  await backend.start(t)
   for (const host of hosts) {
     const serviceId = (await router.call({ path: '/service-id', headers: { host, ...user } })).text
     // A first request makes the service known.

@@ -24,9 +24,9 @@ const cors = section('Requests from web pages of other origins.', {
     .enum(['patterns', 'allow-all', 'deny-all', 'token-parameter'])
     .default('patterns')
     .describe(
-      'Which origins may use services. `patterns` allows the origins that match `patterns.allowed-origins`. ' +
-        '`allow-all` allows all origins, and `deny-all` allows none. `token-parameter` allows the origins in ' +
-        'the `cors-rules` of the token.',
+      'Which origins may use services. `patterns` allows the origins that match `patterns.allowed-origins` or ' +
+        'the `cors-rules` of the token. `allow-all` allows all origins, and `deny-all` allows none. ' +
+        '`token-parameter` allows those of the `cors-rules`, each as with `credentials: true`.',
     ),
   patterns: section('For the kind `patterns`.', {
     'allowed-origins': z

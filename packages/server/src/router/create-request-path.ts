@@ -22,6 +22,8 @@ import {
   DescriptorCache,
   ForeignPages,
   ForwardedFields,
+  FrontEnds,
+  HOP_SECRET_CHARS_MAX,
   HttpsGate,
   InternalGate,
   Interstitials,
@@ -57,6 +59,7 @@ interface Gates {
   readonly authentication: RequestAuthentication
   readonly foreignPages: ForeignPages
   readonly cors: CorsGate
+  readonly frontEnds: FrontEnds
   readonly consents: Consents
   readonly interstitials: Interstitials
   readonly admission: AdmissionGates
@@ -91,11 +94,11 @@ export function createRequestParts(options: RouterOptions, state: RouterState): 
   const isTrustedPeer = createPeerTest(options.trustedProxies, options.authentication.authenticator)
   const forwarded = new ForwardedFields(isTrustedPeer, log)
   const { onlyPrincipal } = authentication
-  const { internalGate } = gates
+  const { internalGate, frontEnds } = gates
   return {
     ...gates,
     descriptors,
-    clientAddresses: new ClientAddresses(isTrustedPeer),
+    clientAddresses: new ClientAddresses(isTrustedPeer, frontEnds),
     finder: new ServiceFinder({ descriptors, internalGate, tokens, descriptions, store, log }),
     backendFields: new BackendFields({
       routerId,
@@ -107,6 +110,7 @@ export function createRequestParts(options: RouterOptions, state: RouterState): 
       tokens,
       authentication,
       forwarded,
+      frontEnds,
     }),
     ownAnswers: new OwnAnswers({ routerId, version, messages, supportInfo, tokens, onlyPrincipal }),
     apiUrlOf: createApiUrlBuilder(services, gates.isWaiterHost, gates.clientFacts),
@@ -118,8 +122,13 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
   const isToken = (host: string): boolean => tokens.findByHost(host) !== undefined
   const isOwnName = createWaiterHostTest(services, isToken)
   const isWaiterHost = withServiceAddresses(isOwnName, services)
-  const clientFacts = createClientFacts(options.trustedProxies, options.httpsPort)
-  const https = createHttpsGate(options)
+  const { secrets, clusterName } = options.authentication
+  const insidePort = (): number | undefined => options.insidePort?.()
+  const hopBox = createSealedBox({ secrets, clusterName, purpose: 'hop secret', charsMax: HOP_SECRET_CHARS_MAX })
+  const frontEnds = new FrontEnds(hopBox, insidePort)
+  const isPassedOn = (exchange: Exchange): boolean => frontEnds.find(exchange) !== undefined
+  const clientFacts = createClientFacts(options.trustedProxies, options.httpsPort, isPassedOn)
+  const https = createHttpsGate(options, isPassedOn)
   // With `trusted-header`, users log in at a proxy, and send no secret to Waiter.
   const guardsLogins = !options.allowsPlainLogins && options.authentication.authenticator.kind !== 'trusted-header'
   const authentication = createAuthentication(options.authentication, {
@@ -143,20 +152,20 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     isAllowedInApi: (exchange, origin) => cors.isAllowedInApi(exchange, origin),
   })
   const cors = new CorsGate({ ...options.cors, foreignPages, isHttps: exchange => clientFacts.isHttps(exchange) })
-  const { secrets, clusterName } = options.authentication
   const consents = new Consents({
     box: createSealedBox({ secrets, clusterName, purpose: 'consent cookie', charsMax: CONSENT_CHARS_MAX }),
     maxAgeSecs: options.consentMaxAgeSecs,
     nowMs: Date.now,
   })
   const interstitials = new Interstitials(table, systemClock)
-  const internalGate = new InternalGate({ insidePort: () => options.insidePort?.(), config: services, entitlements })
+  const internalGate = new InternalGate({ insidePort, config: services, entitlements, frontEnds })
   const admission = new AdmissionGates({
     internalGate,
     authentication,
     clientFacts,
     foreignPages,
     cors,
+    frontEnds,
     consent: consents.judge,
     hasCertificate: options.hasCertificate,
     https,
@@ -168,6 +177,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     authentication,
     foreignPages,
     cors,
+    frontEnds,
     consents,
     interstitials,
     admission,
@@ -175,13 +185,13 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
   }
 }
 
-function createHttpsGate(options: RouterOptions): HttpsGate | undefined {
+function createHttpsGate(options: RouterOptions, isPassedOn: (exchange: Exchange) => boolean): HttpsGate | undefined {
   const { hasCertificate, hasIssuedCertificate = () => false, trustedProxies } = options
   const { httpsPort = () => undefined, insidePort = () => undefined } = options
   const { nowMs } = systemClock
   return (
     hasCertificate &&
-    new HttpsGate({ hasCertificate, hasIssuedCertificate, trustedProxies, httpsPort, insidePort, nowMs })
+    new HttpsGate({ hasCertificate, hasIssuedCertificate, trustedProxies, isPassedOn, httpsPort, insidePort, nowMs })
   )
 }
 

@@ -5,7 +5,7 @@ import { compilePattern } from '../values/pattern.ts'
 export type CorsPolicy =
   | { readonly kind: 'allow-all' }
   | { readonly kind: 'deny-all' }
-  /** Allows the same origin, and origins that fully match one of the patterns. */
+  /** Allows the same origin, origins that fully match one of the patterns, and what the token's `cors-rules` admit. */
   | { readonly kind: 'patterns'; readonly allowedOrigins: readonly string[] }
   /** Allows the same origin, and requests that match the token's `cors-rules`. */
   | { readonly kind: 'token-parameter' }
@@ -24,10 +24,13 @@ export interface CorsRequest {
   readonly rules: readonly CorsRule[] | undefined
   /** The `sec-fetch-site` header, which the browser sets and a page cannot forge. */
   readonly fetchSite?: string | undefined
+  /** True if the service needs no login, and the browser has added none of its own accord. */
+  readonly isAnonymous?: boolean
 }
 
 export type CorsVerdict =
-  | { readonly isAllowed: true; readonly methods: readonly string[] }
+  /** With `isAnonymous`, the browser must not let the page read answers to requests with the visitor's logins. */
+  | { readonly isAllowed: true; readonly methods: readonly string[]; readonly isAnonymous?: boolean }
   | { readonly isAllowed: false; readonly reason: string }
 
 const ALL_METHODS = ['CONNECT', 'DELETE', 'GET', 'HEAD', 'OPTIONS', 'PATCH', 'POST', 'PUT', 'TRACE']
@@ -44,7 +47,7 @@ export function judgeCors(policy: CorsPolicy, request: CorsRequest): CorsVerdict
       if (isSameOrigin(request)) return ALLOWED
       return policy.allowedOrigins.some(pattern => matches(pattern, request.origin))
         ? ALLOWED
-        : { isAllowed: false, reason: 'the origin is none of the allowed ones' }
+        : judgeByConfirmedRules(request)
     case 'token-parameter':
       return isSameOrigin(request) ? ALLOWED : judgeByRules(request)
   }
@@ -92,6 +95,17 @@ export function isSameOrigin({
   return own !== '' && (given === `${scheme}://${own}` || given === `https://${own}`)
 }
 
+/** A rule may be meant for the form of a payment provider, so only `credentials` lets a page act as its visitor. */
+function judgeByConfirmedRules(request: CorsRequest): CorsVerdict {
+  const verdict = judgeByRules(request)
+  if (!verdict.isAllowed) return verdict
+  const confirmed = judgeByRules({ ...request, rules: request.rules?.filter(rule => rule.credentials) })
+  if (confirmed.isAllowed) return confirmed
+  return request.isAnonymous
+    ? { ...verdict, isAnonymous: true }
+    : { isAllowed: false, reason: 'the request needs a login or has cookies, and its rule lacks credentials: true' }
+}
+
 function judgeByRules({ origin, path, method, rules }: CorsRequest): CorsVerdict {
   if (rules === undefined || rules.length === 0) return { isAllowed: false, reason: 'the token has no cors-rules' }
   for (const rule of rules) {
@@ -114,11 +128,11 @@ function matches(pattern: string, text: string): boolean {
 
 /** Builds the response headers for an allowed preflight. */
 export function preflightHeaders(
-  methods: readonly string[],
+  { methods, isAnonymous }: Extract<CorsVerdict, { isAllowed: true }>,
   request: { readonly origin: string; readonly requestedHeaders: string | undefined; readonly maxAgeSecs: number },
 ): readonly (readonly [name: string, value: string])[] {
   return [
-    ['access-control-allow-credentials', 'true'],
+    ...(isAnonymous ? [] : [['access-control-allow-credentials', 'true'] as const]),
     ['access-control-allow-headers', request.requestedHeaders ?? '*'],
     ['access-control-allow-methods', methods.join(', ')],
     ['access-control-allow-origin', request.origin],

@@ -48,6 +48,10 @@ export const METADATA_ENTRIES = {
   'cors-rules': {
     since: '0.1.0',
     check: checkCorsRules,
+    listLaterParts: rules =>
+      Array.isArray(rules) && rules.some(rule => rule?.credentials !== undefined)
+        ? [{ name: 'credentials in cors-rules', since: '0.7.0' }]
+        : [],
     about: 'Which [origins](permissions.md#pages-in-browsers) may call which paths with which methods.',
   },
   'deploy-commit': {

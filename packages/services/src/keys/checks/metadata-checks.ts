@@ -55,13 +55,20 @@ export interface CorsRule {
   readonly 'origin-regex': string
   readonly 'target-path-regex'?: string
   readonly methods?: readonly string[]
+  /** Lets the pages use their visitors' logins and cookies, and read the answers. */
+  readonly credentials?: boolean
 }
 
-const CORS_RULE_KEYS = ['methods', 'origin-regex', 'target-path-regex']
+const CORS_RULE_KEYS = ['credentials', 'methods', 'origin-regex', 'target-path-regex']
 const CORS_RULE_SCHEMA: ValueSchema = {
   type: 'object',
   required: ['origin-regex'],
-  properties: { 'origin-regex': TEXT_SCHEMA, 'target-path-regex': TEXT_SCHEMA, methods: TEXT_LIST_SCHEMA },
+  properties: {
+    'origin-regex': TEXT_SCHEMA,
+    'target-path-regex': TEXT_SCHEMA,
+    methods: TEXT_LIST_SCHEMA,
+    credentials: { type: 'boolean' },
+  },
 }
 
 export const checkCorsRules = withSchema<readonly CorsRule[]>(
@@ -77,7 +84,7 @@ export const checkCorsRules = withSchema<readonly CorsRule[]>(
 
 function findCorsRuleProblem(rule: unknown, where: string): string | undefined {
   if (!isJsonObject(rule))
-    return `${where} must be a map with origin-regex and optionally target-path-regex and methods.`
+    return `${where} must be a map with origin-regex and optionally target-path-regex, methods and credentials.`
   const unknown = Object.keys(rule).find(key => !CORS_RULE_KEYS.includes(key))
   if (unknown !== undefined) return `${where} may only have the keys ${CORS_RULE_KEYS.join(', ')}.`
   const origin = findRegexProblem(ownValue(rule, 'origin-regex'), `${where}.origin-regex`)
@@ -85,6 +92,8 @@ function findCorsRuleProblem(rule: unknown, where: string): string | undefined {
   const path = ownValue(rule, 'target-path-regex')
   const pathProblem = path === undefined ? undefined : findRegexProblem(path, `${where}.target-path-regex`)
   if (pathProblem !== undefined) return pathProblem
+  if ('credentials' in rule && typeof rule['credentials'] !== 'boolean')
+    return `${where}.credentials must be true or false.`
   const methods = ownValue(rule, 'methods')
   if (methods === undefined) return undefined
   const isValid =

@@ -67,7 +67,7 @@ export function splitCookieName(token: string): string {
 }
 
 /** The prefix of traffic-split cookies. They belong to Waiter and are never forwarded. */
-export const SPLIT_COOKIE_PREFIX = 'x-waiter-split-'
+const SPLIT_COOKIE_PREFIX = 'x-waiter-split-'
 
 /** Reads the bucket from a `cookie` header. Returns undefined if it is missing or invalid. */
 export function readSplitCookie(cookies: string | undefined, name: string): number | undefined {
