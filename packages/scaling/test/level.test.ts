@@ -152,7 +152,7 @@ t.test('H20 tests raise a count if requests are too quick to be timed', async t 
   t.equal(level.value, NONE)
 })
 
-t.test('H20 a count replaces only a measured level, and ends when it is ruled out or shared', async t => {
+t.test('H20 a count replaces only a measured level, and ends when it is ruled out', async t => {
   const countOf = (support: number, isRuledOut = false) => ({
     best: { workers: 8, support },
     rulesOut: () => isRuledOut,
@@ -169,7 +169,10 @@ t.test('H20 a count replaces only a measured level, and ends when it is ruled ou
     ['a count that is still likely', counted, {}, countOf(7), 4],
     ['a better count', counted, {}, countOf(7, true), 8],
     ['no better count', counted, {}, countOf(0, true), NONE],
-    ['a shared bottleneck', counted, { sharedWorkers: 4 }, countOf(7), NONE],
+    ['a shared bottleneck may hide workers', counted, { sharedWorkers: 5 }, countOf(0), 10],
+    ['a count near a shared bottleneck', {}, { sharedWorkers: 6 }, countOf(7), NONE],
+    ['a count far above one', {}, { sharedWorkers: 4 }, countOf(7), 8],
+    ['a level far above one', { ...counted, level: 8 }, { sharedWorkers: 4 }, countOf(7), 8],
   ] as const) {
     const level = levelOf(known)
     show(level, { ...factsOf([], { passages: WAITED }), ...changes }, { count })

@@ -17,6 +17,7 @@ const STALLED = routeAfter(6, STALL)
 const sampled = (route: RouteHistory) => ({ routes: [route], sample: sampleOf(route) })
 /** The limit has held requests back for a second sample, and the work has not grown. */
 const IN_VAIN = { ...sampled(QUEUED), hasHeld: true, workBefore: 11 }
+const FIRM_STEP = { isGrowing: true, isLevelFirm: true }
 const QUIET = { routes: [SILENT], quietSeconds: 2.5 }
 
 const FACTS: LimitFacts = {
@@ -76,6 +77,8 @@ const ROWS: readonly Row[] = [
   ['H5 a pile is cut', 'opening', { ...sampled(PILED), isHolding: false }, 'cut-pile', [1, 100]],
   ['H5 a queue that harms clients is cut', 'opening', sampled(HARMED), 'cut-for-clients', [4, 40]],
   ['H5 it is cut while instances start too', 'opening', { ...sampled(HARMED), isGrowing: true }, 'cut-for-clients'],
+  ['H5 at a firm level, they get time to answer', 'opening', { ...sampled(HARMED), ...FIRM_STEP }],
+  ['H5 they get none after a cut', 'opening', { ...sampled(HARMED), ...FIRM_STEP, hasQueued: true }, 'cut-for-clients'],
   ['H5 a deep queue that loses a few is cut', 'opening', { ...IN_VAIN, ...sampled(LOSING_FEW) }, 'cut-for-clients'],
   ['H5 a queue that a higher limit only lengthened is cut', 'opening', IN_VAIN, 'cut-queue', [4, 40]],
   ['H5 further instances get their chance before that', 'opening', { ...IN_VAIN, isGrowing: true }],
@@ -87,6 +90,7 @@ const ROWS: readonly Row[] = [
   ['H6 a refuted cut opens again', 'steering', advised(70, true), 'no-queue', [150, 300]],
 
   ['H7 a route whose clients all leave is stalled', 'opening', { routes: [STALLED] }, 'stall', [1, 6]],
+  ['H7 a step at a firm level gets time before a stall', 'opening', { routes: [STALLED], ...FIRM_STEP }],
   ['H7 a fresh cut gets time before a stall', 'steering', { routes: [STALLED], hasQueued: true }],
   ['H7 an old cut gets none', 'steering', { routes: [STALLED], hasQueued: true, phaseSeconds: 40 }, 'stall'],
   ['H7 a stall lasts while clients leave', 'stalled', { routes: [STALLED], phaseSeconds: 600 }],

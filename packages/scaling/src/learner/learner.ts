@@ -161,7 +161,7 @@ export class Learner {
     const slotsEach = Math.min(facts.concurrencyLevel, this.orders?.slotsEach ?? NONE)
     const accepted = isCold || hasSessions ? undefined : this.#refusals.observe(seen, slotsEach, now)
     const isSteering = this.#limit?.steering !== undefined
-    if (outcome !== undefined) this.#apply(outcome)
+    if (outcome !== undefined) this.#apply(outcome, facts)
     const rule = level.observe(
       {
         ...{ facts, outcome, accepted, isSteering, count: this.#workers.each, probedCrowd: this.#probe.crowd },
@@ -221,9 +221,11 @@ export class Learner {
     for (const route of routes) route.forgetLosses(GRACE_SECONDS)
   }
 
-  #apply({ verdict, step }: Outcome): void {
+  #apply({ verdict, step }: Outcome, { isLevelFirm }: Facts): void {
     const limit = this.#limit
     if (verdict !== 'useless') this.#reserve.keep(step.to)
+    // Slots keep a queue out of these instances, and a full dependency would have given no further answers.
+    if (verdict === 'proven' && isLevelFirm && !step.hasProbeWaited) for (const route of step.routes) route.accept()
     if (verdict === 'proven') this.#reopen(step.routes)
     else if (limit === undefined || !(limit.hasQueued || limit.isHolding))
       for (const route of step.routes) if (keepsPace(route) && !route.signs.isLosing) route.accept()

@@ -1,6 +1,7 @@
 /** The rules that set or end the _level_ (rules H11, H12, H16, H17 and H20). The first one that applies decides. */
 import type { LevelSource } from '@waiter/services'
 import type { WorkerCount } from '../workers/worker-count.ts'
+import { SHARED_FACTOR } from '../workers/workers.ts'
 import { type Facts, someHave } from './facts.ts'
 import type { Outcome } from './growth.ts'
 import { SLOW } from './route-signs.ts'
@@ -87,24 +88,26 @@ export const LEVEL_RULES: readonly LevelRule[] = [
       const hasWaited = facts.passages?.some(({ ahead }) => (ahead[workers - 1] ?? 0) > WAIT_SECONDS) === true
       const matters = hasWaited || level.value < NONE || facts.suspects.length > 0
       const isSure = support > (someHave(facts.routes, 'isLosing') ? SURE.whileLosing : SURE.support)
-      return isOpen && isTelling && matters && isSure && facts.sharedWorkers === undefined
+      return isOpen && isTelling && matters && isSure && !mayBeShared(workers, facts)
         ? { value: workers, source: 'counted', isFirm: true }
         : undefined
     },
   },
   {
     name: 'workers-are-shared',
-    find({ level, facts: { hasQueue, sharedWorkers }, isSteering }) {
-      const isByAnswers = level.value < NONE && (level.source === 'counted' || level.source === 'measured')
-      // Without any level or limit, the routers would send their whole queue at once.
-      return isByAnswers && sharedWorkers !== undefined && (isSteering || !hasQueue) ? NO_LEVEL : undefined
+    find({ level, facts, isSteering }) {
+      const isByAnswers = level.source === 'counted' || level.source === 'measured'
+      if (!isByAnswers || !mayBeShared(level.value, facts)) return undefined
+      if (isSteering) return NO_LEVEL
+      // The instances may have workers too. Without any level or limit, one of them would get all requests at once.
+      return facts.hasQueue ? undefined : { value: 2 * facts.sharedWorkers!, source: 'measured', isFirm: false }
     },
   },
   {
     name: 'count-is-ruled-out',
-    find({ level, count, facts: { hasQueue, sharedWorkers } }) {
-      if (level.source !== 'counted' || sharedWorkers !== undefined) return undefined
-      const next: Finding = hasQueue ? { value: 2 * level.value, source: 'measured', isFirm: false } : NO_LEVEL
+    find({ level, count, facts }) {
+      if (level.source !== 'counted' || mayBeShared(level.value, facts)) return undefined
+      const next: Finding = facts.hasQueue ? { value: 2 * level.value, source: 'measured', isFirm: false } : NO_LEVEL
       return count.rulesOut(level.value) ? next : undefined
     },
   },
@@ -149,6 +152,11 @@ export const LEVEL_RULES: readonly LevelRule[] = [
         : undefined,
   },
 ]
+
+/** The queue of a shared dependency can pass for about as many workers as that has, or fewer. A higher level is the instance's own. */
+function mayBeShared(workers: number, { sharedWorkers = 0 }: Facts): boolean {
+  return workers < SHARED_FACTOR * sharedWorkers
+}
 
 /** Returns what a step that has helped shows. Each figure is one that an instance has really worked on. */
 function measure({ before, from, hasProbeWaited, crowd }: Step, { facts, served, probedCrowd }: LevelFacts): number {

@@ -9,7 +9,7 @@ import { sumOf } from './sums.ts'
 /** A limit is `opening` while it looks for a queue, `steering` near the knee of one, and `stalled` while it sheds load. */
 export type Phase = 'opening' | 'steering' | 'stalled'
 
-export interface LimitFacts extends Pick<Facts, 'hasProbeWaited' | 'isStarting' | 'sharedWorkers'> {
+export interface LimitFacts extends Pick<Facts, 'hasProbeWaited' | 'isLevelFirm' | 'isStarting' | 'sharedWorkers'> {
   readonly routes: Routes
   readonly value: number
   /** The value with which a rule has ended the last phase. */
@@ -129,7 +129,7 @@ export const LIMIT_RULES: readonly LimitRule[] = [
     find(facts) {
       const usual = STALL.share * sumOf(facts.routes, route => route.usualWorking)
       return when(
-        someHave(facts.routes, 'isStalled') && isSettled(facts),
+        someHave(facts.routes, 'isStalled') && isSettled(facts) && !awaitsStep(facts),
         Math.max(STALL.least, Math.min(STALL.most, usual)),
       )
     },
@@ -192,7 +192,7 @@ export const LIMIT_RULES: readonly LimitRule[] = [
     find: withSample((facts, sample) => {
       const isLosing = facts.routes.some(route => route.signs.isLosing && route.longInFlight < 1)
       const isDeep = isLosing && sample.slowdown > DEEP_SLOWDOWN && !facts.isGrowing
-      return when(isDeep || isHarmed(facts, sample), cut(facts, sample))
+      return when((isDeep || isHarmed(facts, sample)) && !awaitsStep(facts), cut(facts, sample))
     }),
   },
   {
@@ -227,6 +227,14 @@ export const LIMIT_RULES: readonly LimitRule[] = [
     },
   },
 ]
+
+/**
+ * At a firm level, the slots bound a flood, and clients leave because they have waited in the router. So new instances get the
+ * time to answer, unless they are known to flood something.
+ */
+function awaitsStep({ isGrowing, isLevelFirm, hasQueued }: LimitFacts): boolean {
+  return isGrowing && isLevelFirm && !hasQueued
+}
 
 function when(applies: boolean, value: number): number | undefined {
   return applies ? value : undefined

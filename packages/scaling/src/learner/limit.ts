@@ -100,6 +100,7 @@ export class Limit {
       ...{ routes, value, isHolding, hasQueued, isGrowing, sample },
       hasProbeWaited: facts.hasProbeWaited,
       isStarting: facts.isStarting,
+      isLevelFirm: facts.isLevelFirm,
       sharedWorkers: facts.sharedWorkers,
       evidence: this.#evidence,
       valueBefore: this.#valueBefore,

@@ -38,7 +38,7 @@ export interface Orders {
   readonly scaleOut: number
   /** True if each request should go to the instance with the fewest in flight. */
   readonly isSpread: boolean
-  /** True while so many clients leave the limited routes that only a new request can be answered in time. */
+  /** True while so many clients leave that only a new request can be answered in time. */
   readonly isLosingClients: boolean
   /** True while silence is news too, so that the next observation is due soon. */
   readonly isWatching: boolean
@@ -84,7 +84,8 @@ export function resolveOrders(situation: Situation): Orders {
     growthLimit: most && { atMost: most.value, cause: most.name },
     // Only a test of the level may fill one instance while others are idle.
     isSpread: (reserve + scaleOut > 0 || hasLevel || limit !== undefined) && !isFilling,
-    isLosingClients: limit?.phase === 'stalled' || (facts.waiting > 0 && someHave(limit?.routes ?? [], 'isLosing')),
+    isLosingClients:
+      limit?.phase === 'stalled' || (facts.waiting > 0 && someHave(limit?.routes ?? facts.routes, 'isLosing')),
     isProbing: isFilling || needsProbe(situation),
     isWatching: facts.waiting + scaleOut + facts.probeSeconds > 0 || isChecking || (limit ?? test) !== undefined,
     rule: rule ?? nameRule({ ...active, reserve: reserve > 0, guess: guess < NONE, level: hasLevel }),

@@ -52,7 +52,7 @@ export function sizeStep({ facts, troubled, useful, doubled, hasAnswered, hasFai
   return Math.min(STEP_INSTANCES_MAX, most, Math.max(2, Math.ceil(outstanding / 2)), Math.ceil(healthy * factor))
 }
 
-export interface StepFacts extends Pick<Facts, 'isLevelKnown' | 'filledCores'> {
+export interface StepFacts extends Pick<Facts, 'isLevelKnown' | 'isLevelFirm' | 'filledCores'> {
   /** True once a new instance gets requests, and if the trouble has lasted until then. */
   readonly isRunning: boolean
   readonly wasNeeded: boolean
@@ -122,6 +122,18 @@ export const STEP_RULES: readonly StepRule[] = [
     name: 'more-answers',
     verdict: 'proven',
     applies: facts => facts.isRunning && hasGrown(facts, facts.gainOverBest) && isQuicker(facts),
+  },
+  {
+    name: 'more-workers',
+    verdict: 'proven',
+    // A dependency that has become slow gives fewer answers than ever, and none sooner. But each further worker adds some.
+    applies: facts =>
+      facts.isRunning &&
+      facts.isLevelFirm &&
+      facts.isTroubled &&
+      !facts.isCut &&
+      !facts.before.isSilent &&
+      hasGrown(facts, facts.gain),
   },
   {
     name: 'relief-is-no-chance',

@@ -81,6 +81,7 @@ export class Step {
     ]
     return {
       ...{ isRunning, isTroubled, isCut, isLevelKnown, filledCores, hasProbeWaited, before, slowdown: this.#slowdown },
+      isLevelFirm: facts.isLevelFirm,
       isShared: facts.sharedWorkers !== undefined,
       wasOverrun: this.#wasOverrun,
       factor: this.to / this.from,

@@ -2,8 +2,10 @@
 import type { Passage } from './timeline.ts'
 import { WorkerCount } from './worker-count.ts'
 
-/** The count over all instances needs this support at first, and must stay below this multiple of the count of one. */
-const SHARED = { support: 6, factor: 1.5 }
+/** The count over all instances needs this support at first. */
+const SHARED_SUPPORT = 6
+/** Two counts that differ by less than this factor may be those of the same workers. */
+export const SHARED_FACTOR = 1.5
 /** Times have ceased if none has come for this long, plus the time of so many requests. */
 const CEASED = { seconds: 5, requests: 2 }
 
@@ -22,8 +24,8 @@ export class Workers {
    */
   get shared(): number | undefined {
     const { workers, support } = this.#inAll.best
-    const isSure = this.isTimed && support > (this.#wasShared ? 0 : SHARED.support)
-    return isSure && workers < SHARED.factor * this.each.least ? workers : undefined
+    const isSure = this.isTimed && support > (this.#wasShared ? 0 : SHARED_SUPPORT)
+    return isSure && workers < SHARED_FACTOR * this.each.least ? workers : undefined
   }
 
   observe(passages: readonly Passage[], now: number): void {
