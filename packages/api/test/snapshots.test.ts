@@ -70,6 +70,29 @@ t.test('one token is restored with its secrets, and all others stay', async t =>
   t.strictSame(await contentOf(store), { 'tokens/a': '1', 'secrets/a': '1', ...others })
 })
 
+t.test('a restored token takes no name from another owner', async t => {
+  const record = (owner: string, ...hosts: string[]) => JSON.stringify({ owner, hosts })
+  const saved = record('ada', 'shop.example.com')
+  const bytes = await takeSnapshot(await storeWith({ 'tokens/shop': saved }), header)
+  for (const [others, isTaken] of [
+    [{ 'tokens/b': record('bob', 'shop.example.com/api') }, true],
+    [{ 'tokens/b': record('bob', '*.example.com'), 'tokens/shop': record('ada') }, true],
+    [{ 'tokens/shop.example.com': record('bob') }, true],
+    [{ 'tokens/SHOP': record('bob') }, true],
+    [{ 'tokens/b': record('bob', 'shop.example.com'), 'tokens/shop': saved }, false],
+    [{ 'tokens/b': record('ada', 'shop.example.com/api'), 'tokens/c': '{' }, false],
+    [{ 'tokens/b': JSON.stringify({ owner: 'bob', hosts: ['shop.example.com'], deleted: true }) }, false],
+  ] as const) {
+    const store = await storeWith(others)
+    const code = await restoreSnapshot(store, bytes, false, 'shop').then(
+      () => undefined,
+      error => error.code,
+    )
+    t.equal(code, isTaken ? 'WTR_NAME_TAKEN' : undefined)
+    t.strictSame(await contentOf(store), isTaken ? others : { ...others, 'tokens/shop': saved })
+  }
+})
+
 t.test('existing data is replaced only with force', async t => {
   const bytes = await takeSnapshot(await storeWith({ 'tokens/a': 'new', 'tokens/b': 'same' }), header)
   const before = { 'tokens/a': 'old', 'tokens/b': 'same', 'tokens/c': 'more', 'members/1': 'x' }

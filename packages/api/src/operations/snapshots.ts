@@ -9,6 +9,7 @@ import {
   SnapshotReader,
 } from '@waiter/store/port'
 import { parseIntact } from './data-records.ts'
+import { parseLiveToken, requireFreeNames } from './restored-names.ts'
 import { restoreReleaseRecords } from './snapshot-releases.ts'
 import { type Restored, SnapshotRestorer } from './snapshot-restorer.ts'
 import { SpoolFile } from './spool-file.ts'
@@ -60,7 +61,7 @@ export interface ReceivedSnapshot {
   /**
    * Replaces the records of one token, and leaves all others alone.
    *
-   * @throws WaiterError WTR_NOT_IN_SNAPSHOT
+   * @throws WaiterError WTR_NOT_IN_SNAPSHOT or WTR_NAME_TAKEN
    */
   restoreToken(store: KeyValueStore, token: string): Promise<Restored>
   /** Restores the records of releases, and returns the release of each token that has one. Call it after `restore`. */
@@ -99,6 +100,8 @@ export async function receiveSnapshot(
       restoreToken: async (store, token) => {
         const keys = listKeysOfToken(token)
         if (!reader.keys.has(keys[0]!)) throw lacksToken(token)
+        for await (const { value } of entriesOf(spool, key => key === keys[0]))
+          await requireFreeNames(store, token, parseLiveToken(value))
         // A digest does not name its token. One that is added for another service does no harm.
         const isOfToken = (key: string): boolean => keys.includes(key) || key.startsWith(STORE_PREFIXES.imagePins)
         const own = directories.filter(record => record.token === token)
