@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { toReleaseId } from '@waiter/releases'
 import { STORE_PREFIXES } from '@waiter/services'
@@ -82,5 +83,29 @@ t.test('waiter cluster restore --token asks before it replaces the token of anot
       stderr,
     })
     t.equal(isRestored, code === 0)
+  }
+})
+
+t.test('waiter cluster snapshot fails if the code that a token runs is missing, and saves the rest', async t => {
+  const id = toReleaseId(createHash('sha256').update(ARCHIVE))
+  for (const [token, code, stderr] of [
+    [{ release: id }, 1, /lacks the code of shop\./],
+    [{ previous: { release: id } }, 0, /lacks the release sha256:/],
+  ] as const) {
+    const records = {
+      [`${STORE_PREFIXES.releases}${id}`]: { bytes: 1, owners: [] },
+      [`${STORE_PREFIXES.tokens}shop`]: token,
+    }
+    const entries = Object.entries(records).map(([key, record]) =>
+      Buffer.from(renderSnapshotEntry({ key, value: JSON.stringify(record) })),
+    )
+    const header = { cluster: 'waiter', release: '0.6.0', created: '2026-01-01T00:00:00.000Z', entries: 2 }
+    const snapshot = Buffer.concat(await Array.fromAsync(frameSnapshot(header, entries)))
+    const command = await mockApi(t, (request, response) =>
+      request.method === 'HEAD' ? response.writeHead(404).end() : response.end(snapshot),
+    )
+    const file = join(command.directory, 'backup')
+    t.match(await command.runHere(['cluster', 'snapshot', file]), { code, stderr })
+    t.strictSame(readFileSync(file), snapshot)
   }
 })

@@ -7,7 +7,14 @@ import { describeObject, describeObstacle, objectOfToken, type TokenRecord } fro
 import { SnapshotReader } from '@waiter/store/port'
 import { type CommandContext, onlyCluster } from '../context.ts'
 import { withRetries } from '../deploy/retry.ts'
-import { type Backup, checkBackup, findSavedToken, noteReleases, readPart } from '../documents/backup-file.ts'
+import {
+  type Backup,
+  checkBackup,
+  findSavedToken,
+  noteDeployed,
+  noteReleases,
+  readPart,
+} from '../documents/backup-file.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { numberOf } from '../http/waiter-api.ts'
@@ -36,8 +43,11 @@ export async function takeSnapshot(
   using replacement = writing(file, () => new FileReplacement(file, { mode: BACKUP_MODE, isDurable: true }))
   const append = (piece: string | Uint8Array): void => writing(file, () => replacement.write(piece))
   const records = new Map<ReleaseId, ReleaseRecord>()
+  const deployed = new Map<string, ReleaseId>()
   await api.takeSnapshot(async piece => {
-    noteReleases(reader.push(piece), records)
+    const entries = reader.push(piece)
+    noteReleases(entries, records)
+    for (const entry of entries) noteDeployed(entry, deployed)
     append(piece)
   })
   reader.finish()
@@ -47,6 +57,14 @@ export async function takeSnapshot(
   const saved = records.size - gone.length
   if (saved > 0) context.io.out(printable(`Saved the code of ${countOf(saved, 'release')} in ${directory ?? file}.`))
   for (const id of gone) context.io.err(printable(`The backup lacks the release ${id}, which no reachable host has.`))
+  const tokens = [...deployed].flatMap(([token, id]) => (gone.includes(id) ? token : []))
+  if (tokens.length > 0)
+    throw cliError(
+      'notDone',
+      printable(
+        `The backup lacks the code of ${tokens.join(', ')}. Start the hosts that are down, or deploy again. Then take another snapshot.`,
+      ),
+    )
   return EXIT.ok
 }
 

@@ -45,6 +45,13 @@ export function noteReleases(entries: readonly SnapshotEntry[], records: Map<Rel
   }
 }
 
+/** Adds the release that a token runs to `deployed`, if this is the entry of such a token. */
+export function noteDeployed({ key, value }: SnapshotEntry, deployed: Map<string, ReleaseId>): void {
+  if (!key.startsWith(STORE_PREFIXES.tokens) || !value.includes('"release"')) return
+  const { release, deleted } = JSON.parse(value) as TokenRecord
+  if (release !== undefined && deleted !== true) deployed.set(key.slice(STORE_PREFIXES.tokens.length), release)
+}
+
 /** @throws WaiterError WTR_SNAPSHOT_CORRUPT, or the error of the file system */
 export async function checkBackup(path: string): Promise<Backup> {
   const end = await findFirstArchive(path)
