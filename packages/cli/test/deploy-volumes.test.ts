@@ -24,8 +24,12 @@ t.test('each VOLUME that is not kept is named, unless keep is empty', async t =>
     t.strictSame(body, given)
     t.match(told, warning)
   }
-  t.strictSame(deploy(['/data'], { image: 'a' }).body, { image: 'a' })
-  t.match(deploy(['/data'], { image: 'a' }).told, warning)
   t.match(deploy(['/a', '/a/b'], {}), { body: { keep: ['/a/b'] }, told: /VOLUME \/a are lost[^:]*$/ })
   for (const keep of [[], ['/data']]) t.equal(deploy(['/data'], { keep }).told, '')
+})
+
+t.test('the owner of an existing token must choose whether its VOLUMEs are kept', async t => {
+  t.throws(() => deploy(['/data'], { image: 'a' }), /waiter data keep shop \/data\n.*keep: \[\]/s)
+  t.strictSame(deploy(['/data'], { image: 'a', keep: [] }).body, { image: 'a', keep: [] })
+  t.strictSame(deploy(['/tmp'], { image: 'a' }).body, { image: 'a' })
 })

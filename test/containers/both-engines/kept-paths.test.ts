@@ -56,11 +56,11 @@ t.test("a new token keeps its image's VOLUME, and the image's USER can write to 
   t.match(await run('data remove notes'), { code: 0 })
 })
 
-t.test('an existing token is warned, and keeps the files of its data directory and of its VOLUME', async t => {
+t.test('an existing token must choose, and keeps the files of its data directory and of its VOLUME', async t => {
   await postToken(waiter, 'old', imageService(IMAGE, { 'run-as-user': 'root', 'data-directory': true }))
   t.match(await run(`deploy --image ${IMAGE} --watch-secs 0 --name old`), {
-    code: 0,
-    stderr: /VOLUME \/data, \/srv\/seeded are lost.*keep old \/data/,
+    code: 1,
+    stderr: /VOLUME \/data, \/srv\/seeded are lost.*keep old \/data/s,
   })
   for (const file of ['/data/a', '/waiter/data/a']) t.equal(await call('old', `/write?${file}`, file), 'written')
   t.match(await run('data keep old /data'), { code: 0 })
