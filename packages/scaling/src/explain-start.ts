@@ -136,7 +136,8 @@ function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition):
   if (findings?.isInBackground)
     return {
       text: `The command exited with code ${exitCode} because its server went to the background.`,
-      advice: 'Keep the server in the foreground (nginx: daemon off;).',
+      advice:
+        'Keep the server in the foreground: remove --daemon or & from cmd and from its start script (nginx: daemon off;).',
       isCertain: true,
     }
   if (exitCode === 0)

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
+import { BoundedMap, type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
 import type { InstanceFlag, InstanceRecord, StandbyRecord } from '@waiter/schedulers'
 import { computeStopGraceMs, HealthMonitor, type HealthReport } from '@waiter/schedulers/driver'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
@@ -67,7 +67,11 @@ export interface InstanceSetup {
 }
 
 const BYTES_PER_MIB = 1024 * 1024
+/** A command that sends its server to the background exits within this time after the server is ready. */
+const DETACH_MS = 3_000
 const NO_WORDS: LastWords = { stderrTail: '' }
+/** The services whose command has shown that it stays in the foreground, so that their later starts cost nothing. */
+const inForeground = new BoundedMap<string, true>(10_000)
 
 /** Manages the health checks, the record and the termination of one instance, which is a process or a container. */
 export class Instance {
@@ -85,6 +89,8 @@ export class Instance {
   #isKilled = false
   #isGone = false
   #cancelInspection: CancelTimer | undefined
+  /** The first pass and the latest report, while it is open whether the command stays in the foreground. */
+  #heldReports: readonly HealthReport[] | undefined
 
   constructor(context: InstanceContext, setup: InstanceSetup) {
     this.#context = context
@@ -237,7 +243,7 @@ export class Instance {
         startingCount: () => this.#context.startingCount(),
         runningCount: () => this.#context.runningCount(),
         isResting: () => this.#context.isResting(this),
-        onReport: report => this.#onHealth(report),
+        onReport: report => this.#screenHealth(report),
       },
       { state: record.state, flags: record.flags },
     )
@@ -291,6 +297,27 @@ export class Instance {
     this.#context.onChange(this)
   }
 
+  /** A deployment must not take a server for healthy that is about to end with its command. */
+  #screenHealth(report: HealthReport): void {
+    const { id, effective } = this.setup.definition
+    const isUnproven = effective.release !== undefined && !inForeground.has(id)
+    if (this.#heldReports !== undefined) this.#heldReports = [this.#heldReports[0]!, report]
+    else if (isUnproven && this.#isStarting && report.state === 'healthy') void this.#holdFirstPass(report)
+    else this.#onHealth(report)
+  }
+
+  async #holdFirstPass(pass: HealthReport): Promise<void> {
+    this.#heldReports = [pass]
+    // Supervisors in the foreground may give their server a session too, so only waiting tells the two apart.
+    if (await this.workload.listensApart?.(this.record.port))
+      await new Promise<void>(resolve => this.#context.clock.schedule(DETACH_MS, resolve))
+    const reports = this.#heldReports
+    this.#heldReports = undefined
+    if (!this.#isStarting) return
+    inForeground.setNewest(this.setup.definition.id, true)
+    for (const report of reports) this.#onHealth(report)
+  }
+
   #onHealth(report: HealthReport): void {
     if (this.#ending !== null) return
     const isFirstPass = report.state === 'healthy' && this.record.healthyAtMs === null
@@ -337,14 +364,17 @@ export class Instance {
     const wasHealthy = this.record.healthyAtMs !== null
     this.#ending = exit.ending ?? describeExit(exit, wasHealthy)
     this.#stopWatching()
-    if (exit.code !== 0 || wasHealthy) this.#fail()
-    else void this.#lookBehind().then(() => this.#fail())
+    if (exit.code !== 0) this.#fail()
+    else void this.#lookBehind(wasHealthy).then(() => this.#fail())
   }
 
-  /** Checks whether a command that exited before becoming healthy left its server running in the background. */
-  async #lookBehind(): Promise<void> {
-    if ((await this.workload.hasSurvivors()) && this.#ending !== null)
-      this.#ending = { ...this.#ending, findings: { isInBackground: true } }
+  /** Checks whether a command has left its server in the background. A server that has ended may leave helpers behind. */
+  async #lookBehind(wasHealthy: boolean): Promise<void> {
+    const { workload, record } = this
+    const isInBackground = await (wasHealthy ? workload.listensApart?.(record.port) : workload.hasSurvivors())
+    if (isInBackground !== true || this.#ending === null) return
+    const message = 'Exited with code 0 and left its server in the background; keep the server in the foreground'
+    this.#ending = { ...this.#ending, state: 'failed', findings: { isInBackground }, ...(wasHealthy && { message }) }
   }
 
   /** Handles an unexpected exit: reports it, has the instance replaced, and stops its remaining processes. */

@@ -97,6 +97,13 @@ export class ProcessWorkload implements Workload {
     return (await this.#context.members.of(this.tree).catch(() => [])).length > 0
   }
 
+  async listensApart(port: number): Promise<boolean> {
+    const members = await this.#context.members.of(this.tree).catch(() => [])
+    const main = members.find(({ pid }) => pid === this.stored.pid)
+    const apart = members.filter(({ session }) => session !== main?.session)
+    return findListeningPorts(apart.map(({ pid }) => pid)).includes(port)
+  }
+
   async readMemoryBytes(): Promise<number> {
     return await sumOwnBytes(await this.#context.members.of(this.tree))
   }

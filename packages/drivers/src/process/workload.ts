@@ -58,6 +58,8 @@ export interface Workload {
   listWritten?(): Promise<readonly WrittenPlace[]>
   /** Whether processes still run although the main one has exited. */
   hasSurvivors(): Promise<boolean>
+  /** Whether a process listens on the port that has left the session of the main one, or has outlived it. */
+  listensApart?(port: number): Promise<boolean>
   /** Returns the memory that the workload uses at present, or null if that cannot be measured. */
   readMemoryBytes(): Promise<number | null>
   /** Returns the CPU time that the workload has used so far, or null if that cannot be measured. */

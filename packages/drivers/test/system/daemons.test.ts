@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually } from '@waiter/testkit'
@@ -81,5 +81,21 @@ t.test('a process is matched to an instance directory only if it runs as its own
     t.teardown(() => process.kill(pid))
     await eventually(() => readStat(pid)?.name === 'sleep' || undefined, 'the program')
     t.equal(read(pid), want === null ? null : join(root, want), `${command} in ${cwd}`)
+  }
+})
+
+t.test('a command that leaves a healthy server behind has failed, and one that leaves a helper has not', async t => {
+  const { scheduler, view } = await openScheduler(t)
+  const wait = 'until [ -e end ]; do sleep 0.01; done'
+  const rows = [
+    ['server', `(${healthyCommand()}) & ${wait}`, 'failed', true],
+    ['helper', `sleep 1000 & (${healthyCommand()}) & ${wait}; kill $!; wait $!; true`, 'killed', undefined],
+  ] as const
+  for (const [id, cmd, ...expected] of rows) {
+    await scheduler.create(createExampleDefinition(id, cmd), 1, FENCE)
+    const [instance] = await view.untilHealthy(id, 1)
+    writeFileSync(join(String(instance?.logDirectory), 'end'), '')
+    const { state, findings } = await view.untilEnded(id, String(instance?.instanceId))
+    t.strictSame([state, findings?.isInBackground], expected, id)
   }
 })
