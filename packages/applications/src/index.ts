@@ -8,6 +8,7 @@ export {
   type BuildContext,
   planBuild,
   planDockerfileBuild,
+  planLimits,
   planPull,
   REBUILT_AT,
   readRebuiltAt,

@@ -14,9 +14,8 @@ function plan(requester: string, description: JsonObject, more: Record<string, u
 t.test("a build gets the token's user, variables and memory", async t => {
   t.strictSame(plan('alice', { ...complete, env: { A: 'b' } }), {
     ok: true,
-    value: { token: 'shop', owner: 'alice', user: 'alice', source, command: 'make', env: { A: 'b' }, memMb: 256 },
+    value: { token: 'shop', owner: 'alice', user: 'alice', source, command: 'make', env: { A: 'b' }, memMb: 2048 },
   })
-  t.match(plan('alice', complete, { mem: 2048 }), { value: { memMb: 2048 } })
   t.match(plan('bob', { mem: 1, 'run-as-user': '*' }), { value: { owner: 'bob', user: 'bob' } })
   t.match(plan('ed', complete, { existing: SHARED }), { value: { owner: 'ed', user: 'alice' } })
 })
@@ -25,6 +24,19 @@ const quotas = new Map([['*', { cpus: 8, memMb: 1024 }]])
 const limited = { ...config, resourceLimits: { capacity: { cpus: 8, memMb: 8192 }, quotas } }
 const on = (kind: 'kubernetes' | 'mesos') =>
   createServicesConfig({ platforms: ['other'], platformKinds: { other: kind }, defaultPlatform: 'other' })
+
+t.test('a build gets enough memory to install dependencies, as far as its user may have it', async t => {
+  const small = { ...config, resourceLimits: { quotas: new Map([['*', { cpus: 8, memMb: 600 }]]) } }
+  const rows = [
+    [{ mem: 512 }, {}, 2048],
+    [{ mem: 3000 }, {}, 3000],
+    [{ mem: 512 }, { mem: 100 }, 100],
+    [{ mem: 512 }, { config: limited }, 1024],
+    [{ mem: 512 }, { config: small }, 512],
+    [{ mem: 512 }, { config: on('kubernetes') }, 1024],
+  ] as const
+  for (const [keys, more, memMb] of rows) t.has(plan('alice', { ...complete, ...keys }, more), { value: { memMb } })
+})
 
 t.test('a build in a pod gets the keys that place the pod, and none that name data', async t => {
   const keys = { 'node-selector': { disk: 'ssd' }, secrets: [{ name: 'db' }], 'run-as-user': '*' }

@@ -36,7 +36,7 @@ async function deploy(user: string, line: string) {
 }
 
 function build(user: string, token: string, lines: readonly string[], files: Files = {}) {
-  const settings = { mem: 64, cpus: 0.01, env: { GREETING: 'hello', LINES: 'one "$a\ntwo' } }
+  const settings = { mem: 64, 'build-mem': 64, cpus: 0.01, env: { GREETING: 'hello', LINES: 'one "$a\ntwo' } }
   writeFiles(join(cli.directory, token), { Dockerfile: lines.join('\n'), 'waiter-app.yaml': settings, ...files })
   return deploy(user, token)
 }
@@ -203,7 +203,7 @@ t.test('a build cannot leave its limits', async t => {
   const from = `FROM ${IMAGES.shell}`
   t.match(await build('bob', 'his', [from, 'ADD http://registry.test:5000/v2/ /']), {
     code: 1,
-    stderr: /^(?!.*Packed).*Line 2 of the Dockerfile/s,
+    stderr: /^(?!.*Uploading).*Line 2 of the Dockerfile/s,
   })
   t.match(await build('bob', 'his', [from, `RUN perl -e '$x = "a" x (200 << 20)'`]), {
     code: 1,

@@ -36,6 +36,12 @@ const BUILD_KEYS = ['cpus', 'env', 'mem', 'owner', 'profile', 'run-as-user', 'sc
 /** Those that also affect a build in a pod. */
 const POD_KEYS = ['cmd', 'image', 'namespace', 'node-selector', 'pod-template', 'service-account', 'tolerations']
 
+/**
+ * Installing dependencies takes more memory than most servers. A build gets the first of these limits, in MiB, that its
+ * user may have. A pod reserves all of its limit on a node, so it gets less.
+ */
+const BUILD_MEM = { host: [2048, 1024], pod: [1024] }
+
 /** The entry of a token's `metadata` with the time of the last `waiter deploy --rebuild`. */
 export const REBUILT_AT = 'rebuilt-at'
 
@@ -67,7 +73,7 @@ export function planBuild(
   context: BuildContext,
 ): Result<BuildOrder | PodBuildOrder, TokenError> {
   const { token, source, command } = request
-  const planned = planLimits(request, context)
+  const planned = planLimits(request, context, true)
   if (!planned.ok) return planned
   const { description, ...limits } = planned.value
   const commit = textAt(request.description, 'deploy-commit', 'id') ?? ''
@@ -93,7 +99,7 @@ export function planDockerfileBuild(
   context: BuildContext,
 ): Result<DockerfileOrder, TokenError> {
   const { token, source, dockerfile } = request
-  const planned = planLimits(request, context)
+  const planned = planLimits(request, context, false)
   if (!planned.ok) return planned
   const { description, ...order } = planned.value
   const problem = explainNoDockerfile(description, context.config)
@@ -121,22 +127,28 @@ export function planPull(
   return refuse(token, `The token's platform runs no images. ${HOW_TO_RUN_IMAGES}`)
 }
 
-interface Allowed extends Pick<BuildOrder, 'owner' | 'user'> {
+export interface Allowed extends Pick<BuildOrder, 'owner' | 'user'> {
   readonly description: ServiceDescription
 }
 
-function planLimits(
-  request: BuildRequest,
+/** Decides as whom and with how much memory a build runs. Only a command can run in a pod. */
+export function planLimits(
+  request: TokenRequest,
   context: BuildContext,
+  isCommand: boolean,
 ): Result<Allowed & Omit<BuildOrder, 'source' | 'command'>, TokenError> {
   const { token } = request
   const allowed = authorize(request, context)
   if (!allowed.ok) return allowed
   const { cpus = 0, mem, env = {} } = mergeDefaults(allowed.value.description, context.config)
   if (mem === undefined) return refuse(token, 'A build needs a memory limit. Set mem.')
-  const oversize = describeOversize({ cpus, mem }, allowed.value.user, context.config.resourceLimits)
+  const { description, user } = allowed.value
+  const describe = (mem: number) => describeOversize({ cpus, mem }, user, context.config.resourceLimits)
+  const oversize = describe(mem)
   if (oversize !== undefined) return refuse(token, `The build is too large. ${oversize}`)
-  return ok({ token, ...allowed.value, env, memMb: mem })
+  const isPod = isCommand && findPlatform(description, context.config).kind !== 'process'
+  const usual = request.mem ?? BUILD_MEM[isPod ? 'pod' : 'host'].find(one => describe(one) === undefined)
+  return ok({ token, ...allowed.value, env, memMb: Math.max(mem, usual ?? 0) })
 }
 
 /**

@@ -35,11 +35,15 @@ interface BuildCircumstances {
   readonly advice?: string | undefined
 }
 
+/** Names a build's memory limit, with the line that raises it. */
+export function describeMemoryLimit(memMb: number): string {
+  return `its limit of ${memMb} MiB of memory. Write in waiter-app.yaml:\n  build-mem: ${Math.ceil(2 * memMb)}`
+}
+
 /** Describes a build whose command has failed, or has reached a limit. */
 export function describeBuildEnd({ cause, exitCode, signal }: TaskEnd, build: BuildCircumstances): WaiterError {
   if (cause === 'time-limit') return describeTimeout(build.buildMsMax)
-  if (cause === 'memory-limit')
-    return buildFailed(`The build needs more than its limit of ${build.memMb} MiB of memory. Raise build-mem or mem.`)
+  if (cause === 'memory-limit') return buildFailed(`The build needs more than ${describeMemoryLimit(build.memMb)}`)
   const sentences = [
     signal ? `The build was killed by ${signal}.` : `The build exited with code ${exitCode}.`,
     exitCode === EXIT_NOT_FOUND && `A program that it calls is not ${build.programs}.`,

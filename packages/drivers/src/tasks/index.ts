@@ -5,6 +5,7 @@ export {
   buildInterrupted,
   describeBuildEnd,
   describeFlood,
+  describeMemoryLimit,
   describeTimeout,
 } from './build-errors.ts'
 export { composeBuildCommand, listBuildInputs, listBuildVariables, openBuildSecrets } from './build-inputs.ts'

@@ -10,6 +10,8 @@ const LOWERED_FACTOR = 2
 const SIZE_MB_MIN = 128
 /** A lower `mem` must save at least this much, and at least half. */
 const SAVED_MB_MIN = 256
+/** A build gets this much memory anyway. */
+const BUILD_MEM_MIN = 1024
 /** A low peak counts only after so much measured instance time, and so many requests. */
 const MEASURED_SECS_MIN = 3_600
 const REQUESTS_MIN = 100
@@ -64,7 +66,10 @@ function lower({ effective, record, tokenWeek }: AdviceInput, week: readonly Ste
       'An instance that needs more than mem is killed. Keep more for a rare job, for short-lived child processes, or as a cache of large files.',
     key: 'mem',
     value: wanted,
-    edit: record.release === undefined ? undefined : `mem also limits the build; build-mem: ${mem} keeps that limit.`,
+    edit:
+      record.release !== undefined && mem > BUILD_MEM_MIN
+        ? `mem also raises the build's limit; build-mem: ${mem} keeps that limit.`
+        : undefined,
   }
 }
 

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import type { EngineCall, EngineClient, HostEngine } from '@waiter/drivers/container-parts'
 import { EngineError, hasStatus } from '@waiter/drivers/container-parts'
-import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood } from '@waiter/drivers/tasks'
+import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood, describeMemoryLimit } from '@waiter/drivers/tasks'
 import { type Bytes, CONTEXT_DOCKERFILE } from '@waiter/releases'
 import { withStepGuard } from './step-guard.ts'
 
@@ -131,7 +131,7 @@ function describeFailure(reason: string, { memMb }: EngineBuild, lastOutput = ''
   // The engines quote the whole instruction first, and the reason last.
   const shown = text.length > MESSAGE_CHARS_MAX ? `…${text.slice(-MESSAGE_CHARS_MAX)}` : text
   const advice = KILLED.test(`${text}\n${lastOutput}`)
-    ? `\nThe step was killed, probably at its limit of ${memMb} MiB of memory. Raise build-mem or mem.`
+    ? `\nThe step was killed, probably at ${describeMemoryLimit(memMb)}`
     : ''
   return buildFailed(`The build failed: ${shown}${advice}`)
 }
