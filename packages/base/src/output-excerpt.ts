@@ -36,6 +36,8 @@ const FRAME = /^(?:\s|$|#\d+ |goroutine \d+ |created by |[\w./*()[\]-]+\(.*\)$)/
 const NODE_PLACE = /^(?:file:\/\/)?\/.+:\d+$/
 /** The source line, a marker and an empty line stand between the place and the error. */
 const PLACE_LINES_ABOVE = 4
+/** npm announces its own updates after the output of a failed script. */
+const NPM_NOTICE = /^npm notice\b.*\n?/gm
 /** Matches colours, moves of the cursor, links and titles, also if the end of the line has cut them off. */
 const TERMINAL_CODE = /\u001b(?:\[[0-?]*[ -/]*(?:[@-~]|$)|\][^\u0007\u001b]*(?:\u0007|\u001b\\|$)|\(B|$)/g
 /** Matches a line that reports an error, in the wording of common languages and shells. */
@@ -70,7 +72,7 @@ function isErrorHeadline(line: string): boolean {
  * may have only frames. The excerpt then begins with the error, and `…` marks the lines that are left out.
  */
 export function excerptOutput(output: string, { linesMax, bytesMax = Infinity }: ExcerptLimits): string {
-  const lines = output.trimEnd().split('\n')
+  const lines = output.replace(NPM_NOTICE, '').trimEnd().split('\n')
   const tail = keepLastBytes(lines.slice(-linesMax).join('\n'), bytesMax)
   const headlines = findHeadlines(lines)
   const essential = [...headlines, ...headlines.flatMap(index => findSyntaxErrorPlace(lines, index))]

@@ -80,3 +80,9 @@ t.test('an excerpt stays within its limits', async t => {
   )
   t.strictSame(tooLarge, [])
 })
+
+t.test("npm's notice of its own update is left out", async t => {
+  const notice = 'npm notice\nnpm notice New major version of npm available!\nnpm notice\n'
+  t.equal(excerptOutput(`No database.\n${notice}`, { linesMax: 2 }), 'No database.')
+  t.equal(excerptOutput(notice, { linesMax: 2 }), '')
+})

@@ -193,6 +193,7 @@ function chooseSite(folder: Folder): ChosenStart {
   throw folderError(
     [
       'This folder has no Procfile with a web line, no package.json with a start or build script, and no index.html.',
+      'Waiter also knows Python, PHP, Go, Rust, Ruby and Java (pom.xml, build.gradle, a .jar or Tomcat), and found no server of these.',
       `Say how to run it in ${APP_FILE}, for example:`,
       ...lines.map(line => `  ${line}`),
       'A server must listen on the port in $PORT.',
@@ -213,7 +214,7 @@ const SLOW_START = { 'grace-period-secs': 120 }
 
 function chooseDefaults(start: Start, manifest: JsonObject | undefined): JsonObject {
   const common = { 'termination-grace-period-secs': 30 }
-  // A build has the memory limit of its service, and a bundler needs more than most servers.
+  // A project with a build is usually a framework, whose server needs more memory.
   const mem = manifest !== undefined && scriptOf(manifest, 'build') !== undefined ? 1024 : 512
   if ('static' in start)
     return { 'concurrency-level': 200, cpus: 0.1, mem: manifest === undefined ? 256 : mem, ...common }

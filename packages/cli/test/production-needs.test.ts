@@ -112,6 +112,7 @@ t.test('a new token gets what its sessions need', async t => {
     [flask('app.secret_key = os.environ.get("KEY") or os.urandom(24)'), { env: { KEY: 'x' } }, {}],
     [{ 'app.py': 'import streamlit' }, {}, page],
     [{ Procfile: 'web: php -S $HOST:$PORT', 'index.php': '<?php session_start();' }, {}, login],
+    [{ Procfile: 'web: sh bin/catalina.sh run', 'webapps/ROOT/index.jsp': '' }, {}, login],
     [{ Procfile: 'web: java -jar a.jar', 'pom.xml': 'spring-boot-starter-security' }, {}, login],
   ]
   for (const [files, keys, expected] of rows) {
@@ -371,6 +372,32 @@ t.test('the printed lines are valid settings, and their servers listen in a pod'
     t.match(run(body['cmd'], '*', { PORT: '80', WAITER_SANDBOX: '/own' }), expected)
   }
   t.match(adviseNewToken('shop', await readProject(createFolder(t, rails), '.'), 'rails'), [/shop RAILS_MASTER_KEY/])
+})
+
+t.test("Tomcat's lines move it to its own port", async t => {
+  const files = { 'bin/catalina.sh': 'echo $CATALINA_OPTS', 'conf/server.xml': 'port="8005" port="8080"' }
+  const message = await planFiles(t, files).catch(error => error.message)
+  const cwd = createFolder(t, { ...files, 'waiter-app.yaml': message.match(/(?<=^ {2}).*/gm).join('\n') })
+  const { build, start } = await planFolder(cwd)
+  const script = `PORT=80; ${build}; cat conf/server.xml; ${Object.values(start)[0]}`
+  t.match(
+    String(execFileSync('/bin/bash', ['-c', script], { cwd })),
+    /^port="-1" port="\$\{port.http\}"-Dport.http=80$/m,
+  )
+})
+
+t.test("Next's standalone server gets its scripts and public files", async t => {
+  const scripts = { build: 'next build', start: 'node .next/standalone/server.js' }
+  const made = { '.next/static/a.js': '', '.next/standalone/.next/BUILD_ID': '', 'public/b.txt': '' }
+  const cwd = createFolder(t, { 'package.json': { scripts, dependencies: { next: '15' } }, ...made })
+  const script = `npm() { :; }; ${(await planFolder(cwd)).build}; cd .next/standalone; echo .next/static/* public/*`
+  t.equal(String(execFileSync('/bin/bash', ['-c', script], { cwd })), '.next/static/a.js public/b.txt\n')
+})
+
+t.test('a workspace of sites also offers a line for a server', async t => {
+  const site = { scripts: { build: 'vite build' }, devDependencies: { vite: '7' } }
+  const files = { 'a/package.json': site, 'b/package.json': site, 'server/package.json': {} }
+  await t.rejects(planFiles(t, { ...files, 'package.json': { workspaces: ['*'] } }), /cmd: cd server && node FILE/)
 })
 
 t.test('an application starts in its subdirectory if only that has its templates', async t => {

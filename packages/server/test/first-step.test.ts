@@ -16,10 +16,14 @@ t.test('the suggested command names the URL unless it is the default', async t =
   t.equal(commandOf('http://127.0.0.1:8080', false), 'waiter --url http://127.0.0.1:8080 deploy')
 })
 
-t.test('the piped banner has the text of the released versions', async t => {
+t.test('the piped banner names waiter deploy, and has the text of the released versions', async t => {
   t.equal(
     suggestFirstStep(DEFAULT_URL, { isTerminal: false, isCheckout: true }),
-    `Register a service, then call it; the first request starts it:
+    `In another terminal, deploy the example:
+
+  node_modules/.bin/waiter deploy examples/hello
+
+Register a service, then call it; the first request starts it:
 
   curl -X POST 'http://127.0.0.1:9091/token?token=hello' -H 'content-type: application/json' -d '
     {"cmd": "python3 -m http.server $PORT0", "cpus": 0.1, "mem": 256, "version": "1",

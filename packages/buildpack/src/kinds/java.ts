@@ -4,6 +4,9 @@ import type { Recipe } from '../providers/recipe.ts'
 const RUN_JAR = 'java -Dserver.port=$PORT -Dquarkus.http.port=$PORT -Dmicronaut.server.port=$PORT -jar'
 const JAVA_MEM = 'mem: 1024'
 
+/** Tomcat's ports are in its configuration. The second one only takes the order to stop. */
+const FREE_TOMCAT_PORTS = `sed -i 's/port="8080"/port="\${port.http}"/; s/port="8005"/port="-1"/' conf/server.xml`
+
 export const JAVA: readonly Recipe[] = [
   {
     name: 'Maven',
@@ -20,6 +23,15 @@ export const JAVA: readonly Recipe[] = [
     lines: ({ has }) => [
       `build: ${has('gradlew') ? 'sh gradlew' : 'gradle'} --no-daemon assemble`,
       `cmd: ${RUN_JAR} $(ls -S ${has('build.gradle') || has('build.gradle.kts') ? '' : '*/'}build/libs/*.jar | head -1)`,
+      JAVA_MEM,
+    ],
+  },
+  {
+    name: 'Tomcat',
+    file: /^bin\/catalina\.sh$/,
+    lines: () => [
+      `build: ${FREE_TOMCAT_PORTS}`,
+      'cmd: CATALINA_OPTS="-Dport.http=$PORT $CATALINA_OPTS" exec sh bin/catalina.sh run',
       JAVA_MEM,
     ],
   },

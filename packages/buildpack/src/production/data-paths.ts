@@ -43,7 +43,7 @@ export function adviseKeep(
     keys['auto-keep'] === true
       ? 'which the next deployment will keep, but which a backup of the data directories lacks until then'
       : 'so each release loses what the last one wrote'
-  return `The application seems to store data beside its code, ${risk}. If it writes there, write in ${APP_FILE}:\n  keep: [${[...kept, ...missing].slice(0, KEPT_PATHS_MAX).join(', ')}]`
+  return `The application seems to store data beside its code, ${risk}. Its code may not show all paths, and waiter status names those that it has written. If it writes there, write in ${APP_FILE}:\n  keep: [${[...kept, ...missing].slice(0, KEPT_PATHS_MAX).join(', ')}]`
 }
 
 /**

@@ -55,6 +55,8 @@ export const SESSION_NEEDS: readonly Need[] = [
     unlessCode: /spring-session|starter-session|\bSTATELESS\b/,
     sessions: LOGIN,
   },
+  // Servlet containers keep sessions in memory, and a JSP page begins one by default.
+  { name: 'Java', file: /\.(?:war|jsp)$|(?:^|\/)WEB-INF\/web\.xml$/, sessions: LOGIN },
   { name: 'Rack', file: /^Gemfile$/, code: /Rack::Session::Pool/, sessions: LOGIN },
   { name: 'Sinatra', file: /^Gemfile$/, code: /\benable :sessions/, unlessCode: /session_secret/, sessions: LOGIN },
   { name: 'the session store', file: /^go\.mod$/, code: /\/memstore"|NewFilesystemStore\(/, sessions: LOGIN },

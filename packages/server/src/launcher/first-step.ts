@@ -11,11 +11,11 @@ export function suggestFirstStep(
   url: string,
   { isTerminal, isCheckout }: { readonly isTerminal: boolean; readonly isCheckout: boolean },
 ): string {
-  if (!isTerminal) return suggestApiCalls(url)
   const flags = url === DEFAULT_URL ? '' : ` --url ${url}`
-  return isCheckout
+  const deploying = isCheckout
     ? `In another terminal, deploy the example:\n\n  node_modules/.bin/waiter${flags} deploy ${EXAMPLE}\n`
     : `In another terminal, go to the folder of your application and deploy it:\n\n  waiter${flags} deploy\n`
+  return isTerminal ? deploying : `${deploying}\n${suggestApiCalls(url)}`
 }
 
 /** Scripts may read the piped banner, so this text must not change between releases. */

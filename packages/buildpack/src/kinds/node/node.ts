@@ -29,6 +29,8 @@ const START_SCRIPTS = ['start:prod', 'prod', 'production', 'serve', 'server']
 const LOCAL_PROGRAMS = '$PWD/node_modules/.bin:'
 /** A framework's bundler needs more than its server. */
 const FRAMEWORK_BUILD_MEM = 2048
+const STANDALONE = '.next/standalone'
+const SERVER_DIRECTORY = /(?:^|[/-])(?:server|backend|api)$/
 const WORKSPACES_MAX = 200
 
 /** Recognises a folder with a `package.json`. */
@@ -46,7 +48,11 @@ export function findNode(source: Source): (Finding & Pick<NodeTools, 'leftovers'
     ...version,
     ...run,
     source: 'package.json',
-    build: joinSteps(tools.install, hasOwnBuild ? composeBuildScript(manifest, tools.program, script) : run.build),
+    build: joinSteps(
+      tools.install,
+      hasOwnBuild ? composeBuildScript(manifest, tools.program, script) : run.build,
+      hasOwnBuild && completeStandalone(`${source.line} ${scriptOf(manifest, 'start')}`),
+    ),
     path: [...(run.path ?? []), ...tools.path, ...(version.path ?? [])],
     runtime: tools.runtime,
     localDependencies: Object.values(mapAt(manifest, 'dependencies')).flatMap(
@@ -55,6 +61,14 @@ export function findNode(source: Source): (Finding & Pick<NodeTools, 'leftovers'
     siblings: listSiblings(source),
     leftovers: tools.leftovers,
   }
+}
+
+/** The standalone server of Next.js answers 404 for its scripts and public files, unless they are copied beside it. */
+function completeStandalone(commands: string): string | undefined {
+  if (!commands.includes(`${STANDALONE}/server.js`)) return undefined
+  const copy = (path: string): string =>
+    `{ [ -e ${STANDALONE}/${path} ] || [ ! -e ${path} ] || cp -R ${path} ${STANDALONE}/${path}; }`
+  return joinSteps(copy('.next/static'), copy('public'))
 }
 
 function findRun(found: NodePackage, { starter }: NodeTools, isBun: boolean): Run {
@@ -130,7 +144,8 @@ function findServer(found: NodePackage, starter: string, isBun: boolean): Omit<R
 
 /** Chooses the only workspace with a server, or else the only one with a site. */
 function findWorkspace(source: Source, tools: NodeTools, top: Run): Run | undefined {
-  const members = listWorkspaces(source).flatMap(([directory, manifest]) => {
+  const workspaces = listWorkspaces(source)
+  const members = workspaces.flatMap(([directory, manifest]) => {
     const has = (path: string): boolean => source.has(`${directory}/${path}`)
     const run = findRun({ manifest, has, read: path => source.read(`${directory}/${path}`) }, tools, usesBun(source))
     const isLibrary = run.isTentative === true && (run.start === undefined || !('cmd' in run.start))
@@ -145,7 +160,9 @@ function findWorkspace(source: Source, tools: NodeTools, top: Run): Run | undefi
   const { isBuilt: _, ...run } = first
   if (second === undefined) return { ...run, script: top.script, build, isTentative: true }
   const lines = members.flatMap(({ start }) => Object.entries(start ?? {}).map(([key, value]) => `${key}: ${value}`))
-  const advice = ['Several workspaces could run. Choose one of these lines.', ...lines]
+  const [unknown = 'DIRECTORY'] = workspaces.find(([directory]) => SERVER_DIRECTORY.test(directory)) ?? []
+  const own = servers.length > 0 ? [] : [`cmd: cd ${quoteWord(unknown)} && node FILE  # if you mean a server`]
+  const advice = ['Several workspaces could run. Choose one of these lines.', ...lines, ...own]
   // The top's own build may still make one site of them.
   return { ...top, build, advice, notes: [advice.join('\n  ')], isTentative: true }
 }
