@@ -127,6 +127,6 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
   { title: 'Names and labels', names: ['name', 'metadata', 'metric-group'] },
   {
     title: 'What `waiter deploy` records',
-    names: ['build-tools', 'deploy-commit', 'deploy-findings', 'deploy-keys', 'deploy-plan'],
+    names: ['build-tools', 'deploy-commit', 'deploy-findings', 'deploy-hints', 'deploy-keys', 'deploy-plan'],
   },
 ]

@@ -242,6 +242,7 @@ t.test('status and deployments', async t => {
   await check(t, post(`${task}/input`, { signal: 'SIGKILL' }))
   await check(t, { ...post('/release-check', { description: {} }), status: 204 })
   await check(t, post('/node-check', { description: {} }))
+  await check(t, post('/token-check?token=unwritten', { description: { cmd: 'true' } }))
   await check(t, { path: `/release-archives/${build.source}`, status: 404 })
   await check(t, { ...post('/token-unlock?token=shown', {}), status: 409 })
   await check(t, post('/token-secrets?token=shown', { set: [{ name: 'KEY', value: 'x' }] }))

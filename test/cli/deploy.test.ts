@@ -151,6 +151,30 @@ t.test(
   },
 )
 
+t.test('a server that goes into the background fails its deployment', async t => {
+  const starter = `require('child_process').spawn(process.execPath, ['server.js'], { detached: true, stdio: 'ignore' })
+const look = () => fetch('http://127.0.0.1:' + process.env.PORT).then(() => setTimeout(process.exit, 500), () => setTimeout(look, 20))
+look()`
+  write('daemon', {
+    'server.js': `require('http').createServer((q, s) => s.end()).listen(process.env.PORT)`,
+    'start.js': starter,
+    'waiter-app.yaml': { cmd: 'exec "$WAITER_NODE" start.js' },
+  })
+  t.match(await deploy('daemon'), { code: 1, stderr: /went to the background.*remove --daemon/s })
+})
+
+t.test('a dry run refuses what the cluster would refuse, and writes nothing', async t => {
+  write('dry', { 'index.html': '' })
+  const rows = [
+    [[], 0, /would get these keys/],
+    [['--env', 'WAITER_X=1'], 1, /WAITER_X/],
+    [['--host', 'a b'], 1, /hosts/],
+    [['--tag', 'next'], 1, /Deploy without --tag first/],
+  ] as const
+  for (const [flags, code, stderr] of rows) t.match(await run(['deploy', 'dry', '-n', ...flags]), { code, stderr })
+  t.equal((await waiter.request({ path: '/token?token=dry' })).status, 404)
+})
+
 t.test('the same folder is deployed again after a rollback and after a withdrawal', long(), async t => {
   const database = join(directory, 'database')
   write('shop', server("s.end('one')"))

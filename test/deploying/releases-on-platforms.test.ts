@@ -165,7 +165,7 @@ t.test('waiter deploy refuses before the upload what a platform cannot run', asy
     const { code, stderr } = await deploy('refused')
     t.not(code, 0)
     t.match(stderr, reason)
-    t.notMatch(stderr, /Packed|Uploading/)
+    t.notMatch(stderr, /Uploading/)
   }
 })
 

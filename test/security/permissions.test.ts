@@ -83,6 +83,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/advice': 'name=failing',
   '/history': 'token=hers',
   '/token-versions': 'token=hers',
+  '/token-check': 'token=hers',
   '/token-deploy': 'token=failing',
   '/token-deployments': 'token=hers&id=a-deployment',
   '/token-release-step': 'token=hers',
@@ -108,6 +109,7 @@ const TASK = `run-${'0'.repeat(32)}.no-host`
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
   '/registry-logins': { username: 'robot', password: SECRET },
+  '/token-check': { description: hers },
   '/token-tags-check': { description: hers },
   '/tasks': { token: 'hers' },
   '/tasks/{id}': { token: 'hers', command: 'true' },

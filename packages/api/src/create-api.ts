@@ -27,6 +27,7 @@ import { Endpoints } from './contract/endpoint.ts'
 import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
 import { addAsideRoutes } from './data/aside-routes.ts'
 import { addDataRoutes } from './data/data-routes.ts'
+import { addCheckRoute } from './deployments/check-route.ts'
 import { addQueueRoutes } from './deployments/queue-routes.ts'
 import { addBasicRoutes } from './general/basic.ts'
 import { addOpenApiRoutes } from './general/openapi-routes.ts'
@@ -165,6 +166,7 @@ function addEndpoints(
   addReleaseRoutes(endpoints, parts)
   addBuildRoutes(endpoints, parts)
   addNodeCheckRoute(endpoints, parts)
+  addCheckRoute(endpoints, parts)
   addTaskRoutes(endpoints, parts)
   const tokenWatchers = addTokenListRoutes(endpoints, parts)
   // Register this before `/apps/:id`, which would treat `instances` as a service id.

@@ -22,7 +22,7 @@ async function choose(workingDirectory: string) {
   const lines: string[] = []
   const io = { workingDirectory, system: THIS_SYSTEM, environment: {}, err: (line: string) => lines.push(line) }
   const found = await chooseProject({ io } as unknown as CommandContext, '.', { name: 'a', detect: true })
-  return { ...found, paths: found.project.chosen.paths.join(' '), text: lines.join('\n') }
+  return { ...found, paths: found.project.chosen.paths.join(' '), text: [...lines, ...found.plan.notes].join('\n') }
 }
 
 t.test('only Apache gets the .htaccess files that Git ignores', async t => {

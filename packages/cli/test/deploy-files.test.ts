@@ -153,8 +153,17 @@ t.test('.waiterignore wins over .gitignore and the defaults, but cannot include 
     ].join('\n'),
     'sub/.gitignore': '!notes.txt',
   })
-  t.strictSame(filesOf(folder), ['.env.production', 'dist/app.js'])
+  t.strictSame(filesOf(folder), ['.env.example', '.env.production', 'dist/app.js'])
   t.strictSame(chooseFiles(folder, []).envFiles, ['.env', '.env.local', 'prod.env'])
+})
+
+t.test('a template of variables is uploaded, unless an ignore file lists it', async t => {
+  const files = empty('.env.sample', 'a/.env.example', 'b/.env.example', 'c/.env.example', 'c/.env.example.local')
+  const folder = createFolder(t, { ...files, 'a/.gitignore': '.env*', 'b/.waiterignore': '.env.*' })
+  t.strictSame(
+    filesOf(folder).filter(path => path.includes('.env')),
+    ['.env.sample', 'c/.env.example'],
+  )
 })
 
 t.test('links are not followed, and empty directories are kept', async t => {

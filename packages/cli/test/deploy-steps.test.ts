@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers'
 import type { JsonObject } from '@waiter/documents'
 import t, { type Test } from 'tap'
-import { createFolder } from './support/folders.ts'
+import { createFolder, writeFiles } from './support/folders.ts'
 import { mockApi } from './support/mock-api.ts'
 
 const STORED = { cmd: 'old', release: `sha256:${'0'.repeat(64)}`, cpus: 2, env: { OLD: 'a-stored-value' } }
@@ -18,6 +18,7 @@ async function startCluster(t: Test, reads: JsonObject[]) {
     if (call === 'GET /waiter-auth') return void response.end('al')
     if (call === 'GET /token') return answer(200, reads.length > 1 ? reads.shift() : reads[0])
     if (call.startsWith('HEAD /releases/') || call.endsWith(' /token-deployments')) return answer(200, { ahead: [] })
+    if (call === 'POST /token-check') return answer(200, {})
     const status = call !== 'POST /token' ? 404 : writes.push(JSON.parse(body)) === 1 ? 412 : 403
     answer(status, { 'waiter-error': { status, message: 'No.' } })
   })
@@ -44,17 +45,33 @@ t.test('a dry run says where each key comes from, and changes nothing', async t 
   t.match(stderr, /^ {2}stored token +cpus: 2\n {2}flag +env\.NEW$/m)
   t.notMatch(stderr, /a-stored-value|a-flagged-value/)
   t.strictSame(
-    calls.filter(call => /^(?:PUT|POST \/(?:token|builds))/.test(call)),
+    calls.filter(call => /^(?:PUT|POST \/(?:token(?!-check)|builds))/.test(call)),
     [],
   )
 })
 
-t.test('a dry run names what would stop the deployment', async t => {
+t.test('a dry run refuses what would stop the deployment', async t => {
   const { command } = await startCluster(t, [{ ...STORED, 'data-directory': true }])
   t.match(await command.runHere(['deploy', createFolder(t, { Procfile: 'web: ./serve' }), '--name', 'shop', '-n']), {
-    code: 0,
-    stderr: /A deployment would stop here.*may run several instances/,
+    code: 1,
+    stderr: /may run several instances/,
   })
+})
+
+t.test('a hint is printed once, and again when it changes or in a dry run', async t => {
+  const folder = createFolder(t, { Procfile: 'web: ./serve', '.env.development.local': '' })
+  const deploy = async (stored: JsonObject, ...flags: string[]) => {
+    const { command, writes } = await startCluster(t, [stored])
+    const { stderr } = await command.runHere(['deploy', folder, '--name', 'shop', ...flags])
+    return { stderr, written: writes[0]! }
+  }
+  const first = await deploy(STORED)
+  t.match(first.stderr, /Not uploaded.*secrets import shop < FILE$/ms)
+  const second = await deploy(first.written)
+  t.match(second.stderr, /^(?!.*Not uploaded).*To read 1 earlier hint again, add --dry-run/s)
+  t.match((await deploy(first.written, '--dry-run')).stderr, /Not uploaded/)
+  writeFiles(folder, { '.env': '', '.env.production.local': '' })
+  t.match((await deploy(first.written)).stderr, /^(?!.*earlier hint).*import shop < \S+\.env\.production\.local/s)
 })
 
 t.test('after a conflict, the token is composed from the stored one again', async t => {

@@ -63,7 +63,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/builds',
       summary: 'Build an uploaded release for a token, or join the build that has the same inputs',
       description:
-        'Give either a `command` or the text of a `dockerfile`. The build has the `run-as-user`, `env` and `mem` of `description`; the key `mem` replaces that limit. A `command` also gets the `secrets` of the token that the request names. It does not change the token.',
+        'Give either a `command` or the text of a `dockerfile`. The build has the `run-as-user` and `env` of `description`, and at least its `mem`; the key `mem` sets the limit exactly. A `command` also gets the `secrets` of the token that the request names. It does not change the token.',
       tag: 'tokens',
       access: 'change-token',
       body: buildRequest,
@@ -133,7 +133,7 @@ async function addSecrets(
   return { ...order, secrets: await stored.selectForBuild(names) }
 }
 
-async function readContext(call: ApiCall, parts: ApiParts, token: string): Promise<BuildContext> {
+export async function readContext(call: ApiCall, parts: ApiParts, token: string): Promise<BuildContext> {
   return {
     existing: (await parts.tokenService.read(token)).record,
     requester: call.env.requester,

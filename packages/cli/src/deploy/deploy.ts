@@ -36,7 +36,8 @@ export async function deploy(
   return await withReport(given, options, async (context, report) => {
     const source = await readSource(context, folder, options, report)
     if (source.kind === 'folder' && options.init === true) return writeAppFile(context.io, source, report)
-    if (source.kind === 'folder' && options.dryRun === true) return await showDryRun(context, source, report)
+    if (source.kind === 'folder' && options.dryRun === true)
+      return await showDryRun(context, source, report, options.tag)
     const target = await openTarget(context, source.token)
     const planned = await planDeployment({ ...target, ...source, report })
     if (options.tag !== undefined) return await deployToTag(planned, options.tag, options)

@@ -9,6 +9,7 @@ import { readMemberReleases } from '../lookup/known-defaults.ts'
 import { isPlaceholder } from '../secrets/placeholder.ts'
 import { progressOf } from '../status/wait.ts'
 import { readClusterSettings } from './cluster-settings.ts'
+import { Hints } from './hints.ts'
 import type { ClusterFacts } from './keys/rule.ts'
 import { withRetries } from './retry.ts'
 
@@ -20,6 +21,7 @@ export interface Target extends ClusterFacts {
   tell(text: string): void
   /** Prints a line unless it has printed the same before, as in an earlier attempt. */
   tellOnce(text: string): void
+  readonly hints: Hints
 }
 
 const BAD_REQUEST = 400
@@ -36,7 +38,9 @@ export async function openTarget(context: CommandContext, token: string): Promis
     told.add(text)
   }
   const routerUrl = api.cluster.url
-  return { io, api, token, user, routerUrl, members, settings, tell, tellOnce, stored: bodyOf(stored, user) ?? {} }
+  const body = bodyOf(stored, user) ?? {}
+  const hints = new Hints(tell, body)
+  return { io, api, token, user, routerUrl, members, settings, tell, tellOnce, hints, stored: body }
 }
 
 /** Returns undefined for a new token. One that only holds secrets for its first deployment counts as new. */

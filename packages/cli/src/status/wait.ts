@@ -51,6 +51,8 @@ const POLLING: BackoffLimits = { firstMs: 50, maxMs: 500 }
 const OBSERVE_MS = 5_000
 /** The CLI watches a version that is in doubt for at most this long. That includes the warm-up of a slow one. */
 const DOUBT_MS_MAX = 90_000
+/** Every server begins with a closed port, so that is news only after this time. */
+const USUAL_START_MS = 10_000
 /** The maximum number of deployments that are polled concurrently. */
 const PARALLEL_MAX = 16
 
@@ -200,6 +202,7 @@ async function follow(io: Io, written: Written, options: WaitOptions): Promise<O
   const { token } = written
   let { etag } = written
   const tell = progressOf(io, token)
+  const beganAtMs = performance.now()
   let observedSinceMs: number | undefined
   let outcome: Outcome = { state: 'timed-out', reason: 'Waiter did not answer.' }
   for await (const report of pollDeployment(io, written, tell, options)) {
@@ -216,7 +219,7 @@ async function follow(io: Io, written: Written, options: WaitOptions): Promise<O
     if (state === 'idle' || state === 'starting') {
       observedSinceMs = undefined
       outcome = { ...report, state: 'timed-out' }
-      if (state === 'starting') tell(`Version ${version} is starting. ${reason}`)
+      if (isStartNews(report, performance.now() - beganAtMs)) tell(`Version ${version} is starting. ${reason}`)
       continue
     }
     outcome = { ...report, state: state === 'probation' ? 'serving' : state }
@@ -228,6 +231,10 @@ async function follow(io: Io, written: Written, options: WaitOptions): Promise<O
     tell(`Version ${version} gets the requests. ${watch.text}`)
   }
   return outcome
+}
+
+function isStartNews({ state, symptom }: DeploymentReport, waitedMs: number): boolean {
+  return state === 'starting' && (symptom !== 'closed-port' || waitedMs >= USUAL_START_MS)
 }
 
 function planWatch({ doubt }: DeploymentReport, options: WaitOptions): { ms: number; text: string } {

@@ -2,6 +2,7 @@ import type { Plan } from '@waiter/buildpack'
 import type { JsonObject } from '@waiter/documents'
 import type { FolderDeployment } from '../../src/deploy/deployment.ts'
 import { readProject } from '../../src/deploy/folder/read-project.ts'
+import { Hints } from '../../src/deploy/hints.ts'
 import { composeToken, RULES } from '../../src/deploy/keys/compose-token.ts'
 import type { CommonFacts } from '../../src/deploy/keys/rule.ts'
 import { planFolder } from './plans.ts'
@@ -43,5 +44,6 @@ export function composeImageBody({ version, port, ...input }: Input & Record<'im
 export async function draftFolder(directory: string, more: object): Promise<FolderDeployment> {
   const [project, plan] = [await readProject(directory, '.'), await planFolder(directory)]
   const facts = { ...FACTS, kind: 'folder', project, plan, fileKeys: project.file.keys, ...more } as const
-  return { ...facts, draft: composeToken(facts).body } as FolderDeployment
+  const hints = new Hints((more as Partial<FolderDeployment>).tell ?? (() => undefined))
+  return { ...facts, hints, draft: composeToken(facts).body } as FolderDeployment
 }

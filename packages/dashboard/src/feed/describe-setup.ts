@@ -40,6 +40,7 @@ const OMITTED: ReadonlySet<string> = new Set([
   'version',
   'deploy-commit',
   'deploy-findings',
+  'deploy-hints',
   'deploy-keys',
   'deploy-plan',
 ])

@@ -71,6 +71,14 @@ export const METADATA_ENTRIES = {
     about:
       'What [makes the code unsafe](frameworks.md#what-stops-a-deployment) for others, with the variables that mend it.',
   },
+  'deploy-hints': {
+    since: '0.7.0',
+    mayBeIgnored: 'any',
+    isTokenOnly: true,
+    isNotForObjects: true,
+    check: nameText(256),
+    about: 'Hashes of the [hints](deploy.md#the-result) that `waiter deploy` has printed.',
+  },
   'deploy-keys': {
     since: '0.3.0',
     mayBeIgnored: 'off',

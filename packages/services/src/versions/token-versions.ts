@@ -80,7 +80,7 @@ export function editableOf(record: PreviousToken): JsonObject {
   return pickEditable(record as JsonObject)
 }
 
-/** The keys that this write changed. The commit is left out, because it is shown by itself. */
+/** The keys that this write changed. The commit is shown by itself, and the hints are no setting. */
 export function changesOf(record: PreviousToken): readonly string[] {
   const [, previous] = writesOf(record)
   if (previous === undefined) return []
@@ -89,7 +89,7 @@ export function changesOf(record: PreviousToken): readonly string[] {
   const secrets = record['secrets-id'] === previous['secrets-id'] ? [] : ['(secrets)']
   return [
     ...Object.keys({ ...before, ...after })
-      .filter(key => key !== 'deploy-commit' && isChanged(key))
+      .filter(key => key !== 'deploy-commit' && key !== 'deploy-hints' && isChanged(key))
       .sort(),
     ...secrets,
   ]

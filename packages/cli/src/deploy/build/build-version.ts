@@ -1,5 +1,4 @@
 import { readRebuiltAt } from '@waiter/applications'
-import { countOf, formatBytes } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
 import type { Deployment, FolderDeployment } from '../deployment.ts'
 import { nameImageVersion, parseImageName } from '../image-name.ts'
@@ -46,29 +45,39 @@ async function pullImage({ api, token, image: given, draft, tell, report }: Depl
   }
 }
 
-/** Packs, uploads and builds the folder. */
-async function makeRelease(target: FolderDeployment): Promise<MadeRelease & { readonly uploaded: boolean }> {
-  const { io, api, token, project, plan, tell, draft: description } = target
+interface PlannedBuild {
+  readonly recipe: { readonly dockerfile: string } | { readonly command: string } | undefined
+  /** Without a limit, the cluster chooses one. */
+  readonly mem: number | undefined
+}
+
+/** @throws WaiterError if the token's platform cannot build or run the folder */
+export async function planBuild(target: FolderDeployment): Promise<PlannedBuild> {
+  const { project, plan, draft } = target
   const command = plan.script ?? plan.build
   const recipe = project.dockerfile
     ? { dockerfile: project.dockerfile.text }
     : command === undefined
       ? undefined
       : { command }
-  const refused = await findPlatformRefusal(target, description, recipe !== undefined)
+  const refused = await findPlatformRefusal(target, draft, recipe !== undefined)
   if (refused !== undefined) throw refused
+  return { recipe, mem: project.file.buildMem ?? (plan.buildMem && Math.max(plan.buildMem, Number(draft['mem']))) }
+}
+
+/** Packs, uploads and builds the folder. */
+async function makeRelease(target: FolderDeployment): Promise<MadeRelease & { readonly uploaded: boolean }> {
+  const { io, api, token, project, plan, tell, draft: description } = target
+  const { recipe, mem } = await planBuild(target)
   const rebuiltAt = recipe && readRebuiltAt(description)
   const extraFiles = {
     ...(rebuiltAt && { [REBUILD_FILE]: rebuiltAt }),
     ...plan.files,
     ...('static' in plan.start && { [STATIC_SERVER]: (await import('../static/server-texts.ts')).STATIC_SERVER_TEXT }),
   }
-  const mem = project.file.buildMem ?? (plan.buildMem && Math.max(plan.buildMem, Number(description['mem'])))
   const { directory, system, chosen } = project
   const archive = await packArchive({ directory, system, paths: chosen.paths, lostModes: chosen.lostModes, extraFiles })
-  tell(`Packed ${countOf(chosen.files.size, 'file')} into ${formatBytes(archive.bytes)}.`)
   const uploaded = await uploadArchive(api, token, archive, tell).finally(archive.close)
-  if (!uploaded) tell('The cluster has these files already.')
   if (recipe === undefined) return { release: archive.id, uploaded, built: false }
   const secrets = project.file.buildSecrets?.length ? project.file.buildSecrets : undefined
   const described = { ...description, 'deploy-commit': target.commit, 'deploy-versions': { python: plan.python } }

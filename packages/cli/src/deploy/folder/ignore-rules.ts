@@ -5,10 +5,13 @@ import ignore, { type Ignore } from 'ignore'
 import { FILE_BYTES_MAX } from '../../documents/read-text.ts'
 
 /** Files that are left out unless `.waiterignore` asks for them with `!`. They may hold secrets, or fit one machine only. */
-const DEFAULT_PATTERNS = ['.env.*', '*.env', '.envrc', '.hg', '.svn', '.DS_Store', '__pycache__', '.venv', 'venv/']
+const DEFAULT_PATTERNS = ['*.env', '.envrc', '.hg', '.svn', '.DS_Store', '__pycache__', '.venv', 'venv/']
+/** This default does not apply to templates, which are meant to be shared, and which some applications load. */
+const ENV_PATTERN = '.env.*'
+const ENV_TEMPLATE = /(?:^|\/)\.env\.(?:example|sample|template|dist)$/
 
 /** The sources of patterns. Later ones win. */
-const SOURCES = ['exclude', 'git', 'waiter'] as const
+const SOURCES = ['exclude', 'git', 'env', 'waiter'] as const
 type Source = (typeof SOURCES)[number]
 type Patterns = Readonly<Record<Source, readonly string[]>>
 
@@ -26,17 +29,15 @@ export type IgnoreFiles = Readonly<Partial<Record<Source, string>>>
  */
 export class IgnoreRules {
   readonly #patterns: Patterns
-  /** For each source, the matcher of its patterns and all that win over them. */
-  readonly #matchers: Partial<Record<Source, Ignore>> = {}
-  /** The same for any case of the letters. */
-  readonly #caselessMatchers: Partial<Record<Source, Ignore>> = {}
+  /** The matchers of the patterns of some sources, each with or without regard to the case of letters. */
+  readonly #matchers: Record<string, Ignore> = {}
 
   private constructor(patterns: Patterns) {
     this.#patterns = patterns
   }
 
   static none(): IgnoreRules {
-    return new IgnoreRules({ exclude: [], git: [], waiter: [] })
+    return new IgnoreRules({ exclude: [], git: [], env: [], waiter: [] })
   }
 
   /** @param directory the one that holds the files, relative to the root */
@@ -44,12 +45,12 @@ export class IgnoreRules {
     if (SOURCES.every(source => !files[source])) return this
     const prefix = directory === '' ? '' : `${directory.normalize()}/`
     const add = (source: Source) => [...this.#patterns[source], ...rebase(prefix, files[source]?.normalize() ?? '')]
-    return new IgnoreRules({ exclude: add('exclude'), git: add('git'), waiter: add('waiter') })
+    return new IgnoreRules({ exclude: add('exclude'), git: add('git'), env: add('env'), waiter: add('waiter') })
   }
 
   /** Adds the default patterns, and `more`, for the deployed folder. */
   withDefaults(folder: ArchivePath, more: readonly string[]): IgnoreRules {
-    return this.with(folder, { waiter: [...DEFAULT_PATTERNS, ...more].join('\n') })
+    return this.with(folder, { env: ENV_PATTERN, waiter: [...DEFAULT_PATTERNS, ...more].join('\n') })
   }
 
   /**
@@ -59,16 +60,19 @@ export class IgnoreRules {
    */
   findIgnoring(path: ArchivePath, { isDirectory = false, ignoresCase = false } = {}): Source | undefined {
     const composed = (isDirectory ? `${path}/` : path).normalize()
-    const ignores = (source: Source) => this.#matcherFrom(source, ignoresCase).ignores(composed)
-    return ignores('exclude') ? SOURCES.findLast(ignores) : undefined
+    const isTemplate = ENV_TEMPLATE.test(composed)
+    const sources = SOURCES.filter(source => source !== 'env' || !isTemplate)
+    const ignores = (first: Source) =>
+      this.#matcherOf(sources.slice(sources.indexOf(first)), ignoresCase).ignores(composed)
+    return ignores('exclude') ? sources.findLast(ignores) : undefined
   }
 
-  #matcherFrom(first: Source, ignorecase: boolean): Ignore {
-    const matchers = ignorecase ? this.#caselessMatchers : this.#matchers
-    matchers[first] ??= ignore({ ignorecase, allowRelativePaths: true }).add(
-      SOURCES.slice(SOURCES.indexOf(first)).flatMap(source => this.#patterns[source]),
+  #matcherOf(sources: readonly Source[], ignorecase: boolean): Ignore {
+    const key = `${ignorecase} ${sources}`
+    this.#matchers[key] ??= ignore({ ignorecase, allowRelativePaths: true }).add(
+      sources.flatMap(source => this.#patterns[source]),
     )
-    return matchers[first]
+    return this.#matchers[key]
   }
 }
 

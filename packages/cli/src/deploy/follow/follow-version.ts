@@ -1,19 +1,19 @@
+import { printable } from '@waiter/base'
 import { APP_FILE } from '@waiter/buildpack'
-import type { Deployment, WaitFlags, WrittenVersion } from '../deployment.ts'
-import { EXIT } from '../../errors.ts'
-import { FIXED_PORT } from '../keys/fixed-port.ts'
-import { HealthPathFinder } from './health-path.ts'
 import type { JsonObject } from '@waiter/documents'
-import { PortFinder } from './port-finder.ts'
-import { type Rollout, rollOut } from './roll-out.ts'
+import { tokenUrls } from '@waiter/services'
+import { EXIT } from '../../errors.ts'
+import { nameConflicts } from '../../status/name-conflicts.ts'
+import type { Deployment, WaitFlags, WrittenVersion } from '../deployment.ts'
+import { FIXED_PORT } from '../keys/fixed-port.ts'
 import type { Turn } from '../turn.ts'
 import { awaitCertificates } from './await-certificates.ts'
-import { describePrivacy } from './privacy.ts'
+import { HealthPathFinder } from './health-path.ts'
 import { listHints } from './hints.ts'
-import { nameConflicts } from '../../status/name-conflicts.ts'
-import { printable } from '@waiter/base'
+import { PortFinder } from './port-finder.ts'
+import { describePrivacy } from './privacy.ts'
+import { type Rollout, rollOut } from './roll-out.ts'
 import { suggestStartingPage } from './slow-start.ts'
-import { tokenUrls } from '@waiter/services'
 
 /** Waits until the written version serves, ends the deployment's turn, and prints the URL. Returns the exit code. */
 export async function followVersion(
@@ -46,7 +46,7 @@ export async function followVersion(
     for (const hint of listHints(target, body, outcome.symptom ?? null)) io.err(hint)
     return EXIT.failed
   }
-  await suggestStartingPage(target, body, rolloutMs)
+  if (written.isFirst) await suggestStartingPage(target, body, rolloutMs)
   const certificates = await awaitCertificates(api, token, tell)
   if (certificates.length > 0) report['certificates'] = certificates
   const secureUrls = certificates.flatMap(({ url }) => url ?? [])

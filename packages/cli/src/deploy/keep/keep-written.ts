@@ -20,6 +20,8 @@ import { nameTemporaryFiles, warnOfFiles } from './temporary-files.ts'
 
 interface FoundFiles {
   readonly kept: KeptPaths
+  /** The ids of the directories that have the files, separated by commas. */
+  readonly from: string
   /** The files that the new version still leaves behind. */
   readonly notice: TemporaryFilesNotice | undefined
 }
@@ -39,7 +41,9 @@ export async function keepWrittenFiles(deployment: Deployment): Promise<Deployme
     // Another deployment may have created or changed the token since this one began.
     const target = { ...deployment, stored: bodyOf(await api.readToken(token), user) ?? {} }
     const { body } = compose(deployment, target.stored)
-    return keepsWrittenFiles(target, body) ? await findWrittenFiles(target, body, folder) : undefined
+    const files = keepsWrittenFiles(target, body) ? await findWrittenFiles(target, body, folder) : undefined
+    if (files?.from) await ask(api, 'POST /temporary-files', { token, from: files.from })
+    return files
   })
   if (found === undefined) return deployment
   const { kept, notice } = found
@@ -87,8 +91,6 @@ export async function findWrittenFiles(target: Target, body: JsonObject, folder?
   if (blocked.length > 0 && body['release'] !== stored['release'])
     throw cliError('refused', explainBlocked(blocked, circumstances))
   const paths = added.map(({ path }) => path)
-  const from = [...new Set(added.flatMap(({ copies }) => copies.map(({ id }) => id)))].join(',')
-  if (from !== '') await ask(api, 'POST /temporary-files', { token, from })
   const chosen = [...listAutomaticPaths(body), ...paths]
   const needsSingle =
     added.some(needsSingleInstance) ||
@@ -104,11 +106,12 @@ export async function findWrittenFiles(target: Target, body: JsonObject, folder?
     one => one.state === 'in-place' && one.place === 'code' && one.release === stored['release'],
   )
   const setAside = body['release'] === stored['release'] ? undefined : explainSetAside(left, token, keepOf(kept) ?? [])
-  if (setAside !== undefined) tell(setAside)
+  if (setAside !== undefined) target.hints.tell(setAside)
   // The leader keeps a HOME with data before the new version starts.
   const hasHome =
     circumstances.conflict === undefined &&
     look.notice?.places.some(one => one.path === KEPT_HOME && one.when === 'serving')
   const covered = hasHome && wish === undefined ? [...(keepOf(kept) ?? []), KEPT_HOME] : keepOf(kept)
-  return { kept: { paths, needsSingle }, notice: await warnOfFiles(target, look, covered) }
+  const from = [...new Set(added.flatMap(({ copies }) => copies.map(({ id }) => id)))].join(',')
+  return { kept: { paths, needsSingle }, from, notice: await warnOfFiles(target, look, covered) }
 }

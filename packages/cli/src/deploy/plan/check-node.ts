@@ -1,15 +1,15 @@
 import {
   CHOOSE_NODE_SCRIPT,
-  type Plan,
   choosePlan,
   chooseSupportedNode,
   describeUnsupportedNode,
+  type Plan,
   readNodeRanges,
 } from '@waiter/buildpack'
-import type { FolderDeployment } from '../deployment.ts'
-import { ask } from '../../status/status-api.ts'
 import { findLanguage, needsNodeBeside } from '@waiter/services'
 import { objectOf } from '../../http/waiter-api.ts'
+import { ask } from '../../status/status-api.ts'
+import type { FolderDeployment } from '../deployment.ts'
 import { openSource } from '../folder/open-source.ts'
 import { withRetries } from '../retry.ts'
 
@@ -18,7 +18,7 @@ import { withRetries } from '../retry.ts'
  * so the build and the server use the same Node, and a stored release keeps its own.
  */
 export async function fitToSupportedNode(target: FolderDeployment, nowMs: number): Promise<Plan> {
-  const { api, project, plan, tell, draft: description } = target
+  const { api, project, plan, tell, hints, draft: description } = target
   const commands = [plan.build, 'cmd' in plan.start ? plan.start.cmd : undefined]
   // With `$WAITER_NODE` or a PATH of its own, the user has chosen a Node that the hosts' answer says nothing about.
   const script = commands.filter(command => !command?.includes('WAITER_NODE')).join('\n')
@@ -32,10 +32,10 @@ export async function fitToSupportedNode(target: FolderDeployment, nowMs: number
   const preferredNode = hasNativeModule ? undefined : chooseSupportedNode(ranges, hosts, nowMs)
   if (preferredNode === undefined) {
     const notice = describeUnsupportedNode(ranges, hosts, nowMs)
-    if (notice !== undefined) tell(notice)
+    if (notice !== undefined) hints.tell(notice)
     return plan
   }
-  tell(`The project gets Waiter's Node ${preferredNode}, because that of a host no longer gets security fixes.`)
+  hints.tell(`The project gets Waiter's Node ${preferredNode}, because that of a host no longer gets security fixes.`)
   const fitted = choosePlan(project, { ...source, preferredNode })
   const major = Math.min(...hosts.map(host => Number.parseInt(host['host-version'], 10)))
   const advice = `If a package does not work with Node ${preferredNode}, name another version in package.json, such as: "engines": { "node": "${major}.x" }`

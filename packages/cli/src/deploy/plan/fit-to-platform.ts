@@ -1,6 +1,7 @@
 // Leaves out of a plan what the token or its platform cannot have.
-import type { FolderDeployment } from '../deployment.ts'
+
 import { type Plan, RELEASE_CMD } from '@waiter/buildpack'
+import type { FolderDeployment } from '../deployment.ts'
 import { findPlatformRefusal } from '../target.ts'
 
 /** A script without a build only checks the host, so a platform that cannot build does without it. */
@@ -12,11 +13,11 @@ export async function leaveOutRefusedCheck(deployment: FolderDeployment): Promis
 
 /** A Procfile's `release` line becomes `release-cmd`. Tokens that cannot have that key get the line as a part of `cmd`. */
 export async function settleReleaseLine(target: FolderDeployment): Promise<Plan> {
-  const { plan, stored, fileKeys, tell } = target
+  const { plan, stored, fileKeys, hints } = target
   const { withoutStep } = plan
   if (withoutStep === undefined || (stored[RELEASE_CMD] ?? fileKeys[RELEASE_CMD]) !== undefined) return plan
   if (await allowsKey(target)) return plan
-  tell('The release line is a part of cmd, and runs once on each host.')
+  hints.tell('The release line is a part of cmd, and runs once on each host.')
   return { ...plan, start: { cmd: withoutStep.cmd }, defaults: { ...plan.defaults, ...withoutStep.defaults } }
 }
 

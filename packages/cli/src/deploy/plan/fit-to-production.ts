@@ -23,7 +23,7 @@ import { withClaim } from './pod-data.ts'
  * @throws WaiterError with the remedies, if others could reach an application that is safe only for its owner
  */
 export async function fitToProduction(target: FolderDeployment): Promise<Plan> {
-  const { api, token, project, fileKeys, flagKeys, tell } = target
+  const { api, token, project, fileKeys, flagKeys, hints } = target
   if ('static' in target.plan.start) return target.plan
   let failure: unknown
   const answer = await ask(api, 'GET /token-secrets', { token }).catch(error => {
@@ -40,13 +40,13 @@ export async function fitToProduction(target: FolderDeployment): Promise<Plan> {
   const findPaths = (keys: JsonObject) => listSurePaths(application, keys, isSetIn(keys))
   const keeping = await withAutoKeep({ ...target, plan: await withClaim(target, findPaths) }, findPaths)
   const { plan, notes, exposures } = meetNeeds(code, keeping, circumstances)
-  for (const note of notes) tell(note)
+  for (const note of notes) hints.tell(note)
   if (exposures.length > 0 && admitsOthers(inherit(target.draft, await readClusterSettings(api)), target.user)) {
     // The advice must not make the user replace a key that the token has.
     if (failure !== undefined) throw failure
     throw refuseExposures(token, exposures, project.file.skipChecks)
   }
-  for (const { text } of exposures) tell(text)
+  for (const { text } of exposures) hints.tell(text)
   const keys = [target.stored, fileKeys, flagKeys].reduce((all, one) => mergeDeep(all, one))
   return { ...plan, databases: listDatabases(application, keys, isSetIn(keys)) }
 }

@@ -1,15 +1,15 @@
-import { type Deployment, type FolderDeployment, type Unplanned, compose } from '../deployment.ts'
-import { type JsonObject, isMap } from '@waiter/documents'
-import { type Plan, refuseReplacement } from '@waiter/buildpack'
-import type { ReadProject } from '../folder/read-project.ts'
 import { checkDockerfile, describeDockerfileProblem } from '@waiter/applications'
+import { type Plan, refuseReplacement } from '@waiter/buildpack'
+import { isMap, type JsonObject } from '@waiter/documents'
 import { cliError } from '../../errors.ts'
+import { compose, type Deployment, type FolderDeployment, type Unplanned } from '../deployment.ts'
+import type { ReadProject } from '../folder/read-project.ts'
+import { reportPlan } from '../report.ts'
 import { explainUnlisted } from './auto-keep.ts'
-import { fitToPodImages } from './pod-images.ts'
-import { fitToProduction } from './fit-to-production.ts'
 import { fitToSupportedNode } from './check-node.ts'
 import { leaveOutRefusedCheck, settleReleaseLine } from './fit-to-platform.ts'
-import { reportPlan } from '../report.ts'
+import { fitToProduction } from './fit-to-production.ts'
+import { fitToPodImages } from './pod-images.ts'
 
 /** Each of these gets the plan that those above it have left, with the draft of the token for that plan. */
 const FITS: readonly ((deployment: FolderDeployment) => Plan | Promise<Plan>)[] = [
@@ -29,13 +29,15 @@ export async function planDeployment(given: Unplanned): Promise<Deployment> {
   const { api, report, commit, stored } = given
   Object.assign(report, { cluster: api.cluster.name }, commit && { commit })
   if (given.kind !== 'folder') return withDraft(given)
+  for (const note of given.plan.notes) given.hints.tell(note)
   if (!given.mayReplace) refuseReplacement(given.plan, stored)
   let planned = withDraft(given)
   for (const fit of FITS) planned = withDraft({ ...planned, plan: await fit(planned) })
   reportPlan(report, planned.plan)
   requireBuildable(planned.project, planned.draft)
   const unlisted = explainUnlisted(planned.draft, planned.fileKeys, stored)
-  if (unlisted !== undefined) planned.tell(unlisted)
+  if (unlisted !== undefined) planned.hints.tell(unlisted)
+  planned.hints.tellRest()
   return planned
 }
 

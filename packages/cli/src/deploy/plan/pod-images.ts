@@ -21,7 +21,7 @@ const NEEDS_TOOLS = /^(?:(psycopg2|mysqlclient)(?![\w.-])[^;@\n]*|(?:-e +|[\w.-]
  * @throws WaiterError if the build is sure to fail in its image
  */
 export function fitToPodImages(target: FolderDeployment): Plan {
-  const { plan, project, draft, settings, tell } = target
+  const { plan, project, draft, settings, hints } = target
   if (plan.build === undefined) return plan
   const body = inherit(draft, settings)
   const platform = findKubernetes(body, settings)
@@ -37,7 +37,9 @@ export function fitToPodImages(target: FolderDeployment): Plan {
   if (lack !== undefined) throw cliError('refused', lack)
   if (wish !== undefined && wish.version !== DEFAULT_PYTHON && !(hasTools && wish.version)) {
     const remedy = wish.version ? ADD_KEY : `set image in ${APP_FILE}`
-    tell(`${wish.file} asks for Python ${wish.versions}, but the pods get ${DEFAULT_PYTHON}. To change that, ${remedy}`)
+    hints.tell(
+      `${wish.file} asks for Python ${wish.versions}, but the pods get ${DEFAULT_PYTHON}. To change that, ${remedy}`,
+    )
   }
   return { ...fitted, defaults: { ...plan.defaults, [KEY]: true } }
 }

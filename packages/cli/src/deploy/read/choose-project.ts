@@ -1,16 +1,16 @@
-import { APP_FILE, type Plan, choosePlan, deriveTokenName } from '@waiter/buildpack'
+import { join } from 'node:path'
+import { quoteWord, WaiterError } from '@waiter/base'
+import { APP_FILE, choosePlan, deriveTokenName, type Plan } from '@waiter/buildpack'
 import { BUILT_IMAGE } from '@waiter/services'
 import type { CommandContext } from '../../context.ts'
-import type { DeployOptions } from '../deployment.ts'
-import { type MayUseDockerfile, type ReadProject, readProject } from '../folder/read-project.ts'
-import { WaiterError, quoteWord } from '@waiter/base'
-import { addAccessFiles } from '../folder/access-files.ts'
-import { adviseNewToken } from './advice.ts'
 import { cliError } from '../../errors.ts'
+import type { DeployOptions } from '../deployment.ts'
+import { addAccessFiles } from '../folder/access-files.ts'
 import { describeLeftOut } from '../folder/left-out.ts'
-import { findPlatformRefusal, openTarget } from '../target.ts'
-import { join } from 'node:path'
 import { openSource } from '../folder/open-source.ts'
+import { type MayUseDockerfile, type ReadProject, readProject } from '../folder/read-project.ts'
+import { findPlatformRefusal, openTarget } from '../target.ts'
+import { adviseNewToken } from './advice.ts'
 
 export interface ChosenProject {
   readonly token: string
@@ -53,27 +53,30 @@ export async function chooseProject(
       'notDone',
       `There is already a file ${join(folder, project.appFileName)}. Edit it, or delete it first.`,
     )
+  const source = openSource(project)
+  const listNotes = (chosen: ReadProject['chosen']): readonly string[] => [
+    ...project.nearMisses,
+    ...[...source.warnings].slice(0, WARNINGS_MAX),
+    ...describeLeftOut(chosen, options.dryRun === true),
+  ]
   const planFolder = (): Plan => {
-    const source = openSource(project)
     try {
       return choosePlan(project, source)
     } catch (error) {
       // The lines that the error gives may not be all that the application needs.
       if (error instanceof WaiterError) tell(adviseNewToken(token, project, error.message))
       throw error
-    } finally {
-      tell([...project.nearMisses, ...[...source.warnings].slice(0, WARNINGS_MAX)])
     }
   }
   try {
     const plan =
       refusal === undefined ? planFolder() : planWithoutDockerfile(planFolder, refusal, token, system.quotePath(folder))
     const { chosen, notes } = addAccessFiles(project, plan)
-    tell([...describeLeftOut(chosen, options.dryRun === true), ...notes])
-    return { token, project: { ...project, chosen }, plan }
+    const all = [...plan.notes, ...listNotes(chosen), ...notes]
+    return { token, project: { ...project, chosen }, plan: { ...plan, notes: all } }
   } catch (error) {
     // The plan may have failed for lack of one of these files.
-    tell(describeLeftOut(project.chosen, options.dryRun === true))
+    tell(listNotes(project.chosen))
     throw error
   }
 }

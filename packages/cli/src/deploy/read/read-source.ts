@@ -11,7 +11,6 @@ import {
 } from '@waiter/services'
 import type { CommandContext } from '../../context.ts'
 import { cliError } from '../../errors.ts'
-import type { Io } from '../../io.ts'
 import { explainUnknownCall } from '../../status/status-api.ts'
 import type { DeployOptions, FolderSource, Source } from '../deployment.ts'
 import { readGitCommit } from '../folder/git-commit.ts'
@@ -24,6 +23,8 @@ import { chooseProject } from './choose-project.ts'
 import { markRebuild, readFlagKeys } from './flag-keys.ts'
 
 const ENV_FILES_SHOWN_MAX = 5
+const FOR_PRODUCTION = /\bprod(?:uction)?\b[^/]*$/
+const FOR_WORK = /\b(?:dev(?:elopment)?|test(?:ing)?)\b/
 /** The names of these providers say no more than the file that was found. */
 const UNNAMED = ['Node', 'Site', 'Command', 'Dockerfile']
 
@@ -81,40 +82,39 @@ async function readFolder(
   }
   report['token'] = token
   reportPlan(report, plan)
-  io.err(describePlan(token, path, project, plan))
-  if (io.isInteractive && options.init !== true) remindOfName(io, token, path, project)
+  io.err(describePlan(token, plan))
+  const reminder = io.isInteractive && options.init !== true ? remindOfName(token, path, project) : []
+  const notes = [...plan.notes, ...describeEnvFiles(token, path, project), ...reminder]
   const commit = await readGitCommit(project.directory, io.environment)
-  return { kind: 'folder', token, path, project, plan, fileKeys, flagKeys, commit, mayReplace: options.detect === true }
+  const mayReplace = options.detect === true
+  return { kind: 'folder', token, path, project, plan: { ...plan, notes }, fileKeys, flagKeys, commit, mayReplace }
 }
 
 /** Without this reminder, the next deployment would create a second token with the folder's name. */
-function remindOfName(io: Io, token: string, folder: string, { file, folderName, appFileName }: ReadProject): void {
+function remindOfName(token: string, folder: string, { file, folderName, appFileName }: ReadProject): string[] {
   const usual = deriveTokenName(folderName)
-  if (file.token !== undefined || token === usual) return
+  if (file.token !== undefined || token === usual) return []
   const path = join(folder, appFileName ?? APP_FILE)
-  io.err(
-    `${token}: Without --name, this folder's token is ${usual}. To keep the name, write in ${path}: token: ${token}`,
-  )
+  return [`Without --name, this folder's token is ${usual}. To keep the name, write in ${path}: token: ${token}`]
 }
 
-function describePlan(
-  token: string,
-  folder: string,
-  { chosen, system }: ReadProject,
-  { source, start, build, notes, provider }: Plan,
-): string {
-  const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(path => system.quotePath(join(folder, path)))
+function describePlan(token: string, { source, start, build, provider }: Plan): string {
   return [
     `${token}: Found ${source}${UNNAMED.includes(provider) ? '' : ` (${provider})`}.`,
     ...(build === undefined ? [] : [`  build: ${build}`]),
     ...Object.entries(start).map(([key, value]) => `  ${key}: ${value}`),
-    ...notes.map(note => `${token}: ${note}`),
-    ...(envFiles.length === 0
-      ? []
-      : [
-          `${token}: Not uploaded: ${envFiles.join(', ')}. Write public values under env in ${APP_FILE}.`,
-          `  For secrets: waiter secrets import ${token} ${system.hasUnixShell ? '< ' : ''}${envFiles[0]}`,
-          `  The build gets only the secrets that you list under build-secrets in ${APP_FILE}.`,
-        ]),
   ].join('\n')
+}
+
+/** Offers a file for production first, and none that is meant for development or tests. */
+function describeEnvFiles(token: string, folder: string, { chosen: { envFiles }, system }: ReadProject): string[] {
+  if (envFiles.length === 0) return []
+  const show = (path: string): string => system.quotePath(join(folder, path))
+  const offered = envFiles.findLast(path => FOR_PRODUCTION.test(path)) ?? envFiles.find(path => !FOR_WORK.test(path))
+  const lines = [
+    `Not uploaded: ${envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(show).join(', ')}. Write public values under env in ${APP_FILE}.`,
+    `For secrets: waiter secrets import ${token} ${system.hasUnixShell ? '< ' : ''}${offered === undefined ? 'FILE' : show(offered)}`,
+    `The build gets only the secrets that you list under build-secrets in ${APP_FILE}.`,
+  ]
+  return [lines.join('\n  ')]
 }

@@ -1,15 +1,17 @@
-import { type Change, computeChanges, renderChange } from '../../output/changes.ts'
-import type { Composed } from '../keys/compose-token.ts'
-import type { Deployment, WrittenVersion } from '../deployment.ts'
-import type { GitCommit } from '@waiter/services'
-import type { Io } from '../../io.ts'
-import { type JsonObject, withoutSystemKeys } from '@waiter/documents'
-import type { StoredToken } from '../../http/waiter-api.ts'
-import { type Target, bodyOf } from '../target.ts'
-import type { Turn } from '../turn.ts'
 import { WaiterError } from '@waiter/base'
+import { type JsonObject, withoutSystemKeys } from '@waiter/documents'
+import type { GitCommit } from '@waiter/services'
+import type { StoredToken } from '../../http/waiter-api.ts'
+import type { Io } from '../../io.ts'
+import { keepKnownDefaults } from '../../lookup/known-defaults.ts'
+import { type Change, computeChanges, renderChange } from '../../output/changes.ts'
 import { ask, mayPass } from '../../status/status-api.ts'
+import type { Deployment, WrittenVersion } from '../deployment.ts'
+import { HINTS } from '../hints.ts'
+import type { Composed } from '../keys/compose-token.ts'
 import { ignoreWaiterError } from '../retry.ts'
+import { bodyOf, type Target } from '../target.ts'
+import type { Turn } from '../turn.ts'
 
 const PRECONDITION_FAILED = 412
 const COMMIT = 'deploy-commit'
@@ -17,6 +19,7 @@ const COMMIT = 'deploy-commit'
 const UNSHOWN: readonly unknown[] = [
   'release',
   'deploy-findings',
+  HINTS,
   'deploy-keys',
   'deploy-plan',
   'automatic-keys',
@@ -39,7 +42,7 @@ export async function writeVersion(
     tell('Nothing has changed.')
     return { result: 'unchanged', etag, body: composed, clusterUrl: stored.clusterUrl }
   }
-  const body = withCommit(composed, commit)
+  const body = withCommit(withHints(deployment, composed), commit)
   for (const warning of stored?.hasTags ? await checkTags(deployment, body) : []) tellOnce(warning)
   const { etag, warnings, clusterUrl } = await api.writeToken(token, body, stored?.etag ?? '', undefined, turn.id)
   tell(`${before === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
@@ -69,6 +72,11 @@ export function isShown({ path }: Change): boolean {
 async function checkTags({ api, token }: Target, description: JsonObject): Promise<readonly string[]> {
   const answer = await ask(api, 'POST /token-tags-check', { token }, { description }).catch(ignoreWaiterError)
   return answer?.warnings ?? []
+}
+
+/** A promotion reads no folder, so it knows nothing new about the hints. */
+function withHints({ kind, hints, members }: Deployment, body: JsonObject): JsonObject {
+  return kind === 'tag' ? body : keepKnownDefaults(hints.addTo(body), [body], members).body
 }
 
 export function withCommit({ [COMMIT]: _, ...body }: JsonObject, commit: GitCommit | undefined): JsonObject {
