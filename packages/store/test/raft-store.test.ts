@@ -23,6 +23,14 @@ t.test('every member accepts writes, and every member reads the writes of all ot
   }
 })
 
+t.test('a small store that is written again and again keeps a short log', async t => {
+  const events = new Set<string>()
+  const group = await RaftGroup.start({ ids: [1], more: { onEvent: ({ kind }) => events.add(kind) } })
+  t.teardown(() => group.closeAll())
+  for (let version = 0; version < 64; version++) await group.store(1).compareAndSet('a', version, 'x'.repeat(50_000))
+  await t.resolves(eventually(() => events.has('compacted') || undefined, 'a compaction within 3 MiB of writes'))
+})
+
 t.test('a forwarded write whose response is lost is retried and applied once', async t => {
   let lost = 0
   const spoil = async (send: () => Promise<ProposeOutcome>): Promise<ProposeOutcome> => {

@@ -44,11 +44,11 @@ const RETRY_MS = 50
 const WATCH_BARRIER_MS = 1_000
 
 /**
- * Snapshots are taken early, to keep the replay at startup short. Members take them after different numbers of entries,
- * because a large snapshot keeps a core and the disk busy for seconds.
+ * Snapshots are taken early, because the log is held in memory and replayed at startup. Members take them after different
+ * numbers of entries, because a large snapshot keeps a core and the disk busy for seconds.
  */
 function limitsOfNode(id: NodeId): Partial<RaftNodeLimits> {
-  return { snapshotEveryEntries: 20_000 - (id % 5) * 1_000, snapshotEveryBytes: 16 * 2 ** 20, trailingEntries: 2_000 }
+  return { snapshotEveryEntries: 20_000 - (id % 5) * 1_000, snapshotEveryBytes: 2 ** 20, trailingEntries: 2_000 }
 }
 
 export interface RaftStoreOptions
