@@ -63,6 +63,11 @@ export class Envelope {
     this.#floorMs = clocks.wallMs() - 1
   }
 
+  /** The nonces that are remembered. Their number follows the packets of the last minutes. */
+  get nonceCount(): number {
+    return this.#seen.size + this.#seenBefore.size
+  }
+
   seal(body: string): Buffer {
     const packet = Buffer.allocUnsafe(ENVELOPE_BYTES + body.length)
     packet[0] = VERSION
@@ -105,12 +110,12 @@ export class Envelope {
   }
 
   /**
-   * Detects replays. Nonces are kept in two sets. When the newer set is full, the older one is dropped, and packets
-   * from its time range are rejected.
+   * Detects replays. Nonces are kept in two sets. The older one is dropped when its packets have expired, or when the
+   * newer one is full. Packets from its time range are then rejected.
    */
   #isFirst(nonce: string, sentAtMs: number): boolean {
     if (this.#seen.has(nonce) || this.#seenBefore.has(nonce)) return false
-    if (this.#seen.size >= this.#noncesMax / 2) {
+    if (this.#seen.size >= this.#noncesMax / 2 || this.#latestBeforeMs < this.#clocks.wallMs() - AGE_MS_MAX) {
       this.#forgetHalf()
       if (sentAtMs <= this.#floorMs) return false
     }

@@ -19,6 +19,18 @@ t.test('a sealed packet is accepted once, and its replay is rejected', async t =
   t.not(sender.seal('hello').compare(packet), 0, 'no two are the same')
 })
 
+t.test('nonces are forgotten once their packets have expired, and no replay passes', async t => {
+  const [sender, receiver] = pair()
+  const packets = Array.from({ length: 600 }, () => {
+    nowMs += 1_000
+    const packet = sender.seal('hello')
+    return { packet, isOpened: 'body' in receiver.open(packet) }
+  })
+  t.ok(packets.every(({ isOpened }) => isOpened))
+  t.ok(receiver.nonceCount <= 130, `${receiver.nonceCount} nonces are those of about two minutes`)
+  t.ok(packets.every(({ packet }) => 'refusal' in receiver.open(packet)))
+})
+
 t.test('a modified, truncated or extended packet is rejected', async t => {
   const [sender, receiver] = pair()
   const packet = sender.seal('hello')
