@@ -11,7 +11,7 @@ import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { detailsOfView } from '../../router/test/support/service-details.ts'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
-import { ROWS_PER_SLICE } from '../src/monitoring/send-overview.ts'
+import { ITEMS_PER_SLICE } from '../src/send-json-list.ts'
 
 const BASE = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'alice', 'permitted-user': '*' }
 const RUNNING = detailsOfView(exampleView('waiter-service-alone')).status
@@ -463,14 +463,14 @@ t.test('a long overview is streamed with the same rows, and asks each source onc
   const body = { ...BASE, version: '1', wakes: ['absent'], schedule: [{ cron: '0 0 1 1 *', call: '/a' }] }
   t.equal((await post('/token?token=first', body)).status, 200)
   const { value } = (await store.get('tokens/first'))!
-  for (let index = 1; index < 2 * ROWS_PER_SLICE; index++) await store.compareAndSet(`tokens/more-${index}`, 0, value)
+  for (let index = 1; index < 2 * ITEMS_PER_SLICE; index++) await store.compareAndSet(`tokens/more-${index}`, 0, value)
   await post('/token?token=zero', body)
   const asked: string[] = []
   link.readStatus = async () => {
     asked.push('leader')
     return { epoch: 'a', revision: 1, changed: [], removed: [], moreFollows: false }
   }
-  await eventually(async () => (await json({ path: '/overview?limit=1' })).total === 2 * ROWS_PER_SLICE + 1)
+  await eventually(async () => (await json({ path: '/overview?limit=1' })).total === 2 * ITEMS_PER_SLICE + 1)
   const short = await call({ path: '/overview?name=first,zero' })
   const list = store.list.bind(store)
   store.list = prefix => {
@@ -483,6 +483,13 @@ t.test('a long overview is streamed with the same rows, and asks each source onc
   t.equal(text, JSON.stringify({ services, total, warnings }))
   t.equal(new Set(services.map(({ name }: StatusRow) => name)).size, total)
   t.strictSame([services[0], services.at(-1)], JSON.parse(short.text).services)
+  const namesOf = async (path: string) => (await json({ path })).map(({ token }) => token)
+  t.strictSame(
+    await namesOf('/tokens'),
+    services.map(({ name }: StatusRow) => name).sort(),
+    'a listing is streamed too',
+  )
+  t.strictSame(await namesOf('/tokens?version=none'), [], 'a filter may leave whole slices out')
   t.strictSame(asked, [
     'leader',
     STORE_PREFIXES.schedules,

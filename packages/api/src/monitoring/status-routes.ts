@@ -14,12 +14,12 @@ import {
   stepOutputSchema,
   writtenSchema,
 } from '../schemas/status.ts'
+import { ITEMS_PER_SLICE, sendJsonList } from '../send-json-list.ts'
 import { warnOfDisks } from '../status/disk-warnings.ts'
 import { noLeaderError } from '../status/no-leader.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 import { urlOfToken } from '../token-url.ts'
 import { addWakesToRows } from '../tokens/wake-warnings.ts'
-import { ROWS_PER_SLICE, sendOverview } from './send-overview.ts'
 
 /**
  * Registers the endpoints that report and explain the state of services and deployments. Their code is loaded on first
@@ -58,10 +58,13 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const visible = named.filter(isWanted).map(row => overview.showTo(call.env.requester, row))
       const wanted = (await addPullsToRows(parts, visible)).sort(compareRows)
       const [shown, total] = [wanted.slice(0, limit), wanted.length]
-      const shared: SharedReads | undefined = shown.length > ROWS_PER_SLICE ? { rows } : undefined
+      const shared: SharedReads | undefined = shown.length > ITEMS_PER_SLICE ? { rows } : undefined
       const complete = async (slice: readonly StatusRow[]) =>
         withUrls(call, parts, await addWakesToRows(parts, slice, shared), shared)
-      if (shared !== undefined) return sendOverview(call, parts, { rows: shown, total, warnings, complete })
+      if (shared !== undefined) {
+        const around = ['{"services":', `,"total":${total},"warnings":${JSON.stringify(warnings)}}`] as const
+        return sendJsonList(call, parts, { items: shown, render: complete, around })
+      }
       const services = await complete(shown)
       if (names === undefined) return call.json({ services, total, warnings })
       const { addVersionsToRows } = await import('../tags/read-use.ts')

@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { md5, WaiterError } from '@waiter/base'
 import { nextRequestId, requestErrorOf, TokenWatchers } from '@waiter/router'
 import {
@@ -19,11 +18,11 @@ import { z } from 'zod'
 import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, integer, text } from '../contract/query.ts'
+import { ITEMS_PER_SLICE, sendJsonList } from '../send-json-list.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { JsonStream } from './json-stream.ts'
 import { readJsonObject } from './read-json.ts'
 
-const TOKENS_PER_TURN = 500
 /** Limits for the body of a refresh or notify call. */
 const NOTICE_LIMITS = { charsMax: 4_096, depthMax: 2, itemsMax: 16 }
 const HISTORY_LENGTH_MAX = 100
@@ -59,7 +58,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       const query = parseTokenListingQuery(queryOf(call))
       if (!query.ok) throw tokenFailure(query.error)
       if (query.value.isWatch) return watch(call, query.value, watchers, parts)
-      return listTokens(tokens, query.value, contextOf(call)).then(entries => call.json(entries))
+      return listTokens(call, parts, query.value, contextOf(call))
     },
   )
 
@@ -222,18 +221,16 @@ function badRequest(message: string): WaiterError {
   return new WaiterError(message, { code: 'WTR_BAD_REQUEST', status: 400 })
 }
 
-/** Lists the tokens in slices, so that other requests do not wait while all of them are parsed. */
-async function listTokens(
-  tokens: ApiParts['tokens'],
-  query: TokenListingQuery,
-  context: TokenListingContext,
-): Promise<TokenListingEntry[]> {
-  const entries: TokenListingEntry[] = []
-  const all = [...tokens.entries()].filter(([, { owner }]) => query.owners.length === 0 || query.owners.includes(owner))
-  for (let at = 0; at < all.length; at += TOKENS_PER_TURN) {
-    if (at > 0) await nextTurn()
-    const slice = all.slice(at, at + TOKENS_PER_TURN).map(([name, known]) => [name, known.parseOnce()] as const)
-    entries.push(...renderTokenListing(slice, query, context))
-  }
-  return entries.sort((left, right) => (left.token < right.token ? -1 : 1))
+/** A long listing is streamed, because its entries would take several times the memory of the packed tokens. */
+function listTokens(call: ApiCall, parts: ApiParts, query: TokenListingQuery, context: TokenListingContext): Response {
+  const items = [...parts.tokens.entries()]
+    .filter(([, { owner }]) => query.owners.length === 0 || query.owners.includes(owner))
+    .sort(([left], [right]) => (left < right ? -1 : 1))
+  const render = (slice: typeof items): TokenListingEntry[] =>
+    renderTokenListing(
+      slice.map(([name, known]) => [name, known.parseOnce()] as const),
+      query,
+      context,
+    )
+  return items.length > ITEMS_PER_SLICE ? sendJsonList(call, parts, { items, render }) : call.json(render(items))
 }
