@@ -110,6 +110,7 @@ const FLOORS = {
     'services',
   ],
   services: [
+    'assets',
     'objects|images|use|workers',
     'writes|reads|carried|validate-config',
     'rollout',
@@ -137,7 +138,7 @@ const FLOORS = {
     'stop-serving',
     'pipeline',
     'router-options',
-    'cluster|callers|schedules',
+    'assets|cluster|callers|schedules',
     'gates|request',
     'async|versions|gossip',
     'services',

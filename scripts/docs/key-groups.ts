@@ -82,6 +82,7 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
       'traffic-split',
       'withdraw-bad-versions',
       'migrate-under-tags',
+      'end-old-assets',
       'fallback-period-secs',
       'stale-timeout-mins',
       'service-mapping',

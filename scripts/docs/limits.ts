@@ -33,6 +33,7 @@ import { EVENTS_MAX } from '../../packages/protocol/src/journal/event-log.ts'
 import { PENDING_LIMITS } from '../../packages/protocol/src/rpc/pending-connections.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
+import { ASSET_LIMITS } from '../../packages/router/src/assets/asset-limits.ts'
 import { SERVICE_HOPS_MAX } from '../../packages/router/src/gates/request-loops.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
@@ -242,6 +243,24 @@ export const LIMITS: readonly LimitSection[] = [
         'tokens with their versions in one `waiter status`',
         count(TOKENS_WITH_VERSIONS_MAX),
         'the others lack them',
+        FIXED,
+      ],
+      [
+        '[old assets](versions.md#open-pages) from one release',
+        `${bytes(ASSET_LIMITS.codeBytesMax)}, and ${bytes(ASSET_LIMITS.pictureBytesMax)} of pictures; ${bytes(ASSET_LIMITS.fileBytesMax)} for each file`,
+        'further scripts come from the old code; larger files get 404',
+        FIXED,
+      ],
+      [
+        'old assets in the memory of a router process',
+        `${bytes(ASSET_LIMITS.contentBytesMax + ASSET_LIMITS.nameBytesMax)}, and none on disk`,
+        'the least recently used are dropped, and all after an unused hour',
+        FIXED,
+      ],
+      [
+        'requests that wait for an old asset',
+        `${count(ASSET_LIMITS.searchesMax)} for each router process, shared`,
+        'further ones get 404',
         FIXED,
       ],
       ['value in `metadata`', `${METADATA_VALUE_CHARS_MAX} characters`, '400', FIXED],

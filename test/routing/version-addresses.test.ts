@@ -8,7 +8,7 @@ import { eventually, request, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import WebSocket from 'ws'
 import { actAs, configureLogins, keyOf } from '../support/logins.ts'
-import { manageToken } from '../support/tagged-token.ts'
+import { manageToken, scriptOf } from '../support/tagged-token.ts'
 
 t.setTimeout(240_000)
 const waiter = await startWaiter({
@@ -26,8 +26,8 @@ const send = (user: string, headers: object, path = '/') =>
   request({ port, path, headers: { ...(user !== 'nobody' && { authorization: `Bearer ${keyOf(user)}` }), ...headers } })
 
 /** Returns the version that has answered, or the status of the refusal. */
-async function ask(user: string, headers: object): Promise<string> {
-  const { status, text } = await send(user, headers)
+async function ask(user: string, headers: object, path = '/'): Promise<string> {
+  const { status, text } = await send(user, headers, path)
   return status === 200 ? text.split(' ')[0]! : String(status)
 }
 
@@ -65,6 +65,24 @@ t.test('each kind of caller, version and address', async t => {
         t.equal(answers.join(' '), expected, `${access}: ${JSON.stringify(headers)}`)
       }
   }
+  /** Asks the token itself for the script of each version, as an open page does. */
+  const checkScripts = async (access: string, rows: Record<string, string>): Promise<void> => {
+    for (const [name, expected] of Object.entries(rows)) {
+      const headers = { host: 'shop', referer: 'http://shop/' }
+      const answers = await Promise.all(callers.map(user => ask(user, headers, scriptOf(name))))
+      t.equal(answers.join(' '), expected, `${access}: the script of ${name}`)
+    }
+  }
+  await checkScripts('public', {
+    tagged: 'tagged tagged tagged tagged tagged tagged',
+    untagged: 'untagged untagged untagged untagged untagged untagged',
+    trial: '404 404 404 404 404 404',
+  })
+  t.equal(
+    await ask('nobody', { host: 'shop---v1' }, scriptOf('untagged')),
+    '404',
+    'an address has only its own scripts',
+  )
   await check('public', {
     v1: 'tagged tagged tagged tagged tagged tagged',
     [untagged]: '401 403 403 untagged untagged untagged',
@@ -87,14 +105,18 @@ t.test('each kind of caller, version and address', async t => {
   await shop.write('latest', { authentication: 'standard', 'permitted-user': 'caller' })
   await untilAnswer('nobody', { host: 'shop---v1' }, '401')
   await check('for one user', { v1: '401 403 tagged 403 403 403', [untagged]: '401 403 403 403 403 403' })
+  await checkScripts('for one user', { untagged: '401 403 untagged 403 403 403', trial: '401 403 404 403 403 403' })
 
   await shop.write('latest', { maintenance: { message: 'Closed' } })
   await untilAnswer('nobody', { host: 'shop---v1' }, '503')
   await check('in maintenance', { v1: '503 503 503 503 503 503' })
+  await checkScripts('in maintenance', { untagged: '503 503 503 503 503 503' })
 
   await shop.write('latest', { internal: true, hosts: [] })
   await untilAnswer('nobody', { host: 'shop---v1.localhost' }, 'tagged')
   t.equal(await ask('nobody', { host: 'shop---v1.localhost', 'x-forwarded-for': '192.0.2.1' }), '404', 'internal')
+  const outside = { host: 'shop.localhost', 'x-forwarded-for': '192.0.2.1' }
+  t.equal(await ask('nobody', outside, scriptOf('untagged')), '404', 'internal')
   t.equal(await ask('owner', { 'x-waiter-token': 'shop---v1' }), '404', 'internal')
 
   const single = { 'single-instance': true }

@@ -1,8 +1,12 @@
 import type { StartedWaiter } from '@waiter/testkit'
 import { webAppSource } from './web-app.ts'
 
-/** Answers with its `NAME` and the host that it got. `/away` redirects to that host, `/job` is asynchronous, and `/stream` never ends. */
-const SERVER = `${webAppSource('/', '/away', '/job', '/jobs/1', '/stream')}(({ url, headers: { host } }, response) => {
+export const scriptOf = (name: string): string => `/assets/${name}-0a1b2c3d.js`
+const SCRIPTS = ['tagged', 'untagged', 'latest', 'trial'].map(scriptOf)
+
+/** Answers with its `NAME` and the host that it got. `/away` redirects to that host, `/job` is asynchronous, and `/stream` never ends. It has only its own script. */
+const SERVER = `${webAppSource('/', '/away', '/job', '/jobs/1', '/stream', ...SCRIPTS)}(({ url, headers: { host } }, response) => {
+  if (url.startsWith('/assets/') && !url.includes('/' + process.env.NAME + '-')) response.statusCode = 404
   if (url === '/away') response.writeHead(302, { location: 'http://' + host + '/there' })
   if (url === '/job') response.writeHead(202, { location: '/jobs/1' })
   response[url === '/stream' ? 'write' : 'end'](process.env.NAME + ' ' + host)

@@ -3,7 +3,7 @@
  *
  * - `pipeline/`: dispatches each request to the API or to a service. Start reading here.
  * - `cluster/`: draining, and the interface to the control nodes. `callers/`: which service has sent a queued request.
- *   `schedules/`: makes scheduled calls (`@waiter/router/schedules`).
+ *   `schedules/`: makes scheduled calls (`@waiter/router/schedules`). `assets/`: finds the files that open pages need.
  * - `gates/`: the admission checks. `request/`: forwards a request on a slot.
  * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: reports of other routers.
  * - `services/`: the state of each service. `routes/`: sorts its requests by route and client, and measures the routes.
@@ -18,6 +18,8 @@
 export { AccessLog, type LogFileStats } from './access-log/access-log.ts'
 export { LoggedExchange } from './access-log/logged-exchange.ts'
 export { RouterAgent } from './agent/router-agent.ts'
+export { OldAssets } from './assets/old-assets.ts'
+export type { ReadRelease } from './assets/stored-assets.ts'
 export { fieldsOfLines } from './async/ask-status.ts'
 export { AsyncCall, type CallAnswer } from './async/async-call.ts'
 export { AsyncFollowUp } from './async/async-follow-up.ts'

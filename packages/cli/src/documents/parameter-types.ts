@@ -23,12 +23,12 @@ export type ReadScalar = (text: string) => JsonValue
 /**
  * Builds the value of a token key from strings. They stay strings if the key accepts that (`--image 7`). Otherwise they
  * are converted to numbers and booleans where possible (`--cpus .5`). `mem` may have a unit, and commas
- * separate the entries of `hosts`, `wakes` and `migrate-under-tags`.
+ * separate the entries of `hosts`, `wakes` and other lists of names.
  */
 export function typeParameter(key: string, build: (read: ReadScalar) => JsonValue): JsonValue {
   if (key === 'mem') return build(text => parseMemory(text) ?? guessType(text))
   const asText = build(text => text)
-  if (['hosts', 'wakes', 'migrate-under-tags'].includes(key))
+  if (['hosts', 'wakes', 'migrate-under-tags', 'end-old-assets'].includes(key))
     return typeof asText === 'string' ? asText.split(/[\s,]+/).filter(name => name !== '') : asText
   return TEXT_KEYS.has(key) || findTokenKeyProblems({ [key]: asText }).length === 0 ? asText : build(guessType)
 }

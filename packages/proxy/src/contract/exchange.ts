@@ -115,6 +115,8 @@ export interface ForwardTarget {
   onTunnelTraffic?(): void
   /** Called with the final status (or 101) before the response headers are sent to the client. */
   onResponseHead?(status: number, get: HeaderGetter, fieldCount: number): void
+  /** `onResponseHead` may set this for a request without a body. The client then gets nothing of the response. */
+  readonly isDeclined?: boolean
   /**
    * Returns header lines that depend on the backend's response. Called right after `onResponseHead`. The lines are
    * appended to `extraResponseHead`, and do not replace any header that the backend sent.

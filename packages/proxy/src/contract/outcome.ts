@@ -33,7 +33,7 @@ interface Abandoned {
 /**
  * How one `forward()` ended; reported exactly once per call.
  *
- * After `not-sent`, `failed-before-response` and `response-timeout` the client still waits: the owner must call
+ * After `not-sent`, `failed-before-response`, `response-timeout` and `declined` the client still waits: the owner must call
  * `forward()` or `respond()`. After every other kind the exchange is over.
  */
 export type Outcome =
@@ -70,6 +70,8 @@ export type Outcome =
       Cancelled)
   /** No response headers arrived within `responseTimeoutMs` of the last request byte. */
   | ({ readonly kind: 'response-timeout' } & Abandoned)
+  /** The target has set `isDeclined`, so the response was dropped, together with its connection or stream. */
+  | { readonly kind: 'declined'; readonly isBackendBusy?: never }
   /** The response failed midway. The engine has already aborted it in a way that the client can detect. */
   | ({
       readonly kind: 'failed-mid-response'
@@ -90,4 +92,4 @@ export type Outcome =
   | ({ readonly kind: 'aborted' } & Abandoned)
 
 /** Outcomes that may leave a backend with an abandoned request. */
-export type AbandonedOutcome = Exclude<Outcome, { readonly kind: 'completed' | 'not-sent' }>
+export type AbandonedOutcome = Exclude<Outcome, { readonly kind: 'completed' | 'not-sent' | 'declined' }>

@@ -332,6 +332,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     this.#status = status
     this.#stage = Stage.STREAMING
     this.#target.onResponseHead?.(status, head.get, head.fieldCount)
+    if (this.#target.isDeclined === true) this.#report({ kind: 'declined' }, false)
     return !this.#isOver()
   }
 

@@ -25,14 +25,23 @@ export interface Page {
   readonly body: string
 }
 
+type RawPage = Omit<Page, 'body'> & { readonly bytes: Uint8Array }
+
 /**
  * Fetches one page from an instance, in the instance's protocol. As in health checks, certificates are not verified,
  * because instances use self-signed ones.
  *
  * @throws if no response arrives in time
  */
-export function askPage(page: PageRequest): Promise<Page> {
-  return page.proto === 'h2' || page.proto === 'h2c' ? askHttp2(page) : askHttp1(page)
+export async function askPage(page: PageRequest): Promise<Page> {
+  const { status, headers, bytes } = await askBytes(page, BODY_BYTES_MAX)
+  // With `stream: true`, the decoder drops a last character that the truncation has cut in half.
+  return { status, headers, body: new TextDecoder().decode(bytes, { stream: true }) }
+}
+
+/** Like `askPage`, but returns the first `bytesMax` bytes of the body as they are. */
+export function askBytes(page: PageRequest, bytesMax: number): Promise<RawPage> {
+  return page.proto === 'h2' || page.proto === 'h2c' ? askHttp2(page, bytesMax) : askHttp1(page, bytesMax)
 }
 
 /** Fetches a page from the first of these hosts that accepts the connection. */
@@ -46,7 +55,7 @@ export async function askPageAt(hosts: readonly string[], page: Omit<PageRequest
   }
 }
 
-async function askHttp1(page: PageRequest): Promise<Page> {
+async function askHttp1(page: PageRequest, bytesMax: number): Promise<RawPage> {
   const { proto, host, port, method = 'GET', path, authority, headers, timeoutMs } = page
   const tls = { isSecure: proto === 'https', rejectUnauthorized: false }
   const response = await sendRequest({
@@ -59,15 +68,16 @@ async function askHttp1(page: PageRequest): Promise<Page> {
     headers: authority === undefined ? headers : { ...headers, host: authority },
     signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
   })
-  return { status: response.statusCode ?? 0, body: await readText(response), headers: flatten(response.headers) }
+  const bytes = await readBody(response, bytesMax, 'truncate')
+  return { status: response.statusCode ?? 0, bytes, headers: flatten(response.headers) }
 }
 
-async function askHttp2(page: PageRequest): Promise<Page> {
+async function askHttp2(page: PageRequest, bytesMax: number): Promise<RawPage> {
   const scheme = page.proto === 'h2' ? 'https' : 'http'
   const host = page.host.includes(':') ? `[${page.host}]` : page.host
   const session = connect(`${scheme}://${host}:${page.port}`, { rejectUnauthorized: false })
   try {
-    return await askOn(session, page)
+    return await askOn(session, page, bytesMax)
   } catch (error) {
     // Node reports a failed connection as a cancelled stream, but callers must be able to recognize a refusal.
     const { code, cause } = error as NodeJS.ErrnoException
@@ -77,7 +87,7 @@ async function askHttp2(page: PageRequest): Promise<Page> {
   }
 }
 
-function askOn(session: ClientHttp2Session, page: PageRequest): Promise<Page> {
+function askOn(session: ClientHttp2Session, page: PageRequest, bytesMax: number): Promise<RawPage> {
   const { method = 'GET', path, authority, headers, timeoutMs } = page
   return new Promise((resolve, reject) => {
     session.on('error', reject)
@@ -94,18 +104,13 @@ function askOn(session: ClientHttp2Session, page: PageRequest): Promise<Page> {
       status = Number(fields[':status'])
       received = flatten(fields as IncomingHttpHeaders)
     })
-    readText(stream).then(body => {
+    readBody(stream, bytesMax, 'truncate').then(bytes => {
       if (status === 0) reject(new Error('the stream ended without an answer'))
-      else resolve({ status, headers: received, body })
+      else resolve({ status, headers: received, bytes })
     }, reject)
     stream.on('error', reject)
     stream.end()
   })
-}
-
-async function readText(stream: AsyncIterable<Uint8Array>): Promise<string> {
-  // With `stream: true`, the decoder drops a last character that the truncation has cut in half.
-  return new TextDecoder().decode(await readBody(stream, BODY_BYTES_MAX, 'truncate'), { stream: true })
 }
 
 function flatten(headers: IncomingHttpHeaders): Record<string, string> {

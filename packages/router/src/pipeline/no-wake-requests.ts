@@ -45,6 +45,7 @@ export class NoWakeRequests {
       asyncRequests: { accept: () => undefined },
       needService: ({ parts }) => this.serviceChanged(parts.runtime),
       onRequeued: () => undefined,
+      mayHaveAsset: () => false,
     }
   }
 

@@ -14,6 +14,7 @@ import {
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { MeantService, RequestType } from '../access-log/entries.ts'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
+import type { OldAssets } from '../assets/old-assets.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import { arrivalHeaders } from '../client/debug-headers.ts'
 import { contextOf, type RequestContext } from '../client/request-context.ts'
@@ -73,6 +74,7 @@ export interface PipelineOptions {
     'findAddressChange' | 'findReplacement' | 'findSessionVersions' | 'isOutdated'
   >
   readonly versionUse: Pick<UseRecorder, 'note'>
+  readonly oldAssets: Pick<OldAssets, 'mayHave' | 'find'>
   readonly sessionCookies: SessionCookies
   readonly finder: Pick<ServiceFinder, 'select' | 'selectKnown' | 'refresh'>
   readonly admission: Pick<AdmissionGates, 'admit'>
@@ -163,6 +165,8 @@ export class Pipeline {
         startingPages.add(request)
       },
       onRequeued: request => this.waiting.requeued(request),
+      mayHaveAsset: parts => parts.isAssetMissing !== true && options.oldAssets.mayHave(parts),
+      seekAsset: parts => this.#seekAsset(parts),
       answerError: (request, error) => this.#answerProxied(request, error),
     }
     this.noWake = new NoWakeRequests({
@@ -458,6 +462,20 @@ export class Pipeline {
     const hasAffinity = parts.runtime.sessions !== undefined && parts.descriptor.effective.affinity !== undefined
     if (hasAffinity && parts.session === undefined && parts.load === undefined) this.#sessions.route(parts)
     else this.#createRequest(parts, this.#environment).start()
+  }
+
+  /** Answers with the asset of another version. If none has it, the request's own version is asked again for its answer. */
+  #seekAsset(parts: ProxiedRequestParts): void {
+    const { oldAssets, ownAnswers, table } = this.#options
+    const own = this.#logged(parts.exchange, parts, 'waiter-proxy', { service: parts.logPart })
+    void this.#settle({ exchange: parts.exchange, context: parts }, oldAssets.find(parts), found => {
+      if (own instanceof LoggedExchange) own.identity = parts.identity
+      if (found !== undefined)
+        return own.respond({ ...found, headers: [...ownAnswers.headersOf(parts), ...found.headers] })
+      if (own instanceof LoggedExchange) own.release()
+      const runtime = table.open(parts.descriptor.definition)
+      this.#start({ ...parts, runtime, session: undefined, isAssetMissing: true })
+    })
   }
 
   /** Logs a request that waits outside of a queue if its client leaves. The result ends the wait, or fails it. */

@@ -99,13 +99,22 @@ export abstract class JudgedRequest extends TargetedRequest {
   onOutcome(outcome: Outcome): void {
     const isLate = outcome.kind === 'completed' ? this.hasRunOut : 'isCancelled' in outcome && this.#isAtDeadline()
     this.settle(isLate ? { kind: 'client-gone', phase: 'response' } : outcome)
+    if (outcome.kind === 'declined') this.environment.seekAsset(this.parts)
     if (!isLate || outcome.kind !== 'failed-before-response') return
     const { timeouts, runtime } = this.parts
     this.answerError(cancelledAtDeadlineError(timeouts.grpcTimeoutMs, runtime.id))
   }
 
   protected abstract settle(outcome: Outcome): void
-  protected abstract answerError(error: RequestError): void
+  abstract get instanceId(): string | null
+
+  protected answerError(error: RequestError): void {
+    this.environment.answerError(this, error)
+  }
+
+  onTunnelTraffic(): void {
+    this.parts.runtime.touch()
+  }
 
   #isAtDeadline(): boolean {
     return isAtGrpcDeadline(this.parts.exchange.arrivedAtMs, this.parts.timeouts, this.environment.nowMs())

@@ -252,10 +252,6 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     this.parts.runtime.noteEarlyAnswer()
   }
 
-  onTunnelTraffic(): void {
-    this.parts.runtime.touch()
-  }
-
   onProgress(): void {
     if (this.#slot === undefined) return
     this.parts.runtime.noteProgress(this.#slot.instanceId)
@@ -269,11 +265,13 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     if (this.hasRunOut) return
     this.answeredAtMs = this.environment.nowMs()
     if (this.#isPending) this.#endPending(this.result, this.answeredAtMs)
+    const type = get('content-type')
+    if (this.declines(status, type)) return
     if (this.#slot !== undefined) this.extraResponseHead += this.parts.session?.onResponseHead(this.#slot, get) ?? ''
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
     else if (hasLocation(status)) this.correctLocation(get('location'))
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
-    else if (isEventStream(get('content-type'))) this.#openStream()
+    else if (isEventStream(type)) this.#openStream()
     if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.countLasting(get)
     if (!this.#isOver) this.followAddress(status === SWITCHING_PROTOCOLS, get)
     if (this.#ticket !== undefined) this.#noteHead(this.#ticket, this.result, get)
@@ -370,6 +368,9 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     switch (outcome.kind) {
       case 'completed':
         this.#complete(slot, outcome)
+        return
+      case 'declined':
+        this.#end(slot, 'success', 'successful')
         return
       case 'not-sent':
         this.#retryUnsent(slot, outcome)
@@ -564,10 +565,6 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     this.parts.runtime.metrics.onStatus(error.status)
     this.answerError(error)
     this.#finish(count)
-  }
-
-  protected answerError(error: RequestError): void {
-    this.environment.answerError(this, error)
   }
 
   /** Ends a request that has no slot. */

@@ -39,6 +39,10 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   needService(request: WaitingRequest): void
   /** Called when a request waits for an instance again after a failed attempt. */
   onRequeued(request: WaitingRequest): void
+  /** Returns true if another version may have the file that the request's own version lacks. */
+  mayHaveAsset(parts: ProxiedRequestParts): boolean
+  /** Takes over such a request, whose response has been dropped. */
+  seekAsset(parts: ProxiedRequestParts): void
   answerError(request: FailedRequest, error: RequestError): void
 }
 
@@ -80,6 +84,8 @@ export interface ProxiedRequestParts {
   readonly requestTarget?: string | undefined
   /** True if the result must not count for or against the version. */
   readonly isUnjudged?: boolean | undefined
+  /** True if no other version has had the asset, so that the client gets this version's answer. */
+  readonly isAssetMissing?: boolean
   /** Set for a `no-wake` request, which is counted here instead of in `runtime`. */
   readonly load?: RequestLoad
 }

@@ -27,6 +27,7 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
   replacedLocation: string | undefined
   changedRequestField: ForwardTarget['changedRequestField']
   lateResponseHead: (() => string) | undefined
+  isDeclined = false
   /** The debug headers about the last instance that the request was sent to. */
   #instanceHeaders: readonly HeaderPair[] | undefined
   /** Set if the request names a version, and its response has no announced end. */
@@ -108,6 +109,16 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
     this.extraResponseHead = environment.responseLinesOf(this.protocol) + sessionLines
     if (answerHeaders.length > 0) this.extraResponseHead += this.#render(answerHeaders)
     if (parts.debugHeaders !== undefined) this.#addDebugHeaders(slot)
+  }
+
+  /**
+   * Drops a response which says that the version lacks a file, if another version may have it. The server of a
+   * single-page application says so by sending its page.
+   */
+  protected declines(status: number, type: string | undefined): boolean {
+    if (status === 404 || (status === 200 && type?.startsWith('text/html')))
+      this.isDeclined = this.environment.mayHaveAsset(this.parts)
+    return this.isDeclined
   }
 
   /** Makes a redirect point to the address that the client has used. */

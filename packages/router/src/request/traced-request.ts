@@ -53,6 +53,15 @@ export class TracedRequest extends ProxiedRequest {
   override onOutcome(outcome: Outcome): void {
     if (outcome.kind === 'not-sent') this.#endAttempt(outcome.code)
     else this.#endAttempt(outcome.kind === 'completed' ? undefined : outcome.kind)
+    // The request's line in the log is written later, by whoever answers it.
+    if (outcome.kind === 'declined')
+      this.#trace.end({
+        target: undefined,
+        endedAtMs: this.environment.nowMs(),
+        attributes: serverAttributes(this.#describe()),
+        errorType: undefined,
+        phases: [],
+      })
     super.onOutcome(outcome)
   }
 

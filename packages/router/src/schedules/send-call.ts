@@ -65,15 +65,9 @@ export function failed(reason: string): CallResult {
 function waitForSlot(table: ServiceTable, call: OutgoingCall) {
   const { runtime, descriptor, deadlineMs } = call
   const waiter = new SlotWaiter()
-  const slot = runtime.machine.reserve(performance.now())
-  if (slot !== undefined) waiter.granted(slot)
-  else {
-    const refusal = runtime.machine.enqueue(waiter, deadlineMs, 0, performance.now())
-    if (refusal !== undefined) waiter.failed(refusal)
-    runtime.armTimer()
-    if (waiter.isWaiting && runtime.leases.size === 0) table.need(runtime, descriptor.reference)
-    else runtime.sourceTokens = descriptor.reference
-  }
+  waiter.join(runtime, deadlineMs)
+  if (waiter.isWaiting && runtime.leases.size === 0) table.need(runtime, descriptor.reference)
+  else if (waiter.isWaiting) runtime.sourceTokens = descriptor.reference
   // A service that is replaced or stopped may never get an instance, for example with `single-instance`.
   const timer = setInterval(() => {
     if (runtime.leases.size > 0 || runtime.hasLenders || (call.isWanted() && !call.isReplaced())) return

@@ -128,6 +128,8 @@ export class World {
         this.onNeeded(request)
       },
       onRequeued: request => this.onRequeued(request),
+      mayHaveAsset: () => false,
+      seekAsset: () => undefined,
       answerError: (request, error) => {
         this.errors.push({ request, error })
         request.parts.exchange.respond({ status: error.status, headers: [] })

@@ -28,6 +28,7 @@ import {
   InternalGate,
   Interstitials,
   type KnownDescriptions,
+  type OldAssets,
   OwnAnswers,
   Pipeline,
   type RouterOptions,
@@ -205,10 +206,12 @@ export function createPipeline(
     asyncRequests,
     api,
     versionUse,
+    oldAssets,
   }: Pick<RouterState, 'table' | 'versions'> & {
     readonly asyncRequests: AsyncRequests
     readonly api: ApiServer
     readonly versionUse: UseRecorder
+    readonly oldAssets: OldAssets
   },
 ): Pipeline {
   const { secrets, clusterName } = options.authentication
@@ -219,6 +222,7 @@ export function createPipeline(
     table,
     versions,
     versionUse,
+    oldAssets,
     asyncRequests,
     finder: parts.finder,
     admission: parts.admission,

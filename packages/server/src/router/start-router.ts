@@ -20,6 +20,7 @@ import {
   KnownDescriptions,
   logNameCollisions,
   type Measures,
+  OldAssets,
   ReferenceRecorder,
   RouterGossip,
   RouterMetrics,
@@ -43,6 +44,7 @@ import {
 import { type KeyValueStore, type LazyRecord, RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
 import { createPipeline, createRequestParts } from './create-request-path.ts'
 import { proxyOptionsOf } from './proxy-options.ts'
+import { readReleases } from './read-release.ts'
 
 /** A router serves clients' requests, with or without a leader. */
 export interface Router {
@@ -160,7 +162,18 @@ export async function startRouter(options: RouterOptions & ApiOptions): Promise<
     },
   }
   const api = createApi(parts)
-  const pipeline = createPipeline(options, requestParts, { table, versions, asyncRequests, api, versionUse })
+  const oldAssets = new OldAssets({
+    table,
+    findToken: name => tokens.find(name)?.record,
+    findRollout: token => rollouts.find(token),
+    readRelease: readReleases(options.releases),
+    backendFields: requestParts.backendFields,
+    config: services,
+    entitlements,
+    clocks: systemClock,
+    log,
+  })
+  const pipeline = createPipeline(options, requestParts, { table, versions, asyncRequests, api, versionUse, oldAssets })
 
   const { descriptors, backendFields } = requestParts
   const scheduledCalls = new ScheduledCalls({ store, table, tokens, descriptors, backendFields, services, log })

@@ -7,6 +7,7 @@ import {
   checkDeployKeys,
   checkMaintenance,
   checkTagNames,
+  checkVersionNames,
   checkWakes,
 } from './checks/metadata-checks.ts'
 import { checkNoWake } from './checks/no-wake.ts'
@@ -101,6 +102,13 @@ export const METADATA_ENTRIES = {
     isNotForObjects: true,
     check: checkUser,
     about: 'Another user who may change the token, [except for some keys](#who-may-set-a-key).',
+  },
+  'end-old-assets': {
+    since: '0.7.0',
+    mayBeIgnored: 'any',
+    isTokenOnly: true,
+    check: checkVersionNames,
+    about: 'The versions whose [scripts and styles](versions.md#open-pages) open pages no longer get, or `all`.',
   },
   'fallback-period-secs': {
     since: '0.1.0',

@@ -153,7 +153,7 @@ function refuseWithdrawn({ write }: KnownVersion, { rollout }: PresentToken): st
 }
 
 /** Such code would get the secrets that the owner has changed to lock its author out. A later tag vouches for it. */
-function refuseFormerEditor(
+export function refuseFormerEditor(
   { id, write, tags }: KnownVersion,
   { token, record }: Pick<PresentToken, 'token' | 'record'>,
 ): string | undefined {

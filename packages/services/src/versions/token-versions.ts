@@ -117,6 +117,7 @@ export const KEPT_KEYS: ReadonlySet<string> = new Set([
   'maintenance',
   'auto-keep',
   'migrate-under-tags',
+  'end-old-assets',
 ])
 
 /**

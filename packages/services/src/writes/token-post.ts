@@ -23,6 +23,7 @@ import { SYSTEM_METADATA } from '../tokens/token-metadata.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { editableKeys, pickEditable, readSystemMetadata, truncateHistory } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
+import { refuseEndedAssets } from '../versions/asset-versions.ts'
 import { refuseMigration } from '../versions/migration-under-tags.ts'
 import { checkHostOwnership } from './host-ownership.ts'
 import { type CompletedBody, implySingleInstance } from './imply-single-instance.ts'
@@ -125,7 +126,7 @@ export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision
   })
   if (unmet !== undefined) return err(unmet)
   const written: PreviousToken = { ...edited, ...keepSecrets(live, owner) }
-  const changeProblems = [...problems, ...findChangeProblems(live, written, config)]
+  const changeProblems = [...problems, ...findChangeProblems(live, written, input)]
   if (changeProblems.length > 0) return err(tokenError(400, changeProblems.join('\n'), { token: input.token }))
   const conflict = findConflict(input, live, owner)
   if (conflict !== undefined) return err(conflict)
@@ -222,8 +223,11 @@ function keepSecrets(live: TokenRecord | undefined, owner: string): Pick<TokenRe
 function findChangeProblems(
   live: TokenRecord | undefined,
   written: PreviousToken,
-  config: ServicesConfig,
+  { token, config, updateMode, objectUid }: TokenPostInput,
 ): readonly string[] {
+  // A copy or an object may name versions that this cluster has never had.
+  const ended = live && updateMode === undefined && objectUid === undefined && refuseEndedAssets(token, live, written)
+  if (ended) return [ended]
   const isSplit = (written['traffic-split']?.percent ?? 100) < 100
   if (live !== undefined && isSingleInstance(live) && isSplit) return [SPLIT_WITH_SINGLE_INSTANCE]
   return written['secrets-id'] === undefined ? [] : findSecretsProblems(written, config)

@@ -50,6 +50,14 @@ export const checkTagNames = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (va
     : `${name} must be a list of at most ${TAG_NAMES_MAX} tags, such as ["v1"].`,
 )
 
+const VERSION_NAMES_MAX = 100
+
+export const checkVersionNames = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (value, name) =>
+  Array.isArray(value) && value.length <= VERSION_NAMES_MAX && value.every(one => typeof one === 'string' && one !== '')
+    ? undefined
+    : `${name} must be a list of at most ${VERSION_NAMES_MAX} versions, or ["all"].`,
+)
+
 /** One rule of `cors-rules`: which origins may call which paths with which methods. Patterns match the whole text. */
 export interface CorsRule {
   readonly 'origin-regex': string
