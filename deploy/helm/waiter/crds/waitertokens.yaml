@@ -141,6 +141,11 @@ spec:
                 data-directory:
                   description: The pod gets a persistent volume in $WAITER_DATA, which outlives the object. It implies single-instance.
                   type: boolean
+                end-old-assets:
+                  description: The versions whose scripts and styles open pages no longer get, or all.
+                  type: array
+                  items:
+                    type: string
                 env:
                   description: Environment variables, as a map of names to strings. PORT also tells Waiter where the image listens.
                   type: object
