@@ -133,7 +133,7 @@ const FLOORS = {
   cluster: ['group|leading|host|data|history', 'releases', 'decide|remote'],
   buildpack: ['choose|production', 'kinds', 'providers'],
   hosting: ['containers', 'host', 'migrations'],
-  drivers: ['marathon|containers', 'process|kubernetes|mesos', 'release-download|images|tasks|migrations'],
+  drivers: ['marathon|containers', 'process|kubernetes|mesos', 'release-download|images|links|tasks|migrations'],
   router: [
     'stop-serving',
     'pipeline',

@@ -54,6 +54,7 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
       'authentication',
       'permitted-user',
       'internal',
+      'links',
       'https-redirect',
       'cors-rules',
       'forward-authorization',

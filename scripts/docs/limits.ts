@@ -47,6 +47,7 @@ import { OLD_SPACE_MB } from '../../packages/server/src/process/control-engine-f
 import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/carried/data/data-problems.ts'
 import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/services/src/images/registry-logins.ts'
 import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/keys/checks/host-entry.ts'
+import { LINKS_MAX } from '../../packages/services/src/keys/checks/links.ts'
 import {
   ENTRIES_MAX,
   ENV_VALUE_BYTES_MAX,
@@ -276,6 +277,7 @@ export const LIMITS: readonly LimitSection[] = [
         "further ones get their rule's fixed response",
         FIXED,
       ],
+      ['`links`', `${LINKS_MAX} variables`, '400', FIXED],
       [
         '`wakes`',
         `${WAKES_MAX} names; ${HELD_TOKENS_MAX} tokens, including those that are woken indirectly`,

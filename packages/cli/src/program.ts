@@ -361,6 +361,7 @@ function addDelete(add: AddCommand): void {
       return await deleteToken(context, token, options)
     })
       .option('--in-use', 'also if services use it')
+      .option('--break-links', 'also if the links of other tokens name it')
       .option('--orphan', 'for administrators: a token that a Kubernetes object has left behind')
       .option('--all-clusters', 'in every cluster that has it')
       .option('-f, --force', 'the same as --in-use; with --original, the same as --all-clusters'),

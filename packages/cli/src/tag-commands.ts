@@ -36,7 +36,9 @@ export function addTagCommands(program: Command, add: AddCommand): readonly Comm
   )
   addToTag('remove <token> <tag>', 'remove a tag; its callers get 404', async (context, token, name, options) =>
     (await load()).removeTag(context, { token, name }, options),
-  ).alias('rm')
+  )
+    .alias('rm')
+    .option('--break-links', 'also if the links of other tokens name it')
   for (const command of tag.commands) withFormats(command)
   withExamples(
     tag,

@@ -97,6 +97,8 @@ export interface RouterOptions {
   readonly webSocketAgeMsMax: number
   /** Returns the password of the user `waiter`, which the router sends to a service's instances. */
   readonly passwordFor: (serviceId: string) => string
+  /** Returns the keys with which the relay of a link may sign its claim. Without them, no link works. */
+  readonly linkKeysFor?: (claim: string) => readonly string[]
   /** Encrypts the secrets of tokens. */
   readonly secretSealer: SecretSealer
   /** The operator's replacements for Waiter's error messages. */

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { dirname, join } from 'node:path'
 import type { InstanceNetwork } from '@waiter/drivers/process'
 import { isLoopback } from './config/loopback.ts'
 import type { Settings } from './config/schema.ts'
@@ -54,4 +55,9 @@ export function planNodePorts({ 'cluster-config': { port, advertise } }: Setting
     peers: router => at(CONTROL_PORTS + 2 * router),
     gossip: router => at(CONTROL_PORTS + 2 * router + 1),
   }
+}
+
+/** Returns the directory in which a host's routers leave their URLs for the relays of links. */
+export function routersDirectoryOf(schedulerDirectory: string): string {
+  return join(dirname(schedulerDirectory), 'routers')
 }

@@ -5,7 +5,16 @@ import { createHmac, createSecretKey, hkdfSync } from 'node:crypto'
  * from the cluster secret, so one service's password reveals nothing about another's.
  */
 export function createPasswordFor(clusterSecret: string): (serviceId: string) => string {
-  const bytes = Buffer.from(hkdfSync('sha256', clusterSecret, 'waiter', 'service-password v1', 32))
+  return createSigner(clusterSecret, 'service-password v1')
+}
+
+/** Derives the key with which a relay proves one claim, and no other. */
+export function createLinkKeyFor(clusterSecret: string): (claim: string) => string {
+  return createSigner(clusterSecret, 'link-key v1')
+}
+
+function createSigner(clusterSecret: string, purpose: string): (text: string) => string {
+  const bytes = Buffer.from(hkdfSync('sha256', clusterSecret, 'waiter', purpose, 32))
   const key = createSecretKey(bytes) // Node looks much longer at other keys
-  return serviceId => createHmac('sha256', key).update(serviceId).digest('hex')
+  return text => createHmac('sha256', key).update(text).digest('hex')
 }

@@ -32,7 +32,13 @@ export {
 export { admitsOthers, explainExposure, hasFindings } from './access/deploy-findings.ts'
 export { patternOfDomains } from './access/domain-pattern.ts'
 export { mayOperate } from './access/editor-access.ts'
-export { createSimpleEntitlements, createUserNames, domainOf, type Entitlements } from './access/entitlements.ts'
+export {
+  createSimpleEntitlements,
+  createUserNames,
+  domainOf,
+  type Entitlements,
+  subjectOfServices,
+} from './access/entitlements.ts'
 export { envOwnersOf, mayInspect } from './access/env-access.ts'
 export {
   type Credential,
@@ -287,6 +293,7 @@ export {
   type TokenListingQuery,
 } from './reads/token-listing.ts'
 export { readToken, renderToken } from './reads/token-render.ts'
+export { type LinkLookup, refuseCallee, refuseCaller } from './request/authorize-link.ts'
 export { authorizePinned, authorizeRequest } from './request/authorize-request.ts'
 export type { Descriptor, DescriptorError } from './request/descriptor.ts'
 export { discoverService, RAW_SERVICE_ID_PREFIX } from './request/discover-service.ts'
@@ -313,6 +320,7 @@ export {
   isKillInForce,
   keepsRunning,
   planAlwaysOnToken,
+  planHeldTag,
   planKeptService,
   type WantedService,
 } from './rollout/always-on.ts'
@@ -354,6 +362,7 @@ export { objectOfToken, referToObject, refuseOtherWriter } from './tokens/object
 export { commitOf, commitVariables, type GitCommit, shortCommitId } from './tokens/token-commit.ts'
 export { tokenEtag, tokenVersion } from './tokens/token-etag.ts'
 export { findTokenKeyProblems, type TokenKeyProblem } from './tokens/token-keys.ts'
+export { listLinks, listWoken, readTarget } from './tokens/token-links.ts'
 export { computeTokenMetadata } from './tokens/token-metadata.ts'
 export {
   checkTokenName,

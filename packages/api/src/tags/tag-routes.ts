@@ -8,6 +8,7 @@ import { StoredQueue } from '../deployments/stored-queue.ts'
 import { tagSetSchema, tagsSchema, warningsSchema } from '../schemas/tags.ts'
 import { withKeys } from '../schemas/token-keys.ts'
 import { tokenFailure } from '../writers/token-service.ts'
+import { BREAK_LINKS, requireUnlinked } from './linked-callers.ts'
 
 const NAME_CHARS_MAX = 64
 const NEWER_SHOWN_MAX = 20
@@ -91,9 +92,14 @@ export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'delete',
       summary: 'Remove a tag',
+      query: { ...common.query, 'break-links': BREAK_LINKS },
       answers: { 200: { description: 'It is removed.', json: warningsSchema } },
     },
-    async ({ call, query }) => call.json(await (await open(call, query.token)).remove(requireTag(query.tag))),
+    async ({ call, query }) => {
+      const [tags, tag] = [await open(call, query.token), requireTag(query.tag)]
+      requireUnlinked(call, parts, query.token ?? '', tag)
+      return call.json(await tags.remove(tag))
+    },
   )
   endpoints.add(
     {

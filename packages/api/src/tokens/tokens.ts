@@ -25,6 +25,7 @@ import { requireUsableRelease } from '../releases/release-access.ts'
 import { warnOfStaleBuild } from '../releases/stale-build.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { withKeys } from '../schemas/token-keys.ts'
+import { BREAK_LINKS, requireUnlinked } from '../tags/linked-callers.ts'
 import { clusterUrlHeader } from '../token-url.ts'
 import { requireKnownKeys } from '../version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
@@ -200,6 +201,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
         token: tokenName,
         'hard-delete': flag('Forget it with its history; needs `if-match`.'),
         orphan: flag('For administrators: delete a token that a Kubernetes object has left behind.'),
+        'break-links': BREAK_LINKS,
       },
       answers: {
         200: {
@@ -217,9 +219,11 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const conditions = conditionsOf(call)
       const token = await requireName(call)
       const { record: before } = await tokenService.read(token)
+      const isHardDelete = call.req.query('hard-delete') === 'true'
+      if (!isHardDelete) requireUnlinked(call, parts, token)
       const decision = await tokenService.delete({
         token,
-        isHardDelete: call.req.query('hard-delete') === 'true',
+        isHardDelete,
         isOrphan: call.req.query('orphan') === 'true',
         ...conditions,
         requester: call.env.requester,

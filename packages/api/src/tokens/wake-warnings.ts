@@ -1,9 +1,9 @@
-import { warnOfWakes } from '@waiter/services'
+import { listWoken, warnOfWakes } from '@waiter/services'
 import type { StatusRow } from '@waiter/status'
 import type { ApiParts } from '../api-context.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 
-/** Says which of the tokens that this one lists in `wakes` will not start. */
+/** Says which of the tokens that this one lists in `wakes` will not start, and which of its links are refused. */
 export function listWakeWarnings(
   { tokens, options }: ApiParts,
   token: string,
@@ -23,7 +23,7 @@ export async function addWakesToRows(
   shared?: SharedReads,
 ): Promise<readonly StatusRow[]> {
   const lists = ({ name, kind }: StatusRow): boolean =>
-    kind === 'token' && parts.tokens.find(name)?.record.wakes !== undefined
+    kind === 'token' && listWoken(parts.tokens.find(name)?.record).length > 0
   if (!rows.some(lists)) return rows
   const overview = await parts.overview()
   // A token that fails has a service, so it gets a row without being named.

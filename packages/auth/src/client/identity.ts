@@ -2,7 +2,7 @@ import { createUserNames } from '@waiter/services'
 import { toHeaderValue } from '../http/header-value.ts'
 
 /** How a user authenticated. */
-export type AuthenticationMethod = 'cookie' | 'single-user' | 'api-key' | 'trusted-header' | 'jwt'
+export type AuthenticationMethod = 'cookie' | 'single-user' | 'api-key' | 'trusted-header' | 'jwt' | 'link'
 
 /** The sender of a request. All requests with the same credential share one object. */
 export interface Identity {

@@ -1,3 +1,4 @@
+import { printable, WaiterError } from '@waiter/base'
 import type { Io } from '../io.ts'
 import { isNo, isYes } from '../yes-or-no.ts'
 
@@ -18,4 +19,24 @@ export async function confirmEach<T>(
     else if (answer !== '' && !isNo(answer)) return undefined
   }
   return confirmed
+}
+
+/**
+ * Deletes a token or a tag. If links name it, a terminal is asked whether to break them.
+ *
+ * @param remove makes the call, with the permission to break links or without
+ */
+export async function unlessLinked<Result>(
+  io: Io,
+  { breakLinks = false }: { readonly breakLinks?: boolean },
+  remove: (breaksLinks: boolean) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await remove(breakLinks)
+  } catch (error) {
+    const callers = error instanceof WaiterError ? error.details['linked-from'] : undefined
+    if (typeof callers !== 'string' || !io.isInteractive) throw error
+    if (!isYes(await io.ask(`The calls of ${printable(callers)} would fail. Break their links? [y/N]`))) throw error
+    return await remove(true)
+  }
 }

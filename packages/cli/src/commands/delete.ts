@@ -5,13 +5,14 @@ import { labelOf } from '../http/problems.ts'
 import { objectOf, textOf } from '../http/waiter-api.ts'
 import { type Copy, choosePrimaries, choosePrimary, findCopies, isInUse, OR_ALL_CLUSTERS } from '../lookup/find.ts'
 import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
-import { confirmEach } from './confirm.ts'
+import { confirmEach, unlessLinked } from './confirm.ts'
 
 export interface DeleteOptions extends FormatOptions, AllClustersOptions {
   /** `--force` is an alias of `--in-use`, or of `--all-clusters` if `--original` is given. */
   readonly force?: boolean
   readonly inUse?: boolean
   readonly orphan?: boolean
+  readonly breakLinks?: boolean
 }
 
 /** `waiter delete TOKEN`: deletes a token, unless one of its services is in use or the token changes concurrently. */
@@ -23,7 +24,9 @@ export async function deleteToken(context: CommandContext, token: string, option
   if (!(options.inUse || (options.force && !isOriginal)))
     await refuseIfInUse(isOriginal ? found : copies, token, options)
   const clusters = await tryEach(io, copies, async ({ api, stored }) => {
-    const notices = await api.deleteToken(token, stored.etag, { isOrphan: options.orphan === true })
+    const notices = await unlessLinked(io, options, breaksLinks =>
+      api.deleteToken(token, stored.etag, { isOrphan: options.orphan === true, breaksLinks }),
+    )
     if (format === 'text') io.out(`Successfully deleted ${token} in ${labelOf(api.cluster)}.`)
     for (const notice of notices) io.err(printable(notice))
     return api.cluster.name

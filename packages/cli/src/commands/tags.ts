@@ -9,6 +9,7 @@ import { nameAddress } from '../output/address.ts'
 import { renderTable } from '../output/table.ts'
 import { ask } from '../status/status-api.ts'
 import { widthOf, wrap } from '../status/text.ts'
+import { unlessLinked } from './confirm.ts'
 
 export interface TagOptions extends FormatOptions {
   readonly open?: boolean
@@ -56,11 +57,17 @@ export async function changeTag(context: CommandContext, named: NamedTag, option
 }
 
 /** `waiter tag remove` */
-export async function removeTag(context: CommandContext, named: NamedTag, options: FormatOptions): Promise<number> {
+export async function removeTag(
+  context: CommandContext,
+  named: NamedTag,
+  options: FormatOptions & { readonly breakLinks?: boolean },
+): Promise<number> {
   const { token, name } = named
   const { api } = await findToken(context, token)
   if ((await findTag(api, named)) === undefined) throw noSuchTag(named)
-  const answer = await ask(api, 'DELETE /token-tags', { token, tag: name })
+  const answer = await unlessLinked(context.io, options, breaks =>
+    ask(api, 'DELETE /token-tags', { token, tag: name, 'break-links': breaks ? 'true' : undefined }),
+  )
   return await report(context, { api, token, done: `removed the tag ${name} of ${token}` }, answer, options)
 }
 

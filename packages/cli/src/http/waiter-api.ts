@@ -151,11 +151,12 @@ export class WaiterApi {
   async deleteToken(
     token: string,
     etag: string,
-    how: { readonly isHard?: boolean; readonly isOrphan?: boolean } = {},
+    how: { readonly isHard?: boolean; readonly isOrphan?: boolean; readonly breaksLinks?: boolean } = {},
   ): Promise<readonly string[]> {
     const hardDelete = how.isHard === true ? 'true' : undefined
     const orphan = how.isOrphan === true ? 'true' : undefined
-    const path = `/token?${query({ token, 'hard-delete': hardDelete, orphan })}`
+    const breakLinks = how.breaksLinks === true ? 'true' : undefined
+    const path = `/token?${query({ token, 'hard-delete': hardDelete, orphan, 'break-links': breakLinks })}`
     const request: ApiRequest = { method: 'DELETE', path, headers: { 'if-match': etag } }
     return warningsOf(this.#json(request, await this.#expect(request)))
   }

@@ -6,6 +6,13 @@ export { guardEngineDisk, type StorageInfo } from './images/engine-disk.ts'
 export { HostImages } from './images/host-images.ts'
 export { type ContainerState, hasExceededMemory, isLive } from './run/container-exit.ts'
 export { findDirectories } from './run/container-host.ts'
+export {
+  type ContainerRelay,
+  type ContainerRelayPlan,
+  openContainerRelay,
+  planContainerRelay,
+  withLinks,
+} from './run/container-relay.ts'
 export { createTaskSpec } from './run/container-spec.ts'
 export { type ContainerFileHooks, type NamedContainer, removeContainer } from './run/container-workload.ts'
 export { type EngineFacts, readEngineFacts } from './run/engine-facts.ts'

@@ -2,6 +2,7 @@ import { chownSync, existsSync, mkdirSync } from 'node:fs'
 import { withReserve } from '@waiter/base/node'
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
 import { isBypassService, type ServiceDefinition } from '@waiter/services'
+import { openRelay } from '../links/host-relay.ts'
 import type { UserIdentity } from './accounts.ts'
 import type { Cgroup } from './cgroup.ts'
 import { endLaunch } from './end-orphans.ts'
@@ -164,13 +165,16 @@ async function startShell(
   const { directory } = allocation
   const tree = { pid: null, startTicks: null, sandbox: directory, cgroup, known: new Set<string>() }
   const { environment: added, workingDirectory = directory, mount, notice } = launch.additions
-  const environment = computeEnvironment(options, definition, allocation, added)
+  const relay = launch.additions.relay && (await openRelay(launch.additions.relay))
+  const environment = computeEnvironment(options, definition, allocation, { ...added, ...relay?.environment })
   const child = await context.shell
     .start({ command: definition.effective.cmd, directory, workingDirectory, mount, notice, environment, ...placing })
     .catch(async cause => {
+      relay?.cancel()
       await endLaunch(context, tree)
       throw cause
     })
+  relay?.serve({ pid: child.pid, uid: placing.identity?.uid ?? process.getuid!() })
   if (launch.isStillWanted()) return child
   await endLaunch(context, { ...tree, pid: child.pid, startTicks: child.startTicks })
   return null

@@ -1,4 +1,6 @@
 /** The parts of the process driver with which `hosting` runs commands as other users, and handles their files. */
+
+export { openRelay, type RelayPlan } from '../links/host-relay.ts'
 export type { UserIdentity } from './accounts.ts'
 export { assertRunnable } from './assert-runnable.ts'
 export { dropRights, UNVEIL } from './become-user.ts'

@@ -1,5 +1,6 @@
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import type { RelayPlan } from '../links/host-relay.ts'
 import type { UserIdentity } from './accounts.ts'
 import type { PrivateMount } from './dotless/private-mount.ts'
 
@@ -29,6 +30,8 @@ export interface StartAdditions {
   readonly workingDirectory?: string
   /** The mount that shows a process its working directory at another path. */
   readonly mount?: PrivateMount
+  /** The links for which each instance or task gets a relay. Their variables override all of the above. */
+  readonly relay?: RelayPlan
   /** A line with which the stderr of a process instance begins. */
   readonly notice?: string
   /** The path of the service's data directory, which a container gets as a mount. */

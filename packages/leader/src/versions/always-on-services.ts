@@ -5,7 +5,9 @@ import {
   isKillInForce,
   keepsRunning,
   planAlwaysOnToken,
+  planHeldTag,
   planKeptService,
+  readTarget,
   tokenEtag,
   type VersionLookup,
   type WantedService,
@@ -53,6 +55,8 @@ export class AlwaysOnServices {
   readonly #held = new Map<string, string>()
   /** The held tokens that keep each service alive, each with its root. */
   readonly #holds = new WeakMap<ManagedService, Map<string, string>>()
+  /** For each token, the addresses of its tags that links hold or have just released, with the service of each. */
+  readonly #heldTags = new Map<string, Map<string, ServiceId | undefined>>()
   readonly #queue: WorkQueue
   /** A user waits for a held token, so it does not queue behind the others. */
   readonly #heldQueue: WorkQueue
@@ -77,7 +81,13 @@ export class AlwaysOnServices {
     this.#isStarted = true
     for (const service of this.#state.services.values()) this.serviceChanged(service)
     const alwaysOn = this.#parts.knowledge.findMentioning('alwaysOn')
-    for (const name of [...this.#held.keys(), ...this.#absent.keys(), ...this.#scheduled.keys(), ...alwaysOn])
+    for (const name of [
+      ...this.#held.keys(),
+      ...this.#heldTags.keys(),
+      ...this.#absent.keys(),
+      ...this.#scheduled.keys(),
+      ...alwaysOn,
+    ])
       this.tokenChanged(name)
   }
 
@@ -89,16 +99,21 @@ export class AlwaysOnServices {
     this.tokenChanged(name)
   }
 
-  /** Sets the root that holds a token through `wakes`, or undefined if none does. */
+  /** Sets the root that holds a token or the address of a tag, or undefined if none does. */
   setHeld(name: string, root: string | undefined): void {
     if (root === this.#held.get(name)) return
     if (root === undefined) this.#held.delete(name)
     else this.#held.set(name, root)
     this.tokenChanged(name)
+    const { callee, tag } = readTarget(name)
+    if (tag === undefined) return
+    const tags = this.#heldTags.get(callee) ?? new Map<string, ServiceId | undefined>()
+    this.#heldTags.set(callee, tags.set(name, tags.get(name)))
+    this.tokenChanged(callee)
   }
 
   tokenChanged(name: string): void {
-    const queue = this.#held.has(name) ? this.#heldQueue : this.#queue
+    const queue = this.#held.has(name) || this.#heldTags.has(name) ? this.#heldQueue : this.#queue
     if (this.#isStarted) queue.mark(name)
   }
 
@@ -166,6 +181,7 @@ export class AlwaysOnServices {
       if (this.#killed.has(service) || !keepsRunning(service.definition.effective)) continue
       this.#need(planKeptService(service.definition, service.references.all(), this.#input).wanted, name)
     }
+    this.#reconcileTags(name)
     const absent = this.#absent.get(name) ?? new Map<ServiceId, ArchivedService>()
     for (const [id, record] of [...absent]) {
       if (!this.#state.services.has(id) && !this.#settle(id, record, name)) continue
@@ -174,6 +190,25 @@ export class AlwaysOnServices {
       if (!this.#state.services.has(id)) this.#parts.deleted.removeLater(id)
     }
     if (absent.size === 0) this.#absent.delete(name)
+  }
+
+  #reconcileTags(name: string): void {
+    const tags = this.#heldTags.get(name) ?? new Map<string, ServiceId | undefined>()
+    for (const [address, before] of tags) {
+      const root = this.#held.get(address)
+      // A token that has the name of an address is held as any other.
+      const isTag = root !== undefined && this.#input.findLive(address) === undefined
+      const wanted = isTag ? planHeldTag(address, this.#input) : undefined
+      const id = wanted?.definition.id
+      this.#need(wanted === undefined ? [] : [wanted], name, root)
+      for (const one of new Set([before, id])) {
+        const service = one === undefined ? undefined : this.#state.services.get(one)
+        if (service !== undefined) this.#hold(service, address, one === id ? root : undefined)
+      }
+      if (root === undefined) tags.delete(address)
+      else tags.set(address, id)
+    }
+    if (tags.size === 0) this.#heldTags.delete(name)
   }
 
   /** Starts a service that does not run, or its successor. @returns false if its record is still needed */

@@ -1,4 +1,11 @@
-import { type Entitlements, findHeldTokens, type HeldTokens, type TokenRecord } from '@waiter/services'
+import {
+  type Entitlements,
+  findHeldTokens,
+  type HeldTokens,
+  listWoken,
+  readTarget,
+  type TokenRecord,
+} from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 
 export interface TokenHoldsParts {
@@ -10,7 +17,7 @@ export interface TokenHoldsParts {
 }
 
 /**
- * Tracks which tokens are held through `wakes`. A token is a root while it has that key, and one of its services is in
+ * Tracks which tokens are held through `wakes` and `links`. A token is a root while it has such a key, and one of its services is in
  * use. Nothing is stored, because a new leader finds the roots among the running services.
  */
 export class TokenHolds {
@@ -47,7 +54,7 @@ export class TokenHolds {
 
   #refresh(root: string): void {
     const { findLive, servicesOf, setHeld, entitlements } = this.#parts
-    const isRoot = [...servicesOf(root)].some(one => this.#rootMakers.has(one)) && findLive(root)?.wakes !== undefined
+    const isRoot = [...servicesOf(root)].some(one => this.#rootMakers.has(one)) && listWoken(findLive(root)).length > 0
     const before = this.#roots.get(root)
     if (!isRoot && before === undefined) return
     const after = isRoot ? findHeldTokens(root, findLive, entitlements) : undefined
@@ -67,5 +74,6 @@ export class TokenHolds {
 }
 
 function namesOf(tokens: HeldTokens | undefined): readonly string[] {
-  return tokens === undefined ? [] : [...tokens.held, ...tokens.skipped.keys()]
+  const names = tokens === undefined ? [] : [...tokens.held, ...tokens.skipped.keys()]
+  return names.flatMap(name => [name, readTarget(name).callee])
 }

@@ -13,10 +13,12 @@ import {
   type Discovery,
   type FixedAnswer,
   isFromBrowser,
+  type LinkClaim,
   redirectToHttps,
   type WaiterHeaders,
 } from '@waiter/services'
 import type { RequestContext } from '../client/request-context.ts'
+import { linkOf } from '../links/link-of.ts'
 import { maintenanceError, requestErrorOf } from '../services/request-errors.ts'
 import type { Requester, Selection } from '../versions/descriptor-cache.ts'
 import type { CorsGate } from './cors-gate.ts'
@@ -25,6 +27,7 @@ import type { FrontEnds } from './front-ends.ts'
 import type { HttpsGate } from './https-gate.ts'
 import type { InternalGate } from './internal-gate.ts'
 import type { Interstitials } from './interstitials.ts'
+import type { LinkGate } from './link-gate.ts'
 import { refuseLoop } from './request-loops.ts'
 
 /** The result of the admission checks for one request. */
@@ -68,6 +71,7 @@ export interface AdmissionOptions {
   readonly cors: CorsGate
   readonly frontEnds: Pick<FrontEnds, 'find'>
   readonly internalGate: Pick<InternalGate, 'isUnpublishedFor'>
+  readonly linkGate: Pick<LinkGate, 'find'>
   /**
    * Checks that the requester has agreed to let the service run under their user account. Returns the descriptor of
    * that service, or the refusal.
@@ -108,6 +112,8 @@ export class AdmissionGates {
     const loop = refuseLoop(request.exchange.head)
     if (loop !== undefined) return refuse(loop)
     const discovery = selection.discovery.value
+    const link = linkOf(request.exchange)
+    if (link !== undefined) return this.#admitLink(request, discovery, link)
     const early = selection.isPlain ? undefined : this.refuseEarly(request.exchange, discovery)
     const error = early ?? this.#options.https?.redirect(request.exchange, discovery)
     if (error !== undefined) return refuse(error)
@@ -116,6 +122,21 @@ export class AdmissionGates {
     return authentication instanceof Promise
       ? authentication.then(this.#onAuthenticated.bind(this, request))
       : this.#onAuthenticated(request, authentication)
+  }
+
+  /** A service is no browser and no user: it gets no redirect, consent page or cookie, and the login of none counts. */
+  #admitLink(request: IncomingRequest, { maintenance }: Discovery, link: LinkClaim): Admission {
+    const { exchange, selection } = request
+    const { identity, requester } = this.#options.linkGate.find(link)
+    if (maintenance !== undefined) return refuse(requestErrorOf(maintenanceError(maintenance).error), identity)
+    const origin = exchange.head.get('origin')
+    const page = origin === undefined ? NO_PAGE : this.#admitPage(request, origin)
+    if ('status' in page) return refuse(page, identity)
+    const resolution = selection.resolveFor(requester, exchange.head)
+    if (!resolution.ok) return refuse(requestErrorOf(resolution.error), identity, page.answerHeaders)
+    const { value: descriptor, fallbackFrom } = resolution
+    const answerHeaders = [...page.answerHeaders, ...resolution.answerHeaders]
+    return { kind: 'admitted', descriptor, fallbackFrom, identity, answerHeaders, requestTarget: undefined }
   }
 
   /** Returns true if this request needs no login. */

@@ -147,6 +147,12 @@ export class RouterGossip {
       .some(({ id, state }) => (state === 'alive' || state === 'suspect') && aboutOf(member, id)?.routerId === routerId)
   }
 
+  /** Lists the URLs of the routers that gossip has not declared dead. */
+  listUrls(): readonly string[] {
+    const present = this.#member?.members().filter(({ state }) => state === 'alive' || state === 'suspect') ?? []
+    return present.flatMap(({ id }) => aboutOf(this.#member, id)?.httpUrl ?? [])
+  }
+
   /** Returns the ejections that other routers report for a service's instances. */
   adviceOn(serviceId: ServiceId): readonly EjectionReport[] {
     return this.advice.against(serviceId)

@@ -25,6 +25,7 @@ import { type Admission, type AdmissionGates, discoveryOf, type IncomingRequest 
 import { type CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
 import type { ForeignPages } from '../gates/foreign-pages.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
+import { linkOf } from '../links/link-of.ts'
 import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
 import { BacklogPacer } from '../request/backlog-pacer.ts'
 import type { ClientAddresses } from '../request/client-address.ts'
@@ -41,7 +42,7 @@ import { AddressedStreams } from '../versions/addressed-streams.ts'
 import type { Selection } from '../versions/descriptor-cache.ts'
 import type { UseRecorder } from '../versions/use-recorder.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
-import { classifyRequest } from './classify.ts'
+import { type Classified, classifyRequest } from './classify.ts'
 import { NoWakeRequests } from './no-wake-requests.ts'
 import { createPlan, type Plan, timeoutsOf } from './request-plan.ts'
 import type { ServiceFinder } from './service-finder.ts'
@@ -60,6 +61,8 @@ import { TurnShares } from './turn-shares.ts'
 import { WaitingRequests } from './waiting-requests.ts'
 
 type Admitted = Extract<Admission, { kind: 'admitted' }>
+
+const LINKED: Classified = { isApi: false, waiterHeaders: undefined }
 
 /** Handles requests to Waiter's own API. */
 export interface ApiServer {
@@ -131,12 +134,7 @@ export class Pipeline {
       start: (parts, to, open) => this.#resend(parts, to, open),
       hold: parts => this.#hold(parts),
       finder: options.finder,
-      admitAgain: parts =>
-        this.#serveByService(
-          parts.exchange,
-          parts,
-          classifyRequest(parts.exchange.head, options.isWaiterHost).waiterHeaders,
-        ),
+      admitAgain: parts => this.#serveByService(parts.exchange, parts, this.#classify(parts.exchange).waiterHeaders),
     })
     const responseLines = (version: string): string =>
       joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))
@@ -180,7 +178,7 @@ export class Pipeline {
 
   handle(exchange: Exchange): void {
     const { head } = exchange
-    const { isApi, waiterHeaders } = classifyRequest(head, this.#options.isWaiterHost)
+    const { isApi, waiterHeaders } = this.#classify(exchange)
     const context = waiterHeaders?.has('debug') ? this.#debugContextOf(exchange) : contextOf(exchange)
     const isShared =
       isApi && isSharedPath(head.path) && !this.#options.isWaiterHost(head.host) && !waiterHeaders?.has('token')
@@ -193,6 +191,11 @@ export class Pipeline {
     if (isShared) this.#serveShared(exchange, context, waiterHeaders)
     else if (isApi) this.#serveApi(exchange, context)
     else this.#serveByService(exchange, context, waiterHeaders)
+  }
+
+  /** Every path of a link leads to its callee, and no header names another service or Waiter's API. */
+  #classify(exchange: Exchange): Classified {
+    return linkOf(exchange) === undefined ? classifyRequest(exchange.head, this.#options.isWaiterHost) : LINKED
   }
 
   #debugContextOf(exchange: Exchange): RequestContext {

@@ -12,6 +12,8 @@ import {
 } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { InternalGate } from '../gates/internal-gate.ts'
+import type { LinkGate } from '../gates/link-gate.ts'
+import { linkOf } from '../links/link-of.ts'
 import type { KnownDescriptions } from '../services/known-descriptions.ts'
 import { maintenanceError } from '../services/request-errors.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
@@ -32,6 +34,7 @@ const NOT_ADMITTED = Selection.refusing({
 export interface ServiceFinderOptions {
   readonly descriptors: Pick<DescriptorCache, 'select'>
   readonly internalGate: Pick<InternalGate, 'admits'>
+  readonly linkGate: Pick<LinkGate, 'find' | 'select'>
   readonly tokens: Pick<TokenReplica, 'completeVersion' | 'find' | 'learn'>
   readonly descriptions: Pick<KnownDescriptions, 'find' | 'learn'>
   readonly store: Pick<KeyValueStore, 'get'>
@@ -55,6 +58,8 @@ export class ServiceFinder {
    * @param pinger see `InternalGate.admits`
    */
   selectKnown(exchange: Exchange, headers: WaiterHeaders | undefined, pinger?: string): Selection {
+    const link = linkOf(exchange)
+    if (link !== undefined) return this.#options.linkGate.select(link, exchange.head, this.#options.descriptors)
     const selection = this.#options.descriptors.select(exchange.head, headers)
     if (!selection.isInternal || !selection.discovery.ok) return selection
     return this.#options.internalGate.admits(exchange, selection.discovery.value, pinger) ? selection : NOT_ADMITTED
@@ -66,7 +71,9 @@ export class ServiceFinder {
     const { head } = exchange
     const selection = this.selectKnown(exchange, headers, pinger)
     if (!selection.namesUnknownToken) return selection
-    const known = selection.discovery.ok ? selection.discovery.value.records[0]?.token : undefined
+    const link = linkOf(exchange)
+    const linked = link && this.#options.linkGate.find(link).names.join(',')
+    const known = linked ?? (selection.discovery.ok ? selection.discovery.value.records[0]?.token : undefined)
     const names = known ?? withBases(headers?.get('token')?.split(',') ?? namesOf(head)).join(',')
     try {
       const isByHost = selection.discovery.ok

@@ -9,6 +9,7 @@ import {
 } from '@waiter/services'
 import { endsWithLoopback, type FrontEnds, HOP_HEADER, isLoopback } from '../gates/front-ends.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
+import { linkOf } from '../links/link-of.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
@@ -92,18 +93,21 @@ export class BackendFields {
   /** Determines the `authorization` to forward. Returns a promise only if a web token must be verified first. */
   authorizationIn(mode: AuthorizationMode, exchange: Exchange): BackendAuthorization | Promise<BackendAuthorization> {
     if (mode === 'waiter' || !exchange.hasWithheldFields) return WITHOUT_CLIENT[mode]
-    const lines = this.#clientLines(exchange.head)
+    const lines = this.#clientLines(exchange)
     return typeof lines === 'string' ? { mode, clientLines: lines } : lines.then(clientLines => ({ mode, clientLines }))
   }
 
-  /** Renders the client's `authorization`, unless it holds a credential that Waiter itself would accept. */
-  #clientLines(head: RequestHead): string | Promise<string> {
+  /** Renders the client's `authorization`, unless it holds a credential that Waiter itself would accept. A link takes none. */
+  #clientLines(exchange: Exchange): string | Promise<string> {
+    const { head } = exchange
+    const isLogin = (value: string): boolean | Promise<boolean> =>
+      linkOf(exchange) === undefined && this.#options.authentication.holdsCredential(value, head.host)
     let lines = ''
     const verdicts: (boolean | Promise<boolean>)[] = []
     head.forEach((name, value) => {
       if (name.toLowerCase() !== AUTHORIZATION) return
       lines += this.#options.renderHeader(name, value)
-      verdicts.push(isServiceCredential(value) || this.#options.authentication.holdsCredential(value, head.host))
+      verdicts.push(isServiceCredential(value) || isLogin(value))
     }, AUTHORIZATION)
     if (verdicts.includes(true) || isForThisHopOnly(head)) return ''
     if (verdicts.every(verdict => verdict === false)) return lines

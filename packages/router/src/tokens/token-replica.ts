@@ -24,6 +24,7 @@ import { findClusterToken } from '@waiter/services/cluster-names'
 import { type KeyValueStore, RecordPool, StoreMirror, type Version, type Versioned } from '@waiter/store/port'
 import { HostNames } from './host-names.ts'
 import { KnownToken } from './known-token.ts'
+import { LinkCallers } from './link-callers.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
 
 /** The tokens that were read last stay parsed, up to this length of their texts. */
@@ -50,6 +51,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   /** The tokens of Kubernetes objects by their short DNS names: `shop.team` for `shop`. */
   readonly #objectNames = new HostNames()
   readonly #claims = new HostClaims()
+  readonly callers: LinkCallers = new LinkCallers()
   readonly #config: Pick<ServicesConfig, 'routerService'>
 
   constructor(store: KeyValueStore, log: Logger, config: Pick<ServicesConfig, 'routerService'> = {}) {
@@ -73,6 +75,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
         if (config.routerService?.tokenNamespace !== undefined)
           this.#objectNames.note(name, objectOfToken(name, after?.record) !== undefined, name.split('.', 1)[0])
         this.#claims.update(name, after?.record)
+        this.callers.update(name, after?.record)
         for (const listener of listeners) listener(name, before, after)
         pool.release(before?.stored)
       },

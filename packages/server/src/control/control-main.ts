@@ -1,4 +1,5 @@
 /** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
+
 import { dirname, join } from 'node:path'
 import { type Logger, WaiterError } from '@waiter/base'
 import { epochClock, openReserve } from '@waiter/base/node'
@@ -55,6 +56,7 @@ import { createCommitStep } from './applications/release-commit.ts'
 import { SecretsReader } from './applications/secrets-reader.ts'
 import { beginSession, type ControlSession } from './control-session.ts'
 import { asClusterNode, askLeader, followMembers, selfOf } from './group-node.ts'
+import { createLinkStep } from './link-step.ts'
 import { noteMembers } from './note-members.ts'
 import { openHistory } from './open-history.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
@@ -147,7 +149,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   ]
   const commitStep = createCommitStep({ store: member.store, peek })
   const releaseSteps = [keepStep.formerStep, runner.startStep, commitStep, labeller]
-  const lastSteps = [secrets.startStep, releaseFiles, new DataChangeStep()]
+  const lastSteps = [secrets.startStep, createLinkStep(message), releaseFiles, new DataChangeStep()]
   const startSteps = [...(containers?.startSteps ?? []), ...releaseSteps, ...dataSteps, ...lastSteps]
   const ownTasks = openHostTasks(message, runner.host, { startSteps, containers }, labeller)
   const instanceSteps = [ownTasks.instanceStep, ...startSteps]

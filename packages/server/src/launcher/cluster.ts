@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { leaveGroup } from '@waiter/cluster/host'
 import { readMachineSize } from '@waiter/drivers/machine'
 import { countWorkers } from '../count-workers.ts'
-import { planNodePorts } from '../host.ts'
+import { planNodePorts, routersDirectoryOf } from '../host.ts'
 import { requireDistinctPorts } from '../listening.ts'
 import type { Bind, ChildContext, ClusterSecrets, HostContext } from '../process/messages.ts'
 import type { Handover } from '../reload/supervisor-link.ts'
@@ -233,6 +233,7 @@ function createRouters(
         seat: workerOffsetAfter(spec.predecessor) + worker,
         requestLogFile: requestLogFileOf(spec, nodeId, role),
         spoolDirectory: spec.data.paths.logs,
+        routersDirectory: routersDirectoryOf(spec.data.paths.scheduler),
         measuredDirectories: { data: spec.data.paths.path, 'request-log': spec.settings['request-log'].directory },
         group: spec.group,
         controls: controls().members,

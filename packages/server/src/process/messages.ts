@@ -87,6 +87,8 @@ export interface RouterStart extends ChildContext {
   readonly requestLogFile: string
   /** The directory for snapshots that are being sent or checked. Its files are unlinked. */
   readonly spoolDirectory: string
+  /** The directory in which the relays of links find the routers. */
+  readonly routersDirectory: string
   /** The directories whose disks the metrics show, by the value of their label. */
   readonly measuredDirectories: Readonly<Record<string, string | undefined>>
   /** The id of the Raft group. */

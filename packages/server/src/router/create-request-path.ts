@@ -28,6 +28,7 @@ import {
   InternalGate,
   Interstitials,
   type KnownDescriptions,
+  LinkGate,
   type OldAssets,
   OwnAnswers,
   Pipeline,
@@ -65,6 +66,7 @@ interface Gates {
   readonly interstitials: Interstitials
   readonly admission: AdmissionGates
   readonly internalGate: InternalGate
+  readonly linkGate: LinkGate
 }
 
 /** The components that the request pipeline and Waiter's own HTTP API share. */
@@ -95,12 +97,12 @@ export function createRequestParts(options: RouterOptions, state: RouterState): 
   const isTrustedPeer = createPeerTest(options.trustedProxies, options.authentication.authenticator)
   const forwarded = new ForwardedFields(isTrustedPeer, log)
   const { onlyPrincipal } = authentication
-  const { internalGate, frontEnds } = gates
+  const { internalGate, linkGate, frontEnds } = gates
   return {
     ...gates,
     descriptors,
     clientAddresses: new ClientAddresses(isTrustedPeer, frontEnds),
-    finder: new ServiceFinder({ descriptors, internalGate, tokens, descriptions, store, log }),
+    finder: new ServiceFinder({ descriptors, internalGate, linkGate, tokens, descriptions, store, log }),
     backendFields: new BackendFields({
       routerId,
       version,
@@ -160,7 +162,9 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
   })
   const interstitials = new Interstitials(table, systemClock)
   const internalGate = new InternalGate({ insidePort, config: services, entitlements, frontEnds })
+  const linkGate = new LinkGate({ tokens, entitlements, config: services, renderHeader })
   const admission = new AdmissionGates({
+    linkGate,
     internalGate,
     authentication,
     clientFacts,
@@ -183,6 +187,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     interstitials,
     admission,
     internalGate,
+    linkGate,
   }
 }
 

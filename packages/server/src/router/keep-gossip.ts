@@ -17,7 +17,12 @@ export interface KeptGossip {
 }
 
 /** Keeps a router in the gossip group. It never throws, because a router can serve without gossip. */
-export async function keepGossip(message: RouterStart, gossip: RouterGossip, log: Logger): Promise<KeptGossip> {
+export async function keepGossip(
+  message: RouterStart,
+  gossip: RouterGossip,
+  log: Logger,
+  onChange = (): void => undefined,
+): Promise<KeptGossip> {
   let node: GossipNode | undefined
   let timer: NodeJS.Timeout | undefined
   let isStopped = false
@@ -34,7 +39,10 @@ export async function keepGossip(message: RouterStart, gossip: RouterGossip, log
       const started = await GossipNode.start({
         ...nodeOptionsOf(message),
         log,
-        onRow: id => gossip.onRow(id),
+        onRow: id => {
+          gossip.onRow(id)
+          onChange()
+        },
         onMember: change => gossip.onMember(change),
         onFailed: retry,
       })

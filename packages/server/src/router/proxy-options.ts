@@ -1,7 +1,13 @@
 import { OWN_COOKIES, type RequestAuthentication, withoutOwnCookies } from '@waiter/auth'
 import { systemClock } from '@waiter/base/node'
 import type { ProxyServerOptions } from '@waiter/proxy'
-import { FORWARDED_FIELDS, type OwnAnswers, type Pipeline, type RouterOptions } from '@waiter/router'
+import {
+  createLinkGreeting,
+  FORWARDED_FIELDS,
+  type OwnAnswers,
+  type Pipeline,
+  type RouterOptions,
+} from '@waiter/router'
 import { createStreamLimitWarning } from './stream-limit-warning.ts'
 
 /**
@@ -42,6 +48,7 @@ export function proxyOptionsOf(
       dropResponseCookiePrefixes: OWN_COOKIES,
     },
     upstreamTls: options.upstreamTls ?? {},
+    greet: createLinkGreeting({ keysFor: options.linkKeysFor ?? (() => []), insidePort: () => options.insidePort?.() }),
     onExchange: exchange => pipeline.handle(exchange),
     renderError: (status, message, head) => ownAnswers.renderRefusal(status, message, head),
     onRefusal: refusal => options.accessLog?.refused(refusal),

@@ -47,7 +47,7 @@ import { openNodeAuth } from '../node-security.ts'
 import type { RouterStart } from '../process/messages.ts'
 import { type ParentLink, runChild } from '../process/run-child.ts'
 import { openSecretSealer } from '../secret-sealer.ts'
-import { createPasswordFor } from '../service-password.ts'
+import { createLinkKeyFor, createPasswordFor } from '../service-password.ts'
 import { createDiskProbe } from '../telemetry/disk-probe.ts'
 import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'
 import { withAcmeChallenges } from '../tls/acme-challenges.ts'
@@ -57,6 +57,7 @@ import { VERSION } from '../version.ts'
 import { createOthersTest } from './ask-other-routers.ts'
 import { watchFullDisks } from './full-disks.ts'
 import { keepGossip } from './keep-gossip.ts'
+import { keepRouterList } from './router-list.ts'
 import { type Router, startRouter } from './start-router.ts'
 import { askRequestRates, warmUpIfBusy } from './warm-up-if-busy.ts'
 import { watchHostClocks } from './watch-host-clocks.ts'
@@ -119,6 +120,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     connectTimeoutMs: settings['instance-request-properties']['connection-timeout-ms'],
     clientIdleTimeoutMs: settings['instance-request-properties']['client-connection-idle-timeout-ms'],
     passwordFor: createPasswordFor(clusterSecrets[0]),
+    linkKeysFor: claim => clusterSecrets.map(secret => createLinkKeyFor(secret)(claim)),
     accessLog: createAccessLog(message, log),
     tracer: await openTracer(message, routerId, log),
     messages: settings.messages,
@@ -161,7 +163,16 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   securePort = tls && (await listenSecurely(router, bind, tls))
   const { httpUrl, httpsUrl, publicUrl } = urlsOf(message, { port, securePort, publicPort })
   const peers = await listenForPeers(router, message, auth)
-  const gossip = router.gossip && (await keepGossip(message, router.gossip, log))
+  const listUrls = () => router.gossip?.listUrls() ?? []
+  const onRouters = keepRouterList({
+    directory: message.routersDirectory,
+    nodeId,
+    advertise: message.host.advertise,
+    ownUrl: httpUrl,
+    listUrls,
+    log,
+  })
+  const gossip = router.gossip && (await keepGossip(message, router.gossip, log, onRouters))
   router.gossip?.introduce({ routerId, nodeId, version: VERSION, httpUrl, peerAddress: peers.address })
   contact = new ClusterContact({
     listWitnesses: () =>

@@ -1,6 +1,8 @@
-// Anybody can write a token and give it away, so being its owner does not mean having agreed to its `wakes` (rule Z12).
+// Anybody can write a token and give it away, so being its owner does not mean having agreed to its `wakes` and
+// `links` (rule Z12).
 
 import { type PreviousToken, type TokenRecord, writesOf } from '../model/token.ts'
+import { listWoken } from '../tokens/token-links.ts'
 import type { Entitlements } from './entitlements.ts'
 
 /**
@@ -8,7 +10,7 @@ import type { Entitlements } from './entitlements.ts'
  * change the list, so a change of owner is the only way in which a stranger can supply one.
  */
 export function isWakesConfirmed(record: PreviousToken, entitlements: Entitlements): boolean {
-  if ((record.wakes ?? []).length === 0) return true
+  if (listWoken(record).length === 0) return true
   const writes = writesOf(record)
   for (const [index, { owner, 'last-update-user': user, 'wakes-confirmed': mark }] of writes.entries()) {
     if (mark !== undefined) return mark
@@ -23,6 +25,6 @@ export function isWakesConfirmed(record: PreviousToken, entitlements: Entitlemen
 
 /** Stores the verdict in a new write, because the history is short, and an editor could push the evidence out of it. */
 export function markWakes(record: TokenRecord, isConfirmed: boolean, entitlements: Entitlements): TokenRecord {
-  const isClear = (record.wakes ?? []).length === 0 || (isConfirmed && isWakesConfirmed(record, entitlements))
+  const isClear = listWoken(record).length === 0 || (isConfirmed && isWakesConfirmed(record, entitlements))
   return isClear ? record : { ...record, 'wakes-confirmed': isConfirmed }
 }

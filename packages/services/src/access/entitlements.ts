@@ -22,6 +22,14 @@ export interface Entitlements {
  */
 const EVERY_USER = '*'
 
+/** No login has a principal with this character. */
+const SERVICE_MARK = '\0'
+
+/** Returns the subject as whom the services of an owner call others. It manages nothing, and is no administrator. */
+export function subjectOfServices(owner: string): string {
+  return SERVICE_MARK + owner
+}
+
 /** Returns what follows the first `@` or `/` of a principal, in lower case, or undefined if it has no such part. */
 export function domainOf(principal: string): string | undefined {
   const at = principal.search(/[@/]/)
@@ -55,17 +63,19 @@ export function createSimpleEntitlements(
   domain?: string,
   { administratorsActForOthers = false }: { readonly administratorsActForOthers?: boolean } = {},
 ): Entitlements {
-  const nameOf = createUserNames(domain)
-  const identify = domain === undefined ? withDomainInLowerCase : nameOf
+  const nameOfLogin = createUserNames(domain)
+  const isService = (subject: string): boolean => subject.startsWith(SERVICE_MARK)
+  const nameOf = (subject: string): string => (isService(subject) ? subject.slice(1) : nameOfLogin(subject))
+  const identify = domain === undefined ? withDomainInLowerCase : nameOfLogin
   const known = new Set(administrators.map(identify))
-  const isAdministrator = (subject: string): boolean => known.has(identify(subject))
+  const isAdministrator = (subject: string): boolean => !isService(subject) && known.has(identify(subject))
   return {
     nameOf,
     mayRunAs: (subject, user) => nameOf(subject) === user || isAdministrator(subject),
     mayChooseUser: (subject, user) =>
       nameOf(subject) === user ||
       (administratorsActForOthers && isAdministrator(subject) && namespaceOfUser(user) === undefined),
-    mayManageToken: (subject, owner) => nameOf(subject) === owner || isAdministrator(subject),
+    mayManageToken: (subject, owner) => (!isService(subject) && nameOf(subject) === owner) || isAdministrator(subject),
     mayAdminister: isAdministrator,
   }
 }

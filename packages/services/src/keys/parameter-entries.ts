@@ -11,6 +11,7 @@ import {
 import { checkAffinity } from './checks/affinity.ts'
 import { checkAutomaticKeys } from './checks/automatic-keys.ts'
 import { checkKeep } from './checks/kept-paths.ts'
+import { checkLinks } from './checks/links.ts'
 import { checkAllowedParams, checkEnv, checkMetadata } from './checks/map-checks.ts'
 import {
   checkCommandType,
@@ -237,6 +238,15 @@ export const PARAMETER_ENTRIES = {
   },
   ...KPA_ENTRIES,
   ...LIVENESS_CHECK_ENTRIES,
+  links: {
+    since: '0.7.0',
+    isTokenOnly: true,
+    isOwnerOnly: true,
+    makesPrivate: true,
+    check: checkLinks,
+    about: 'Variables that get the URL of [another service](links.md), such as `{API_URL: shop-api}`.',
+    aboutInObjects: 'Variables that get the URL of another object of this namespace, such as {API_URL: shop-api}.',
+  },
   'load-balancing': {
     since: '0.1.0',
     ...TEXT,

@@ -10,7 +10,7 @@ import { pickParameters } from '../request/discover-service.ts'
 import { namespaceUser, OBJECT_NAME, type ObjectName, objectTokenName } from '../tokens/object-names.ts'
 import { objectOfToken } from '../tokens/object-token.ts'
 import { checkTokenName } from '../tokens/token-name.ts'
-import { canonicalJson, type JsonObject } from '../values/json.ts'
+import { canonicalJson, isJsonObject, type JsonObject } from '../values/json.ts'
 import { refuseMigration } from '../versions/migration-under-tags.ts'
 import type { PresentToken } from '../versions/refuse-version.ts'
 import { editableOf, resolveVersion } from '../versions/token-versions.ts'
@@ -169,6 +169,7 @@ function readSpec(
 function completeSpec(spec: JsonObject, object: ObjectName, { platform, config }: ObjectContext): JsonObject {
   const user = namespaceUser(object.namespace)
   const defaults = mergeDefaults({}, config)
+  const toToken = (name: unknown): unknown => (typeof name === 'string' ? objectTokenName({ ...object, name }) : name)
   return {
     name: object.name,
     version: deriveVersion(spec),
@@ -179,8 +180,9 @@ function completeSpec(spec: JsonObject, object: ObjectName, { platform, config }
     // A declared minimum must hold without a first request.
     ...(Number(spec['min-instances']) >= 1 && { 'always-on': true }),
     ...spec,
-    ...(Array.isArray(spec.wakes) && {
-      wakes: spec.wakes.map(name => (typeof name === 'string' ? objectTokenName({ ...object, name }) : name)),
+    ...(Array.isArray(spec.wakes) && { wakes: spec.wakes.map(toToken) }),
+    ...(isJsonObject(spec.links) && {
+      links: Object.fromEntries(Object.entries(spec.links).map(([variable, name]) => [variable, toToken(name)])),
     }),
     owner: user,
     'run-as-user': user,

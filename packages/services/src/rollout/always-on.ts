@@ -3,8 +3,10 @@ import type { ServicesConfig } from '../config.ts'
 import type { EffectiveDescription, ServiceDefinition } from '../model/description.ts'
 import type { SourceToken } from '../model/token.ts'
 import type { Descriptor } from '../request/descriptor.ts'
+import { resolveDescriptor } from '../request/resolve-descriptor.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeStaleness, type ServiceReference } from '../versions/references.ts'
+import { refuseAddress } from '../versions/refuse-version.ts'
 import { splitsTraffic } from '../versions/rollout-record.ts'
 import { findWithdrawal } from '../versions/withdrawal.ts'
 import {
@@ -44,6 +46,23 @@ export function planAlwaysOnToken(
     wanted: token.maintenance === undefined ? resolveServing(new Map([[name, token]]), variant, input) : [],
     kept: writes.flatMap(write => resolveVariant(new Map([[name, write]]), variant, input)?.serviceId ?? []),
   }
+}
+
+/** Returns the service that answers at the address of a tag which a link holds, if that version may run. */
+export function planHeldTag(
+  address: string,
+  { findLive, findRollout, findOverrides, config }: VersionLookup,
+): WantedService | undefined {
+  const { oneUser } = config
+  const request = { headers: new Map([['token', address]]), host: undefined, requester: oneUser }
+  const resolved = resolveDescriptor({
+    ...request,
+    findToken: findLive,
+    isOneUser: oneUser !== undefined,
+    findOverrides,
+    config,
+  })
+  return resolved.ok && refuseAddress(resolved.value, findRollout, config) === undefined ? resolved.value : undefined
 }
 
 /**

@@ -5,7 +5,8 @@ import { STORE_PREFIXES } from '../store-keys.ts'
 /** Control nodes send summaries to the routers of other releases. Raise this if their meaning changes. */
 const FORMAT = 1
 /** A process must act on a token with one of these in its history, even if the token gets no request. */
-const NEEDS_ATTENTION = /"(?:always-on":true|schedule":\[\{|deleted":true|kubernetes-object":|expires-after-hours":)/
+const NEEDS_ATTENTION =
+  /"(?:always-on":true|schedule":\[\{|deleted":true|kubernetes-object":|links":\{|expires-after-hours":)/
 
 /** The facts that a starting process needs about a live token which does nothing until it gets a request. */
 export interface TokenSummary {

@@ -10,6 +10,7 @@ import type { Workload } from '../../process/workload.ts'
 import { hasStatus, unlessGone } from '../api/engine-error.ts'
 import type { HostEngine } from '../host-engine.ts'
 import { ContainerAddresses } from './container-addresses.ts'
+import { planContainerRelay } from './container-relay.ts'
 import { createContainerSpec, type HostDirectory, OWNER_LABEL } from './container-spec.ts'
 import {
   type ContainerFileHooks,
@@ -163,6 +164,18 @@ class ContainerHost implements ContainerRuntime {
     const source = { isPublished: network.kind === 'published', network: network.name }
     const input = { definition, image, environment, directories, network, facts, pidsMax: settings.pidsMax }
     let name = ''
+    const release = (): void => {
+      const [port = 0, ...extraPorts] = ports
+      this.#workloads.delete(name)
+      this.#addresses.release(source, { host, port, extraPorts }, null)
+    }
+    const { relay: links } = start.additions
+    const relay =
+      links &&
+      (await planContainerRelay(links, engine.client, facts, network.name).catch((error: unknown) => {
+        release()
+        throw error
+      }))
     return {
       host,
       ports,
@@ -174,13 +187,11 @@ class ContainerHost implements ContainerRuntime {
           definition,
           sandbox,
           hasServed: false,
-          launch: { spec, done },
+          launch: { spec, relay, done },
         })
       },
       cancel: () => {
-        const [port = 0, ...extraPorts] = ports
-        this.#workloads.delete(name)
-        this.#addresses.release(source, { host, port, extraPorts }, null)
+        release()
         done()
       },
     }

@@ -14,6 +14,7 @@ import type { EngineCall, EngineClient } from '../api/engine-client.ts'
 import { EngineError, hasStatus, unlessGone } from '../api/engine-error.ts'
 import { type ContainerState, explainContainerExit, isLive, KILLED_CODE, withoutCode } from './container-exit.ts'
 import { copyOutput } from './container-output.ts'
+import { type ContainerRelay, type ContainerRelayPlan, openContainerRelay, withLinks } from './container-relay.ts'
 import { computeCpuShares } from './container-spec.ts'
 import { type ContainerStats, ContainerUsage, cpuMsOf } from './container-usage.ts'
 import { readContainerListeners } from './kernel-facts.ts'
@@ -57,7 +58,7 @@ export interface ContainerSetup {
   /** Whether an earlier Waiter has seen the container serve. */
   readonly hasServed: boolean
   /** The container to create, and a function to call when the engine has answered. Absent if it is adopted. */
-  readonly launch?: { readonly spec: object; done(): void }
+  readonly launch?: { readonly spec: object; readonly relay?: ContainerRelayPlan | undefined; done(): void }
 }
 
 interface Inspection {
@@ -112,7 +113,7 @@ export class ContainerWorkload implements Workload {
   watch(observer: WorkloadObserver): void {
     this.#observer = observer
     const { launch } = this.#setup
-    if (launch !== undefined) this.#launched = this.#launch(launch.spec).finally(launch.done)
+    if (launch !== undefined) this.#launched = this.#launchWithLinks(launch.spec, launch.relay).finally(launch.done)
     else if (this.#hasRun) this.#beginChecks(true)
   }
 
@@ -230,6 +231,18 @@ export class ContainerWorkload implements Workload {
   detach(): void {
     this.#detached.abort()
     this.#setup.launch?.done()
+  }
+
+  async #launchWithLinks(spec: object, plan: ContainerRelayPlan | undefined): Promise<void> {
+    let relay: ContainerRelay | undefined
+    try {
+      relay = plan && (await openContainerRelay(this.#shared.client, plan))
+    } catch (error) {
+      this.#isEnding = true
+      return this.#report(withoutCode('failed', `The relay of its links did not start: ${(error as Error).message}`))
+    }
+    await this.#launch(withLinks(spec, relay))
+    await relay?.serve(this.#setup.container.name)
   }
 
   /** Makes the only two calls that a start waits for. */

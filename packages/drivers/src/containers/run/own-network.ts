@@ -51,11 +51,20 @@ export async function provideNetwork(
     await create({}, {})
     network = await read()
   }
-  const subnet = network?.IPAM?.Config?.find(({ Subnet = '' }) => IPV4_SUBNET.test(Subnet))?.Subnet
+  const subnet = subnetOf(network)
   if (addresses === 'automatic' || subnet === undefined || network?.Labels?.[FIXED_LABEL] !== undefined) return subnet
   await client.json({ method: 'DELETE', path, signal })
   await create({ [FIXED_LABEL]: 'true' }, { IPAM: { Config: [{ Subnet: subnet }] } })
   return subnet
+}
+
+/** Returns the IPv4 subnet of a network, if it has one. */
+export async function readSubnet(client: EngineClient, name: string): Promise<string | undefined> {
+  return subnetOf(await client.json<NetworkAnswer>({ method: 'GET', path: `/networks/${name}` }))
+}
+
+function subnetOf(network: NetworkAnswer | undefined): string | undefined {
+  return network?.IPAM?.Config?.find(({ Subnet = '' }) => IPV4_SUBNET.test(Subnet))?.Subnet
 }
 
 /** Removes the networks of this Waiter. The engine refuses that for each one that a container uses. */

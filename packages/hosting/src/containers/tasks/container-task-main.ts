@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import { TASK_ENDS, TASK_MS_MAX } from '@waiter/applications'
 import { systemClock } from '@waiter/base/node'
 import {
+  type ContainerRelay,
   type ContainerState,
   type EngineCall,
   EngineClient,
@@ -11,7 +12,9 @@ import {
   hasStatus,
   isLive,
   KernelKills,
+  openContainerRelay,
   splitPieces,
+  withLinks,
 } from '@waiter/drivers/container-parts'
 import type { TaskKeeping } from '@waiter/drivers/tasks'
 import { waitAtMost } from '@waiter/schedulers/driver'
@@ -37,15 +40,19 @@ async function runContainer(launch: ContainerLaunch, keeper: TaskKeeping): Promi
     void tell({ method: 'POST', path: `${path}/resize`, query: { h, w } })
   const remove = (): Promise<void> => tell({ method: 'DELETE', path, query: { force: true, v: true } })
   let streams: Duplex
+  let relay: ContainerRelay | undefined
   try {
-    await client.json({ method: 'POST', path: '/containers/create', query: { name: launch.name }, body: launch.spec })
+    relay = launch.relay && (await openContainerRelay(client, launch.relay))
+    const body = withLinks(launch.spec, relay)
+    await client.json({ method: 'POST', path: '/containers/create', query: { name: launch.name }, body })
     streams = await client.attach(launch.name)
   } catch (cause) {
     await remove()
+    await relay?.serve(launch.name)
     return TASK_ENDS.notStarted((cause as Error).message)
   }
   const drained = copyOutput(streams, launch, keeper)
-  const refusal = await start(client, path)
+  const refusal = await start(client, path).finally(() => relay?.serve(launch.name))
   if (refusal === undefined) {
     if (launch.terminal !== undefined) resize(launch.terminal)
     keeper.attach({ stdin: streams, signal, resize })

@@ -1,9 +1,10 @@
 import { fileURLToPath } from 'node:url'
-import type { HostEngine } from '@waiter/drivers/container-parts'
+import type { ContainerRelayPlan, HostEngine } from '@waiter/drivers/container-parts'
 import {
   createTaskSpec,
   type EngineFacts,
   findDirectories,
+  planContainerRelay,
   readEngineFacts,
   removeContainer,
   unlessGone,
@@ -20,6 +21,7 @@ export interface ContainerLaunch {
   readonly name: string
   /** The body of `POST /containers/create`. */
   readonly spec: object
+  readonly relay: ContainerRelayPlan | undefined
   readonly memMb: number
   readonly terminal: TerminalSize | undefined
 }
@@ -66,6 +68,7 @@ export class ContainerTasks implements TaskDriver {
       isPodman: (await client.version()).kind === 'podman',
       name: this.#nameOf(id),
       spec,
+      relay: additions.relay && (await planContainerRelay(additions.relay, client, facts, network)),
       memMb: definition.effective.mem,
       terminal: user?.terminal,
     }

@@ -5,7 +5,7 @@ import { constants, setPriority } from 'node:os'
 import { TASK_ENDS } from '@waiter/applications'
 import { silentLogger } from '@waiter/base'
 import type { UserIdentity } from '@waiter/drivers/process-parts'
-import { Cgroup, removeProvided, removeTree } from '@waiter/drivers/process-parts'
+import { Cgroup, openRelay, removeProvided, removeTree } from '@waiter/drivers/process-parts'
 import type { TaskKeeping } from '@waiter/drivers/tasks'
 import type { TaskEnd, TerminalSize } from '@waiter/services'
 import { OutputPipe } from './output-pipe.ts'
@@ -27,8 +27,10 @@ async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<T
     pipes.push(new OutputPipe('stdout', launch, keeper))
     if (!launch.joinsOutputs) pipes.push(new OutputPipe('stderr', launch, keeper))
     const cgroup = launch.cgroup === null ? null : Cgroup.find(launch.cgroup)
+    const relay = launch.relay && (await openRelay(launch.relay))
     const outcome = await runToEnd({
       ...launch,
+      environment: { ...launch.environment, ...relay?.environment },
       command: terminal === undefined ? launch.command : wrapInTerminal(launch, terminal),
       cgroup,
       outputs: [pipes[0]!.writer, pipes[1]?.writer ?? 'ignore'],
@@ -36,11 +38,12 @@ async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<T
       graceMs: keeper.graceMs,
       onSpawn: ({ pid, stdin, outputs }) => {
         isSpawned = true
+        relay?.serve({ pid, uid: identity?.uid ?? process.getuid!() })
         for (const [index, pipe] of pipes.entries()) pipe.read(outputs[index] ?? null)
         if (launch.hasLowPriority) lowerPriority(pid)
         keeper.attach({ stdin, signal: name => signalGroup(pid, name), resize: size => resize(pid, identity, size) })
       },
-    })
+    }).finally(relay?.cancel)
     if (outcome.kind === 'aborted') return undefined
     if (outcome.kind === 'memory-limit') return TASK_ENDS.memoryLimit(launch.memMb)
     if (outcome.signal === null) return TASK_ENDS.exited(outcome.code!)

@@ -1,7 +1,7 @@
 import { chownSync, mkdirSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { PrivateMount, UserIdentity } from '@waiter/drivers/process-parts'
+import type { PrivateMount, RelayPlan, UserIdentity } from '@waiter/drivers/process-parts'
 import {
   Cgroup,
   type Cgroups,
@@ -23,6 +23,7 @@ export interface ProcessCommand {
   /** By default, the command runs in its HOME. */
   readonly directory: string | undefined
   readonly mount?: PrivateMount | undefined
+  readonly relay?: RelayPlan | undefined
   /** Whether the HOME stays after the task, so that the host can set its files aside. */
   readonly leavesHome?: boolean | undefined
   /** Whether no one else works in the directory, so that a daemon in it belongs to this command. */
@@ -84,6 +85,7 @@ export class ProcessTasks implements TaskDriver {
         leavesHome: this.#labeller?.labelTask(join(this.#open().homes, id), order.definition),
         directory: additions.workingDirectory,
         mount: additions.mount,
+        relay: additions.relay,
         environment: { HOST: '127.0.0.1', ...environment },
         user: order.definition.effective['run-as-user'],
         identity,

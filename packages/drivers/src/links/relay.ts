@@ -1,0 +1,89 @@
+/** Joins the connections of a link's URL to routers. It reads none of their bytes, so every protocol of routers works. */
+import { createHmac } from 'node:crypto'
+import { connect, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+/** How long a connection waits for any router, which covers the restart of a cluster's only one. */
+const WAIT_MS_MAX = 15_000
+/** A router has this long to greet in the first round. Each round allows more, in case all routers are busy. */
+const GREETING_MS = 1_000
+const PAUSE_MS = 100
+/** A router that has not answered is tried last for this long. */
+const DOUBT_MS = 10_000
+const KEEP_ALIVE_MS = 10_000
+
+/** A link as routers have it proved. Never log the key. */
+export interface SignedLink {
+  readonly variable: string
+  readonly claim: string
+  readonly key: string
+}
+
+/** The URLs of the routers to try, the best first. */
+export type ListRouters = () => readonly string[]
+
+const doubtedUntilMs = new Map<string, number>()
+
+export async function relay(client: Socket, link: SignedLink, listRouters: ListRouters): Promise<void> {
+  const router = await findRouter(client, link, listRouters)
+  if (router === undefined) return refuse(client, '503 Service Unavailable', 'No router of Waiter takes this link.')
+  for (const [from, to] of [
+    [client, router],
+    [router, client],
+  ] as const) {
+    from.pipe(to)
+    // A clean end could make a truncated answer look complete.
+    from.once('close', hasFailed => (hasFailed && !to.writableEnded ? to.resetAndDestroy() : to.destroySoon()))
+  }
+  if (client.destroyed) router.destroy()
+}
+
+export function refuse(client: Socket, status: string, reason: string): void {
+  const head = `HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: ${reason.length + 1}\r\n\r\n`
+  client.resume().end(`${head}${reason}\n`)
+  setTimeout(() => client.destroy(), GREETING_MS).unref()
+}
+
+async function findRouter(client: Socket, link: SignedLink, listRouters: ListRouters): Promise<Socket | undefined> {
+  const untilMs = performance.now() + WAIT_MS_MAX
+  const isDoubted = (url: string): number => Number((doubtedUntilMs.get(url) ?? 0) > performance.now())
+  for (let allowedMs = GREETING_MS; ; allowedMs += GREETING_MS / 2) {
+    for (const url of listRouters().toSorted((a, b) => isDoubted(a) - isDoubted(b))) {
+      const router = await greet(url, link, Math.min(allowedMs, untilMs - performance.now()))
+      if (router !== undefined) return router
+      doubtedUntilMs.set(url, performance.now() + DOUBT_MS)
+    }
+    if (client.destroyed || performance.now() >= untilMs) return undefined
+    await sleep(PAUSE_MS)
+  }
+}
+
+/** None of the client's bytes are sent before a router has answered, so trying the next one repeats no request. */
+function greet(url: string, { claim, key }: SignedLink, allowedMs: number): Promise<Socket | undefined> {
+  const { promise, resolve } = Promise.withResolvers<Socket | undefined>()
+  const { hostname, port } = new URL(url)
+  const router = connect({
+    host: hostname.replace(/^\[|]$/g, ''),
+    port: Number(port || 80),
+    allowHalfOpen: true,
+    noDelay: true,
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_MS,
+  })
+  const giveUp = (): void => {
+    clearTimeout(timer)
+    router.destroy()
+    resolve(undefined)
+  }
+  const timer = setTimeout(giveUp, Math.max(1, allowedMs))
+  router.on('error', giveUp).once('end', giveUp).write('\0waiter-link\n')
+  router.once('data', (line: Buffer) => {
+    // A router of an earlier release answers with an HTTP error.
+    if (line[0] !== 0 || line.indexOf('\n') !== line.length - 1) return giveUp()
+    clearTimeout(timer)
+    const signature = createHmac('sha256', key).update(line.subarray(1, -1)).digest('hex')
+    router.off('end', giveUp).pause().write(`\0${claim} ${signature}\n`)
+    resolve(router)
+  })
+  return promise
+}
