@@ -38,7 +38,7 @@ const fileUrls: Plugin = {
 const embeddedTexts: Plugin = {
   name: 'embedded-texts',
   load: {
-    filter: { id: /\/(?:keeper|page|server)-texts\.ts$/ },
+    filter: { id: /\/(?:keeper|page|relay|server)-texts\.ts$/ },
     handler: async id =>
       Object.entries(await import(id))
         .map(([name, value]) => `export const ${name} = ${JSON.stringify(value)}`)

@@ -97,6 +97,7 @@ t.test('the callee learns the calling service, and no header changes who calls w
   const seen = { name: 'internal', url: '/token', caller: 'front', authorization: 'Bearer visitor' }
   t.equal(await get('alice', 'front', `/call/L1/token?${forged}`), `200 ${JSON.stringify(seen)}`)
   t.match(JSON.parse(await get('alice', 'front', '/socket/L0')), { name: 'private', caller: 'front' })
+  t.match(JSON.parse(await get('alice', 'front', '/h2/L0')), { name: 'private', caller: 'front' })
   const direct = await waiter.request({ headers: { host: 'public', 'x-waiter-caller': 'front' } })
   t.equal(JSON.parse(direct.text).caller, undefined)
 })

@@ -3,7 +3,8 @@ import { type Description, describeService } from './services.ts'
 /**
  * A Node program without dependencies. `/call/VARIABLE/PATH` fetches that path through a link, with the headers in the
  * query, and answers with the status and the body. `/socket/VARIABLE` reads a WebSocket's message, and `/url/VARIABLE`
- * shows a link's URL. Other paths describe their request.
+ * shows a link's URL. `/h2/VARIABLE` calls over HTTP/2, which a service with `backend-proto: h2c` serves. Other paths
+ * describe their request.
  */
 const LINK_APP = `
 const { env } = process
@@ -17,11 +18,16 @@ async function answer(request) {
   if (verb === "socket") return new Promise((resolve, reject) => {
     Object.assign(new WebSocket(env[variable] + "/ws"), { onmessage: ({ data }) => resolve(data), onerror: reject })
   })
+  if (verb === "h2") {
+    const session = require("node:http2").connect(env[variable]).on("error", () => {})
+    return require("node:stream/consumers").text(session.request()).finally(() => session.close())
+  }
   if (verb !== "call") return describe(request)
   const called = await fetch(env[variable] + "/" + rest.join("/"), { headers: [...searchParams] })
   return called.status + " " + (await called.text())
 }
-require("node:http")
+process.on("SIGTERM", () => process.exit())
+require("node:" + env.MODULE)
   .createServer(async (request, response) => response.end(await answer(request).catch(error => "failed " + (error.cause ?? error))))
   .on("upgrade", (request, socket) => {
     const key = request.headers["sec-websocket-key"] + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
@@ -36,7 +42,7 @@ require("node:http")
 /** Runs `LINK_APP`. @param node the program on the service's platform */
 export function linkService(name: string, changes: Description = {}, node: string = process.execPath): Description {
   return describeService(`exec ${node} -e "$SOURCE"`, {
-    env: { NAME: name, SOURCE: LINK_APP },
+    env: { NAME: name, SOURCE: LINK_APP, MODULE: changes['backend-proto'] === 'h2c' ? 'http2' : 'http' },
     'concurrency-level': 10,
     ...changes,
   })

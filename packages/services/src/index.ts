@@ -280,6 +280,7 @@ export {
   explainNoDownload,
   explainRefusedKey,
   HOW_TO_RUN_IMAGES,
+  NEEDS_ROUTER_SERVICE,
 } from './platforms/check-platform.ts'
 export { findPlatform, findRemotePlace, kindOf } from './platforms/find-platform.ts'
 export { explainNoSecrets, findSecretsProblems } from './platforms/secrets-problems.ts'

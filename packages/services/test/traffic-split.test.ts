@@ -1,11 +1,4 @@
-import {
-  bucketOf,
-  bucketOfCount,
-  isForNewest,
-  readSplitCookie,
-  SPLIT_COOKIE_PREFIX,
-  splitCookieName,
-} from '@waiter/services'
+import { bucketOf, bucketOfCount, isForNewest, readSplitCookie, splitCookieName } from '@waiter/services'
 import fc from 'fast-check'
 import t from 'tap'
 import { SPLIT_BUCKETS } from '../src/keys/checks/traffic-split.ts'
@@ -99,7 +92,7 @@ t.test('TS3 a key always gets the same version, and raising the percentage moves
 
 t.test('TS4 reads and names the split cookie', async t => {
   const name = splitCookieName('app')
-  t.ok(name.startsWith(SPLIT_COOKIE_PREFIX))
+  t.ok(name.startsWith('x-waiter-split-'))
   t.not(name, splitCookieName('app2'))
   for (const [cookies, want] of [
     [undefined, undefined],

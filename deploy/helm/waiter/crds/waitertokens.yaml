@@ -308,6 +308,11 @@ spec:
                   type: integer
                   minimum: 6
                   maximum: 3600
+                links:
+                  description: "Variables that get the URL of another object of this namespace, such as {API_URL: shop-api}."
+                  type: object
+                  additionalProperties:
+                    type: string
                 load-balancing:
                   description: "Which instance gets a request: oldest, youngest, random, least-loaded, round-robin. Default: oldest."
                   type: string

@@ -7,14 +7,13 @@ import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { RelayOrders } from './host-relay.ts'
-import { refuse, relay } from './relay.ts'
+import { CONNECTIONS_MAX, refuse, relay } from './relay.ts'
 import { findAccount } from './socket-owners.ts'
 
 const FIRST_FD = 3
 const CHECK_MS = 1_000
 /** Other processes of an instance may finish their calls after its first one has ended. */
 const LINGER_MS_MAX = 300_000
-const CONNECTIONS_MAX = 4_096
 
 const input = await text(process.stdin)
 if (input === '') process.exit(0)

@@ -11,6 +11,8 @@ const PAUSE_MS = 100
 /** A router that has not answered is tried last for this long. */
 const DOUBT_MS = 10_000
 const KEEP_ALIVE_MS = 10_000
+/** The limit on the open connections of one link. */
+export const CONNECTIONS_MAX = 4_096
 
 /** A link as routers have it proved. Never log the key. */
 export interface SignedLink {

@@ -11,12 +11,13 @@ import {
 } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { AccessFiles } from '../config/access-files.ts'
-import { listPlatforms, NODE_WAIT_SECS, QUOTA_WAIT_SECS, releaseUrlOf } from '../config/platforms.ts'
+import { listPlatforms, NODE_WAIT_SECS, QUOTA_WAIT_SECS, releaseUrlOf, routerServiceOf } from '../config/platforms.ts'
 import { listLanguageImages } from '../config/pod-images.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { runsImages, toServicesConfig } from '../config/services-config.ts'
 import { createPasswordFor } from '../service-password.ts'
+import { signLinks } from './link-step.ts'
 import { watchTokenOwners } from './watch-token-owners.ts'
 
 /** The options of the scheduler that a new leader opens. */
@@ -153,8 +154,17 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
   const { kubernetes } = settings['scheduler-config']
   const { name: clusterName, 'service-prefix': servicePrefix } = settings['cluster-config']
   const passwordFor = createPasswordFor(clusterSecret)
+  const { POD_RELAY_TEXT: program } = await import('@waiter/drivers/pod-relay')
+  const front = routerServiceOf(settings)
   return openKubernetesScheduler({
     ...options,
+    links: front && {
+      // The last dot spares each connection the pod's search list.
+      router: `http://${front.insideName ?? front.name}.${front.namespace}.svc.${front.domain}.:${front.port}`,
+      image: kubernetes['release-image'],
+      program,
+      sign: definition => signLinks(definition, clusterSecret),
+    },
     clusterName,
     servicePrefix,
     passwordFor,

@@ -97,7 +97,7 @@ const KUBERNETES: Capabilities = {
   gpus: YES,
   image: YES,
   keep: YES,
-  links: refused('Pods get no relay for links.'),
+  links: needs('a [`router-service`](links.md#the-relay)'),
   namespace: YES,
   'node-selector': YES,
   'pod-template': YES,

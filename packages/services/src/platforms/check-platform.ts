@@ -4,12 +4,16 @@ import { mergeDefaults } from '../description/effective-description.ts'
 import { listed } from '../keys/checks/map-checks.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import type { PlatformKind } from '../model/platform-kinds.ts'
+import { listLinks } from '../tokens/token-links.ts'
 import { BUILT_IMAGE, explainNoDockerfile } from './built-image.ts'
 import { listUsedKeys, type Support, worksOn } from './capabilities.ts'
 import { findOwnHosts, findPlatform, type NamedPlatform } from './find-platform.ts'
 
 export const HOW_TO_RUN_IMAGES: string =
   'To run images on Docker or Podman, an administrator starts Waiter with --containers, or sets scheduler-config.containers.socket.'
+
+export const NEEDS_ROUTER_SERVICE: string =
+  'links is not available for pods until an administrator sets scheduler-config.kubernetes.router-service, through which they reach the routers.'
 
 /** Explains that a platform has no URL from which its instances could download a release. */
 export function explainNoDownload(where: string): string {
@@ -50,6 +54,8 @@ export function findPlatformProblems(token: ServiceDescription, config: Services
     return [
       `data-directory needs single-instance: true on the platform ${platform.name}, because only one pod can mount its volume.`,
     ]
+  if (platform.kind === 'kubernetes' && listLinks(token).length > 0 && config.routerService === undefined)
+    return [NEEDS_ROUTER_SERVICE]
   const problem = explainRefusedKey(token, platform) ?? findDownloadProblem(token, platform, config)
   if (problem === undefined) return []
   const own = findOwnHosts(config)

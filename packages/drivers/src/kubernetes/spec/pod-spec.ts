@@ -10,6 +10,7 @@ import {
 import { chooseImage, type ImageOptions, podCopiesNode } from './choose-image.ts'
 import { renderDataVolume, type VolumeFields } from './data-fields.ts'
 import { type DataFields, renderDataSources } from './data-sources.ts'
+import { type PodLinks, renderLinks } from './link-fields.ts'
 import {
   createDownloadContainer,
   type IdOptions,
@@ -36,6 +37,8 @@ export interface PodSpecOptions extends PodFieldsConfig, ImageOptions, IdOptions
   readonly stepFiles?: string | undefined
   /** Whether the pod gets the Node of `release-image`. By default, its image and command decide. */
   readonly copiesNode?: boolean
+  /** If absent, services with `links` are rejected. */
+  readonly links?: PodLinks | undefined
   /** If true, the pod gets no token of its service account. */
   readonly hasNoAccountToken?: boolean
   /** If true, pods meet the `restricted` Pod Security Standard instead of `baseline`. */
@@ -72,12 +75,20 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
       { ...options, copiesNode },
     )
   // The download comes first, so that the user's init containers can mount the release.
-  const init = [...(download ? [download] : []), ...(initContainers ?? []).map(createOther)]
+  const links = renderLinks(definition, options, escapeDollars)
+  const init = [
+    ...(download ? [download] : []),
+    ...(links ? [links.container] : []),
+    ...(initContainers ?? []).map(createOther),
+  ]
   const gpuTolerations = effective.gpus ? [{ key: GPU, operator: 'Exists', effect: 'NoSchedule' }] : []
   return {
     ...template,
     containers: [
-      createAppContainer(own, { ...data, secret, volume }, definition, { ...options, copiesNode }),
+      createAppContainer(own, { ...data, secret, volume, linked: links?.variables }, definition, {
+        ...options,
+        copiesNode,
+      }),
       ...containers.filter(one => one !== own).map(createOther),
     ],
     initContainers: init.length > 0 ? init : undefined,
@@ -100,7 +111,11 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
 
 function createAppContainer(
   template: TemplateContainer,
-  data: DataFields & { readonly secret: TokenSecret | undefined; readonly volume: VolumeFields },
+  data: DataFields & {
+    readonly secret: TokenSecret | undefined
+    readonly volume: VolumeFields
+    readonly linked: Readonly<Record<string, string>> | undefined
+  },
   definition: ServiceDefinition,
   options: PodSpecOptions,
 ): object {
@@ -119,6 +134,7 @@ function createAppContainer(
       ...(release && { WAITER_RELEASE: release, WAITER_NODE: 'node' }),
       ...volume.variables,
       ...placeholders,
+      ...data.linked,
     },
   })
   const variables = Object.entries(shell.variables).map(([name, value]) =>

@@ -8,6 +8,7 @@ import { COPY_NODE_SCRIPT, DOWNLOAD_SCRIPT } from './download-script.ts'
 export const RELEASE_CONTAINER = 'waiter-release'
 /** The name of the container with a task's keeper, and of the volume with its pipes. */
 export const KEEPER_CONTAINER = 'waiter-task'
+export const LINKS_CONTAINER = 'waiter-links'
 export const RELEASE_MOUNT_PATH = '/waiter'
 /** The directory in which the command of a service with a release starts. */
 export const RELEASE_DIRECTORY: string = `${RELEASE_MOUNT_PATH}/release`
@@ -99,7 +100,7 @@ export function createDownloadContainer(
 }
 
 export function isOwnContainer(name: string): boolean {
-  return name === RELEASE_CONTAINER || name === KEEPER_CONTAINER
+  return name === RELEASE_CONTAINER || name === KEEPER_CONTAINER || name === LINKS_CONTAINER
 }
 
 /**

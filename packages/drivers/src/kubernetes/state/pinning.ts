@@ -1,6 +1,6 @@
 import { isPinOf, type Pins } from '../../images/pins.ts'
 import { findPin } from '../spec/pinned-images.ts'
-import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
+import { isOwnContainer } from '../spec/release-fields.ts'
 import { type KubeService, stayingPods } from './kube-service.ts'
 import type { PodFacts } from './read-pod.ts'
 import type { TemplateImage } from './read-replica-set.ts'
@@ -12,7 +12,7 @@ import type { TemplateImage } from './read-replica-set.ts'
 export function findNewPins(service: KubeService, known: Pins): Pins | undefined {
   const missing = (service.set?.images ?? []).filter(({ name, image }) => {
     const pin = findPin(known, name)
-    return name !== RELEASE_CONTAINER && pin !== image && !isPinOf(pin, image) && !namesDigest(service, image)
+    return !isOwnContainer(name) && pin !== image && !isPinOf(pin, image) && !namesDigest(service, image)
   })
   if (missing.length === 0) return undefined
   const [first] = stayingPods(service)

@@ -2,10 +2,12 @@ import { describeUnreadable, openSecrets } from '@waiter/applications'
 import type { StartStep } from '@waiter/drivers/process'
 import { schedulerError } from '@waiter/schedulers'
 import {
+  listLinks,
   listVersions,
   type OpenSecrets,
   type PinnedVersion,
   pinnedVersionOf,
+  privateIdentityOf,
   type RolloutRecord,
   refuseSecretsOfPinned,
   resolvePinned,
@@ -46,16 +48,19 @@ export class SecretsReader {
 
   /**
    * Returns the secrets for a service's pods, or undefined if it has none. The definition may come from a ReplicaSet,
-   * which users with access to its namespace can write. So it gets the secrets only if it is a version of the token.
+   * which users with access to its namespace can write. So it gets the secrets, and signed links, only if it is a
+   * version of the token.
    *
    * @throws WaiterError WTR_SECRETS_UNAVAILABLE
    */
   async readForPods(definition: ServiceDefinition): Promise<OpenSecrets | undefined> {
     const { id, core } = definition
     const ref = secretsRefOf(core)
-    if (ref === undefined) return undefined
-    if (await this.#isVersion(ref.token, definition)) return await this.#read(definition)
-    throw schedulerError('WTR_SECRETS_UNAVAILABLE', `${id} is not a version of ${ref.token}, so it gets no secrets.`)
+    const token = ref?.token ?? (listLinks(core).length > 0 ? privateIdentityOf(core)?.token : undefined)
+    if (token === undefined) return undefined
+    if (await this.#isVersion(token, definition)) return ref && (await this.#read(definition))
+    const what = ref === undefined ? 'links' : 'secrets'
+    throw schedulerError('WTR_SECRETS_UNAVAILABLE', `${id} is not a version of ${token}, so it gets no ${what}.`)
   }
 
   async #isVersion(token: string, { id, core }: ServiceDefinition): Promise<boolean> {
