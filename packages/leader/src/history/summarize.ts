@@ -21,6 +21,8 @@ interface Step {
 const seconds = (ms: number): number => Math.round(ms) / 1_000
 const perInstance = (sum: number, { measuredMs }: Row): number | null =>
   measuredMs === 0 ? null : Number((sum / measuredMs).toPrecision(3))
+const latencyOf = ({ latencies, busyMs, answers }: Row, quantile: number): number | null =>
+  estimateQuantileMs(latencies, quantile, busyMs / answers)
 
 const COLUMNS: { readonly [Name in keyof HistoryColumns]: (step: Step) => number | null } = {
   requests: ({ row }) => row.requests,
@@ -30,9 +32,9 @@ const COLUMNS: { readonly [Name in keyof HistoryColumns]: (step: Step) => number
   waiting: ({ row }) => row.waitingPeak,
   'waiting-seconds': ({ row }) => seconds(row.waitingMs),
   'busy-seconds': ({ row }) => seconds(row.busyMs),
-  'p50-ms': ({ row }) => estimateQuantileMs(row.latencies, 0.5),
-  'p95-ms': ({ row }) => estimateQuantileMs(row.latencies, 0.95),
-  'p99-ms': ({ row }) => estimateQuantileMs(row.latencies, 0.99),
+  'p50-ms': ({ row }) => latencyOf(row, 0.5),
+  'p95-ms': ({ row }) => latencyOf(row, 0.95),
+  'p99-ms': ({ row }) => latencyOf(row, 0.99),
   instances: ({ instances }) => instances,
   'instance-seconds': ({ instanceMs }) => seconds(instanceMs),
   'cold-starts': ({ row }) => row.coldStarts,

@@ -28,6 +28,8 @@ interface Snapshot {
   readonly atMs: Millis
   readonly figures: TrafficFigures
   readonly refused: number
+  readonly answers: number
+  readonly answerMs: number
   readonly failures: FailureCounts
   readonly delays: readonly number[]
 }
@@ -43,6 +45,8 @@ export class TrafficTotals implements TrafficFigures {
   failingSinceMs: Millis = 0
   #isFailing = false
   #refused = 0
+  #answers = 0
+  #answerMs = 0
   latencyCounts: number[] = NO_LATENCIES
   #nextSnapshotMs: Millis = Number.NEGATIVE_INFINITY
   #snapshots: readonly Snapshot[] = []
@@ -67,6 +71,8 @@ export class TrafficTotals implements TrafficFigures {
     this.finished += Math.max(0, row.finished - (before?.finished ?? 0))
     this.failed += Math.max(0, row.failed - (before?.failed ?? 0))
     this.#refused += Math.max(0, (row.refused ?? 0) - (before?.refused ?? 0))
+    this.#answers += Math.max(0, (row.work?.answers ?? 0) - (before?.work?.answers ?? 0))
+    this.#answerMs += Math.max(0, (row.work?.answerMs ?? 0) - (before?.work?.answerMs ?? 0))
     if (row.failureCounts?.length) this.#absorbFailures(before?.failureCounts, row.failureCounts)
     if (row.delayCounts?.length) this.#absorbDelays(before?.delayCounts, row.delayCounts)
     const used = Math.min(LATENCY_BUCKETS, countUsedBuckets(row.latencyCounts))
@@ -102,7 +108,15 @@ export class TrafficTotals implements TrafficFigures {
     if (last !== undefined && figures !== last.figures)
       this.#isFailing = (this.failed - last.figures.failed) * 2 >= this.finished - last.figures.finished
     if (!this.#isFailing) this.failingSinceMs = nowMs
-    const snapshot = { atMs: nowMs, figures, refused: this.#refused, failures: this.#failures, delays: this.#delays }
+    const snapshot = {
+      atMs: nowMs,
+      figures,
+      refused: this.#refused,
+      answers: this.#answers,
+      answerMs: this.#answerMs,
+      failures: this.#failures,
+      delays: this.#delays,
+    }
     this.#snapshots = [...this.#snapshots, snapshot].slice(-SNAPSHOTS_MAX)
     this.#nextSnapshotMs = nowMs + SNAPSHOT_EVERY_MS
   }
@@ -134,15 +148,20 @@ export class TrafficTotals implements TrafficFigures {
       requests: finished + refused,
       errors: failed + refused,
       refused,
-      medianMs: estimateQuantileMs(latencyCounts, 0.5),
+      medianMs: estimateQuantileMs(latencyCounts, 0.5, this.#meanSince(first)),
       ...delay,
     }
   }
 
-  #delaySince({ delays }: Snapshot): Pick<RecentTraffic, 'delay'> | undefined {
+  #meanSince({ answers, answerMs }: Snapshot): number {
+    return (this.#answerMs - answerMs) / (this.#answers - answers)
+  }
+
+  #delaySince(first: Snapshot): Pick<RecentTraffic, 'delay'> | undefined {
+    const [{ delays }, meanMs] = [first, this.#meanSince(first)]
     if (delays === this.#delays) return undefined
     const counts = this.#delays.map((count, bucket) => count - (delays[bucket] ?? 0))
-    const [medianMs, p99Ms] = [estimateQuantileMs(counts, 0.5), estimateQuantileMs(counts, 0.99)]
+    const [medianMs, p99Ms] = [estimateQuantileMs(counts, 0.5, meanMs), estimateQuantileMs(counts, 0.99, meanMs)]
     return medianMs === null || p99Ms === null ? undefined : { delay: { medianMs, p99Ms } }
   }
 

@@ -3,6 +3,8 @@ const STEPS_PER_OCTAVE = 2
 /** The last bucket begins at 2^20 ms, 17 minutes. */
 export const LATENCY_BUCKETS: number = 20 * STEPS_PER_OCTAVE + 2
 
+const NARROW_SHARE = 0.9
+
 /** Returns a latency's bucket: 0 below 1 ms, then two per doubling. It runs for every request, so it must be cheap. */
 export function latencyBucket(latencyMs: number): number {
   if (!(latencyMs >= 1)) return 0
@@ -23,12 +25,26 @@ export function medianBucket(counts: readonly number[]): number | undefined {
   return locateQuantile(counts, 0.5)?.bucket
 }
 
-/** A quantile in ms, interpolated within its bucket and rounded to two digits; null without samples. */
-export function estimateQuantileMs(counts: readonly number[], quantile: number): number | null {
+/**
+ * A quantile in ms, interpolated within its bucket and rounded to two digits; null without samples.
+ *
+ * @param meanMs if nearly all samples lie close to their mean, it is a better median, and no higher quantile is below it
+ */
+export function estimateQuantileMs(counts: readonly number[], quantile: number, meanMs = Number.NaN): number | null {
   const place = locateQuantile(counts, quantile)
   if (place === undefined) return null
   const { fromMs, toMs } = bucketBounds(place.bucket)
-  return Number((Number.isFinite(toMs) ? fromMs + place.share * (toMs - fromMs) : fromMs).toPrecision(2))
+  const spreadMs = Number.isFinite(toMs) ? fromMs + place.share * (toMs - fromMs) : fromMs
+  const nearMs = Math.min(toMs, Math.max(fromMs, meanMs, quantile > 0.5 ? spreadMs : 0))
+  return Number((isNarrow(counts, meanMs) ? nearMs : spreadMs).toPrecision(2))
+}
+
+/** Whether nearly all samples lie in the bucket of their mean and in one of its neighbours. */
+function isNarrow(counts: readonly number[], meanMs: number): boolean {
+  if (!(meanMs > 0 && Number.isFinite(meanMs))) return false
+  const at = latencyBucket(meanMs)
+  const near = (counts[at] ?? 0) + Math.max(counts[at - 1] ?? 0, counts[at + 1] ?? 0)
+  return (counts[at] ?? 0) > 0 && near >= NARROW_SHARE * counts.reduce((sum, count) => sum + count, 0)
 }
 
 /** Returns the bucket of a quantile, and the share of the bucket's samples that lie below it. */
