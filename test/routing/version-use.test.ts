@@ -56,7 +56,16 @@ t.test('the status shows the callers of a version to its owner, and a change of 
   t.match(old, { version: 'one', tags: ['v1'], instances: 1, pinned: [{ state: 'running' }], use: { callers } })
   t.match(latest, { version: 'two', latest: true, instances: 1, use: { 'last-request': String } })
   t.strictSame(latest.use.callers, [], 'a request that names no version is not noted')
-  t.match(row.reason, / The pinned version v1 has 1 instance\.$/)
+  t.match(row.reason, / All versions together have 2 healthy instances\. The pinned version v1 has 1 instance\.$/)
+  const measure = async (query: string) => (await owner.api(`/history?${query}`)).totals.requests
+  const [pinnedId, latestId] = [old.pinned[0]['service-id'], row['service-id']]
+  const isSummed = async () => {
+    const [all, pinned, own] = await Promise.all(
+      ['token=shop', `service-id=${pinnedId}`, `service-id=${latestId}`].map(measure),
+    )
+    return (pinned > 0 && all >= pinned + own) || undefined
+  }
+  await eventually(isSummed, "the tag's requests in the token's history")
   t.strictSame(
     (await owner.api('/overview')).services.map(({ name }: { name: string }) => name),
     ['shop'],
@@ -84,7 +93,7 @@ t.test('a broken old version does not make its token fail', async t => {
   await openTagged('blog', { cmd: 'exit 3' })
   t.equal(await call('blog---v1'), '503')
   const row = await untilRow('blog', ({ versions: [, old] }) => old.pinned[0]?.state === 'failing')
-  t.has(row, { state: 'running', 'needs-attention': false, errors: 0, instances: 1 })
+  t.has(row, { state: 'running', 'needs-attention': false, instances: 1 })
   t.match(row.reason, / The pinned version v1 is failing\.$/)
   t.match(await cli('restart', 'blog', '--wait'), { code: 0, stdout: /blog runs on 1 new instance/ })
 })

@@ -154,6 +154,31 @@ t.test('the row of a token counts a split, and versions that have left the histo
   ])
 })
 
+t.test('the row of a token counts its tags, and takes its state from its own version', async t => {
+  const { write, rows } = await world(t)
+  const one = { ...(await write('1')), healthy: 1, wanted: 1, running: 1, waiting: 0 }
+  const recent = { requests: 30, errors: 2, refused: 0, medianMs: 9 }
+  const pinned = { token: 'shop', id: 'abc' }
+  const tag = { ...one, id: 'waiter-service-tag', sources: [], pinned, healthy: 4, wanted: 5, running: 10, waiting: 3 }
+  const [row] = await rows({
+    changed: [
+      { ...one, recent },
+      { ...tag, recent, state: 'failing' },
+    ],
+  })
+  t.has(row, { state: 'running', instances: 5, 'wanted-instances': 6, requests: 60, errors: 4 })
+  t.has(row, { 'running-requests': 11, 'waiting-requests': 3, 'needs-attention': false })
+})
+
+t.test('after a rollback, a token is idle since its last instance has stopped', async t => {
+  const { write, rows } = await world(t)
+  const idle = { state: 'idle', healthy: 0, wanted: 0 } as const
+  await write('1')
+  const two = { ...(await write('2')), ...idle, sinceMs: 9_000 }
+  const one = { ...(await write('1')), ...idle, sinceMs: 1_000 }
+  t.has((await rows({ changed: [one, two] }))[0], { state: 'idle', since: '1970-01-01T00:00:09.000Z' })
+})
+
 t.test('a single instance with a job is shown as the version that serves', async t => {
   const { write, rows } = await world(t)
   const one = await write('1', { 'single-instance': true })

@@ -125,6 +125,8 @@ export interface Parts {
   readonly status?: StatusRow
   readonly explanation?: Omit<Explanation, 'status'>
   readonly setup?: Setup
+  /** A text that changes with the token's tags, so that the page reads them again. */
+  readonly tagsMark?: string
   /** True if the logged-in user is the token's owner or editor, or an administrator. */
   readonly isOwn?: boolean
   readonly cluster?: Members

@@ -74,6 +74,7 @@ function start(t: Test, first: readonly StatusRow[]) {
   const rows = new Map(first.map(row => [row.name, row]))
   const listeners = new Set<(change: RowChange) => void>()
   const explained: string[] = []
+  const tags = { mark: '' }
   const overview = {
     rows,
     warnings: [],
@@ -96,6 +97,7 @@ function start(t: Test, first: readonly StatusRow[]) {
       overview,
       members: () => Promise.reject(new Error('/secret/path')),
       setupOf: async () => SETUP,
+      markTags: () => tags.mark,
       warnings: () => [],
     },
     silentLogger,
@@ -113,7 +115,7 @@ function start(t: Test, first: readonly StatusRow[]) {
     for (const listener of listeners) listener({ changed: [row], removed: [] })
     return tick()
   }
-  return { overview, listeners, explained, watch, change }
+  return { overview, listeners, explained, tags, watch, change }
 }
 
 t.test('a viewer gets one page of the list, and the totals of all pages', async t => {
@@ -133,16 +135,18 @@ t.test('a viewer gets one page of the list, and the totals of all pages', async 
 })
 
 t.test('idle services are collapsed, unless they have something to say', async t => {
-  const idle = (name: string, changes: Partial<StatusRow> = {}) => rowOf(name, { state: 'idle', ...changes })
+  const idle = (name: string, changes: Partial<StatusRow> = {}) =>
+    rowOf(name, { state: 'idle', instances: 0, 'wanted-instances': 0, ...changes })
   const many = Array.from({ length: 60 }, (_, at) => idle(`s-${100 + at}`))
   const notable = [
     idle('a', { 'needs-attention': true }),
     idle('b', { cause: 'maintenance' }),
     idle('c', { errors: 1 }),
+    idle('e', { instances: 1 }),
   ]
   const { watch } = start(t, [...many, ...notable, rowOf('d')])
   const { parts, names } = await watch()
-  t.strictSame(names, ['a', 'd', 'b', 'c'])
+  t.strictSame(names, ['a', 'd', 'b', 'c', 'e'])
   t.match(parts.listing, { pages: 1, collapsed: { count: 60, names: { length: 50, 0: 's-100' } } })
   t.strictSame((await watch('search=159')).parts.listing?.collapsed, { count: 1, names: ['s-159'] })
   t.match((await watch('filter=idle')).parts, { rows: { length: 50 }, listing: { pages: 2, collapsed: { count: 0 } } })
@@ -170,13 +174,14 @@ t.test('only changes are sent, and a slow viewer catches up without a queue', as
 })
 
 t.test('explanations are cached per user, and a load change alone does not refresh them', async t => {
-  const { watch, change, explained } = start(t, [rowOf('a')])
+  const { watch, change, explained, tags } = start(t, [rowOf('a')])
   const crowd = await Promise.all(Array.from({ length: 20 }, (_, at) => watch(`search=${at}`)))
   const [alice, , bob] = [await watch('service=a'), await watch('service=a'), await watch('service=a', 'bob')]
   t.match(bob.parts, { explanation: { output: ['for bob'] }, isOwn: false })
   bob.onClosed?.()
+  tags.mark = 'moved'
   await change(rowOf('a', { requests: 7 }))
-  t.equal(alice.parts.status?.requests, 7)
+  t.strictSame([alice.parts.status?.requests, alice.parts.tagsMark], [7, 'moved'])
   t.strictSame(explained.splice(0), ['alice', 'bob'])
   await change(rowOf('a', { instances: 2 }))
   t.strictSame(explained.splice(0), ['alice'])

@@ -1,6 +1,7 @@
+import { createHash } from 'node:crypto'
 import { WaiterError } from '@waiter/base'
 import { Feed, loadFiles, type PageFiles, parseView, renderLogin, renderPage } from '@waiter/dashboard'
-import { REQUEST_MESSAGES } from '@waiter/services'
+import { REQUEST_MESSAGES, type TokenRecord, tagsOf } from '@waiter/services'
 import type { StatusRow } from '@waiter/status'
 import { type ApiCall, type ApiParts, clusterOf, takenOver } from '../api-context.ts'
 import { renderMembers } from '../cluster/cluster-routes.ts'
@@ -27,8 +28,9 @@ export class Dashboard {
     const members = async () => renderMembers(await clusterOf(parts).members())
     const warnings = () => [...parts.options.warnings(), ...describeOutages(parts.leader())]
     const setupOf = (row: StatusRow, baseUrl: string) => readSetup(parts, row, baseUrl)
+    const markTags = (token: string) => markOfTags(parts.tokens.find(token)?.record)
     this.#parts = parts
-    this.#feed = new Feed({ overview, members, setupOf, warnings }, parts.options.log)
+    this.#feed = new Feed({ overview, members, setupOf, markTags, warnings }, parts.options.log)
     this.#closing = closing
     closing.addEventListener('abort', () => this.#feed.stop())
   }
@@ -84,4 +86,10 @@ export class Dashboard {
     })
     return this.#files
   }
+}
+
+/** Every user may watch a token's page, so the mark leaves out the settings of the tagged versions. */
+function markOfTags(record: TokenRecord | undefined): string {
+  const tags = tagsOf(record).map(tag => ({ ...tag, write: undefined }))
+  return createHash('sha256').update(JSON.stringify(tags)).digest('base64url')
 }

@@ -154,7 +154,8 @@ async function countInstancesToAsk(parts: ApiParts, token: string): Promise<numb
   const record = parts.tokens.find(token)?.record
   if (record === undefined || findRemotePlace(record, parts.options.services) !== undefined) return 0
   await overview.refresh([token])
-  return overview.rows.get(token)?.instances ?? 0
+  const pinned = overview.servicesOf(token).filter(({ pinned }) => pinned !== undefined)
+  return pinned.reduce((rest, { healthy }) => rest - healthy, overview.rows.get(token)?.instances ?? 0)
 }
 
 /** Names of files are shown to those who may read the logs. A token without a fixed user shows each user's own. */

@@ -211,7 +211,9 @@ export async function waitForReplacement(io: Io, replacement: Replacement, optio
     const old = instances.filter(instance => oldIds.includes(instance['instance-id']))
     const left = old.length
     idlePolls = status.state === 'idle' ? idlePolls + 1 : 0
-    if (left === 0 && (status.instances > 0 || idlePolls > IDLE_POLLS_MAX)) {
+    // The count also has the instances of tags.
+    const isServed = status['serving-version'] !== null
+    if (left === 0 && (isServed || idlePolls > IDLE_POLLS_MAX)) {
       const result = idlePolls > 0 ? 'has become idle' : `runs on ${countOf(status.instances, 'new instance')}`
       io.out(printable(`${token} ${result}.`))
       return EXIT.ok
@@ -234,7 +236,7 @@ export async function waitForReplacement(io: Io, replacement: Replacement, optio
     const failures = events.filter(event => event.kind === 'instance-failed' && isReplacing(event['service-id']))
     knownFailures ??= new Set(failures.map(event => event['instance-id']))
     const [, second] = failures.filter(event => !knownFailures?.has(event['instance-id']))
-    if (second !== undefined || (status.state === 'failing' && status.instances === 0))
+    if (second !== undefined || (status.state === 'failing' && status['serving-version'] === null))
       throw cliError(
         'notDone',
         `New instances of ${token} fail. ${second?.cause ?? status.reason} Old instances left: ${left}.`,

@@ -37,7 +37,14 @@ function isShown(row: StatusRow, filter: Filter): boolean {
 
 /** Returns true if a service is idle, and its row has nothing else to say. */
 function isResting(row: StatusRow): boolean {
-  return row.state === 'idle' && !row['needs-attention'] && !row.cause && !row.errors
+  // The tags of an idle token may run.
+  return (
+    row.state === 'idle' &&
+    row['wanted-instances'] + row.instances === 0 &&
+    !row['needs-attention'] &&
+    !row.cause &&
+    !row.errors
+  )
 }
 
 function sum(cells: readonly Cell[]): Pick<Listing, 'counts' | 'totals'> {

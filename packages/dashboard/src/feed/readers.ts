@@ -18,6 +18,7 @@ export interface Sources {
   }
   /** @param baseUrl the URL at which the viewer reaches this router */
   setupOf(row: StatusRow, baseUrl: string): Promise<Setup>
+  markTags(token: string): string
   members(): Promise<Members>
   warnings(): readonly string[]
 }
@@ -86,22 +87,23 @@ function openList(view: ListView, { overview }: Sources, index: RowIndex): Reade
   }
 }
 
-function openService({ name, requester, baseUrl }: ServiceView, { overview, setupOf }: Sources): Reader {
+function openService({ name, requester, baseUrl }: ServiceView, { overview, setupOf, markTags }: Sources): Reader {
   let explained: StatusRow | undefined
   let age = Number.POSITIVE_INFINITY
   return {
     read: async views => {
-      const row = overview.rows.get(name)
+      const [row, tagsMark] = [overview.rows.get(name), markTags(name)]
       const isRecent = ++age < Math.min(views, EXPLANATION_READS_MAX)
       if (isRecent && row !== undefined && EXPLAINED.every(key => row[key] === explained?.[key]))
-        return { status: overview.showTo(requester, row) }
+        return { status: overview.showTo(requester, row), tagsMark }
       age = Number.POSITIVE_INFINITY
       const { status, ...explanation } = await overview.explain(name, requester)
       explained = status
       // Do not cache the explanation of a starting service: startup progress does not change its status row, so nothing
       // would invalidate the cache.
       if (status.state !== 'starting' && explanation.deployment?.state !== 'starting') age = 0
-      return { status, explanation, setup: await setupOf(status, baseUrl), isOwn: overview.isOwn(requester, status) }
+      const setup = await setupOf(status, baseUrl)
+      return { status, explanation, setup, tagsMark, isOwn: overview.isOwn(requester, status) }
     },
   }
 }

@@ -1,5 +1,12 @@
 import type { Millis } from '@waiter/base'
-import { type PreviousToken, type SourceToken, type TokenRecord, tokenEtag, writesOf } from '@waiter/services'
+import {
+  type PreviousToken,
+  pinnedVersionOf,
+  type SourceToken,
+  type TokenRecord,
+  tokenEtag,
+  writesOf,
+} from '@waiter/services'
 import type { NamedService } from '../services/service-references.ts'
 import type { Label } from './series.ts'
 
@@ -17,6 +24,9 @@ export class ServiceLabels {
 
   labelOf({ id, definition, references }: NamedService): Label {
     const tokens = new Map<string, Millis>()
+    const pinned = pinnedVersionOf(definition.core)
+    // A tag's requests count for its token, but are no deployment of it.
+    if (pinned !== undefined && this.#findLive(pinned.token) !== undefined) tokens.set(pinned.token, 0)
     for (const sources of references.sourceTokens)
       for (const source of sources) {
         const record = this.#findLive(source.token)

@@ -36,7 +36,7 @@ export interface StatusRow {
   readonly 'wanted-version': string | null
   /** The service that gets the requests, or null if none is running. */
   readonly 'service-id': string | null
-  /** The number of healthy instances of all versions. */
+  /** The number of healthy instances of all versions, also of pinned ones. */
   readonly instances: number
   readonly 'wanted-instances': number
   readonly 'running-requests': number

@@ -22,7 +22,8 @@ export function rowOfService(service: ServiceStatus): StatusRow {
 
 /** @param variants how many services run with this token for other users, or with other parameters */
 export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
-  const { token, record, services, chosen, obstacle } = standing
+  const { token, record, chosen, obstacle } = standing
+  const services = [...new Set([...standing.services, ...standing.pinned])]
   const others = variants === 0 ? '' : ` Services for other users or parameters: ${variants}.`
   const retiring = findRetiring(standing)
   const figures = figuresOf(chosen.service, services)
@@ -43,6 +44,7 @@ export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
     ...verdictOf(diagnose(standing), notes.join('') + total + notePinned(record, standing.pinned) + others),
     'wanted-version': record.version ?? null,
     ...figures,
+    ...(figures.state === 'idle' && figures.since !== null && { since: timeOf(standing.lastServedMs) }),
     instances,
     'wanted-instances': wanted,
     ...(obstacle === undefined ? {} : { 'serving-version': null }),
@@ -82,7 +84,7 @@ function verdictOf({ reason, findings: [first], needsAttention, isDegraded }: Di
   }
 }
 
-/** Computes a row's figures. Request counts cover all versions; other figures cover only the serving version. */
+/** Computes a row's figures. Request counts cover all versions and tags; other figures cover only the serving version. */
 function figuresOf(serving: ServiceStatus | undefined, all: readonly ServiceStatus[]) {
   const sum = (pick: (service: ServiceStatus) => number | undefined): number =>
     all.reduce((total, service) => total + (pick(service) ?? 0), 0)

@@ -55,6 +55,8 @@ export interface TokenStanding {
   readonly pinned: readonly ServiceStatus[]
   /** The services whose routes may be named. Set only on a copy, for an answer to a user who may read their logs. */
   readonly showsRoutesOf?: readonly ServiceId[] | undefined
+  /** When the last ordinary service became idle. One that still runs after a rollback counts until that write. */
+  readonly lastServedMs: Millis
   readonly latest: VersionStanding
   /** The version that gets the requests. */
   readonly chosen: VersionStanding
@@ -115,12 +117,16 @@ export function computeStanding(input: StandingInput): TokenStanding {
     others.find(({ service }) => service?.state === 'idle' && !service.needsAttention)
   const superseded = input.services.filter(({ isSuperseded, state }) => isSuperseded && state !== 'idle')
   const withdrawn = rollout?.withdrawn.find(({ serviceId }) => serviceId === latest.serviceId)
+  const ends = input.services.map(({ pinned, state, sinceMs }) =>
+    pinned ? 0 : state === 'idle' ? (sinceMs ?? 0) : record['last-update-time'],
+  )
   return {
     token,
     record,
     versions,
     services: [...new Set([...versions.flatMap(({ service }) => service ?? []), ...superseded])],
     pinned: input.services.filter(({ pinned }) => pinned !== undefined),
+    lastServedMs: Math.max(0, ...ends),
     latest,
     chosen,
     predecessor: nowMs < fallbackUntilMs ? predecessor : undefined,

@@ -50,5 +50,6 @@ function describeColdStarts({ totals }: UsageHistory): string {
   const starts = totals['cold-starts']
   if (!starts) return ''
   const each = duration((1_000 * (totals['cold-start-seconds'] ?? 0)) / starts)
-  return starts === 1 ? `One cold start took ${each}.` : `${count(starts)} cold starts took ${each} on average.`
+  const took = starts === 1 ? `One cold start took ${each}` : `${count(starts)} cold starts took ${each} on average`
+  return `${took}, until an instance was healthy.`
 }

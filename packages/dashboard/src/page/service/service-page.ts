@@ -25,7 +25,8 @@ import { hostNames, settings } from './setup.ts'
 import { Timeline } from './timeline.ts'
 import { Versions } from './versions.ts'
 
-type Loaded = Required<Pick<Parts, 'status' | 'explanation' | 'setup' | 'isOwn' | 'time'>> & Pick<PageProps, 'query'>
+type Loaded = Required<Pick<Parts, 'status' | 'explanation' | 'setup' | 'isOwn' | 'tagsMark' | 'time'>> &
+  Pick<PageProps, 'query'>
 
 const INSTANCE_TONES: Record<ExplainedInstance['state'], Tone> = {
   healthy: 'good',
@@ -35,14 +36,14 @@ const INSTANCE_TONES: Record<ExplainedInstance['state'], Tone> = {
 }
 
 export function ServicePage({
-  parts: { status, explanation, setup, isOwn = false, time },
+  parts: { status, explanation, setup, isOwn = false, tagsMark = '', time },
   query,
 }: PageProps): ComponentChild {
   if (status === undefined || explanation === undefined || setup === undefined || time === undefined) return null
-  return h(Service, { status, explanation, setup, isOwn, time, query })
+  return h(Service, { status, explanation, setup, isOwn, tagsMark, time, query })
 }
 
-function Service({ status, explanation, setup, isOwn, time, query }: Loaded): ComponentChild {
+function Service({ status, explanation, setup, isOwn, tagsMark, time, query }: Loaded): ComponentChild {
   const { name, 'serving-version': serving, 'wanted-version': wanted } = status
   const { deployment } = explanation
   const subject = status.kind === 'token' ? 'token' : 'service-id'
@@ -80,7 +81,7 @@ function Service({ status, explanation, setup, isOwn, time, query }: Loaded): Co
       h(
         'div',
         null,
-        deployment && h(Versions, { token: name, deployment, releases: setup.releases, mayChange: isOwn }),
+        deployment && h(Versions, { token: name, deployment, tagsMark, releases: setup.releases, mayChange: isOwn }),
         card(
           'Settings',
           serving &&

@@ -25,16 +25,17 @@ const TONES: Record<Deployment['state'] | HistoryEntry['state'], Tone> = {
 interface VersionsProps {
   readonly token: string
   readonly deployment: Deployment
+  readonly tagsMark: string
   readonly releases: Setup['releases']
   readonly mayChange: boolean
 }
 
 /** Shows the outcome of the latest deployment, and the token's earlier versions. */
-export function Versions({ token, deployment, releases, mayChange }: VersionsProps): ComponentChild {
+export function Versions({ token, deployment, tagsMark, releases, mayChange }: VersionsProps): ComponentChild {
   const [action, setAction] = useState<Action>()
   const [done, setDone] = useState<Action>()
   const query = `token=${encodeURIComponent(token)}`
-  const cause = JSON.stringify([deployment.etag, deployment.state, done])
+  const cause = JSON.stringify([deployment.etag, deployment.state, tagsMark, done])
   const history = usePolled<readonly HistoryEntry[]>(`/token-versions?${query}`, VERSIONS_EVERY_MS, cause)
   const { value: versions = [], problem } = history
   const etag = versions[0]?.etag ?? deployment.etag
