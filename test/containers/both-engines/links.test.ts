@@ -12,10 +12,10 @@ t.teardown(() => waiter.stop())
 
 t.test('a container and its tasks use their links, and nobody else does', { timeout: 180_000 }, async t => {
   await postToken(waiter, 'api', linkService('api', { internal: true }))
-  const cmd = 'wget -qO /tmp/seen "$API/start"; exec perl /server.pl'
+  const cmd = 'wget -qO- "$API/start" >/seen 2>&1; exec perl /server.pl'
   await postToken(waiter, 'front', imageService(IMAGES.shell, { cmd, links: { API: 'api' }, 'min-instances': 1 }))
   const get = async (path: string) => (await waiter.request({ path, headers: { host: 'front' } })).text
-  t.strictSame(JSON.parse(await get('/read?/tmp/seen')), { name: 'api', url: '/start', caller: 'front' })
+  t.strictSame(JSON.parse(await get('/read?/seen')), { name: 'api', url: '/start', caller: 'front' })
 
   const run = (command: string) => runCommand(waiter, ['run', 'front', '--', 'sh', '-c', command])
   t.match(await run('wget -qO- "$API/task"'), '"url":"/task","caller":"front"')
