@@ -84,6 +84,7 @@ export const KEY_GROUPS: readonly { readonly title: string; readonly names: read
       'withdraw-bad-versions',
       'migrate-under-tags',
       'end-old-assets',
+      'version-host',
       'fallback-period-secs',
       'stale-timeout-mins',
       'service-mapping',

@@ -95,6 +95,8 @@ t.test('each kind of caller, version and address', async t => {
   t.equal(await ask('nobody', { host: 'shop.apps.test' }), 'latest')
   const fromPage = { host: 'shop.apps.test', origin: 'http://shop.apps.test', 'x-waiter-version': 'v1' }
   t.equal(await ask('nobody', fromPage), 'tagged')
+  const cacheOf = async (host: string) => (await send('owner', { host })).headers['cache-control']
+  t.strictSame([await cacheOf('shop---try'), await cacheOf('shop---v1')], ['private', undefined])
   for (const path of [
     '/tokens?parameters=version-tags',
     '/token?token=shop&include=metadata',
@@ -128,13 +130,22 @@ t.test('each kind of caller, version and address', async t => {
   await eventually(async () => (await listPinned('shop')).length === 0 || undefined, 'the other versions to end')
 })
 
-t.test("a service sees its token's host, and its redirects stay on the version", async t => {
+t.test('a service sees its address unless its owner says otherwise, and its redirects stay on the version', async t => {
   const site = manageToken(owner, 'site', PUBLIC)
   await site.write('one')
   const { tag } = await site.tag('v1')
   t.strictSame(tag.address.urls, [`http://site---v1.localhost:${waiter.port}/`])
   await site.write('two')
   const host = `site---v1.localhost:${port}`
+  const page = await send('nobody', { host })
+  t.strictSame([page.text, page.headers['x-robots-tag']], [`one ${host}`, 'noindex'])
+  t.equal((await send('nobody', { host, origin: `http://${host}` })).text, `one site.localhost:${port}`, 'a form')
+  const ordinary = await send('nobody', { host: 'site.localhost' })
+  for (const { headers } of [page, ordinary]) t.equal(headers.vary, 'origin, x-waiter-token, x-waiter-version')
+  t.equal(ordinary.headers['x-robots-tag'], undefined)
+
+  await site.write('two', { 'version-host': 'token' })
+  await eventually(async () => !(await send('nobody', { host })).text.includes('---') || undefined, "the token's name")
   const { text, headers } = await send('nobody', { host }, '/away')
   t.strictSame([text, headers.location], [`one site.localhost:${port}`, `http://${host}/there`])
 

@@ -556,6 +556,12 @@ spec:
                   description: "Any text. Another version is another service. Default: the image's tag and a hash of the parameters."
                   type: string
                   maxLength: 256
+                version-host:
+                  description: The host name that a tag or a trial sees. By default, Waiter finds out what it accepts.
+                  type: string
+                  enum:
+                    - address
+                    - token
                 wakes:
                   description: Other objects of this namespace that start with this one, and stay while it is in use.
                   type: array

@@ -83,7 +83,7 @@ t.test('each release is refused the keys that it lacks, and no others', async t 
     after030,
     TOKEN_KEYS.filter(key => key.since > '0.3.0' && key.mayBeIgnored !== 'any').map(({ name }) => name),
   )
-  t.strictSame(refused('0.6.0'), ['links', 'migrate-under-tags'])
+  t.strictSame(refused('0.6.0'), ['links', 'migrate-under-tags', 'version-host'])
   for (const release of ['0.1.0', '0.2.0'])
     t.strictSame(
       refused(release).filter(key => !after030.includes(key)),

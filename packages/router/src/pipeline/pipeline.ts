@@ -19,12 +19,13 @@ import type { AsyncRequests } from '../async/async-requests.ts'
 import { arrivalHeaders } from '../client/debug-headers.ts'
 import { contextOf, type RequestContext } from '../client/request-context.ts'
 import { toRequestError } from '../errors/error-response.ts'
-import { type OwnAnswers, VARY } from '../errors/own-answers.ts'
+import type { OwnAnswers } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
 import { type Admission, type AdmissionGates, discoveryOf, type IncomingRequest } from '../gates/admission.ts'
 import { type CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
 import type { ForeignPages } from '../gates/foreign-pages.ts'
-import { joinLines, viaOf } from '../http/headers.ts'
+import { askPage } from '../http/ask-page.ts'
+import { viaOf } from '../http/headers.ts'
 import { linkOf } from '../links/link-of.ts'
 import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
 import { BacklogPacer } from '../request/backlog-pacer.ts'
@@ -32,12 +33,14 @@ import type { ClientAddresses } from '../request/client-address.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { FailedRequest, ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
 import type { RequestSession } from '../request/request-session.ts'
+import { createResponseLines } from '../request/response-lines.ts'
 import type { SessionCookies } from '../request/session-cookies.ts'
 import { TracedRequest } from '../request/traced-request.ts'
 import type { Tracer } from '../request/tracer.ts'
 import { shareError, suspendedError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
+import { AddressChecks } from '../versions/address-checks.ts'
 import { AddressedStreams } from '../versions/addressed-streams.ts'
 import type { Selection } from '../versions/descriptor-cache.ts'
 import type { UseRecorder } from '../versions/use-recorder.ts'
@@ -136,9 +139,6 @@ export class Pipeline {
       finder: options.finder,
       admitAgain: parts => this.#serveByService(parts.exchange, parts, this.#classify(parts.exchange).waiterHeaders),
     })
-    const responseLines = (version: string): string =>
-      joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))
-    const [overHttp1, overHttp2] = [responseLines('1.1'), responseLines('2.0')]
     this.#environment = {
       nowMs: systemClock.nowMs,
       schedule: systemClock.schedule,
@@ -146,7 +146,7 @@ export class Pipeline {
       connectTimeoutMs: options.connectTimeoutMs,
       apiUrlOf: options.apiUrlOf,
       accessLog,
-      responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),
+      responseLinesOf: createResponseLines(options.renderHeader, version => viaOf(version, options)),
       requestLinesOf: request => options.backendFields.linesOf(request),
       // With a single user, everybody is logged in as that user.
       clientOf: ({ identity, exchange, descriptor }) =>
@@ -155,6 +155,12 @@ export class Pipeline {
           : { id: identity.principal, isProxy: false },
       asyncRequests: options.asyncRequests,
       addressedStreams: this.addressedStreams,
+      addressChecks: new AddressChecks({
+        askPage,
+        isHttps: exchange => options.clientFacts.isHttps(exchange),
+        ownLinesOf: ({ runtime, descriptor }) => options.backendFields.ownLinesOf(runtime, descriptor),
+        nowMs: systemClock.nowMs,
+      }),
       backlog: new BacklogPacer(systemClock),
       needService: request => {
         const { runtime, descriptor } = request.parts

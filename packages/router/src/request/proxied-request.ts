@@ -37,7 +37,7 @@ const ACCEPTED = 202
  */
 export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Claim {
   #slot: Slot | undefined
-  /** The slot of a request that the `BacklogPacer` has not let go yet. */
+  /** The slot of a request that the `BacklogPacer` or the check of its address has not let go yet. */
   #pacedSlot: Slot | undefined
   /** The request's upgraded connection (a tunnel), such as a WebSocket, or its event stream. */
   #lasting: { readonly instanceId: InstanceId; readonly closable: OpenTunnel; readonly isTunnel: boolean } | undefined
@@ -124,18 +124,18 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     else {
       this.#pacedSlot = slot
       this.#enterRoute(slot, nowMs)
-      this.environment.backlog.add(this.parts.runtime, this.#sendPaced.bind(this, nowMs))
+      this.environment.backlog.add(this.parts.runtime, this.#sendPaced.bind(this, nowMs, ''))
     }
   }
 
   /** The time since the request got its slot is the router's, and must not make the instance look slow. */
-  #sendPaced(sinceMs: number): void {
+  #sendPaced(sinceMs: number, sessionLines: string): void {
     const [slot, nowMs] = [this.#pacedSlot, this.environment.nowMs()]
     if (slot === undefined) return
     this.#pacedSlot = undefined
     this.load.work?.notePostponed(nowMs - sinceMs)
     this.#ticket?.restartClock(nowMs)
-    this.#send(slot, '', nowMs)
+    this.#send(slot, sessionLines, nowMs)
   }
 
   #dropPacedSlot(): boolean {
@@ -162,7 +162,13 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
   }
 
   #send(slot: Slot, sessionLines: string, nowMs: number): void {
-    const { exchange, runtime } = this.parts
+    const { exchange, runtime, descriptor } = this.parts
+    const check = descriptor.discovery.version && this.checkAddress(slot)
+    if (check !== undefined) {
+      this.#pacedSlot = slot
+      void check.then(this.#sendPaced.bind(this, nowMs, sessionLines))
+      return
+    }
     this.#slot = slot
     this.aimAt(slot, sessionLines, nowMs)
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
@@ -273,7 +279,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(type)) this.#openStream()
     if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.countLasting(get)
-    if (!this.#isOver) this.followAddress(status === SWITCHING_PROTOCOLS, get)
+    if (!this.#isOver) this.followAddress(status, get)
     if (this.#ticket !== undefined) this.#noteHead(this.#ticket, this.result, get)
     if (status === SWITCHING_PROTOCOLS) this.endTiming()
     this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
@@ -423,7 +429,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     const status = judgeUnsent(outcome, nowMs - this.grantedAtMs)
     const past = { attempts: this.#unsentAttempts, ageMs: nowMs - exchange.arrivedAtMs, status }
     const isAllowed = mayRetryUnsent(outcome, past, runtime.definition.effective)
-    if (!this.#mayRetry(isAllowed, outcome.reason === 'unprocessed')) {
+    if (!this.mayRetry(isAllowed, outcome.reason === 'unprocessed')) {
       this.backendFailure = outcome.code
       this.#endWithError(slot, status, unsentError(outcome, this.#unsentAttempts, runtime.id))
       return
@@ -447,7 +453,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     }
     const isFirstReset = outcome.isRetryReset === true && !this.#wasRetryReset
     this.#wasRetryReset ||= isFirstReset
-    if (this.#mayRetry((outcome.retryable && !this.isRepeated) || isFirstReset, true)) {
+    if (this.mayRetry((outcome.retryable && !this.isRepeated) || isFirstReset, true)) {
       this.isRepeated = true
       if ((this.parts.runtime.summary?.healthy ?? 0) <= 1)
         this.#suspect = new Suspect(this.parts.runtime, this.environment, slot, this.#wait.bind(this, RETRY_PRIORITY))
@@ -466,19 +472,6 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     afterFailureNews(this.environment, isKnown, () =>
       this.#fail(unansweredError(outcome, runtime.id, runtime.summary?.recentFailure), 'instance-error'),
     )
-  }
-
-  /**
-   * Decides whether to retry, and counts the retry.
-   *
-   * @param isAllowed whether the per-request rules allow a retry
-   * @param wasSent whether the request was sent; only then does its retry add load and use the service's retry budget
-   */
-  #mayRetry(isAllowed: boolean, wasSent: boolean): boolean {
-    const nowMs = this.environment.nowMs()
-    if (!isAllowed || nowMs >= this.queuedUntilMs || (wasSent && !this.parts.runtime.retries.take(nowMs))) return false
-    this.retries += 1
-    return true
   }
 
   /** Ends the request when `x-waiter-total-timeout` expires, whether it is queued or forwarded. */

@@ -9,6 +9,7 @@ import type { AsyncRequests } from '../async/async-requests.ts'
 import type { Caller } from '../routes/caller.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { RequestLoad } from '../services/unreported-requests.ts'
+import type { AddressChecks } from '../versions/address-checks.ts'
 import type { AddressedStreams } from '../versions/addressed-streams.ts'
 import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
 import type { BacklogPacer } from './backlog-pacer.ts'
@@ -22,8 +23,8 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   readonly apiUrlOf: (exchange: Exchange) => string
   /** Undefined if the access log is disabled. */
   readonly accessLog: AccessLog | undefined
-  /** Returns `via` and the other response lines that are constant for a protocol. */
-  readonly responseLinesOf: (protocol: BackendProtocol) => string
+  /** Returns `via` and the other response lines that are constant for a protocol and a descriptor. */
+  readonly responseLinesOf: (protocol: BackendProtocol, descriptor: Descriptor) => string
   /**
    * Returns the header lines that Waiter adds to a request: credentials, identity, `via`, `x-forwarded-for` and the
    * like.
@@ -34,6 +35,7 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
   readonly addressedStreams: Pick<AddressedStreams, 'add' | 'delete'>
+  readonly addressChecks: Pick<AddressChecks, 'prepare' | 'reachOf' | 'noteAnswer'>
   readonly backlog: Pick<BacklogPacer, 'add' | 'isPostponing'>
   /** Called when a request begins to wait for a service of which this router has no instance. */
   needService(request: WaitingRequest): void

@@ -2,14 +2,15 @@ import type { HeaderPair } from '@waiter/auth'
 import type { BackendProtocol, ForwardTarget, HeaderGetter, Party } from '@waiter/proxy'
 import { BorrowedSlot, type Slot } from '@waiter/slots'
 import { debugHeadersOf } from '../client/request-context.ts'
+import type { AddressedRequest } from '../versions/address-checks.ts'
 import type { AddressedStream } from '../versions/addressed-streams.ts'
 import { instanceHeaders, outcomeHeaders } from './backend-debug-headers.ts'
 import { locationForClient } from './instance-location.ts'
-import { LoggedRequest } from './logged-request.ts'
+import { LoggedRequest, SWITCHING_PROTOCOLS } from './logged-request.ts'
 import { abandonedTimeoutMs, grpcTimeLeft, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
 import { listRoutingCookies } from './session-cookies.ts'
-import { locationOnVersionHost, renameVersionHost } from './version-host.ts'
+import { locationOnVersionHost, queryOnVersionHost, renameVersionHost } from './version-host.ts'
 
 /** nginx keeps its idle connections to backends for the same time. */
 const ANNOUNCED_IDLE_MS_MAX = 60_000
@@ -33,6 +34,9 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
   /** Set if the request names a version, and its response has no announced end. */
   #addressed: AddressedStream | undefined
 
+  /** Set if the request's host is the address of a version. */
+  #atAddress: (AddressedRequest & { isRenamed: boolean }) | undefined
+
   /** The request may wait for a slot until this time. */
   protected get queuedUntilMs(): number {
     return queueDeadlineMs(this.parts.exchange.arrivedAtMs, this.parts.timeouts)
@@ -47,8 +51,7 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
   }
 
   get renamedHost(): ForwardTarget['renamedHost'] {
-    const { descriptor, exchange } = this.parts
-    return descriptor.discovery.version && renameVersionHost(descriptor, exchange.head)
+    return this.#atAddress?.isRenamed ? this.#atAddress.address : undefined
   }
 
   get hiddenCookies(): readonly string[] | undefined {
@@ -96,6 +99,14 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
     return { ...parts, debugHeaders: [...parts.debugHeaders, ...this.#instanceHeaders, ...outcome] }
   }
 
+  /** Prepares a request that names a version. Returns a promise if it must wait to learn which host name its service accepts. */
+  protected checkAddress(slot: Slot): Promise<void> | undefined {
+    const { parts } = this
+    const address = renameVersionHost(parts.descriptor, parts.exchange.head)
+    this.#atAddress = address && { parts, address, slot, isRenamed: true }
+    return this.#atAddress && this.environment.addressChecks.prepare(this.#atAddress)
+  }
+
   /** Addresses the request to a slot's instance. @param sessionLines the response header lines of its session */
   protected aimAt(slot: Slot, sessionLines: string, nowMs: number): void {
     const { environment, parts } = this
@@ -104,9 +115,13 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
     this.grantedAtMs = nowMs
     this.host = slot.host
     this.port = slot.port
+    if (this.#atAddress !== undefined) {
+      const reach = environment.addressChecks.reachOf(this.#atAddress)
+      this.#atAddress.isRenamed = reach === 'none' || (reach === 'pages' && exchange.head.has('origin'))
+    }
     this.extraRequestHead = environment.requestLinesOf(parts) + timeLeftLine(exchange.arrivedAtMs, timeouts, nowMs)
     this.changedRequestField = grpcTimeLeft(exchange.arrivedAtMs, timeouts, nowMs)
-    this.extraResponseHead = environment.responseLinesOf(this.protocol) + sessionLines
+    this.extraResponseHead = environment.responseLinesOf(this.protocol, parts.descriptor) + sessionLines
     if (answerHeaders.length > 0) this.extraResponseHead += this.#render(answerHeaders)
     if (parts.debugHeaders !== undefined) this.#addDebugHeaders(slot)
   }
@@ -121,10 +136,26 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
     return this.isDeclined
   }
 
+  /**
+   * Decides whether to retry, and counts the retry.
+   *
+   * @param isAllowed whether the per-request rules allow a retry
+   * @param wasSent whether the request was sent; only then does its retry add load and use the service's retry budget
+   */
+  protected mayRetry(isAllowed: boolean, wasSent: boolean): boolean {
+    const nowMs = this.environment.nowMs()
+    if (!isAllowed || nowMs >= this.queuedUntilMs || (wasSent && !this.parts.runtime.retries.take(nowMs))) return false
+    this.retries += 1
+    return true
+  }
+
   /** Makes a redirect point to the address that the client has used. */
   protected correctLocation(given: string | undefined): void {
-    const { renamedHost } = this
-    const moved = renamedHost && locationOnVersionHost(given, renamedHost)
+    const request = this.#atAddress
+    let moved = request && locationOnVersionHost(given, request.address)
+    // A login that a form begins must name the same callback as the GET that ends it.
+    if (request?.isRenamed && this.environment.addressChecks.reachOf(request) === 'pages')
+      moved = queryOnVersionHost(moved ?? given, request.address) ?? moved
     this.replaceLocation(locationForClient(moved ?? given, this.parts.exchange, this.port) ?? moved)
   }
 
@@ -132,10 +163,13 @@ export abstract class TargetedRequest extends LoggedRequest implements Omit<Forw
     if (url !== undefined) this.replacedLocation = this.environment.renderHeader('location', url)
   }
 
-  /** Ends this stream or tunnel when its address stops leading its caller to its version. */
-  protected followAddress(isTunnel: boolean, get: HeaderGetter): void {
+  /** Learns from the answer of a version, and ends a stream or tunnel when its address stops leading its caller there. */
+  protected followAddress(status: number, get: HeaderGetter): void {
     const { descriptor, exchange } = this.parts
-    if (descriptor.discovery.version === undefined || (!isTunnel && get('content-length') !== undefined)) return
+    if (descriptor.discovery.version === undefined) return
+    if (this.#atAddress?.isRenamed === false) this.environment.addressChecks.noteAnswer(this.#atAddress, status)
+    const isTunnel = status === SWITCHING_PROTOCOLS
+    if (!isTunnel && get('content-length') !== undefined) return
     // Use `bind`, because a closure would cost every request an allocation.
     this.#addressed = { descriptor, isTunnel, end: (isTunnel ? exchange.closeTunnel : exchange.abort).bind(exchange) }
     this.environment.addressedStreams.add(this.#addressed)

@@ -112,6 +112,7 @@ export class World {
       apiUrlOf: () => 'http://localhost',
       schedule: (delayMs, callback) => this.#schedule(delayMs, callback),
       asyncRequests: this.asyncRequests,
+      addressChecks: { prepare: () => undefined, reachOf: () => 'none', noteAnswer: () => undefined },
       addressedStreams: { add: () => undefined, delete: () => undefined },
       clientOf: ({ exchange }) => ({
         id: exchange.head.get('x-client') ?? exchange.remoteAddress,

@@ -226,6 +226,13 @@ export const METADATA_ENTRIES = {
     about:
       'The [share of requests](versions.md#send-only-some-requests-to-a-new-version) that the newest version gets. The previous version gets the rest.',
   },
+  'version-host': {
+    since: '0.7.0',
+    isTokenOnly: true,
+    check: oneOf(['address', 'token']),
+    about:
+      'The [host name](version-addresses.md#the-name-that-the-application-sees) that a tag or a trial sees. By default, Waiter finds out what it accepts.',
+  },
   wakes: {
     since: '0.4.0',
     mayBeIgnored: 'off',
