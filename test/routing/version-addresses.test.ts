@@ -1,6 +1,6 @@
 // Addresses of versions on two nodes with logins. packages/services/test/version-addresses.test.ts has the rules.
 import { once } from 'node:events'
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -139,7 +139,7 @@ t.test('a service sees its address unless its owner says otherwise, and its redi
   const host = `site---v1.localhost:${port}`
   const page = await send('nobody', { host })
   t.strictSame([page.text, page.headers['x-robots-tag']], [`one ${host}`, 'noindex'])
-  t.equal((await send('nobody', { host, origin: `http://${host}` })).text, `one site.localhost:${port}`, 'a form')
+  t.equal((await send('nobody', { host, origin: `http://${host}` })).text, `one ${host}`, 'a form')
   const ordinary = await send('nobody', { host: 'site.localhost' })
   for (const { headers } of [page, ordinary]) t.equal(headers.vary, 'origin, x-waiter-token, x-waiter-version')
   t.equal(ordinary.headers['x-robots-tag'], undefined)
@@ -154,6 +154,45 @@ t.test('a service sees its address unless its owner says otherwise, and its redi
   await site.call('DELETE', '/token?token=site')
   await eventually(async () => (await listPinned('site')).length === 0 || undefined, 'the version to end')
 })
+
+t.test(
+  "a tag's callers and sessions stay on the running instance while the version's other service starts",
+  async t => {
+    const directory = mkdtempSync(join(tmpdir(), 'waiter-gate-'))
+    t.teardown(() => rmSync(directory, { recursive: true }))
+    chmodSync(directory, 0o777)
+    const gate = join(directory, 'open')
+    const setGate = (isOpen: boolean): void => (isOpen ? writeFileSync(gate, '') : rmSync(gate))
+    const server = `require('http').createServer((_, response) => response.end(process.env.WAITER_PINNED_VERSION ? 'pinned' : 'ordinary')).listen(process.env.PORT)`
+    const cmd = `until [ -e ${gate} ]; do sleep 0.1; done; exec ${process.execPath} -e "${server}"`
+    const mail = manageToken(owner, 'mail', { ...PUBLIC, cmd, affinity: 'cookie' })
+    const host = 'mail---v1'
+    /** Returns a function that asks within a new session. */
+    const begin = async () => {
+      const cookie = (await send('nobody', { host })).headers['set-cookie']![0]!.split(';')[0]!
+      return () => ask('nobody', { host, cookie })
+    }
+    setGate(true)
+    await mail.write('one')
+    await mail.tag('v1')
+    await untilAnswer('nobody', { host }, 'ordinary')
+    const early = await begin()
+
+    setGate(false)
+    await mail.write('two')
+    // This read brings the write to the second router.
+    await send('owner', {}, '/token-tags?token=mail')
+    t.equal(await ask('nobody', { host }), 'ordinary')
+    setGate(true)
+    await untilAnswer('nobody', { host }, 'pinned')
+    t.equal(await early(), 'ordinary')
+
+    const late = await begin()
+    await mail.write('one')
+    await untilAnswer('nobody', { host }, 'ordinary')
+    t.equal(await late(), 'pinned')
+  },
+)
 
 t.test('existing names stay, and no new one takes the callers of a version', async t => {
   const blog = manageToken(owner, 'blog', { ...PUBLIC, hosts: ['blog.wild.test'] })

@@ -418,6 +418,7 @@ export {
   type Staleness,
 } from './versions/references.ts'
 export {
+  BECAME_LATEST,
   explainUnpinned,
   listTagsAtStake,
   type PresentToken,

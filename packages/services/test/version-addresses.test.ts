@@ -370,6 +370,21 @@ t.test('a write that may migrate the data of a tag is refused until the owner li
   t.strictSame(planPromotion(tagsOf(migrated)[0]!.write, migrated)['migrate-under-tags'], ['v1'])
 })
 
+t.test("a version's other service stands in only for an open tag, with the same users and files", async t => {
+  const before = tag(write(undefined, code(1)), { name: 'v1' })
+  const [asLatest, asPinned] = [before, write(before, code(2))].map(shop => resolved(ask(shop, 'v1')))
+  t.strictSame([asPinned!.standIn?.serviceId, asLatest!.standIn?.serviceId], [asLatest!.serviceId, asPinned!.serviceId])
+  t.strictSame(asPinned!.standIn?.reference, asLatest!.reference, 'it stays a superseded version')
+  for (const [what, shop] of Object.entries({
+    closed: write(tag(before, { name: 'v1', isOpen: false }), code(2)),
+    'other callers': write(before, code(2, { 'permitted-user': 'bob' })),
+    internal: write(before, code(2, { internal: true })),
+    'a kept path': write(before, code(2, UPLOADS), code(3, UPLOADS)),
+    'one version at a time': write(before, code(2, ONE)),
+  }))
+    t.equal(resolved(ask(shop, 'v1')).standIn, undefined, what)
+})
+
 t.test('a pinned service ends when no address leads to it', async t => {
   const shop = write(tag(write(undefined, code(1)), { name: 'v1' }), ...[2, 3, 4, 5, 6, 7, 8].map(n => code(n)))
   const { core } = resolved(ask(shop, 'v1'))

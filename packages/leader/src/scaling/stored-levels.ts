@@ -1,6 +1,6 @@
 import type { LeaderWriter, ServiceId } from '@waiter/base'
 import { isAsGood, nextWriteAt, WRITE_PAUSE_SECONDS } from '@waiter/scaling'
-import { STORE_PREFIXES } from '@waiter/services'
+import { ordinaryIdOf, STORE_PREFIXES } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { parseHandover, TROUBLE_MS_MAX, toStored } from '../services/stored-handover.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -46,10 +46,16 @@ export class StoredLevels {
     }
   }
 
-  /** Gives a service that is new to this leader the level that an earlier leader has stored. */
+  /** Gives a service that is new to this leader the level that an earlier leader has stored, or that its version has shown before it was pinned. */
   recall(service: ManagedService): void {
     const text = this.#unclaimed.get(service.id)
-    if (text === undefined) return
+    if (text === undefined) {
+      const former = this.#state.services.get(ordinaryIdOf(service.definition))
+      if (former === service || former?.storedLevel === undefined || !isAutoTuned(service)) return
+      service.storedLevel = former.storedLevel
+      this.#write(service.id)
+      return
+    }
     this.#unclaimed.delete(service.id)
     service.storedLevel = isAutoTuned(service) ? parseHandover(text, this.#state.clock.wallMs()) : undefined
     if (service.storedLevel === undefined) this.#write(service.id)

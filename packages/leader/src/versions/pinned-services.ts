@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import { explainUnpinned, type PinnedVersion, pinnedVersionOf } from '@waiter/services'
+import { BECAME_LATEST, explainUnpinned, ordinaryIdOf, type PinnedVersion, pinnedVersionOf } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { ServicesByToken } from '../services/services-by-token.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -46,6 +46,7 @@ export class PinnedServices {
     if (!this.#knowledge.isLoaded) return nowMs + QUIET_MS
     const reason = this.#judge(service, pinned)
     if (reason === null || service.deletion !== undefined) return Number.POSITIVE_INFINITY
+    if (reason === BECAME_LATEST && this.#standsIn(service)) return nowMs + QUIET_MS
     const dueMs = (service.loads.waiting > 0 ? nowMs : service.lastModifiedMs) + QUIET_MS
     if (nowMs < dueMs) return dueMs
     const drainUntilMs = nowMs + this.#state.settings.drainTimeoutMs
@@ -57,6 +58,12 @@ export class PinnedServices {
   forget(service: ManagedService): void {
     const pinned = pinnedVersionOf(service.definition.core)
     if (pinned !== undefined) this.#byToken.delete(pinned.token, service)
+  }
+
+  /** The tag's callers need the service until the token's own one runs, and their sessions need it until it sleeps. */
+  #standsIn({ definition, healthyCount }: ManagedService): boolean {
+    const own = this.#state.services.get(ordinaryIdOf(definition))
+    return healthyCount > 0 && (definition.effective.affinity !== undefined || !own?.healthyCount)
   }
 
   #judge(service: ManagedService, { token }: PinnedVersion): string | null {

@@ -210,3 +210,14 @@ for (const record of ['{', 'null', '{"level":"2"}', '{"level":0}', '{"level":1e9
     await w.load(1_000)
     t.strictSame([recalls().length, w.count(), await w.store.get(KEY)], [0, 1, undefined])
   })
+
+t.test('a pinned service begins with the level that its version has shown', async t => {
+  const w = await beginWith(t, '{"level":2,"accepted":2}')
+  w.connect(TUNED, 4)
+  await w.load(5_000)
+  const env = { WAITER_CONFIG_TOKEN: 'shop', WAITER_PINNED_VERSION: '0123456789', WAITER_PINNED_FROM: app.id }
+  const pinned = service('pinned', { ...TUNED, env })
+  w.clients = new Clients(w.front, pinned, 1)
+  await w.load(1_000)
+  t.has(JSON.parse((await w.store.get(PREFIX + pinned.id))!.value), { level: 2, accepted: 2 })
+})

@@ -26,6 +26,7 @@ import { DoubtedVersion } from './doubted-version.ts'
 import type { Resolution, Selected } from './resolution.ts'
 import { listServingVersions, Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { RolloutRequests } from './rollout-requests.ts'
+import { usesStandIn } from './stand-in.ts'
 import { type HeaderReader, NO_HEAD, TrafficSplitter } from './traffic-splitter.ts'
 
 export type { HeaderReader }
@@ -137,7 +138,13 @@ export class VersionChooser implements VersionFacts {
     if (error !== undefined) return { resolution: { ok: false, error }, splitter: undefined }
     this.#origins.set(addressed, { latest: addressed, input })
     if (isUsed) this.#options.references.note(addressed)
-    return { resolution: permitted, splitter: undefined }
+    const { standIn } = addressed
+    if (standIn === undefined) return { resolution: permitted, splitter: undefined }
+    this.#origins.set(standIn, { latest: addressed, input })
+    const other = this.#permit(standIn, undefined, input.requester)
+    const pick = (head: HeaderReader): Resolution =>
+      head !== NO_HEAD && other.ok && usesStandIn(addressed, this.#options.table, isUsed) ? other : permitted
+    return { resolution: permitted, splitter: { pick } }
   }
 
   /** Chooses the version that serves at each moment, without asking the leader to start or to judge any. */
@@ -169,7 +176,7 @@ export class VersionChooser implements VersionFacts {
     const current = records.map(({ token }) => input.findToken(token))
     if (current.some(record => record === undefined || record.deleted === true))
       return (this.#summaryOf(from.serviceId)?.requested ?? 0) === 0 ? 'deleted' : undefined
-    if (from.discovery.version !== undefined) return this.#addressAgain(origin)
+    if (from.discovery.version !== undefined) return this.#addressAgain(origin, from)
     const latest = records.every(({ record }, index) => isSameWrite(record, current[index]))
       ? origin.latest
       : this.#resolveAgain(origin)
@@ -190,11 +197,12 @@ export class VersionChooser implements VersionFacts {
   }
 
   /** A tag may have moved, and the latest version gets a service of its own when another one replaces it. */
-  #addressAgain(origin: Origin): Descriptor | 'replaced' | undefined {
+  #addressAgain(origin: Origin, from: Descriptor): Descriptor | 'replaced' | undefined {
     const addressed = this.#resolveAgain(origin)
     const resolution = addressed && this.#chooseAddressed(addressed, origin.input).resolution
     if (!resolution?.ok) return 'replaced'
-    return resolution.value.serviceId === origin.latest.serviceId ? undefined : resolution.value
+    const to = usesStandIn(resolution.value, this.#options.table, true) ? resolution.value.standIn! : resolution.value
+    return to.serviceId === from.serviceId ? undefined : to
   }
 
   /**
@@ -218,8 +226,9 @@ export class VersionChooser implements VersionFacts {
 
   #listSessionVersions(chosen: Descriptor): readonly Descriptor[] {
     const origin = this.#origins.get(chosen)
-    if (origin === undefined || chosen.discovery.version !== undefined) return [chosen]
+    if (origin === undefined) return [chosen]
     const { latest, input } = origin
+    if (chosen.discovery.version !== undefined) return [latest, ...(latest.standIn ? [latest.standIn] : [])]
     const byService = new Map([[chosen.serviceId, chosen]])
     for (const version of listServingVersions(latest, input, this.findRollout)) {
       if (byService.has(version.serviceId) || version.effective.affinity !== chosen.effective.affinity) continue

@@ -48,6 +48,11 @@ export interface Descriptor {
   readonly fallbackPeriodSecs: number
   readonly staleTimeoutMins: number
   readonly discovery: Discovery
+  /**
+   * For an open version that the request names: its service from before it stopped being the latest one, or before it
+   * became that. While that still runs, it may answer in place of this one.
+   */
+  readonly standIn?: Descriptor | undefined
 }
 
 /** Why a request could not be resolved to a service. This is an expected outcome of an invalid request. */

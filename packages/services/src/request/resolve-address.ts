@@ -1,11 +1,16 @@
 import { err, ok, quoteWord, type Result } from '@waiter/base'
 import { computeEffectiveDescription } from '../description/effective-description.ts'
 import { markPinned, pinToken } from '../description/pinned-version.ts'
+import { SECRETS_ID_VARIABLE } from '../description/private-service.ts'
 import { computeServiceId } from '../description/service-id.ts'
-import type { TokenRecord } from '../model/token.ts'
-import type { AddressedVersion } from '../tokens/addressed-version.ts'
+import { stopsBeforeStart } from '../description/single-instance.ts'
+import { listKeptPaths } from '../keys/checks/automatic-keys.ts'
+import type { SourceToken, TokenRecord } from '../model/token.ts'
+import { ACCESS_PARAMETERS, type AddressedVersion, isOpenVersion } from '../tokens/addressed-version.ts'
 import type { DiscoveredToken, Discovery } from '../tokens/discovery.ts'
+import { tokenEtag } from '../tokens/token-etag.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
+import { canonicalJson } from '../values/json.ts'
 import type { Descriptor, DescriptorError } from './descriptor.ts'
 import { RAW_SERVICE_ID_PREFIX, replaceRecord } from './discover-service.ts'
 import type { ResolveInput } from './resolve-input.ts'
@@ -30,27 +35,51 @@ export function resolveAddress(
   const latest = resolveTokens(discovery, input)
   if (!latest.ok) return latest
   if (version.found === undefined) return err(versionGone(present, version))
-  if (version.found.isLatest) return latest
+  const { found } = version
+  const isOpen = isOpenVersion(found)
+  if (found.isLatest && !isOpen) return latest
   const { config, findOverrides } = input
   // A profile of the version may permit other users than the present one does.
   const permitted = { 'permitted-user': latest.value.effective['permitted-user'] }
-  const record = { ...pinToken(present.record, version.found.write, config), ...permitted }
-  const pinned = resolveTokens(replaceRecord(discovery, record, config), input)
-  if (!pinned.ok) return pinned
-  const ordinary = resolveTokens(replaceRecord(discovery, version.found.write as TokenRecord, config), input)
-  const core = markPinned(pinned.value.core, version.found, ordinary.ok ? ordinary.value.serviceId : undefined)
+  const record = { ...pinToken(present.record, found.write, config), ...permitted }
+  const unmarked = resolveTokens(replaceRecord(discovery, record, config), input)
+  if (!unmarked.ok) return found.isLatest ? latest : unmarked
+  const ordinary = resolveTokens(replaceRecord(discovery, found.write as TokenRecord, config), input)
+  const core = markPinned(unmarked.value.core, found, ordinary.ok ? ordinary.value.serviceId : undefined)
   const id = computeServiceId(core, config.servicePrefix)
-  const effective = computeEffectiveDescription(core, config, findOverrides?.(id))
-  return ok({
-    ...latest.value,
-    serviceId: id,
-    core,
-    effective,
-    definition: { id, core, effective },
-    // With a reference to the token, the leader would take the service for a superseded version.
-    reference: [{ token: RAW_SERVICE_ID_PREFIX + id, version: '' }],
-    authorizationMode: pinned.value.authorizationMode,
-  })
+  const definition = { id, core, effective: computeEffectiveDescription(core, config, findOverrides?.(id)) }
+  // With a reference to the token, the leader would take the service for a superseded version.
+  const raw = { token: RAW_SERVICE_ID_PREFIX + id, version: '' }
+  const pinned = withService(latest.value, { ...unmarked.value, definition }, raw)
+  const hasStandIn =
+    isOpen && ordinary.ok && !stopsBeforeStart(present.record, config) && isInterchangeable(ordinary.value, pinned)
+  if (!hasStandIn) return found.isLatest ? latest : ok(pinned)
+  if (found.isLatest) return ok({ ...latest.value, standIn: pinned })
+  // With the present etag, the leader would take the former service for the latest one again.
+  const former = withService(latest.value, ordinary.value, { token: present.token, version: tokenEtag(found.write) })
+  return ok({ ...pinned, standIn: former })
+}
+
+function withService(
+  latest: Descriptor,
+  { definition, authorizationMode }: Descriptor,
+  source: SourceToken,
+): Descriptor {
+  const { id, core, effective } = definition
+  return { ...latest, serviceId: id, core, effective, definition, authorizationMode, reference: [source] }
+}
+
+/** Returns true if two services of a version have the same users, secrets and files. */
+function isInterchangeable(...services: readonly [Descriptor, Descriptor]): boolean {
+  const [one, other] = services.map(({ effective }) =>
+    canonicalJson([
+      ...ACCESS_PARAMETERS.map(key => effective[key] ?? null),
+      effective.env?.[SECRETS_ID_VARIABLE] ?? null,
+      effective['data-directory'] === true,
+      listKeptPaths(effective),
+    ]),
+  )
+  return one === other
 }
 
 function versionGone({ token }: DiscoveredToken, { selector, ended }: AddressedVersion): DescriptorError {

@@ -10,13 +10,19 @@ import {
   withPresentFiles,
 } from '../description/pinned-version.ts'
 import { SECRETS_ID_VARIABLE } from '../description/private-service.ts'
-import { allowsOneVersion, isSingleInstance } from '../description/single-instance.ts'
+import { allowsOneVersion, isSingleInstance, stopsBeforeStart } from '../description/single-instance.ts'
 import { isAutomatic, listAutomaticPaths, listKeptPaths } from '../keys/checks/automatic-keys.ts'
 import { liesIn } from '../keys/checks/kept-paths.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import { type PreviousToken, type Tag, type TokenRecord, tagsOf } from '../model/token.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
-import { findVersion, type KnownVersion, listOwnWrites, pickOwnParameters } from '../tokens/addressed-version.ts'
+import {
+  findVersion,
+  isOpenVersion,
+  type KnownVersion,
+  listOwnWrites,
+  pickOwnParameters,
+} from '../tokens/addressed-version.ts'
 import { canonicalJson } from '../values/json.ts'
 import { descriptionKey, type FindRollout, type RolloutRecord, usesFallback } from './rollout-record.ts'
 
@@ -74,13 +80,18 @@ export function refuseAddress(
   }
 }
 
+/** A pinned service that ends for this reason alone may still stand in for the token's own service. */
+export const BECAME_LATEST = 'Its version has become the latest one of its token.'
+
 /** Returns the reason why no address leads to a pinned service any more. Returns undefined if one still does. */
 export function explainUnpinned(core: ServiceDescription, present: PresentToken | undefined): string | undefined {
   if (present === undefined) return 'Its token was deleted.'
   const { record } = present
   const version = findVersion(record, pinnedVersionOf(core)!.id)
   if (version === undefined) return 'Its version has no tag, and is no longer in the history of its token.'
-  if (version.isLatest) return 'Its version has become the latest one of its token.'
+  const mayStandIn = isOpenVersion(version) && !stopsBeforeStart(record, present.config)
+  if (version.isLatest && !mayStandIn)
+    return 'Its version has become the latest one of its token, and needs no stand-in.'
   // Without a user of its own, the token runs as each requester, who is then the permitted user too.
   const named = (record['run-as-user'] ?? '*') === '*' ? [] : (['run-as-user', 'permitted-user'] as const)
   const hasOtherAccess =
@@ -89,7 +100,8 @@ export function explainUnpinned(core: ServiceDescription, present: PresentToken 
     core.env?.[SECRETS_ID_VARIABLE] !== record['secrets-id']
   if (hasOtherAccess) return 'Its token has other users or its first secrets.'
   const [kept, wanted] = [core, withPresentFiles(version.write, record)].map(one => canonicalJson(listKeptPaths(one)))
-  return refuseVersion(version, present) ?? (kept === wanted ? undefined : 'Its token keeps other paths.')
+  const reason = refuseVersion(version, present) ?? (kept === wanted ? undefined : 'Its token keeps other paths.')
+  return reason ?? (version.isLatest ? BECAME_LATEST : undefined)
 }
 
 /** Returns the reason why a pinned service gets no secrets. Its instances may still start while its requests end. */
