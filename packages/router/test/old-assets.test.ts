@@ -24,7 +24,7 @@ function pack(t: Test, files: Record<string, string>): Buffer {
     mkdirSync(dirname(join(cwd, path)), { recursive: true })
     writeFileSync(join(cwd, path), text)
   }
-  return execFileSync('tar', ['-czf', '-', '.'], { cwd })
+  return execFileSync('tar', ['--sort=name', '-czf', '-', '.'], { cwd })
 }
 
 /**
@@ -120,6 +120,14 @@ t.test("a server's files replace its page for unknown paths, even if its old cod
   t.strictSame([await w.get(scriptOf(1)), await w.get(scriptOf(2)), w.starts], ['200 file 1', '200 page 3', []])
   w.reply.missing = 401
   t.equal(await w.get(scriptOf(1)), '401 page 3', "the application's own login holds")
+})
+
+t.test("a server's dependencies are not read once its assets have been found", async t => {
+  const late = { 'node_modules/a/index.js': '', [`public${scriptOf('late')}`]: 'late' }
+  const w = await begin(t, {}, n => ({ ...late, ...(n === 2 && { '.next/static/a.js': 'early' }) }))
+  t.strictSame([await w.get('/_next/static/a.js'), await w.get(scriptOf('late'))], ['200 early', '200 late'])
+  await w.write(3, { 'end-old-assets': ['1'] })
+  await eventually(async () => (await w.get(scriptOf('late'))) === '404 page 3' || undefined, 'version 2 to lack it')
 })
 
 t.test('old code is asked once for an asset, and learns nothing about the caller', async t => {

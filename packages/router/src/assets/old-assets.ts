@@ -84,9 +84,11 @@ export class OldAssets {
   async #search({ exchange, descriptor }: Sought, asset: Asset, versions: readonly AssetVersion[]) {
     const untilMs = this.#options.clocks.nowMs() + ASSET_LIMITS.searchMsMax
     const unsure: OldCode[] = []
-    for (const one of versions) {
-      const { write } = one.version
-      const stored = write.release && (await this.#stored.find(write.release, findSite(write), asset))
+    const lookups = versions.map(
+      ({ version: { write } }) => write.release && this.#stored.find(write.release, findSite(write), asset),
+    )
+    for (const [index, one] of versions.entries()) {
+      const stored = await lookups[index]
       if (stored instanceof Uint8Array) return stored
       if (stored !== 'absent' && one.mayRun && !asset.isPicture) unsure.push(...this.#resolve(one, descriptor))
     }

@@ -10,6 +10,7 @@ export type ReadRelease = (
 
 /** A release is not read again for this long, after a failure or because the cache has dropped its files. */
 const READ_AGAIN_MS = 10_000
+const READS_AT_ONCE = 3
 const RELEASES_MAX = 1_000
 
 /** The assets in one release. */
@@ -33,11 +34,12 @@ export interface StoredAssetsOptions {
   readonly log: Logger
 }
 
-/** Takes assets from the archives of releases. It reads one archive at a time, and none again for an invented name. */
+/** Takes assets from the archives of releases. It reads no archive again for an invented name. */
 export class StoredAssets {
   readonly #options: StoredAssetsOptions
   readonly #reads = new BoundedMap<string, { readonly done: Promise<void>; againAtMs: number }>(RELEASES_MAX)
-  #lastRead: Promise<void> = Promise.resolve()
+  /** The last read of each queue. A new one joins the first queue, which then becomes the last. */
+  readonly #queues = Array.from({ length: READS_AT_ONCE }, () => Promise.resolve())
 
   constructor(options: StoredAssetsOptions) {
     this.#options = options
@@ -62,13 +64,15 @@ export class StoredAssets {
     const { nowMs, log } = this.#options
     const known = this.#reads.get(key)
     if (known !== undefined && nowMs() < known.againAtMs) return known.done
-    this.#lastRead = this.#lastRead
+    const done = this.#queues
+      .shift()!
       .then(() => this.#read(release, site, key))
       .catch(error => log.warn({ err: error, release }, 'could not read the assets of an earlier version'))
       .then(() => {
         read.againAtMs = nowMs() + READ_AGAIN_MS
       })
-    const read = { done: this.#lastRead, againAtMs: Number.POSITIVE_INFINITY }
+    this.#queues.push(done)
+    const read = { done, againAtMs: Number.POSITIVE_INFINITY }
     this.#reads.setNewest(key, read)
     return read.done
   }
@@ -108,6 +112,8 @@ async function collect(parts: ReturnType<ReadRelease>, site: Site) {
       continue
     }
     current = undefined
+    // Archives are sorted. Next.js gives a route under four seconds, and reading the dependencies can take longer.
+    if (part.path === 'node_modules' && site.folder === undefined && candidates.length > 0) break
     if (/(?:build|dist)\/index\.html$/.test(part.path)) pages.add(part.path)
     const file = placeFile(part.path, site)
     const asset = file && readAssetPath(file.path)
