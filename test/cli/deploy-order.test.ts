@@ -133,7 +133,7 @@ t.test('an editor deploys, restarts and reads the logs, and is refused before th
   t.match(await run('bob', `deploy ${crashing}`), { code: 1, stderr: /\| Error: no database/ })
   const refused = await run('bob', `deploy ${write('shop', 'shop-4', { hosts: ['shop.example.com'] })}`)
   t.match(refused, { code: 1, stderr: /Not allowed to edit parameter hosts\nThe token shop is unchanged/ })
-  t.notMatch(refused.stderr, /Packed/)
+  t.notMatch(refused.stderr, /Uploading/)
 })
 
 t.test('the history says who deployed which commit', { skip: missing('git') }, async t => {

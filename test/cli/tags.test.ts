@@ -126,7 +126,7 @@ t.test('a trial leaves the token alone, and its promotion keeps the files that w
     { result: 'updated', url: urlOf('blog'), 'kept-paths': ['uploads'] },
     promoted.stderr,
   )
-  t.notMatch(promoted.stderr, /Building|Packed|hosts/)
+  t.notMatch(promoted.stderr, /Building|Uploading|hosts/)
   t.match(promoted.stderr, /changed since the trial, and stay as they are: env\.DATABASE\n/)
   t.match((await run('show blog --json')).stdout, /"DATABASE": ?"moved"/)
   t.equal(await ask('blog'), 'two and a photo')
@@ -186,7 +186,7 @@ t.test('a store that nobody has noticed yet rules out a tag and a trial', async 
   const headers = { host: 'notes.localhost', authorization: `Bearer ${keyOf('owner')}`, 'x-file': 'notes.db' }
   await waiter.request({ method: 'PATCH', headers })
   for (const { code, stdout, stderr } of [await run('tag set notes v1'), await deploy('notes', 'two', '--tag next')])
-    t.strictSame([code, /damage notes\.db/.test(stdout + stderr), stderr.includes('Packed')], [1, true, false], stderr)
+    t.strictSame([code, /damage notes\.db/.test(stdout + stderr), stderr.includes('Uploading')], [1, true, false], stderr)
 })
 
 t.test('a promotion drops no path that the token has begun to keep since the trial', async t => {
@@ -259,7 +259,7 @@ t.test('a trial runs its release step only on request, and again after a failure
 t.test('a deployment warns once before it disables a tag, and an impossible trial is not built', async t => {
   const refuses = async (pattern: RegExp, flags: string, settings = {}): Promise<void> => {
     const { code, stderr } = await deploy('wiki', 'unbuilt', flags, settings)
-    t.strictSame([code, pattern.test(stderr), stderr.includes('Packed')], [1, true, false], stderr)
+    t.strictSame([code, pattern.test(stderr), stderr.includes('Uploading')], [1, true, false], stderr)
   }
   await refuses(/Deploy without --tag first/, '--tag next')
   t.notMatch((await deploy('wiki', 'one', '--verbose')).stderr, '/token-tags', 'without tags, nothing is asked')

@@ -121,7 +121,7 @@ async function readChanges(
   const changes = computeChanges(withoutSystemKeys(stored.body), withoutSystemKeys(written.body))
   const [before = [], after = []] = [stored, written].map(({ body }) => [body['keep'] ?? []].flat().map(String))
   return {
-    changes: changes.filter(({ path }) => path[0] !== 'deploy-commit'),
+    changes: changes.filter(({ path }) => path[0] !== 'deploy-commit' && path[0] !== 'deploy-hints'),
     warning: warnOfUnkeptPaths(token, before, after),
   }
 }

@@ -16,7 +16,7 @@ const CODE = ['release', 'image']
 const WITH_CODE = [
   ...CODE,
   ...['version', 'cmd', 'cmd-type', 'release-cmd', 'env.PORT', `metadata.${MIGRATIONS_ENTRY}`],
-  ...['deploy-commit', 'deploy-findings', 'deploy-keys', 'deploy-plan'],
+  ...['deploy-commit', 'deploy-findings', 'deploy-hints', 'deploy-keys', 'deploy-plan'],
 ]
 const HASH_CHARS = 12
 
