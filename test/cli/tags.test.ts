@@ -186,7 +186,11 @@ t.test('a store that nobody has noticed yet rules out a tag and a trial', async 
   const headers = { host: 'notes.localhost', authorization: `Bearer ${keyOf('owner')}`, 'x-file': 'notes.db' }
   await waiter.request({ method: 'PATCH', headers })
   for (const { code, stdout, stderr } of [await run('tag set notes v1'), await deploy('notes', 'two', '--tag next')])
-    t.strictSame([code, /damage notes\.db/.test(stdout + stderr), stderr.includes('Uploading')], [1, true, false], stderr)
+    t.strictSame(
+      [code, /damage notes\.db/.test(stdout + stderr), stderr.includes('Uploading')],
+      [1, true, false],
+      stderr,
+    )
 })
 
 t.test('a promotion drops no path that the token has begun to keep since the trial', async t => {
