@@ -35,6 +35,7 @@ import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { ASSET_LIMITS } from '../../packages/router/src/assets/asset-limits.ts'
 import { SERVICE_HOPS_MAX } from '../../packages/router/src/gates/request-loops.ts'
+import { CALL_PAIRS_MAX } from '../../packages/router/src/metrics/call-counts.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
@@ -112,6 +113,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['header fields of a response', count(DEFAULT_LIMITS.responseFieldsMax), 'the same', FIXED],
       ['body of a request to a service, or of its response', 'none', '', ''],
       ['services that pass one request on', count(SERVICE_HOPS_MAX), '508', FIXED],
+      ['pairs of services whose calls a router counts', count(CALL_PAIRS_MAX), 'the oldest pair is forgotten', FIXED],
       ['tokens in `x-waiter-token`', count(TOKENS_PER_REQUEST_MAX), '400', FIXED],
       ['JSON in an `x-waiter-` header', `${count(HEADER_JSON_LIMITS.charsMax)} characters`, '400', FIXED],
     ],

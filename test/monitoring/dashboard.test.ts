@@ -105,6 +105,13 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     const suggestions = [{ summary: 'Lower mem.', evidence: MARKUP, command: 'waiter update app mem=64' }]
     await page.evaluate(`fetch = (real => (path, init) =>
       path.startsWith('/advice') ? Response.json(${JSON.stringify({ suggestions })}) : real(path, init))(fetch)`)
+    const call = { tag: null, 'caller-versions': [MARKUP], 'callee-versions': ['2'], requests: 30, errors: 1 }
+    const calls = [
+      { ...call, caller: 'shop', callee: 'app' },
+      { ...call, caller: 'app', callee: 'ledger', tag: 'v1' },
+    ]
+    await page.evaluate(`fetch = (real => (path, init) =>
+      path.includes('calls=') ? Response.json(${JSON.stringify({ services: [{ name: 'app', calls }] })}) : real(path, init))(fetch)`)
     await press('/')
     await page.call('Input.insertText', { text: 'APP' })
     await until(`document.querySelectorAll('tbody tr').length === 1`)
@@ -113,6 +120,8 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     await press('Enter')
     t.notMatch(await sees('.log', `red ${MARKUP}`), '[31m')
     await sees('.timeline', MARKUP)
+    t.match(await sees('.graph .callers', MARKUP), '30/min · 1 failed')
+    await sees('.graph .callees', 'ledger')
     await sees('.cold-starts', 'start')
     await sees('.figures > div', 'Visitors wait')
     t.match(await sees('[aria-label=Advice]', MARKUP), `waiter --url ${waiter.url} update app mem=64`)

@@ -50,7 +50,7 @@ t.test('commands take the token from the settings of the folder, unless they nam
     ['secrets import', '/token-secrets?token=shop {"set":[{"name":"A"'],
   ] as const)
     t.match(await run(line), { call, stdout: /^$/ }, line)
-  t.equal((await run('status')).call, '/overview', 'status still lists all tokens')
+  t.equal((await run('status')).call, '/overview?calls=true', 'status still lists all tokens')
   for (const line of ['secrets set', 'secrets set shop', 'secrets unset .', 'secrets set KEY=value'])
     t.hasStrict(await run(line), { code: 2, call: undefined }, line)
 })

@@ -2,7 +2,7 @@
  * The request path: finds the service that a request names, reserves a slot, and forwards the request.
  *
  * - `pipeline/`: dispatches each request to the API or to a service. Start reading here.
- * - `cluster/`: draining, and the interface to the control nodes. `callers/`: which service has sent a queued request.
+ * - `cluster/`: draining, and the interface to the control nodes. `callers/`: which services have sent requests.
  *   `schedules/`: makes scheduled calls (`@waiter/router/schedules`). `assets/`: finds the files that open pages need.
  * - `gates/`: the admission checks. `request/`: forwards a request on a slot.
  * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: reports of other routers.
@@ -28,6 +28,7 @@ export type { AsyncAbout, AsyncTicket } from './async/async-tickets.ts'
 export { createAsyncRequests } from './async/create-async-requests.ts'
 export { InstanceAddresses, type InstancePlace } from './async/instance-addresses.ts'
 export { findCallers } from './callers/find-callers.ts'
+export { listCalls } from './callers/list-calls.ts'
 export { identityHeaders } from './client/debug-headers.ts'
 export { debugHeadersOf, nextRequestId, type RequestContext } from './client/request-context.ts'
 export type { ClusterLink } from './cluster/cluster-link.ts'

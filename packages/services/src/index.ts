@@ -251,6 +251,7 @@ export {
   OLDEST_PEER_RELEASE,
   WAITER_RELEASES,
 } from './keys/releases.ts'
+export type { CountedCalls } from './model/counted-calls.ts'
 export type {
   EffectiveDescription,
   ServiceDefinition,

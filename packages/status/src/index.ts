@@ -2,6 +2,7 @@
 
 export type { Finding } from './diagnosis/trouble.ts'
 export type * from './reports/answers.ts'
+export { type Call, describeCalls } from './reports/calls.ts'
 export type * from './reports/certificate-status.ts'
 export { deploymentOf } from './reports/deployment.ts'
 export { diagnose } from './reports/diagnose.ts'

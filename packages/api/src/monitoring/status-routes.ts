@@ -39,10 +39,11 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
         owner: text('Only those of this user; `*`: of all users.'),
         name: text('Only these tokens or service ids, separated by commas.'),
         limit: integer('limit', 'At most so many. `total` counts all.'),
+        calls: flag(`Add the calls between services, if there are at most ${ITEMS_PER_SLICE} rows.`),
       },
       answers: { 200: { description: 'One row for each.', json: overviewSchema } },
     },
-    async ({ call, query: { owner, name, limit } }) => {
+    async ({ call, query: { owner, name, limit, calls } }) => {
       const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/status')])
       const names = name === undefined ? undefined : [...new Set(name.split(','))]
       await overview.refresh(names)
@@ -65,7 +66,10 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
         const around = ['{"services":', `,"total":${total},"warnings":${JSON.stringify(warnings)}}`] as const
         return sendJsonList(call, parts, { items: shown, render: complete, around })
       }
-      const services = await complete(shown)
+      const completed = await complete(shown)
+      const services = calls
+        ? await (await import('./read-calls.ts')).addCallsToRows(parts, call.env.requester, completed)
+        : completed
       if (names === undefined) return call.json({ services, total, warnings })
       const { addVersionsToRows } = await import('../tags/read-use.ts')
       return call.json({ services: await addVersionsToRows(call, parts, overview, services), total, warnings })
@@ -85,7 +89,8 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, query }) => {
       const explanation = await (await parts.overview()).explain(requireName('name', query.name), call.env.requester)
-      const rows = await addWakesToRows(parts, await addPullsToRows(parts, [explanation.status]))
+      const row = await (await import('./read-calls.ts')).addChainToRow(parts, call.env.requester, explanation.status)
+      const rows = await addWakesToRows(parts, await addPullsToRows(parts, [row]))
       const [status] = await withUrls(call, parts, rows)
       return call.json({ ...explanation, status })
     },

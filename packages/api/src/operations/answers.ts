@@ -5,6 +5,7 @@ import {
   type Drain,
   findCallers,
   type GoalState,
+  listCalls,
   type Questions,
   type RouterGossip,
   type RouterOptions,
@@ -76,6 +77,7 @@ export function createAnswers({
     description: async ({ serviceId }) => findDescription(serviceId) ?? null,
     references: async ({ serviceId }) => findReferences(serviceId),
     'quiet-senders': async ({ serviceId }) => table.quietSenders.list(serviceId),
+    calls: async argument => listCalls(table, argument, performance.now()),
     'guards-internal': async () => true,
     'knows-addresses': async () => true,
     'request-rate': async () =>

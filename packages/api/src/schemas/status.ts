@@ -24,6 +24,20 @@ const deployment = () => ({
   'awaits-job': z.literal(true).optional().describe('Present while the job of a single instance is awaited.'),
 })
 
+const finding = () => z.strictObject({ cause: z.string(), reason: z.string(), ...remedy() })
+
+const call = () =>
+  z.strictObject({
+    caller: z.string(),
+    callee: z.string(),
+    tag: maybeText(),
+    'caller-versions': texts(),
+    'callee-versions': texts(),
+    requests: z.int(),
+    errors: z.int(),
+    wait: finding().optional(),
+  })
+
 const certificate = () =>
   z.strictObject({
     name: z.string(),
@@ -132,6 +146,9 @@ const row = () =>
       .array(versionStatusSchema)
       .optional()
       .meta({ description: 'Only in an overview with `name`, for a token with a tag or with requests to a version.' }),
+    calls: z.array(call()).optional().meta({
+      description: 'The calls from and to the token in the last minute. `/explain` adds those further down that wait.',
+    }),
     certificates: z.array(certificate()).optional().meta({ description: 'Only with the section `acme`.' }),
   })
 
@@ -143,7 +160,7 @@ export const explanationSchema: z.ZodType = z.lazy(() =>
   z.strictObject({
     status: row(),
     deployment: z.strictObject(deployment()).nullable(),
-    findings: z.array(z.strictObject({ cause: z.string(), reason: z.string(), ...remedy() })),
+    findings: z.array(finding()),
     ...failure(),
     instances: occurrences({ 'instance-id': z.string(), state: z.string(), host: z.string(), port: z.int() }),
     decisions: occurrences({ from: z.int(), to: z.int(), reason: z.string() }),

@@ -89,6 +89,10 @@ export class Overview {
     return this.#table?.services.servicesOf(token) ?? []
   }
 
+  findService(id: ServiceId): ServiceStatus | undefined {
+    return this.#table?.services.find(id)
+  }
+
   /** Returns one of `rows` as this user may see it: those who may read a service's logs get the names of its routes. */
   showTo(requester: string, row: StatusRow): StatusRow {
     return this.#table?.showTo(requester, row) ?? row

@@ -12,6 +12,7 @@ import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { findDestination } from '../lookup/find.ts'
 import { renderAge } from '../output/format.ts'
+import { describeCallsOf, listWaits } from './call-lines.ts'
 import { describeCertificate } from './certificates.ts'
 import { describeScheduleEntry } from './schedules.ts'
 import { ask, type ShownExplanation } from './status-api.ts'
@@ -83,13 +84,11 @@ function renderSummary(
     ['Reason', status.reason],
     [fix, advice],
     ['Run', status.command ?? null],
-    ...findings
-      .slice(1)
-      .flatMap(({ reason, remedy, command }) => [
-        ['Also', reason] as const,
-        [fix, remedy] as const,
-        ['Run', command] as const,
-      ]),
+    ...[...findings.slice(1), ...listWaits(status)].flatMap(({ reason, remedy, command }) => [
+      ['Also', reason] as const,
+      [fix, remedy] as const,
+      ['Run', command] as const,
+    ]),
     ...output.map((line, index) => [index === 0 ? 'Output' : '', withoutTerminalCodes(line)] as const),
     ['Version', `${status['wanted-version'] ?? '-'}${outcome ? ` (${outcome})` : ''}${instead}`],
     ...(status.schedule ?? []).map(
@@ -106,6 +105,7 @@ function renderSummary(
       `${status['running-requests']} running, ${status['waiting-requests']} waiting${last ? `; the last came ${renderAge(last, nowMs)}` : ''}`,
     ],
     ['', requests ? `${requests} in the last minute, ${countOf(status.errors ?? 0, 'error')}${median}` : null],
+    ...describeCallsOf(status),
   ]
   return fields.flatMap(([label, text]) =>
     text === null ? [] : (label === 'Run' ? wrapCommand : wrap)(label.padEnd(LABEL_WIDTH), text, widthOf(io)),

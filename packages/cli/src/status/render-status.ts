@@ -2,6 +2,7 @@ import { printableLine } from '@waiter/base'
 import type { StatusState } from '@waiter/status'
 import type { Io, Style } from '../io.ts'
 import { renderAge } from '../output/format.ts'
+import { describeCallsOf, listWaits } from './call-lines.ts'
 import { describeCertificate } from './certificates.ts'
 import { describeScheduleEntry } from './schedules.ts'
 import type { Overview, ShownRow } from './status-api.ts'
@@ -68,7 +69,7 @@ export function renderStatus({ services, total }: Overview, screen: Screen): rea
     const files = temporaryFilesOf(row, width).map(text => screen.style('yellow', text))
     // Piped output keeps its lines.
     const versions = screen.columns === undefined ? [] : renderVersions(row.versions ?? [], width, screen.nowMs)
-    const notes = [...details, ...files, ...certificates, ...schedule, ...versions]
+    const notes = [...details, ...files, ...certificates, ...schedule, ...callsOf(row, width, screen), ...versions]
     const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...notes]
     if (lines.length + block.length >= screen.linesMax) break
     lines.push(...block)
@@ -143,6 +144,12 @@ function detailsOf(row: ShownRow, width: number, screen: Screen): readonly strin
     ...(remedy ? wrapAtMost(`${indent}Fix: `, remedy, width) : []),
     ...(command ? wrapCommand(`${indent}Run: `, command, width) : []),
   ]
+}
+
+function callsOf(row: ShownRow, width: number, { style }: Screen): readonly string[] {
+  const calls = describeCallsOf(row).flatMap(([label, text]) => wrap(`${GAP}${label} `, text, width))
+  const waits = listWaits(row).flatMap(({ reason }) => wrap(GAP, reason, width))
+  return [...calls.map(text => style('dim', text)), ...waits.map(text => style('yellow', text))]
 }
 
 function temporaryFilesOf({ 'temporary-files': notice }: ShownRow, width: number): readonly string[] {

@@ -39,7 +39,8 @@ export async function status(
   const { io } = context
   const format = formatOf(options)
   const names = await Promise.all(given.map(name => chooseToken(context, name)))
-  const query = { owner: options.owner ?? (options.all ? '*' : undefined), name: names.join(',') || undefined }
+  const owner = options.owner ?? (options.all ? '*' : undefined)
+  const query = { owner, name: names.join(',') || undefined, calls: 'true' }
   if (options.watch) return await watch(context, query, options)
   const isRead = format === 'text' && io.columns !== undefined && names.length === 0
   const limit = isRead ? { limit: String(TERMINAL_ROWS_MAX) } : {}

@@ -7,7 +7,7 @@ import type {
   RequestError,
 } from '@waiter/auth'
 import type { ServiceId } from '@waiter/base'
-import type { Exchange } from '@waiter/proxy'
+import type { Exchange, RequestHead } from '@waiter/proxy'
 import {
   type Descriptor,
   type Discovery,
@@ -87,6 +87,11 @@ export interface AdmissionOptions {
 const UNAUTHORIZED = 401
 const UNPUBLISHED =
   'This object has no public name in hosts, so callers from outside the cluster must log in. To publish it, add "hosts: [NAME]" to its spec. Pods call it by its DNS name'
+const REBOUND_PAGE: RequestError = {
+  ...FOREIGN_ORIGIN,
+  message:
+    "A browser cannot use a link. If a service passes this request on, let it pass on the header via too, or send the Host of the link's URL",
+}
 const TEMPORARY_REDIRECT = 307
 const NO_HEADERS: readonly HeaderPair[] = []
 /** The CORS headers for the response, or the error that rejects a cross-origin request. */
@@ -109,10 +114,10 @@ export class AdmissionGates {
   admit(request: IncomingRequest): Admission | Promise<Admission> {
     const { selection } = request
     if (!selection.discovery.ok) return refuse(requestErrorOf(selection.discovery.error))
-    const loop = refuseLoop(request.exchange.head)
+    const link = linkOf(request.exchange)
+    const loop = refuseLoop(request.exchange.head, link)
     if (loop !== undefined) return refuse(loop)
     const discovery = selection.discovery.value
-    const link = linkOf(request.exchange)
     if (link !== undefined) return this.#admitLink(request, discovery, link)
     const early = selection.isPlain ? undefined : this.refuseEarly(request.exchange, discovery)
     const error = early ?? this.#options.https?.redirect(request.exchange, discovery)
@@ -129,6 +134,7 @@ export class AdmissionGates {
     const { exchange, selection } = request
     const { identity, requester } = this.#options.linkGate.find(link)
     if (maintenance !== undefined) return refuse(requestErrorOf(maintenanceError(maintenance).error), identity)
+    if (isReboundPage(exchange.head)) return refuse(REBOUND_PAGE, identity)
     const origin = exchange.head.get('origin')
     const page = origin === undefined ? NO_PAGE : this.#admitPage(request, origin)
     if ('status' in page) return refuse(page, identity)
@@ -256,6 +262,14 @@ export class AdmissionGates {
 /** Returns the tokens that a request names, or undefined if they cannot be found. */
 export function discoveryOf({ discovery }: Selection): Discovery | undefined {
   return discovery.ok ? discovery.value : undefined
+}
+
+/**
+ * A browser may run under an instance's account, and a site can point its own name at a link's address (DNS rebinding). No
+ * page can set `via`, which a front end passes on.
+ */
+function isReboundPage(head: RequestHead): boolean {
+  return head.host !== '127.0.0.1' && head.host !== 'localhost' && !head.has('via') && isFromBrowser(head)
 }
 
 function refuse(

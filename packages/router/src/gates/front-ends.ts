@@ -1,6 +1,8 @@
 import type { SealedBox } from '@waiter/auth'
 import { BoundedMap } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
+import { linkOf } from '../links/link-of.ts'
+import type { CallingService } from '../metrics/call-counts.ts'
 
 /** The header by which routers recognise a request that an instance passes on. Error reporters hide it for its name. */
 export const HOP_HEADER = 'x-waiter-hop-secret'
@@ -56,15 +58,23 @@ export class FrontEnds {
     return frontEnd
   }
 
-  /** Returns true if a service of this user has passed the request on, from where only callers inside connect. */
+  /** Returns true if a service of this user has passed the request on, through a link or from where only callers inside connect. */
   isOf(user: string | undefined, exchange: Exchange): boolean {
     const frontEnd = this.find(exchange)
     if (frontEnd === undefined || frontEnd.user !== user) return false
+    if (linkOf(exchange) !== undefined) return true
     const insidePort = this.#insidePort()
     if (insidePort !== undefined) return exchange.localPort === insidePort
     // A proxy on this machine writes its client's address last. So its clients gain nothing from a value that has leaked.
     const isPlausible = !frontEnd.isAfterLoopback || endsWithLoopback(exchange.head.get('x-forwarded-for'))
     return isPlausible && !exchange.isSecure && isLoopback(exchange.remoteAddress)
+  }
+
+  /** Returns the service that has sent a request to a service of this user, if a link or a front end shows that. */
+  findCaller(user: string | undefined, exchange: Exchange): CallingService | undefined {
+    return (
+      linkOf(exchange) ?? (exchange.hasWithheldFields && this.isOf(user, exchange) ? this.find(exchange) : undefined)
+    )
   }
 }
 

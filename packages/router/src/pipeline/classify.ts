@@ -48,6 +48,12 @@ export function classifyRequest(head: RequestHead, isWaiterHost: (host: string) 
   return { isApi: hasOnlyDebug, waiterHeaders }
 }
 
+/** Every path of a link leads to its callee, and no header names another service or Waiter's API. Only the deadline counts. */
+export function classifyLinked(head: RequestHead): Classified {
+  const timeLeft = head.get('x-waiter-total-timeout')
+  return { isApi: false, waiterHeaders: timeLeft === undefined ? undefined : new Map([['total-timeout', timeLeft]]) }
+}
+
 function collectWaiterHeaders(head: RequestHead, isNamed: boolean): Map<string, string> | undefined {
   let headers: Map<string, string> | undefined
   head.forEach((name, value) => {

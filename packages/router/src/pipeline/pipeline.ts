@@ -24,6 +24,7 @@ import { visibleDetails } from '../errors/visible-details.ts'
 import { type Admission, type AdmissionGates, discoveryOf, type IncomingRequest } from '../gates/admission.ts'
 import { type CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
 import type { ForeignPages } from '../gates/foreign-pages.ts'
+import type { FrontEnds } from '../gates/front-ends.ts'
 import { askPage } from '../http/ask-page.ts'
 import { viaOf } from '../http/headers.ts'
 import { linkOf } from '../links/link-of.ts'
@@ -45,7 +46,7 @@ import { AddressedStreams } from '../versions/addressed-streams.ts'
 import type { Selection } from '../versions/descriptor-cache.ts'
 import type { UseRecorder } from '../versions/use-recorder.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
-import { type Classified, classifyRequest } from './classify.ts'
+import { type Classified, classifyLinked, classifyRequest } from './classify.ts'
 import { NoWakeRequests } from './no-wake-requests.ts'
 import { createPlan, type Plan, timeoutsOf } from './request-plan.ts'
 import type { ServiceFinder } from './service-finder.ts'
@@ -64,8 +65,6 @@ import { TurnShares } from './turn-shares.ts'
 import { WaitingRequests } from './waiting-requests.ts'
 
 type Admitted = Extract<Admission, { kind: 'admitted' }>
-
-const LINKED: Classified = { isApi: false, waiterHeaders: undefined }
 
 /** Handles requests to Waiter's own API. */
 export interface ApiServer {
@@ -89,6 +88,7 @@ export interface PipelineOptions {
   readonly clientFacts: ClientFacts
   readonly clientAddresses: ClientAddresses
   readonly foreignPages: ForeignPages
+  readonly frontEnds: Pick<FrontEnds, 'findCaller' | 'isOf'>
   readonly cors: CorsGate
   readonly backendFields: BackendFields
   readonly ownAnswers: OwnAnswers
@@ -148,11 +148,15 @@ export class Pipeline {
       accessLog,
       responseLinesOf: createResponseLines(options.renderHeader, version => viaOf(version, options)),
       requestLinesOf: request => options.backendFields.linesOf(request),
-      // With a single user, everybody is logged in as that user.
-      clientOf: ({ identity, exchange, descriptor }) =>
-        identity === undefined || options.authentication.onlyPrincipal !== null
-          ? options.clientAddresses.of(exchange, descriptor.effective['run-as-user'])
-          : { id: identity.principal, isProxy: false },
+      // With a single user, everybody is logged in as that user. A front end has one login for all its visitors.
+      clientOf: ({ identity, exchange, descriptor }) => {
+        const user = descriptor.effective['run-as-user']
+        const isShared = options.authentication.onlyPrincipal !== null || options.frontEnds.isOf(user, exchange)
+        return identity === undefined || isShared
+          ? options.clientAddresses.of(exchange, user)
+          : { id: identity.principal, isProxy: false }
+      },
+      calls: table.calls,
       asyncRequests: options.asyncRequests,
       addressedStreams: this.addressedStreams,
       addressChecks: new AddressChecks({
@@ -199,9 +203,10 @@ export class Pipeline {
     else this.#serveByService(exchange, context, waiterHeaders)
   }
 
-  /** Every path of a link leads to its callee, and no header names another service or Waiter's API. */
   #classify(exchange: Exchange): Classified {
-    return linkOf(exchange) === undefined ? classifyRequest(exchange.head, this.#options.isWaiterHost) : LINKED
+    return linkOf(exchange) === undefined
+      ? classifyRequest(exchange.head, this.#options.isWaiterHost)
+      : classifyLinked(exchange.head)
   }
 
   #debugContextOf(exchange: Exchange): RequestContext {
@@ -403,6 +408,7 @@ export class Pipeline {
       cid: context.cid,
       debugHeaders: context.debugHeaders,
       identity,
+      from: this.#options.frontEnds.findCaller(descriptor.effective['run-as-user'], exchange),
       authorization,
       answerHeaders,
       requestTarget,

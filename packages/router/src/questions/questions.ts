@@ -1,5 +1,5 @@
 import type { LeaderApi, LeaderQuestions, RouterAnswers } from '@waiter/protocol'
-import type { QuietSender, ServiceDescription, TokenSets } from '@waiter/services'
+import type { CountedCalls, QuietSender, ServiceDescription, TokenSets } from '@waiter/services'
 
 /** The service state that a caller waits for. */
 export type GoalState = 'deleted' | 'exist' | 'healthy'
@@ -18,6 +18,11 @@ export interface Questions extends LeaderQuestions {
   references: { readonly argument: { readonly serviceId: string }; readonly answer: TokenSets | null }
   /** Returns the senders whose requests have found a service quiet. */
   'quiet-senders': { readonly argument: { readonly serviceId: string }; readonly answer: readonly QuietSender[] | null }
+  /** Returns the recent and waiting calls from and to these tokens, and from these services. Routers of 0.6.0 return null. */
+  calls: {
+    readonly argument: { readonly tokens: readonly string[]; readonly serviceIds: readonly string[] }
+    readonly answer: readonly CountedCalls[] | null
+  }
   /** Routers of releases without internal services return null. */
   'guards-internal': { readonly argument: null; readonly answer: true | null }
   /** Routers of releases without version addresses return null. */

@@ -4,6 +4,7 @@ import type { HeaderGetter, Outcome } from '@waiter/proxy'
 import type { TimedRequest } from '@waiter/scaling'
 import type { FailureKind } from '@waiter/services'
 import { classifyResult, DEADLINE_CODES, GRPC_HTTP_STATUS, isGrpcType } from '../errors/grpc.ts'
+import type { WaitCause } from '../metrics/call-counts.ts'
 import { isRefusal, type RouteTicket } from '../routes/route-ticket.ts'
 import { cancelledAtDeadlineError } from '../services/request-errors.ts'
 import { NEVER } from './logged-request.ts'
@@ -16,12 +17,16 @@ export const IN_VAIN_MS = 1_000
 /** A gRPC call that is still open so long after its first message is a stream, whose status may come hours later. */
 const STREAM_MS = 1_000
 
+export type CountName = 'successful' | 'client-error' | 'generic-error' | 'instance-error'
+
 /** The part of a `ProxiedRequest` that records what a response says about its instance and its version. */
 export abstract class JudgedRequest extends TargetedRequest {
   /** Set while an instance of a service with `auto-tune` has the request. */
   #timed: TimedRequest | undefined
   /** True if an instance may already have received the request. */
   isRepeated = false
+  /** Why the request has last waited for an instance, if it has. */
+  waitCause: WaitCause | undefined
   /** The HTTP status that the response stands for, or 0 before its head. The trailers of a gRPC call can change it. */
   protected result = 0
   /** True if the instance has sent a status that only says that the caller's deadline has come. */
@@ -72,6 +77,23 @@ export abstract class JudgedRequest extends TargetedRequest {
     if (isRefusal(result)) this.load.routes?.press(nowMs)
     if (!isTunnel) this.tally(result >= 500 ? 'status' : undefined, nowMs)
     this.countResponse(result >= 500)
+  }
+
+  /** Counts the request as ended. */
+  protected countEnd(count: CountName, nowMs: number | undefined): void {
+    this.load.counts[count] += 1
+    this.load.finish(nowMs)
+    this.countCall(count, nowMs)
+  }
+
+  /** Counts the request for the service that has sent it, if one has. */
+  protected countCall(count: CountName, endedAtMs?: number): void {
+    const { from, descriptor, exchange } = this.parts
+    if (from === undefined) return
+    const nowMs = endedAtMs ?? this.environment.nowMs()
+    const isError = count === 'successful' ? this.result >= 500 : count !== 'client-error'
+    const waitedMs = (this.grantedAtMs === NEVER ? nowMs : this.grantedAtMs) - exchange.arrivedAtMs
+    this.environment.calls.note(from, descriptor, { isError, cause: this.waitCause, waitedMs }, nowMs)
   }
 
   /** True if a failure says nothing about the instance: its session may be the cause, or the request has failed before. */

@@ -17,7 +17,7 @@ import { answeredRequest } from './answered-request.ts'
 import { kindOfError, kindOfRefusal } from './failure-kind.ts'
 import { afterFailureNews } from './failure-news.ts'
 import { hasLocation } from './instance-location.ts'
-import { IN_VAIN_MS, JudgedRequest } from './judged-request.ts'
+import { type CountName, IN_VAIN_MS, JudgedRequest } from './judged-request.ts'
 import { NEVER, SWITCHING_PROTOCOLS } from './logged-request.ts'
 import { reportQueueFailure } from './queue-failure.ts'
 import { isClientsDeadline } from './request-deadline.ts'
@@ -220,6 +220,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
       if (this.#ticket === undefined) this.#sort(nowMs)
       if (this.load.routes.hasOneAddress) this.load.noteFailure('one-address')
     }
+    this.waitCause = runtime.summary?.healthy ? 'full' : 'starting'
     const flow = flowOf(descriptor.tokens.map(({ token }) => token))
     const refusal = runtime.machine.enqueue(this, this.queuedUntilMs, priority, this.parts.exchange.arrivedAtMs, flow)
     if (refusal !== undefined) {
@@ -329,6 +330,7 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     this.record(kind === 'completed' ? undefined : kind)
     runtime.metrics.onStatus(ACCEPTED)
     this.tally(undefined)
+    this.countCall('successful')
     runtime.metrics.onEnd(this.environment.nowMs() - exchange.arrivedAtMs)
   }
 
@@ -586,9 +588,6 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     this.endAllowedSilence()
     this.#ticket?.close(nowMs ?? this.environment.nowMs())
     this.endTiming()
-    this.load.counts[count] += 1
-    this.load.finish(nowMs)
+    this.countEnd(count, nowMs)
   }
 }
-
-type CountName = 'successful' | 'client-error' | 'generic-error' | 'instance-error'

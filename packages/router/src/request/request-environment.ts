@@ -6,6 +6,7 @@ import type { QueuedRequest } from '@waiter/slots'
 import type { AccessLog } from '../access-log/access-log.ts'
 import type { ServiceLogPart } from '../access-log/entries.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
+import type { CallCounts, CallingService } from '../metrics/call-counts.ts'
 import type { Caller } from '../routes/caller.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { RequestLoad } from '../services/unreported-requests.ts'
@@ -34,6 +35,7 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   clientOf(parts: ProxiedRequestParts): Caller
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
+  readonly calls: Pick<CallCounts, 'note'>
   readonly addressedStreams: Pick<AddressedStreams, 'add' | 'delete'>
   readonly addressChecks: Pick<AddressChecks, 'prepare' | 'reachOf' | 'noteAnswer'>
   readonly backlog: Pick<BacklogPacer, 'add' | 'isPostponing'>
@@ -77,6 +79,8 @@ export interface ProxiedRequestParts {
   readonly debugHeaders: readonly HeaderPair[] | undefined
   /** Undefined when the token disables authentication. */
   readonly identity: Identity | undefined
+  /** Set if a service has sent the request. */
+  readonly from?: CallingService | undefined
   readonly authorization: BackendAuthorization
   /** The response headers that the admission checks add. */
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]

@@ -22,6 +22,7 @@ import {
   SessionReplica,
   type Slot,
 } from '@waiter/slots'
+import { CallCounts } from '../metrics/call-counts.ts'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import { DormantServices, isDormant, isUnused, type ServiceFigures, tokenNamesOf } from './dormant-services.ts'
 import { LoadReports } from './load-reports.ts'
@@ -99,6 +100,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly noWakeCounts: { answered: number; forwarded: number } = { answered: 0, forwarded: 0 }
   /** The senders of requests that found a service quiet. They outlast the service, which a monitor may start again. */
   readonly quietSenders: QuietSenders = new QuietSenders()
+  readonly calls: CallCounts = new CallCounts()
 
   /** Called after the leader has updated or removed a service. */
   onServiceChange: (serviceId: ServiceId) => void = () => undefined

@@ -114,6 +114,7 @@ export class World {
       asyncRequests: this.asyncRequests,
       addressChecks: { prepare: () => undefined, reachOf: () => 'none', noteAnswer: () => undefined },
       addressedStreams: { add: () => undefined, delete: () => undefined },
+      calls: { note: () => undefined },
       clientOf: ({ exchange }) => ({
         id: exchange.head.get('x-client') ?? exchange.remoteAddress,
         isProxy: exchange.head.has('x-forwarded-for'),

@@ -235,6 +235,7 @@ export function createPipeline(
     clientFacts: parts.clientFacts,
     clientAddresses: parts.clientAddresses,
     foreignPages: parts.foreignPages,
+    frontEnds: parts.frontEnds,
     cors: parts.cors,
     backendFields: parts.backendFields,
     ownAnswers: parts.ownAnswers,

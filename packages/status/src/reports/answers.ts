@@ -1,6 +1,7 @@
 // The response bodies of `/overview`, `/explain` and `/token-versions`. Keys are wire names, and times are ISO 8601.
 import type { GitCommit, LevelSource, StepRun, Symptom } from '@waiter/services'
 import type { Finding } from '../diagnosis/trouble.ts'
+import type { Call } from './calls.ts'
 
 export type StatusState = 'idle' | 'starting' | 'running' | 'failing'
 
@@ -50,6 +51,8 @@ export interface StatusRow {
   readonly 'median-delay-ms'?: number
   readonly 'p99-delay-ms'?: number
   readonly 'last-request': string | null
+  /** The calls from and to the token. Only answers of the API have them, for users who may change one of the two ends. */
+  readonly calls?: readonly Call[]
   /** Present while the only instance is on standby. The state is `running` then. */
   readonly standby?: {
     readonly since: string

@@ -18,6 +18,7 @@ import {
 import { figure, figures } from '../parts/figures.ts'
 import { age, ago, duration, NONE, shortId } from '../parts/format.ts'
 import type { PageProps } from '../state/stream.ts'
+import { Calls } from './calls.ts'
 import { coldStarts } from './cold-starts.ts'
 import { Advice, findings, TemporaryFiles } from './findings.ts'
 import { Log } from './log.ts'
@@ -64,6 +65,7 @@ function Service({ status, explanation, setup, isOwn, tagsMark, time, query }: L
     deployment && isOwn && h(TemporaryFiles, { name, cause: `${deployment.etag} ${status.state}` }),
     facts(status, time),
     figures(status, figure('Median latency', duration(status['median-latency-ms'])), delayFigure(status)),
+    deployment && h(Calls, { name, cause: `${deployment.etag} ${status.state}` }),
     h(Plots, { title: 'Statistics', history, query, sizes: setup.sizes }),
     !isTroubled && log,
     deployment && h(Advice, { name, etag: deployment.etag }),
