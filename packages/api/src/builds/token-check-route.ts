@@ -2,13 +2,13 @@ import { planLimits } from '@waiter/applications'
 import type { JsonObject } from '@waiter/services'
 import { z } from 'zod'
 import type { ApiParts } from '../api-context.ts'
-import { readContext } from '../builds/build-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { text } from '../contract/query.ts'
 import { requireSameDataUser } from '../data/data-guards.ts'
+import { requireUnusedTags } from '../deployments/tag-warnings.ts'
 import { requireKnownKeys } from '../version-gate.ts'
 import { checkCronTimes, tokenFailure } from '../writers/token-service.ts'
-import { requireUnusedTags } from './tag-warnings.ts'
+import { readContext } from './build-routes.ts'
 
 /** Registers `/token-check`. */
 export function addCheckRoute(endpoints: Endpoints, parts: ApiParts): void {
