@@ -16,7 +16,7 @@ import { archiveOf, RELEASES } from '../support/released.ts'
 const EXAMPLE_TIMEOUT_MS = 90_000
 
 /** The size of docs/reference. To make room, replace a repeated fact by a link, or move internals to the README of their package. */
-const REFERENCE_WORDS_MAX = 158_000
+const REFERENCE_WORDS_MAX = 135_000
 
 /** Commands that are run; all else in a console block is for people. */
 const IS_RUN = /^(?:curl|waiter) /
