@@ -4,7 +4,15 @@ import type { ServiceTable } from '../src/services/service-table.ts'
 import { usesStandIn } from '../src/versions/stand-in.ts'
 
 t.test("a version's other service answers while its own one starts or has a queue", async t => {
-  const usual = { own: 0, other: 1, waiting: 0, isLatest: false, mayStart: true, affinity: undefined, suspension: undefined }
+  const usual = {
+    own: 0,
+    other: 1,
+    waiting: 0,
+    isLatest: false,
+    mayStart: true,
+    affinity: undefined,
+    suspension: undefined,
+  }
   for (const [what, facts, expected] of [
     ['its own service is down', {}, 'other, and starts its own'],
     ['a request that wakes nothing', { mayStart: false }, 'other'],
