@@ -1,6 +1,6 @@
 // The guide on links, on three hosts with logins.
 import { spawnSync } from 'node:child_process'
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, isRunning, type StartedWaiter } from '@waiter/testkit'
 import t from 'tap'
@@ -20,6 +20,8 @@ t.test(
   async t => {
     t.setTimeout(TEST_MS_MAX)
     const hosts = createHosts(t)
+    // Instances run under another account.
+    chmodSync(hosts.root, 0o711)
     const start = (name: string, seeds: readonly StartedWaiter[]) =>
       hosts.start(name, seeds, [], {
         config: configureLogins('admin', ['alice']),

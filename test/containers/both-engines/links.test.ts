@@ -15,7 +15,7 @@ t.test('a container and its tasks use their links, and nobody else does', { time
   const cmd = 'wget -qO- "$API/start" >/seen 2>&1; exec perl /server.pl'
   await postToken(waiter, 'front', imageService(IMAGES.shell, { cmd, links: { API: 'api' }, 'min-instances': 1 }))
   const get = async (path: string) => (await waiter.request({ path, headers: { host: 'front' } })).text
-  t.strictSame(JSON.parse(await get('/read?/seen')), { name: 'api', url: '/start', caller: 'front' })
+  t.equal(await get('/read?/seen'), '{"name":"api","url":"/start","caller":"front"}')
 
   const run = (command: string) => runCommand(waiter, ['run', 'front', '--', 'sh', '-c', command])
   t.match(await run('wget -qO- "$API/task"'), '"url":"/task","caller":"front"')

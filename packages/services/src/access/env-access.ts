@@ -136,7 +136,7 @@ export function findUnsharedKey(
   return (['env', 'release', ...POD_CREDENTIALS] as const).find(key => Object.keys(description[key] ?? {}).length > 0)
 }
 
-/** Returns true if a user may read the values of a source's variables. */
+/** Returns true if a user may read the values of a source's variables. The services of its owner count as that owner. */
 function mayReadSource(
   subject: string | undefined,
   { description, owner }: DescriptionSource,
@@ -144,7 +144,8 @@ function mayReadSource(
 ): boolean {
   return owner === undefined
     ? mayInspect(subject, description, entitlements)
-    : mayReadTokenEnv(subject, { ...description, owner }, entitlements)
+    : actsAsOwner(subject, { description, owner }, entitlements) ||
+        mayReadTokenEnv(subject, { ...description, owner }, entitlements)
 }
 
 function isOverridden(

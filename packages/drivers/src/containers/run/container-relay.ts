@@ -2,6 +2,7 @@ import { schedulerError } from '@waiter/schedulers'
 import { openRelay, type RelayPlan } from '../../links/host-relay.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import type { EngineFacts } from './engine-facts.ts'
+import { isInContainer } from './kernel-facts.ts'
 import { listAddresses, readSubnet, toAddress } from './own-network.ts'
 
 /** The links of a container, and the address of the host in the container's network. */
@@ -15,6 +16,7 @@ export interface ContainerRelay {
 }
 
 interface Inspection {
+  readonly Id: string
   readonly State: { readonly Pid: number }
   readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, { readonly IPAddress?: string }>> | null }
 }
@@ -46,7 +48,7 @@ export async function openContainerRelay(client: EngineClient, plan: ContainerRe
         .json<Inspection>({ method: 'GET', path: `/containers/${name}/json` })
         .catch(() => undefined)
       const address = Object.values(found?.NetworkSettings?.Networks ?? {})[0]?.IPAddress
-      if (found?.State.Pid && address) relay.serve({ pid: found.State.Pid, address })
+      if (found && address && isInContainer(found.State.Pid, found.Id)) relay.serve({ pid: found.State.Pid, address })
       else relay.cancel()
     },
   }

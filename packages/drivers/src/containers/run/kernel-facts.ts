@@ -9,9 +9,12 @@ const DOCKER_DNS = '0B00007F'
  * as when Waiter itself runs in a container.
  */
 export function readContainerListeners(pid: number, containerId: string): readonly Listener[] {
-  // The engine may count pids in another namespace. The mounts of the right process name its container.
-  if (!readText(`/proc/${pid}/mountinfo`).includes(containerId)) return []
-  return readListeners(pid).filter(({ address }) => address !== DOCKER_DNS)
+  return isInContainer(pid, containerId) ? readListeners(pid).filter(({ address }) => address !== DOCKER_DNS) : []
+}
+
+/** The engine may count pids in another namespace. The mounts of the right process name its container. */
+export function isInContainer(pid: number, containerId: string): boolean {
+  return readText(`/proc/${pid}/mountinfo`).includes(containerId)
 }
 
 /** Knows whether the kernel has lately killed a process for memory, from the host's count of such kills. */
