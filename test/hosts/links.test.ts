@@ -50,6 +50,8 @@ t.test(
       t.strictSame(await Promise.all(all.map(visit)), [PINNED, PINNED, PINNED])
     }
 
+    // The replaced versions would stay for their fallback period.
+    t.match(await shell.run('waiter kill api --force'), { code: 0 })
     const listInstances = () => all.flatMap(waiter => waiter.instanceProcesses())
     await eventually(() => listInstances().length === 0 || undefined, 'all services to sleep', { timeoutMs: 180_000 })
     t.equal(await visit(a), PINNED)

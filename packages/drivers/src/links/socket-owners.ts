@@ -20,7 +20,7 @@ export async function findAccount(ports: LoopbackPorts): Promise<number | undefi
 }
 
 /** @param table the text of `/proc/net/tcp` or `tcp6`, in which Java has its connections to IPv4 addresses */
-export function findInTable(table: string, { clientPort, serverPort }: LoopbackPorts): number | undefined {
+function findInTable(table: string, { clientPort, serverPort }: LoopbackPorts): number | undefined {
   const end = (port: number): string => `(?:0{16}FFFF0000)?0100007F:${port.toString(16).padStart(4, '0')}`
   // A closed socket has the inode 0, and appears to be root's.
   const row = new RegExp(`: ${end(clientPort)} ${end(serverPort)}(?: \\S+){4} +(\\d+) +\\d+ [1-9]`, 'i').exec(table)
