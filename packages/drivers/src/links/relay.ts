@@ -78,14 +78,19 @@ function greet(url: string, { claim, key }: SignedLink, allowedMs: number): Prom
     resolve(undefined)
   }
   const timer = setTimeout(giveUp, Math.max(1, allowedMs))
-  router.on('error', giveUp).once('end', giveUp).write('\0waiter-link\n')
+  router.on('error', giveUp).once('end', giveUp).write(toLine('waiter-link'))
   router.once('data', (line: Buffer) => {
     // A router of an earlier release answers with an HTTP error.
     if (line[0] !== 0 || line.indexOf('\n') !== line.length - 1) return giveUp()
     clearTimeout(timer)
     const signature = createHmac('sha256', key).update(line.subarray(1, -1)).digest('hex')
-    router.off('end', giveUp).pause().write(`\0${claim} ${signature}\n`)
+    router.off('end', giveUp).pause().write(toLine(`${claim} ${signature}`))
     resolve(router)
   })
   return promise
+}
+
+/** A zero in a string would end up in the text of a pod's program, which no command line can carry. */
+function toLine(text: string): Buffer {
+  return Buffer.concat([Buffer.of(0), Buffer.from(`${text}\n`)])
 }
