@@ -7,7 +7,7 @@ import {
   type OwnedName,
   type ServicesConfig,
 } from '@waiter/services'
-import { type FrontEnds, isLoopback } from './front-ends.ts'
+import { type FrontEnds, isLoopback } from '../routes/front-ends.ts'
 
 export interface InternalGateOptions {
   /** Returns the router's first port if the router has a public port too, and otherwise undefined. */

@@ -7,9 +7,9 @@ import {
   type Descriptor,
   type ServicesConfig,
 } from '@waiter/services'
-import { endsWithLoopback, type FrontEnds, HOP_HEADER, isLoopback } from '../gates/front-ends.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
 import { linkOf } from '../links/link-of.ts'
+import { endsWithLoopback, type FrontEnds, HOP_HEADER, isLoopback } from '../routes/front-ends.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'

@@ -1,7 +1,7 @@
 import { BoundedMap } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
-import type { FrontEnds } from '../gates/front-ends.ts'
 import type { Caller } from '../routes/caller.ts'
+import type { FrontEnds } from '../routes/front-ends.ts'
 
 /** The limit on the trusted proxies through which an address is traced. */
 const HOPS_MAX = 8
