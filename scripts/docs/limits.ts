@@ -256,7 +256,7 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       [
         'old assets in the memory of a router process',
-        `${bytes(ASSET_LIMITS.contentBytesMax + ASSET_LIMITS.nameBytesMax)}, and none on disk`,
+        `${bytes(ASSET_LIMITS.contentBytesMax + ASSET_LIMITS.nameBytesMax)}, and none on disk; each of three releases that are being read holds its assets too`,
         'the least recently used are dropped, and all after an unused hour',
         FIXED,
       ],

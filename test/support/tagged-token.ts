@@ -6,6 +6,7 @@ const SCRIPTS = ['tagged', 'untagged', 'latest', 'trial'].map(scriptOf)
 
 /** Answers with its `NAME` and the host that it got. `/away` redirects to that host, `/job` is asynchronous, and `/stream` never ends. It has only its own script. */
 const SERVER = `${webAppSource('/', '/away', '/job', '/jobs/1', '/stream', ...SCRIPTS)}(({ url, headers: { host } }, response) => {
+  if (url.startsWith('/assets/')) response.setHeader('content-type', 'text/javascript')
   if (url.startsWith('/assets/') && !url.includes('/' + process.env.NAME + '-')) response.statusCode = 404
   if (url === '/away') response.writeHead(302, { location: 'http://' + host + '/there' })
   if (url === '/job') response.writeHead(202, { location: '/jobs/1' })

@@ -43,15 +43,20 @@ async function begin(t: Test, keys: object, files?: (version: number) => Record<
   } as object)
   const [starts, seen] = [[] as string[], [] as { url: string | undefined; headers: IncomingHttpHeaders }[]]
   const pinned = new Set<string>()
-  const reply = { missing: 404, rule: 'max-age=60' }
+  const reply = { missing: 404, oldMissing: 0, type: 'text/html', rule: 'max-age=60' }
   link.needService = async (definition: ServiceDefinition) => {
     const { version } = definition.effective
     const isPinned = pinnedVersionOf(definition.core) !== undefined
     const backend = createServer(({ url, headers }, response) => {
       if (isPinned) seen.push({ url, headers })
       if (url !== scriptOf(version!))
-        response.writeHead(reply.missing, { 'content-type': 'text/html' }).end(`page ${version}`)
-      else response.writeHead(200, { 'set-cookie': 'a=b', 'cache-control': reply.rule }).end(`code ${version}`)
+        response
+          .writeHead((isPinned && reply.oldMissing) || reply.missing, { 'content-type': reply.type })
+          .end(`page ${version}`)
+      else
+        response
+          .writeHead(200, { 'content-type': 'text/javascript', 'set-cookie': 'a=b', 'cache-control': reply.rule })
+          .end(`code ${version}`)
     }).listen(0, '127.0.0.1')
     t.teardown(() => void backend.close().closeAllConnections())
     if (isPinned) starts.push(version!)
@@ -118,6 +123,7 @@ t.test("a server's files replace its page for unknown paths, even if its old cod
   const w = await begin(t, { 'single-instance': true }, files)
   w.reply.missing = 200
   t.strictSame([await w.get(scriptOf(1)), await w.get(scriptOf(2)), w.starts], ['200 file 1', '200 page 3', []])
+  t.equal(await w.get(scriptOf(1), { accept: 'text/html' }), '200 page 3', 'a page may have such a name')
   w.reply.missing = 401
   t.equal(await w.get(scriptOf(1)), '401 page 3', "the application's own login holds")
 })
@@ -149,6 +155,14 @@ t.test('old code is asked once for an asset, and learns nothing about the caller
   w.reply.rule = 'private'
   t.strictSame([await w.get(scriptOf(2)), await w.get(scriptOf(2)), w.seen.length], ['200 code 2', '200 code 2', 4])
   t.strictSame([await w.get('/assets/logo-0a1b2c3d.png'), w.seen.length], ['404 page 3', 4], 'no picture')
+})
+
+t.test('old code that answers every path with a text has no such assets, and is not started again', async t => {
+  const w = await begin(t, {})
+  Object.assign(w.reply, { oldMissing: 200, type: 'text/plain' })
+  t.equal(await w.get(scriptOf('a')), '404 page 3')
+  w.stopOld()
+  t.strictSame([await w.get(scriptOf('b')), w.starts], ['404 page 3', ['2', '1']])
 })
 
 t.test('a scanner starts each version once, keeps none running, and does not lock out open pages', async t => {

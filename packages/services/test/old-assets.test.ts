@@ -79,6 +79,12 @@ t.test('the versions whose assets stay available', async t => {
   t.equal(change({ ...record, owner: 'bob' }), '', 'a former owner')
   const ofEditor = { ...record.previous, editor: 'bob', 'last-update-user': 'bob' }
   t.equal(change({ ...record, previous: ofEditor }), '', "a former editor's own code")
+  for (const earlier of [ofEditor, { ...record.previous, owner: 'bob' }])
+    t.equal(
+      change({ ...record, previous: { ...record.previous, previous: earlier } }),
+      '',
+      'code that a later write has carried on',
+    )
   t.equal(change({ ...record, ...end(versionIdOf(record.previous!)) }), '', 'ended by its id')
   const input = { ...played.present, user: 'alice', nowMs: played.nowMs, findHostHolder: () => undefined }
   const tried = setTag({ name: 'next', trial: code(3) as never }, input)

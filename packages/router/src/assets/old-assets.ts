@@ -10,6 +10,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import { type Asset, type AssetVersion, findSite, listAssetVersions, readAssetPath } from '@waiter/services/assets'
+import { acceptsHtml } from '../http/page-calls.ts'
 import type { BackendFields } from '../request/backend-fields.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import { ASSET_LIMITS } from './asset-limits.ts'
@@ -56,7 +57,8 @@ export class OldAssets {
 
   /** Returns true if the request asks for an asset that another version may have. */
   mayHave({ exchange: { head }, descriptor }: Sought): boolean {
-    if (readAssetPath(head.path) === undefined) return false
+    // A page may have an asset's name, as in the file view of a Git server. No browser asks for a script in this way.
+    if (readAssetPath(head.path) === undefined || acceptsHtml(head)) return false
     if ((head.method !== 'GET' && head.method !== 'HEAD') || head.bodyKind !== 'none' || head.isUpgrade) return false
     return this.#searches.hasRoom(descriptor.serviceId) && this.#listVersions(descriptor).length > 0
   }

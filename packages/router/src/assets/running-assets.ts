@@ -17,7 +17,8 @@ const FOLLOW_WAIT_MS = 250
 /** The wait for a slot of a running service. No instance is added for it. */
 const SLOT_WAIT_MS = 5_000
 const REMEMBERED_MAX = 10_000
-const PAGE_TYPE = /html|json/i
+/** Some servers answer every path with a page or a text. Others know no type for fonts and WebAssembly. */
+const ASSET_TYPE = /script|css|wasm|font|octet-stream/i
 const UNSTORED = /private|no-store/i
 
 /** The services that run the code of one version. */
@@ -138,7 +139,7 @@ export class RunningAssets {
     runtime.release(slot, answer === undefined ? 'generic-error' : 'success')
     if (answer === undefined || answer.status >= 500 || answer.status === 429) return undefined
     const { 'content-type': type = '', 'cache-control': rule = '', 'content-encoding': encoding } = answer.headers
-    const isAsset = answer.status === 200 && !PAGE_TYPE.test(type) && (encoding ?? 'identity') === 'identity'
+    const isAsset = answer.status === 200 && ASSET_TYPE.test(type) && (encoding ?? 'identity') === 'identity'
     if (!isAsset || answer.bytes.length > ASSET_LIMITS.fileBytesMax) {
       this.#absent.set(key, true)
       return undefined
@@ -146,7 +147,7 @@ export class RunningAssets {
     // The rest of the page's files may follow.
     runtime.touch()
     const content = new Uint8Array(answer.bytes)
-    if (!UNSTORED.test(rule)) contents.set(key, content, content.length + ENTRY_BYTES)
+    if (!UNSTORED.test(rule)) contents.set(key, content, content.length + key.length + ENTRY_BYTES)
     return content
   }
 }

@@ -4,7 +4,7 @@ import { wouldPublish } from '../access/would-publish.ts'
 import { type PreviousToken, type TokenRecord, writesOf } from '../model/token.ts'
 import { type KnownVersion, listKnownVersions, listOwnWrites, versionIdOf } from '../tokens/addressed-version.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
-import { type PresentToken, refuseFormerEditor, refuseVersion } from './refuse-version.ts'
+import { findFormerEditor, type PresentToken, refuseFormerEditor, refuseVersion } from './refuse-version.ts'
 import { descriptionKey, keyWithoutSecrets, splitsTraffic } from './rollout-record.ts'
 
 /** Open pages get the assets of their version for so long after it was replaced. */
@@ -26,7 +26,9 @@ export interface AssetVersion {
 export function listAssetVersions(present: PresentToken, serving: PreviousToken, nowMs: Millis): AssetVersion[] {
   const { record, rollout, config } = present
   const writes = listOwnWrites(record)
-  const passed = new Set([codeOf(serving), ...listEnded(writes).map(codeOf)])
+  // The write that removes an editor, or hands the token over, carries that user's code on under another name.
+  const foreign = [...writesOf(record)].filter(write => write.owner !== record.owner || findFormerEditor(write, record))
+  const passed = new Set([serving, ...listEnded(writes), ...foreign].map(codeOf))
   const found: AssetVersion[] = []
   let replacedAtMs = Number.POSITIVE_INFINITY
   for (const write of writes) {

@@ -169,13 +169,20 @@ export function refuseFormerEditor(
   { id, write, tags }: KnownVersion,
   { token, record }: Pick<PresentToken, 'token' | 'record'>,
 ): string | undefined {
-  const author = write['last-update-user']
-  const hasLeft = author === write.editor && author !== record.editor && author !== record.owner
   const [tag] = tags
-  const editor = tag === undefined ? hasLeft && author : tags.every(one => one['former-editor']) && tag['former-editor']
+  const editor =
+    tag === undefined
+      ? findFormerEditor(write, record)
+      : tags.every(one => one['former-editor']) && tag['former-editor']
   if (!editor) return undefined
   const command = tag === undefined ? `set ${quoteWord(token)} TAG ${id}` : `open ${quoteWord(token)} ${tag.name}`
   return `It comes from the former editor ${editor}, and would get the token's secrets. If you trust its code: waiter tag ${command}`
+}
+
+/** Returns the author of a write, if that was the token's editor and is now neither its editor nor its owner. */
+export function findFormerEditor(write: PreviousToken, record: TokenRecord): string | undefined {
+  const author = write['last-update-user']
+  return author === write.editor && author !== record.editor && author !== record.owner ? author : undefined
 }
 
 /** Returns the reason why a token can run no version beside its latest one, with the remedy. */
