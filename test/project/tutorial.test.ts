@@ -26,8 +26,8 @@ const GUIDES = [
   'services',
   'simulator',
 ]
-/** These guides need a container engine or Kubernetes, so `containers/` and `cluster/` run their openings. */
-const GUIDES_FOR_PLATFORMS = ['images', 'knative', 'kubernetes-objects']
+/** These guides need a container engine, Kubernetes or gRPC, so `containers/`, `cluster/` and `hosts/` run their openings. */
+const GUIDES_FOR_PLATFORMS = ['images', 'knative', 'kubernetes-objects', 'links']
 
 t.setTimeout(TEST_MS_MAX)
 // The README allows Node 20, so the Node that applications find on the PATH lacks `node:sqlite`.

@@ -84,7 +84,10 @@ function greet(url: string, { claim, key }: SignedLink, allowedMs: number): Prom
     if (line[0] !== 0 || line.indexOf('\n') !== line.length - 1) return giveUp()
     clearTimeout(timer)
     const signature = createHmac('sha256', key).update(line.subarray(1, -1)).digest('hex')
-    router.off('end', giveUp).pause().write(toLine(`${claim} ${signature}`))
+    router
+      .off('end', giveUp)
+      .pause()
+      .write(toLine(`${claim} ${signature}`))
     resolve(router)
   })
   return promise
