@@ -10,6 +10,11 @@ export interface Correction {
 /** Empty this list when you record a new release. */
 export const CORRECTIONS: readonly Correction[] = [
   {
+    probe: 'GET / (https://other.example)',
+    facts: /details\.pattern/,
+    reason: "The advice to list the page in allowed-origins also opened Waiter's API to it.",
+  },
+  {
     probe: 'the default configuration',
     facts: /capacity-wait-secs/,
     reason: 'Requests failed after 5 s while Kubernetes added a node.',
