@@ -14,7 +14,7 @@ function world(application: Application, { env = {}, metadata = {} } = {}) {
       return { status: 200, headers: {}, body: '', ...answer }
     },
     isHttps: () => true,
-    ownLinesOf: () => 'authorization: Basic own\r\nvia: 1.1 router\r\n',
+    linesOf: () => 'authorization: Basic own\r\nx-forwarded-for: 192.0.2.1\r\nvia: 1.1 router\r\n',
     nowMs: () => clock.nowMs,
   })
   const requestOf = (path: string, method = 'GET') => {
@@ -58,6 +58,12 @@ t.test('an application gets its address only as far as its answers show that it 
   for (const [what, [expected, application, path]] of Object.entries(cases))
     t.equal(await world(application).send(path), expected, what)
   t.equal(await world(linking, { env: { ORIGIN: `https://${address.to}` } }).send(), 'pages', 'an origin in a setting')
+})
+
+t.test("a check has its caller's address, so that it does not pass for a local request", async t => {
+  const { send, asked } = world(() => ({ status: 403 }))
+  await send('/admin/reset', 403)
+  t.strictSame(new Set(asked.map(({ headers }) => headers['x-forwarded-for'])), new Set(['192.0.2.1']))
 })
 
 t.test('the owner decides without a check', async t => {

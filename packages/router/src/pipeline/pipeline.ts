@@ -27,7 +27,7 @@ import type { ForeignPages } from '../gates/foreign-pages.ts'
 import { askPage } from '../http/ask-page.ts'
 import { viaOf } from '../http/headers.ts'
 import { linkOf } from '../links/link-of.ts'
-import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
+import { type BackendAuthorization, type BackendFields, WITHOUT_CLIENT } from '../request/backend-fields.ts'
 import { BacklogPacer } from '../request/backlog-pacer.ts'
 import type { ClientAddresses } from '../request/client-address.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
@@ -162,7 +162,10 @@ export class Pipeline {
       addressChecks: new AddressChecks({
         askPage,
         isHttps: exchange => options.clientFacts.isHttps(exchange),
-        ownLinesOf: ({ runtime, descriptor }) => options.backendFields.ownLinesOf(runtime, descriptor),
+        linesOf: ({ exchange, runtime, descriptor }) => {
+          const authorization = WITHOUT_CLIENT[descriptor.authorizationMode]
+          return options.backendFields.linesOf({ exchange, runtime, identity: undefined, authorization })
+        },
         nowMs: systemClock.nowMs,
       }),
       backlog: new BacklogPacer(systemClock),

@@ -25,8 +25,8 @@ export interface AddressedRequest {
 export interface AddressChecksOptions {
   readonly askPage: typeof askPage
   readonly isHttps: (exchange: Exchange) => boolean
-  /** Renders Waiter's own credentials for the service. */
-  readonly ownLinesOf: (parts: AddressedRequest['parts']) => string
+  /** Renders Waiter's credentials and the caller's address, so that a check gets no further than its caller would. */
+  readonly linesOf: (parts: AddressedRequest['parts']) => string
   readonly nowMs: () => Millis
 }
 
@@ -121,13 +121,13 @@ export class AddressChecks {
   ): void {
     const { tried } = finding
     if (finding.pending !== undefined || tried.size >= PATHS_MAX || paths.every(path => tried.has(path))) return
-    const { nowMs } = this.#options
-    const untilMs = nowMs() + CHECK_MS_MAX
+    const { nowMs, linesOf } = this.#options
+    const [untilMs, lines] = [nowMs() + CHECK_MS_MAX, linesOf(request.parts)]
     const run = async (): Promise<void> => {
       for (const path of paths) {
         if (tried.has(path)) continue
         tried.add(path)
-        if (await decide(path, (host, more) => this.#ask(request, { path, host, untilMs }, more))) return
+        if (await decide(path, (host, more) => this.#ask(request, { path, host, untilMs, lines }, more))) return
       }
     }
     finding.pending = run()
@@ -150,17 +150,14 @@ export class AddressChecks {
 
   #ask(
     { parts, slot }: AddressedRequest,
-    page: { path: string; host: string; untilMs: Millis },
+    page: { path: string; host: string; untilMs: Millis; lines: string },
     more = {},
   ): Promise<Page> {
-    const { askPage, ownLinesOf, nowMs } = this.#options
+    const { askPage, nowMs } = this.#options
     const authority = authorityOf(page.host, parts.exchange)
-    const credentials = [...ownLinesOf(parts).matchAll(/^([^:]+): (.*)$/gm)].map(([, name, value]) => [
-      name!.trim(),
-      value,
-    ])
+    const fields = [...page.lines.matchAll(/^([^:]+): (.*)$/gm)].map(([, name, value]) => [name!.trim(), value])
     const headers = {
-      ...Object.fromEntries(credentials),
+      ...Object.fromEntries(fields),
       accept: 'text/html, */*',
       'user-agent': 'waiter-address-check',
       'x-forwarded-host': authority,
