@@ -35,10 +35,11 @@ async function deploy(t: Test, files: Files, fileKeys: JsonObject = {}, more: Pa
   const known = { token: 'shop', stored: {}, secrets: [], routerUrl: 'https://waiter.test', ...more }
   const before = await planFolder(directory, known)
   const source = openSource(await readProject(directory, '.'))
-  const { plan, notes, exposures } = meetNeeds(source, before, { ...known, given: [fileKeys] })
+  const { plan, notes, dataNote, exposures } = meetNeeds(source, before, { ...known, given: [fileKeys] })
   return {
     before,
     plan,
+    dataNote,
     said: [...notes, ...exposures.map(({ text }) => text)].join('\n'),
     body: composeBody({ ...known, plan, fileKeys, user: 'ann' }),
   }
@@ -310,7 +311,7 @@ t.test('one keep line covers databases, uploads and JSON files', async t => {
   ]
   for (const [files, expected, keys] of rows)
     t.strictSame(
-      /keep: \[(.*)\]/.exec((await deploy(t, files, keys)).said)?.[1],
+      /keep: \[(.*)\]/.exec((await deploy(t, files, keys)).dataNote ?? '')?.[1],
       expected,
       JSON.stringify([files, keys]),
     )

@@ -21,6 +21,7 @@ import { SESSION_NEEDS } from './sessions.ts'
 import { TABLE_NEEDS } from './tables.ts'
 import { WORKING_DIRECTORY_NEED } from './working-directory.ts'
 
+const KEEP_NEED: Need = { advise: (application, { keys }, isSet) => adviseKeep(application, keys, isSet) }
 const NEEDS: readonly Need[] = [
   ...DJANGO_NEEDS,
   ...FRAMEWORK_NEEDS,
@@ -30,7 +31,7 @@ const NEEDS: readonly Need[] = [
   ...SESSION_NEEDS,
   ...BACKGROUND_NEEDS,
   ...TABLE_NEEDS,
-  { advise: (application, { keys }, isSet) => adviseKeep(application, keys, isSet) },
+  KEEP_NEED,
 ]
 const NEEDED_KEYS = ['always-on', 'keep-warm-secs', 'max-instances']
 const SEVERAL = 'Several instances may run under load'
@@ -52,6 +53,8 @@ export interface Circumstances {
 export interface MetNeeds {
   readonly plan: Plan
   readonly notes: readonly string[]
+  /** The note about files that the application seems to write, and that nothing keeps yet. It is among `notes`. */
+  readonly dataNote?: string | undefined
   readonly exposures: readonly Exposure[]
 }
 
@@ -91,6 +94,7 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
       ...(unseen ? [`With ${unseen.name}, affinity now binds every client from its first request.`] : []),
       ...advise(needs, application, deployment, circumstances),
     ],
+    dataNote: advise([KEEP_NEED], application, deployment, circumstances)[0],
     exposures,
   }
 }

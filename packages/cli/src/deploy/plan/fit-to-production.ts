@@ -39,8 +39,11 @@ export async function fitToProduction(target: FolderDeployment): Promise<Plan> {
     secrets.includes(name) || (isMap(keys['env']) && name in keys['env'])
   const findPaths = (keys: JsonObject) => listSurePaths(application, keys, isSetIn(keys))
   const keeping = await withAutoKeep({ ...target, plan: await withClaim(target, findPaths) }, findPaths)
-  const { plan, notes, exposures } = meetNeeds(code, keeping, circumstances)
-  for (const note of notes) hints.tell(note)
+  const { plan, notes, dataNote, exposures } = meetNeeds(code, keeping, circumstances)
+  // Nothing looks at the files of a pod, so that note may be the only sign of a loss, and is repeated.
+  for (const note of notes)
+    if (note === dataNote) target.tellOnce(note)
+    else hints.tell(note)
   if (exposures.length > 0 && admitsOthers(inherit(target.draft, await readClusterSettings(api)), target.user)) {
     // The advice must not make the user replace a key that the token has.
     if (failure !== undefined) throw failure
