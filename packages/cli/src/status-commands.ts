@@ -34,9 +34,13 @@ export function addStatusCommands(add: AddCommand): void {
     add(
       `${name} ${name === 'unlock' ? '<token>' : '[token]'}`,
       meaning,
-      orFolderToken(async (context, token, options) =>
-        (await import('./status/versions.ts'))[name](context, token, options),
-      ),
+      orFolderToken(async (context, token, options) => {
+        const run =
+          name === 'rollback'
+            ? (await import('./commands/rollback.ts')).rollback
+            : (await import('./status/versions.ts'))[name]
+        return await run(context, token, options)
+      }),
     )
   withFormats(addAction('history', 'list the versions of a token, and what became of them'))
   const rollback = addAction('rollback', 'go back to the last good version, and print the keys that change')

@@ -1,31 +1,17 @@
-import { warnOfUnkeptPaths } from '@waiter/applications'
 import { countOf, printable, printableLine } from '@waiter/base'
-import type { JsonObject } from '@waiter/documents'
-import { SECRETS_WAIT, withoutSystemKeys } from '@waiter/documents'
+import { SECRETS_WAIT } from '@waiter/documents'
 import { type GitCommit, shortCommitId } from '@waiter/services'
 import type { HistoryEntry, VersionAddress } from '@waiter/status'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
-import { type Copy, findToken } from '../lookup/find.ts'
+import { findToken } from '../lookup/find.ts'
 import { nameAddress } from '../output/address.ts'
-import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { renderTable } from '../output/table.ts'
-import { nameConflicts } from './name-conflicts.ts'
 import { ask } from './status-api.ts'
 import { clip, renderTime, widthOf, wrap } from './text.ts'
-import {
-  areServing,
-  followAll,
-  isJobAwaited,
-  poll,
-  progressOf,
-  type WaitOptions,
-  waitIfWanted,
-  wantsWait,
-} from './wait.ts'
-import { ETAG_CHARS, writeRollback } from './write-rollback.ts'
+import { isJobAwaited, poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './wait.ts'
 
 /**
  * The CLI stops waiting for a service after this many polls find it idle. A failing service is idle only briefly, while
@@ -34,6 +20,8 @@ import { ETAG_CHARS, writeRollback } from './write-rollback.ts'
 const IDLE_POLLS_MAX = 5
 /** An old instance without sessions is gone after this many polls. */
 const DRAIN_POLLS_MAX = 5
+/** `waiter history` shows so much of an etag, which is enough to distinguish a token's versions. */
+export const ETAG_CHARS = 8
 
 /** `waiter history`: lists a token's versions. */
 export async function history(context: CommandContext, token: string, options: FormatOptions): Promise<number> {
@@ -78,52 +66,6 @@ function describeAddress(address: VersionAddress, state: HistoryEntry['state'], 
 
 function describeCommit({ id, subject, modified }: GitCommit): string {
   return printable(`commit ${shortCommitId(id)}${modified ? ' (modified)' : ''} ${subject}`)
-}
-
-/** `waiter rollback`: restores an earlier version of a token, and names the keys that this changes. */
-export async function rollback(
-  context: CommandContext,
-  token: string,
-  options: WaitOptions & FormatOptions & { readonly to?: string },
-): Promise<number> {
-  const { io } = context
-  const format = formatOf(options)
-  const before = await findToken(context, token)
-  const { api } = before
-  const { etag, version, 'kept-access': kept } = await writeRollback(io, token, before, options.to)
-  const { changes, warning } = (await readChanges({ ...before, token }, etag)) ?? {}
-  if (format === 'text') {
-    io.out(printable(`Successfully rolled ${token} back to version ${version ?? '-'}.`))
-    // The changes go to stderr, because scripts expect one line on stdout.
-    for (const change of changes ?? []) io.err(`  ${renderChange(change)}`)
-    if (changes === undefined) io.err(`waiter: cannot list the keys that have changed. See: waiter history ${token}`)
-  }
-  if (kept !== undefined)
-    io.err(printable(`The earlier version admitted more callers, so the token keeps its present ${kept.join(', ')}.`))
-  if (warning !== undefined) io.err(printable(`waiter: warning: ${warning}`))
-  const written = { api, token, etag, mayBeAmended: (before.stored.body as JsonObject)['auto-keep'] === true }
-  const outcomes = await followAll(format === 'text' ? io : { ...io, out: io.err }, [written], options)
-  if (wantsWait(options))
-    await nameConflicts({ api, token, tell: progressOf(io, token) }, before.stored.body as JsonObject)
-  const result = { token, cluster: api.cluster.name, etag, version, changes: changes?.map(hideValues) ?? null }
-  if (format !== 'text') await print(io, { ...result, deployment: outcomes.get(token) }, format)
-  return areServing(outcomes) ? EXIT.ok : EXIT.failed
-}
-
-/** Compares a token with its copy from before a write. Returns undefined if that write cannot be read back. */
-async function readChanges(
-  { api, token, stored }: Omit<Copy, 'kind'>,
-  etag: string,
-): Promise<{ readonly changes: readonly Change[]; readonly warning: string | undefined } | undefined> {
-  // The write has succeeded, so a failure of this read must not fail the command.
-  const written = await api.readToken(token).catch(() => undefined)
-  if (written?.etag !== etag) return undefined
-  const changes = computeChanges(withoutSystemKeys(stored.body), withoutSystemKeys(written.body))
-  const [before = [], after = []] = [stored, written].map(({ body }) => [body['keep'] ?? []].flat().map(String))
-  return {
-    changes: changes.filter(({ path }) => path[0] !== 'deploy-commit' && path[0] !== 'deploy-hints'),
-    warning: warnOfUnkeptPaths(token, before, after),
-  }
 }
 
 /** `waiter retry`: deploys a token version again that Waiter has withdrawn (taken out of service) because it failed. */

@@ -1,8 +1,9 @@
 import { BoundedMap, type Millis } from '@waiter/base'
 import type { Exchange, RenamedHost } from '@waiter/proxy'
+import type { Descriptor } from '@waiter/services'
 import type { Slot } from '@waiter/slots'
 import type { askPage, Page } from '../http/ask-page.ts'
-import type { ProxiedRequestParts } from '../request/request-environment.ts'
+import type { ServiceRuntime } from '../services/service-runtime.ts'
 import { followsOrigin, isSamePage, mayBeRepeated, REFUSALS, type Reach } from './compare-hosts.ts'
 
 const FINDINGS_MAX = 10_000
@@ -17,7 +18,7 @@ const FORBIDDEN = 403
 
 /** A request to the address of a version, with the instance that gets it. */
 export interface AddressedRequest {
-  readonly parts: Pick<ProxiedRequestParts, 'exchange' | 'descriptor' | 'runtime'>
+  readonly parts: { readonly exchange: Exchange; readonly descriptor: Descriptor; readonly runtime: ServiceRuntime }
   readonly address: RenamedHost
   readonly slot: Pick<Slot, 'host' | 'port'>
 }
