@@ -124,14 +124,21 @@ t.test('a release step and a task have the links', async t => {
   t.match(await cli('alice', 'run', 'stepping', '--', 'sh', '-c', call), '"url":"/from","caller":"stepping"')
 })
 
-t.test('a link ends with a change of owner', async t => {
-  const gift = { links: { API: 'shared' }, 'run-as-user': 'bob', 'permitted-user': '*', 'fallback-period-secs': 0 }
+t.test('only an administrator gives a token away with its links', async t => {
+  const gift = { links: { API: 'shared' }, 'run-as-user': 'bob', 'permitted-user': '*', editor: 'bob' }
   await write('bob', 'gift', gift)
-  t.match(await get('bob', 'gift', '/call/API/'), /^200/)
-  await write('bob', 'gift', { ...gift, owner: 'admin' })
-  t.match(await get('bob', 'gift', '/call/API/'), /^403 .*come from a former owner/s)
-  await cli('admin', 'update', 'gift', '--owner', 'admin')
-  t.match(await get('bob', 'gift', '/call/API/'), /^200/, 'the new owner can confirm it')
+  const { status, text } = await api(
+    'bob',
+    'POST',
+    '/token?token=gift',
+    linkService('gift', { ...gift, owner: 'admin' }),
+  )
+  t.match(`${status} ${text}`, /^403 .*Cannot give gift to admin with links/s)
+
+  await write('bob', 'gift', { ...gift, links: undefined, owner: 'admin' })
+  await write('admin', 'gift', { ...gift, owner: 'admin', 'fallback-period-secs': 0 })
+  t.match(await get('bob', 'gift', '/call/API/'), /^200/, 'the new owner can add them')
+  t.equal((await write('admin', 'gift', { ...gift, owner: 'bob' })).status, 200)
 })
 
 t.test('deleting a linked token or tag stops, and a relay ends with its instance', async t => {

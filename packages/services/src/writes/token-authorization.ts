@@ -90,7 +90,7 @@ export function refuseStranger(
 function authorizeChange(input: TokenAuthorizationInput, live: TokenRecord): TokenError | undefined {
   const { token, requester, entitlements } = input
   const role = roleTowardsToken(requester, live, entitlements)
-  if (isPermitted('hand-over', role)) return undefined
+  if (isPermitted('hand-over', role)) return refuseGivenLinks(input)
   const refusal = refuseStranger(input, live)
   if (refusal !== undefined) return refusal
   const changed = NOT_FOR_EDITORS.find(
@@ -102,6 +102,18 @@ function authorizeChange(input: TokenAuthorizationInput, live: TokenRecord): Tok
         'authenticated-user': entitlements.nameOf(requester),
         token,
       })
+}
+
+/** Links call in the owner's name, so the former owner's command would reach the new owner's private services. */
+function refuseGivenLinks(input: TokenAuthorizationInput): TokenError | undefined {
+  const { token, edited, owner, requester, entitlements } = input
+  const hasLinks = Object.keys(ownValue(edited, 'links') ?? {}).length > 0
+  if (!hasLinks || entitlements.mayManageToken(requester, owner)) return undefined
+  return tokenError(
+    403,
+    `Cannot give ${token} to ${owner} with links, because they would call in that user's name. Remove links first; the new owner can add them again.`,
+    { 'authenticated-user': entitlements.nameOf(requester), token },
+  )
 }
 
 function findForeignRunAsUser(input: TokenAuthorizationInput): TokenError | undefined {
