@@ -214,6 +214,8 @@ t.test('pages of other origins', async t => {
   })
   t.match(await preflight('app', '/ok', { 'access-control-request-method': 'PUT' }), { status: 403 })
   t.match(await preflight('app', '/other'), { status: 403 })
+  const asFrontEnd = { 'access-control-request-headers': 'x-a, X-Waiter-Hop-Secret' }
+  t.match(await preflight('app', '/ok', asFrontEnd), { status: 403 }, 'a page cannot pass for a front end')
   t.match(await preflight('localhost', '/apps'), { status: 403 }, 'the API is not the token’s to open')
   t.match(await preflight('localhost', '/apps', { origin: 'http://localhost' }), { status: 200 }, 'its own page')
   t.match(await preflight('app', '/.well-known/auth/expires-at'), { status: 403 }, 'the path must match, too')

@@ -11,6 +11,7 @@ import {
   ruleFor,
 } from '@waiter/services'
 import { isForm } from '../http/form.ts'
+import { HOP_HEADER } from '../routes/front-ends.ts'
 import type { ForeignPages } from './foreign-pages.ts'
 
 export interface CorsSettings {
@@ -116,6 +117,9 @@ export class CorsGate {
     const { head } = exchange
     if (!verdict.isAllowed) return refusal(verdict.reason, 'waiter.CorsPreflightForbidden')
     const requested = head.get('access-control-request-headers')
+    // A request with this header skips the check of its origin, and so the methods of the page's rule.
+    if (requested?.toLowerCase().includes(HOP_HEADER))
+      return refusal(`no page may send ${HOP_HEADER}`, 'waiter.CorsPreflightForbidden')
     const headers = preflightHeaders(verdict, {
       origin: head.get('origin') ?? '',
       requestedHeaders: requested !== undefined && REQUESTED_HEADERS.test(requested) ? requested : undefined,
