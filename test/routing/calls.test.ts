@@ -7,12 +7,15 @@ import { actAs, configureLogins } from '../support/logins.ts'
 import { type Description, describeService, postToken } from '../support/services.ts'
 import { TEST_MS_MAX } from '../support/time-limit.ts'
 
-/** Passes `/next/REST` on through its link, with all headers. Other paths get the request's headers, and `/fail` gets 500. */
+/**
+ * Passes `/next/REST` on through its link, with all headers or those in `x-instead`. Other paths get the request's headers,
+ * and `/fail` gets 500.
+ */
 const GATEWAY = `
 const http = require("node:http")
 http.createServer((request, response) => {
   const { url, method } = request
-  const headers = url === "/next/as-page" ? { host: "evil.example", referer: "http://evil.example/" } : request.headers
+  const headers = request.headers["x-instead"] ? JSON.parse(request.headers["x-instead"]) : request.headers
   const path = url === "/loop" ? url : /^\\/next(\\/.*)/.exec(url)?.[1]
   if (path === undefined) return response.writeHead(url === "/fail" ? 500 : 200).end(JSON.stringify(headers))
   const pass = answer => answer.pipe(response.writeHead(answer.statusCode, answer.headers))
@@ -66,8 +69,18 @@ t.test('a link passes on what the front end got', async t => {
   t.ok(Number(seen['x-waiter-total-timeout']) < 200_000, 'the rest of the deadline')
 })
 
-t.test("a page whose name points at a link's address cannot use the link", async t => {
-  t.match(await visit('/next/as-page'), { status: 403, text: 'A browser cannot use a link' })
+t.test('a page of another site cannot use a link, but a program that looks like a browser can', async t => {
+  const refused = { status: 403, text: 'A browser cannot use a link' }
+  const cases: [what: string, headers: object, answer: object][] = [
+    ['a name that points at the link', { host: 'evil.example', referer: 'http://evil.example/' }, refused],
+    ['an image on another site', { 'sec-fetch-site': 'cross-site' }, refused],
+    ['an image from another port', { 'sec-fetch-site': 'same-site' }, refused],
+    ['an image from the unspecified address', { host: '0.0.0.0:4000', referer: 'http://evil.example/' }, refused],
+    ["a container's own call", { host: '172.17.0.1:4000', origin: 'http://172.17.0.1:4000' }, { status: 200 }],
+  ]
+  for (const [what, headers, answer] of cases)
+    t.match(await visit('/next/', { 'x-instead': JSON.stringify(headers) }), answer, what)
+  t.equal((await visit('/next/', { 'sec-fetch-site': 'cross-site' })).status, 200, 'a visitor of the front end')
 })
 
 t.test('explain names a callee that is starting, further down the chain', async t => {

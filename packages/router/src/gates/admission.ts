@@ -1,3 +1,4 @@
+import { isIPv4 } from 'node:net'
 import type {
   Authentication,
   ClientFacts,
@@ -87,10 +88,9 @@ export interface AdmissionOptions {
 const UNAUTHORIZED = 401
 const UNPUBLISHED =
   'This object has no public name in hosts, so callers from outside the cluster must log in. To publish it, add "hosts: [NAME]" to its spec. Pods call it by its DNS name'
-const REBOUND_PAGE: RequestError = {
+const PAGE_ON_LINK: RequestError = {
   ...FOREIGN_ORIGIN,
-  message:
-    "A browser cannot use a link. If a service passes this request on, let it pass on the header via too, or send the Host of the link's URL",
+  message: 'A browser cannot use a link. If a service passes this request on, let it pass on the header via too',
 }
 const TEMPORARY_REDIRECT = 307
 const NO_HEADERS: readonly HeaderPair[] = []
@@ -134,7 +134,7 @@ export class AdmissionGates {
     const { exchange, selection } = request
     const { identity, requester } = this.#options.linkGate.find(link)
     if (maintenance !== undefined) return refuse(requestErrorOf(maintenanceError(maintenance).error), identity)
-    if (isReboundPage(exchange.head)) return refuse(REBOUND_PAGE, identity)
+    if (isForeignPage(exchange.head)) return refuse(PAGE_ON_LINK, identity)
     const origin = exchange.head.get('origin')
     const page = origin === undefined ? NO_PAGE : this.#admitPage(request, origin)
     if ('status' in page) return refuse(page, identity)
@@ -265,11 +265,15 @@ export function discoveryOf({ discovery }: Selection): Discovery | undefined {
 }
 
 /**
- * A browser may run under an instance's account, and a site can point its own name at a link's address (DNS rebinding). No
- * page can set `via`, which a front end passes on.
+ * A browser may run under an instance's account. A site can then name a link's address in an image, or point its own name at
+ * that address (DNS rebinding). No page can set `via`, which a front end passes on.
  */
-function isReboundPage(head: RequestHead): boolean {
-  return head.host !== '127.0.0.1' && head.host !== 'localhost' && !head.has('via') && isFromBrowser(head)
+function isForeignPage(head: RequestHead): boolean {
+  if (head.has('via')) return false
+  if (head.get('sec-fetch-site')?.endsWith('-site')) return true
+  // A container's link has its gateway's address. 0.0.0.0 leads to loopback too, but gets no `sec-fetch-site`.
+  const isLinkHost = head.host === 'localhost' || (isIPv4(head.host) && head.host !== '0.0.0.0')
+  return !isLinkHost && isFromBrowser(head)
 }
 
 function refuse(
