@@ -9,7 +9,7 @@ import { TEST_MS_MAX } from '../support/time-limit.ts'
 
 /**
  * Passes `/next/REST` on through its link, with all headers or those in `x-instead`. Other paths get the request's headers,
- * and `/fail` gets 500.
+ * `/fail` gets 500, and `/jobs` gets 202. Of a callee's 202 it shows the `location`.
  */
 const GATEWAY = `
 const http = require("node:http")
@@ -17,8 +17,9 @@ http.createServer((request, response) => {
   const { url, method } = request
   const headers = request.headers["x-instead"] ? JSON.parse(request.headers["x-instead"]) : request.headers
   const path = url === "/loop" ? url : /^\\/next(\\/.*)/.exec(url)?.[1]
+  if (url === "/jobs") return response.writeHead(202, { location: "/jobs/17" }).end()
   if (path === undefined) return response.writeHead(url === "/fail" ? 500 : 200).end(JSON.stringify(headers))
-  const pass = answer => answer.pipe(response.writeHead(answer.statusCode, answer.headers))
+  const pass = answer => answer.statusCode === 202 ? response.end(answer.resume().headers.location) : answer.pipe(response.writeHead(answer.statusCode, answer.headers))
   request.pipe(http.request(process.env.NEXT + path, { method, headers }, pass).on("error", () => response.destroy()))
 }).listen(process.env.PORT, process.env.HOST)
 `
@@ -81,6 +82,10 @@ t.test('a page of another site cannot use a link, but a program that looks like 
   for (const [what, headers, answer] of cases)
     t.match(await visit('/next/', { 'x-instead': JSON.stringify(headers) }), answer, what)
   t.equal((await visit('/next/', { 'sec-fetch-site': 'cross-site' })).status, 200, 'a visitor of the front end')
+})
+
+t.test("a 202 through a link keeps the callee's location", async t => {
+  t.equal((await visit('/next/jobs')).text, '/jobs/17')
 })
 
 t.test('explain names a callee that is starting, further down the chain', async t => {

@@ -3,6 +3,7 @@ import { type InstanceId, isEventStream } from '@waiter/base'
 import type { Claim, ForwardTarget, HeaderGetter, Outcome, SharedResource } from '@waiter/proxy'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
+import { linkOf } from '../links/link-of.ts'
 import type { RouteTicket } from '../routes/route-ticket.ts'
 import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import {
@@ -275,8 +276,9 @@ export class ProxiedRequest extends JudgedRequest implements ForwardTarget, Clai
     const type = get('content-type')
     if (this.declines(status, type)) return
     if (this.#slot !== undefined) this.extraResponseHead += this.parts.session?.onResponseHead(this.#slot, get) ?? ''
-    if (status === ACCEPTED) this.#acceptAsync(get('location'))
-    else if (hasLocation(status)) this.correctLocation(get('location'))
+    // Every path of a link leads to the callee, so its caller could not reach a status address of Waiter.
+    if (status === ACCEPTED && linkOf(this.parts.exchange) === undefined) this.#acceptAsync(get('location'))
+    else if (status === ACCEPTED || hasLocation(status)) this.correctLocation(get('location'))
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(type)) this.#openStream()
     if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.countLasting(get)
