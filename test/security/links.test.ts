@@ -89,7 +89,8 @@ t.test('each kind of caller reaches only what it may', async t => {
   await api('alice', 'PUT', '/token-tags?token=front&tag=linked', {})
   await write('alice', 'front', { editor: 'eve' })
   t.strictSame(await reachedByService('alice', 'front---linked'), [], 'a service whose link was removed')
-  await write('alice', 'front', { links: LINKS, editor: 'eve' })
+  // The version without links must not answer the next tests in its place.
+  await write('alice', 'front', { links: LINKS, editor: 'eve', 'fallback-period-secs': 0 })
 })
 
 t.test('the callee learns the calling service, and no header changes who calls whom', async t => {
