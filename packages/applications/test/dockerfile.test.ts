@@ -264,7 +264,7 @@ t.test("orders need the engine of Waiter's hosts", async t => {
       source: 's',
       dockerfile: 'FROM a\nARG A',
       env: { A: '1' },
-      memMb: 64,
+      memMb: 2_048,
     },
   })
   t.match(planDockerfileBuild(request(), without), { error: { message: /this cluster has none.* --containers/ } })

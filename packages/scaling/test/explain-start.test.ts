@@ -48,7 +48,7 @@ const ROWS: readonly Row[] = [
     story: 'its server went to the background',
     instance: { exitCode: 0, findings: { isInBackground: true } },
     text: 'The command exited with code 0 because its server went to the background.',
-    advice: /foreground \(nginx: daemon off;\)/,
+    advice: /foreground: remove --daemon.*nginx: daemon off;/,
     isCertain: true,
   },
   {

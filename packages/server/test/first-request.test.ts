@@ -91,7 +91,7 @@ t.test('the first request starts the service and is served', async t => {
     const seen = Object.keys(JSON.parse(answer.text).headers)
     t.strictSame(
       seen.filter(name => name.startsWith('x-waiter-') && !name.includes('principal')),
-      ['x-waiter-authorization'],
+      ['x-waiter-authorization', 'x-waiter-hop-secret'],
       'of what was meant for Waiter the backend sees nothing',
     )
     const plain = await waiter.request({ path: '/request-info', headers: { 'x-waiter-token': 'echo' } })

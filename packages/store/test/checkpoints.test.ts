@@ -72,7 +72,7 @@ t.test('a member works on if it cannot write a checkpoint', async t => {
 })
 
 t.test('a start from a checkpoint does not put off the next snapshot', async t => {
-  const { group, reopen } = await start(t, { snapshotEveryEntries: COUNT + 20 })
+  const { group, reopen } = await start(t, { snapshotEveryEntries: COUNT + 20, snapshotEveryBytes: 2 ** 24 })
   await reopen()
   const store = group.store(1)
   for (let at = 0; at < 40; at++) await store.compareAndSet(`more/${at}`, 0, 'a')

@@ -42,7 +42,7 @@ export async function fitToProduction(target: FolderDeployment): Promise<Plan> {
   const { plan, notes, dataNote, exposures } = meetNeeds(code, keeping, circumstances)
   // Nothing looks at the files of a pod, so that note may be the only sign of a loss, and is repeated.
   for (const note of notes)
-    if (note === dataNote) target.tellOnce(note)
+    if (note === dataNote) target.tell(note)
     else hints.tell(note)
   if (exposures.length > 0 && admitsOthers(inherit(target.draft, await readClusterSettings(api)), target.user)) {
     // The advice must not make the user replace a key that the token has.
