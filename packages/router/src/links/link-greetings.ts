@@ -4,7 +4,7 @@ import type { Greet } from '@waiter/proxy'
 import type { LinkClaim } from '@waiter/services'
 
 const CLAIMS_MAX = 4_096
-const UNPROVED = 'This link was not signed with a present secret of the cluster. Restart the calling service'
+const UNPROVED = 'This link was not signed with a present secret of the cluster. Give the caller a new version'
 
 export interface LinkGreetingOptions {
   /** Returns the keys with which a claim's relay may sign, one for each secret of the cluster. */
