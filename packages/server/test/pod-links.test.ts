@@ -69,7 +69,7 @@ t.test('a relay passes over a router that has gone, and one that knows no links'
       void relay(
         client.on('error', () => undefined),
         link!,
-        () => routers,
+        { list: () => routers },
       ),
   )
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { RelayOrders } from './host-relay.ts'
 import { CONNECTIONS_MAX, refuse, relay } from './relay.ts'
-import { findAccount } from './socket-owners.ts'
+import { findAccount, mayBeRouter } from './socket-owners.ts'
 
 const FIRST_FD = 3
 const CHECK_MS = 1_000
@@ -26,7 +26,7 @@ for (const [index, link] of links.entries()) {
   const server = createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, async client => {
     connections += 1
     client.on('error', () => undefined).once('close', () => connections--)
-    if (await isUser(client)) await relay(client, link, listRouters)
+    if (await isUser(client)) await relay(client, link, { list: listRouters, admits: mayBeRouter })
     else refuse(client, '403 Forbidden', 'This link belongs to another service.')
   })
   server.maxConnections = CONNECTIONS_MAX
@@ -40,11 +40,12 @@ setInterval(() => {
   if (connections === 0 || lingeredMs > LINGER_MS_MAX) process.exit(0)
 }, CHECK_MS)
 
-async function isUser({ remoteAddress, remotePort = 0, localPort = 0 }: Socket): Promise<boolean> {
+async function isUser(client: Socket): Promise<boolean> {
+  const { remoteAddress } = client
   // An engine gives the address of an ended container to the next one.
   if ('address' in user) return remoteAddress === user.address && isRunning()
   if (remoteAddress !== '127.0.0.1') return false
-  return (await findAccount({ clientPort: remotePort, serverPort: localPort })) === user.uid
+  return (await findAccount(client)) === user.uid
 }
 
 function isRunning(): boolean {

@@ -15,7 +15,7 @@ for (const link of links) {
     void relay(
       client.on('error', () => undefined),
       link,
-      () => [router],
+      { list: () => [router] },
     )
   })
   server.maxConnections = CONNECTIONS_MAX

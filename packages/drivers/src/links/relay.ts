@@ -21,13 +21,17 @@ export interface SignedLink {
   readonly key: string
 }
 
-/** The URLs of the routers to try, the best first. */
-export type ListRouters = () => readonly string[]
+export interface Routers {
+  /** Returns the URLs of the routers to try, the best first. */
+  list(): readonly string[]
+  /** Says whether the program that has sent a challenge may get the signature, and the client's bytes. */
+  admits?(router: Socket): Promise<boolean>
+}
 
 const doubtedUntilMs = new Map<string, number>()
 
-export async function relay(client: Socket, link: SignedLink, listRouters: ListRouters): Promise<void> {
-  const router = await findRouter(client, link, listRouters)
+export async function relay(client: Socket, link: SignedLink, routers: Routers): Promise<void> {
+  const router = await findRouter(client, link, routers)
   if (router === undefined) return refuse(client, '503 Service Unavailable', 'No router of Waiter takes this link.')
   for (const [from, to] of [
     [client, router],
@@ -46,12 +50,12 @@ export function refuse(client: Socket, status: string, reason: string): void {
   setTimeout(() => client.destroy(), GREETING_MS).unref()
 }
 
-async function findRouter(client: Socket, link: SignedLink, listRouters: ListRouters): Promise<Socket | undefined> {
+async function findRouter(client: Socket, link: SignedLink, routers: Routers): Promise<Socket | undefined> {
   const untilMs = performance.now() + WAIT_MS_MAX
   const isDoubted = (url: string): number => Number((doubtedUntilMs.get(url) ?? 0) > performance.now())
   for (let allowedMs = GREETING_MS; ; allowedMs += GREETING_MS / 2) {
-    for (const url of listRouters().toSorted((a, b) => isDoubted(a) - isDoubted(b))) {
-      const router = await greet(url, link, Math.min(allowedMs, untilMs - performance.now()))
+    for (const url of routers.list().toSorted((a, b) => isDoubted(a) - isDoubted(b))) {
+      const router = await greet(url, link, routers, Math.min(allowedMs, untilMs - performance.now()))
       if (router !== undefined) return router
       doubtedUntilMs.set(url, performance.now() + DOUBT_MS)
     }
@@ -61,7 +65,12 @@ async function findRouter(client: Socket, link: SignedLink, listRouters: ListRou
 }
 
 /** None of the client's bytes are sent before a router has answered, so trying the next one repeats no request. */
-function greet(url: string, { claim, key }: SignedLink, allowedMs: number): Promise<Socket | undefined> {
+function greet(
+  url: string,
+  { claim, key }: SignedLink,
+  routers: Routers,
+  allowedMs: number,
+): Promise<Socket | undefined> {
   const { promise, resolve } = Promise.withResolvers<Socket | undefined>()
   const { hostname, port } = new URL(url)
   const router = connect({
@@ -79,15 +88,14 @@ function greet(url: string, { claim, key }: SignedLink, allowedMs: number): Prom
   }
   const timer = setTimeout(giveUp, Math.max(1, allowedMs))
   router.on('error', giveUp).once('end', giveUp).write(toLine('waiter-link'))
-  router.once('data', (line: Buffer) => {
+  router.once('data', async (line: Buffer) => {
     // A router of an earlier release answers with an HTTP error.
     if (line[0] !== 0 || line.indexOf('\n') !== line.length - 1) return giveUp()
     clearTimeout(timer)
+    router.pause()
+    if ((await routers.admits?.(router)) === false || router.destroyed) return giveUp()
     const signature = createHmac('sha256', key).update(line.subarray(1, -1)).digest('hex')
-    router
-      .off('end', giveUp)
-      .pause()
-      .write(toLine(`${claim} ${signature}`))
+    router.off('end', giveUp).write(toLine(`${claim} ${signature}`))
     resolve(router)
   })
   return promise

@@ -1,30 +1,64 @@
 import { readFile } from 'node:fs/promises'
+import { isIPv4, type Socket } from 'node:net'
+import { networkInterfaces } from 'node:os'
 
 /** The kernel may skip a row while others come and go. */
 const ATTEMPTS = 3
+const IPV6_GROUPS = 8
 
-/** The two ends of a connection within 127.0.0.1. */
-export interface LoopbackPorts {
-  readonly clientPort: number
-  readonly serverPort: number
-}
-
-/** Returns the account whose process has opened a connection, or undefined if that process has closed it. */
-export async function findAccount(ports: LoopbackPorts): Promise<number | undefined> {
+/** Returns the account that has the other end of a connection within this host, or undefined if it has closed that. */
+export async function findAccount(socket: Socket): Promise<number | undefined> {
+  const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = socket
+  if (remoteAddress === undefined || localAddress === undefined) return undefined
+  const ends = `${toPattern(remoteAddress, remotePort)} ${toPattern(localAddress, localPort)}`
+  // A closed socket has the inode 0, and appears to be root's.
+  const row = new RegExp(`: ${ends}(?: \\S+){4} +(\\d+) +\\d+ [1-9]`, 'i')
   for (let attempt = 0; attempt < ATTEMPTS; attempt++)
     for (const read of TABLES) {
-      const uid = findInTable(await read(), ports)
-      if (uid !== undefined) return uid
+      const uid = row.exec(await read())?.[1]
+      if (uid !== undefined) return Number(uid)
     }
   return undefined
 }
 
-/** @param table the text of `/proc/net/tcp` or `tcp6`, in which Java has its connections to IPv4 addresses */
-function findInTable(table: string, { clientPort, serverPort }: LoopbackPorts): number | undefined {
-  const end = (port: number): string => `(?:0{16}FFFF0000)?0100007F:${port.toString(16).padStart(4, '0')}`
-  // A closed socket has the inode 0, and appears to be root's.
-  const row = new RegExp(`: ${end(clientPort)} ${end(serverPort)}(?: \\S+){4} +(\\d+) +\\d+ [1-9]`, 'i').exec(table)
-  return row === null ? undefined : Number(row[1])
+/**
+ * Any account can take the port of a router that is down. Returns false if the other end is on this host, and belongs to
+ * neither this process's account nor root.
+ */
+export async function mayBeRouter(socket: Socket): Promise<boolean> {
+  if (!isWithinHost(socket)) return true
+  const uid = await findAccount(socket)
+  return uid === 0 || uid === process.getuid!()
+}
+
+function isWithinHost({ remoteAddress = '', localAddress = '' }: Socket): boolean {
+  if (remoteAddress === localAddress || remoteAddress.startsWith('127.')) return true
+  try {
+    return Object.values(networkInterfaces()).some(all => all?.some(({ address }) => address === remoteAddress))
+  } catch {
+    // A sandbox may forbid the question.
+    return false
+  }
+}
+
+/** Matches one end of a connection in `/proc/net/tcp` or `tcp6`. The latter has IPv4 too, for Java and for servers on `::`. */
+function toPattern(address: string, port: number): string {
+  const toWords = (bytes: Buffer): string => bytes.swap32().toString('hex')
+  const host = isIPv4(address)
+    ? `(?:0{16}FFFF0000)?${toWords(Buffer.from(address.split('.').map(Number)))}`
+    : toWords(Buffer.from(expandIPv6(address), 'hex'))
+  return `${host}:${port.toString(16).padStart(4, '0')}`
+}
+
+function expandIPv6(address: string): string {
+  // A URL writes all groups in hexadecimal.
+  const { hostname } = new URL(`http://[${address.replace(/%.*/, '')}]`)
+  const [before = [], after = []] = hostname
+    .slice(1, -1)
+    .split('::')
+    .map(part => part.split(':'))
+  const groups = [...before, ...new Array<string>(IPV6_GROUPS - before.length - after.length).fill(''), ...after]
+  return groups.map(group => group.padStart(4, '0')).join('')
 }
 
 /** Reading a table is costly, so all connections that arrive during one reading share the next. */

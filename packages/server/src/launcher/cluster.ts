@@ -13,6 +13,7 @@ import { ControlGroup } from './control-group.ts'
 import { depart, moveMsOf } from './departure.ts'
 import { createHandover, workerOffsetAfter } from './handover.ts'
 import { type OpenedHost, openHostOf, takeIn } from './open-host.ts'
+import { removeRouterFiles } from './router-files.ts'
 import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
 
 /** The grace period for the requests of a node that leaves the cluster. */
@@ -78,6 +79,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   const spec: HostSpec = { ...given, host, group: members.file.group, ...planProcesses(given, opened) }
   const { data, log, isOneProcess } = spec
   const left = Promise.withResolvers<void>()
+  const routersDirectory = routersDirectoryOf(data.paths.scheduler)
   // Tell the control processes to drain this host only while the routers of all its nodes are draining.
   const onDrain = (): void => controls.drain(routers.length > 0 && routers.every(({ workers }) => workers.isDraining))
   // When a router exits, tell the other routers of this host. They report the exit to the leader, which then need not
@@ -105,6 +107,8 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     onRemoved: async nodeId => {
       const index = routers.findIndex(node => node.nodeId === nodeId)
       if (index >= 0) await routers.splice(index, 1)[0]?.workers.stop(LEAVE_GRACE_MS)
+      // The last file also names the routers of other hosts, which the remaining instances need.
+      if (routers.length > 0) removeRouterFiles(routersDirectory, id => id === nodeId, log)
     },
     onOutdated: spec.onOutdated,
     onRetired: () => {
@@ -127,6 +131,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
       describeNode(node, addresses[index] as RouterAddresses, { ...opened, controls, isAlone: nodeIds.length === 1 }),
     )
     controls.settle()
+    removeRouterFiles(routersDirectory, id => !nodeIds.includes(id), log)
     const departure = { routers, controls, settings: spec.settings, log }
     return {
       nodes,
