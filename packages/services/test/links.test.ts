@@ -11,6 +11,7 @@ import {
 } from '../src/index.ts'
 
 const entitlements = createSimpleEntitlements(['admin'], undefined, { administratorsActForOthers: true })
+const OPEN = { 'permitted-user': '*', authentication: 'disabled' }
 const tokenOf = (keys: object): TokenRecord =>
   ({ cmd: 'serve', cpus: 1, mem: 64, version: '1', owner: 'alice', 'run-as-user': 'alice', ...keys }) as TokenRecord
 const lookUp = (tokens: Record<string, TokenRecord>) => ({
@@ -27,16 +28,22 @@ function withTag(keys: object, isOpen: boolean, earlier: object = {}): TokenReco
 
 t.test('a link admits the services of those owners who may call the callee', async t => {
   const everybody = { 'permitted-user': '*' }
+  const former = tokenOf({ ...everybody, version: '0' })
+  const byId = `api---${versionIdOf(former)}`
   const cases: [what: string, target: string, callee: TokenRecord, admitted: string][] = [
     ['private', 'api', tokenOf({}), 'alice'],
     ['private, with an editor', 'api', tokenOf({ editor: 'bob' }), 'alice'],
     ['internal', 'api', tokenOf({ internal: true }), 'alice'],
+    ['internal, without a login', 'api', tokenOf({ ...OPEN, internal: true }), 'alice bob admin'],
     ['for one user', 'api', tokenOf({ 'permitted-user': 'bob' }), 'bob'],
     ['for all logins', 'api', tokenOf(everybody), 'alice bob admin'],
     ['a copy for each caller', 'api', tokenOf({ 'run-as-user': '*' }), 'alice'],
     ['without a user, with variables', 'api', tokenOf({ 'run-as-user': undefined, env: { A: '1' } }), 'alice'],
     ['an open tag', 'api---v1', withTag({}, true), 'alice'],
     ['a closed tag', 'api---v1', withTag({ ...everybody, editor: 'bob' }, false), ''],
+    ['the id of a former version', byId, tokenOf({ ...everybody, previous: former }), ''],
+    ['the id of a closed tag', byId, withTag(everybody, false), ''],
+    ['the id of an open tag', byId, withTag(everybody, true), 'alice bob admin'],
     ['a missing tag', 'api---v2', withTag(everybody, true), ''],
   ]
   for (const [what, target, api, admitted] of cases) {
