@@ -191,7 +191,8 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['kill shop --force', 'xxx00', 'ping shop'],
   ['restart shop', 'xx000'],
   ['rollback shop', 'xx000', 'update shop --version ROLE'],
-  ['maintenance start shop Closed', 'xx000'],
+  // A rollback starts its version, which an editor may not kill.
+  ['maintenance start shop Closed', 'xx000', 'kill shop --force'],
   ['maintenance check shop', 'x0000'],
   ['maintenance stop shop --no-ping', 'xx000', 'stop shop Closed'],
   ['stop shop Closed', 'xx000'],
