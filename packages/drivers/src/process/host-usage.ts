@@ -13,7 +13,7 @@ const MEASURED_PER_REPORT_MAX = 1_000
 const REPORT_MS_MAX = 2_000
 const MEASURED_PER_TURN = 16
 /** How long the stop of an instance waits for its last reading. */
-const LAST_READING_MS_MAX = 250
+export const LAST_READING_MS_MAX = 250
 
 export interface MeasuredInstance {
   readonly record: Pick<InstanceRecord, 'serviceId' | 'startedAtMs' | 'flags'>

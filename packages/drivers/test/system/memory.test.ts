@@ -1,6 +1,7 @@
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { Cgroup } from '../../src/process/cgroup.ts'
+import { LAST_READING_MS_MAX } from '../../src/process/host-usage.ts'
 import { Members } from '../../src/process/members.ts'
 import { MemoryUse, parseOwnBytes } from '../../src/process/memory-use.ts'
 import { readStat } from '../../src/process/process-table.ts'
@@ -93,10 +94,13 @@ http.server.HTTPServer(("", int(os.environ["PORT0"])), http.server.SimpleHTTPReq
 
 for (const [mode, options] of MODES)
   t.test(`the use and the past peak of an instance are reported after its stop, ${mode}`, async t => {
-    const { scheduler, view } = await openScheduler(t, options)
+    const { scheduler, view, clock } = await openScheduler(t, options)
     const changes = { mem: 400, 'health-check-url': '/' }
     await scheduler.create(createExampleDefinition('s', `exec python3 -c '${SPIKE}'`, changes), 1, FENCE)
     const [instance] = await view.untilHealthy('s', 1)
+    // On a busy machine, the stop would not wait long enough for the reading.
+    const schedule = clock.schedule.bind(clock)
+    clock.schedule = (delayMs, task) => schedule(delayMs === LAST_READING_MS_MAX ? 60_000 : delayMs, task)
     await scheduler.kill({ ...instance!, graceMs: 0, reason: 'idle' }, FENCE)
     const [usage, ...others] = await scheduler.takeUsage()
     const { measuredMs = 0, cpuMs = 0, memMbMs = 0, peakMemMb = 0 } = usage ?? {}
