@@ -3,6 +3,7 @@ import type { ClientSocket } from '../sockets/client-socket.ts'
 import type { InputBuffer } from '../sockets/input-buffer.ts'
 
 const LINE_BYTES_MAX = 4_096
+const FIRST_LINE = 'waiter-link'
 
 /** Returns true if the input of a connection that has had no request yet begins with a line of a greeting. */
 export function isGreeting({ bytes, start }: InputBuffer, socket: ClientSocket): boolean {
@@ -30,7 +31,9 @@ export class GreetingReader {
       if (input.length >= LINE_BYTES_MAX) this.#refuse('The greeting is too long')
       return false
     }
-    const verdict = this.#greeting?.verify(bytes.toString('latin1', start + 1, start + length))
+    const line = bytes.toString('latin1', start + 1, start + length)
+    // Any other line is a damaged request, whose client expects an HTTP response.
+    const verdict = this.#greeting?.verify(line) ?? (line === FIRST_LINE ? undefined : 'The request line is malformed')
     input.consumeTo(start + length + 1)
     if (verdict === undefined) this.#challenge()
     else if (typeof verdict === 'string') this.#refuse(verdict)

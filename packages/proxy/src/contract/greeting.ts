@@ -1,6 +1,6 @@
 /**
- * Lets a client prove who it is once for a whole connection, before it begins with HTTP/1.1 or HTTP/2. The client sends a
- * line, reads the challenge, and sends its answer. Both of its lines begin with a zero byte, so that no proxy which
+ * Lets a client prove who it is once for a whole connection, before it begins with HTTP/1.1 or HTTP/2. The client sends the
+ * line `waiter-link`, reads the challenge, and sends its answer. Both of its lines begin with a zero byte, so that no proxy which
  * shares its connections among clients can be made to send them.
  */
 export interface Greeting {
