@@ -28,14 +28,13 @@ const COLUMNS = `The sections below list all other keys by purpose. In each tabl
 
 - **Default** is the value of a key that the token does not set. An operator can change the defaults of parameters with
   \`service-description-defaults\` ([configuration.md](configuration.md#top-level)).
-- **Kind** says what a change does. Changing a parameter makes a new version, and changing [metadata](#metadata) does not.
+- **Kind** says what a change does. Changing a parameter makes a [new version](../guides/versions.md), and changing [metadata](#metadata) does not.
 - **Since** names the release that introduced the key. [upgrading.md](../operations/upgrading.md#while-hosts-run-different-releases) says what
   that means while hosts run different releases.
 `
 
-const METADATA = `A token has service parameters and metadata. A change of a parameter makes a [new version](../guides/versions.md), and a change of
-metadata does not. A request can also set parameters as \`x-waiter-NAME\` headers. [services.md](../guides/services.md) explains how they work
-together. These keys are metadata:
+const METADATA = `The column _kind_ says which keys are metadata. A request can also set parameters as \`x-waiter-NAME\` headers.
+[services.md](../guides/services.md) explains how they work together.
 `
 
 const SYSTEM = `Waiter itself sets the following metadata. \`GET /token?include=metadata\` shows them.
@@ -51,8 +50,7 @@ fails or is ignored, the write succeeds with a warning. You also get a warning i
 const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of the rules in the table. These rules cannot be relaxed.
 
 An operator can set stricter maximums with the setting [\`service-description-constraints\`](configuration.md#top-level), and a value
-above such a maximum gets 400 too. By default, the setting limits \`cmd\` to 1200 characters, \`cpus\` to 32 and \`mem\` to 131072. So a
-\`cmd\` of 2000 characters is refused by default, although the table allows it.
+above such a maximum gets 400 too. By default, the setting limits \`cmd\` to 1200 characters, \`cpus\` to 32 and \`mem\` to 131072.
 `
 
 const OVERRIDES = `The service's \`run-as-user\` or an administrator can change the following parameters while the service runs, without a new version
@@ -85,7 +83,7 @@ export function renderParameters(): string {
     `## The keys that most services need\n\n${needed}\n${renderKeys(main)}`,
     COLUMNS,
     ...KEY_GROUPS.map(({ title, names }) => `## ${title}\n\n${renderKeys(names)}`),
-    `## Metadata\n\n${METADATA}\n${listed(working.filter(key => !key.makesVersion))}`,
+    `## Metadata\n\n${METADATA}`,
     `${SYSTEM}\n${renderTable(['key', 'meaning'], shown)}`,
     `## Platforms\n\n${PLATFORMS}\n${renderPlatforms()}`,
     `## Who may set a key\n\n${renderRestrictions()}`,
