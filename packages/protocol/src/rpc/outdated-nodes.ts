@@ -8,6 +8,8 @@ import type { NodeAuth } from './node-auth.ts'
 
 /** A leader listens to its members for a second before it lists them. */
 const CALL_MS = 2_500
+/** Busy nodes may all miss that time. A host that reaches none of them cannot serve, so it loses little by waiting. */
+const SECOND_CALL_MS = 10_000
 const ASK_ROUTERS_MS = 1_000
 
 /** A running node. A router does not report its release. */
@@ -33,10 +35,13 @@ export function outdatedNode({ name, release = `before ${OLDEST_PEER_RELEASE}` }
  */
 export async function refuseOutdatedCluster(auth: NodeAuth, addresses: readonly string[]): Promise<void> {
   const clients = createRpcClients(auth)
-  const [controls, routers] = await Promise.all([
-    gather(addresses.map(address => askRelease(clients, address))),
-    gather(addresses.map(address => listOutdatedRouters(clients, address))),
-  ])
+  const ask = (timeoutMs: number) =>
+    Promise.all([
+      gather(addresses.map(address => askRelease(clients, address, timeoutMs))),
+      gather(addresses.map(address => listOutdatedRouters(clients, address, timeoutMs))),
+    ])
+  const first = await ask(CALL_MS)
+  const [controls, routers] = first[0].length > 0 ? first : await ask(SECOND_CALL_MS)
   // A cluster that has a node of this release shuts outdated nodes out, and one of those must not block a restart.
   if (controls.some(({ release }) => release !== OLDEST_PEER_RELEASE && !lacks(release, OLDEST_PEER_RELEASE))) return
   const outdated = controls.find(({ release }) => lacks(release, OLDEST_PEER_RELEASE)) ?? routers[0]
@@ -48,10 +53,14 @@ async function gather<Item>(calls: readonly Promise<readonly Item[]>[]): Promise
   return (await Promise.allSettled(calls)).flatMap(call => (call.status === 'fulfilled' ? call.value : []))
 }
 
-async function askRelease(clients: RpcClients, address: string): Promise<readonly Required<RunningPeer>[]> {
+async function askRelease(
+  clients: RpcClients,
+  address: string,
+  timeoutMs: number,
+): Promise<readonly Required<RunningPeer>[]> {
   const client = clients.cluster(address)
   try {
-    const view = await callUnary<ListMembersResponse>((...rest) => client.listMembers({}, ...rest), CALL_MS)
+    const view = await callUnary<ListMembersResponse>((...rest) => client.listMembers({}, ...rest), timeoutMs)
     const own = view.members.filter(({ nodeId }) => nodeId === view.nodeId)
     return own.map(({ nodeId, release }) => ({ name: `the node ${nodeId}`, release }))
   } finally {
@@ -60,11 +69,18 @@ async function askRelease(clients: RpcClients, address: string): Promise<readonl
 }
 
 /** Only the leader answers. Routers know this topic since 0.6.0. */
-async function listOutdatedRouters(clients: RpcClients, address: string): Promise<readonly RunningPeer[]> {
+async function listOutdatedRouters(
+  clients: RpcClients,
+  address: string,
+  timeoutMs: number,
+): Promise<readonly RunningPeer[]> {
   const client = clients.coordinator(address)
   const question = { topic: 'knows-addresses', argumentJson: 'null', timeoutMs: ASK_ROUTERS_MS }
   try {
-    const { answers } = await callUnary<AskRoutersResponse>((...rest) => client.askRouters(question, ...rest), CALL_MS)
+    const { answers } = await callUnary<AskRoutersResponse>(
+      (...rest) => client.askRouters(question, ...rest),
+      timeoutMs,
+    )
     const outdated = answers.filter(({ answerJson }) => answerJson !== 'true')
     return outdated.map(({ routerId }) => ({ name: `the router ${routerId}` }))
   } finally {
