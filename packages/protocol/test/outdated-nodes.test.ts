@@ -15,5 +15,5 @@ t.test('an outdated node that misses the first question still stops the start', 
   const server = await startRpcServer({ host: '127.0.0.1', port: 0 }, services, auth)
   t.teardown(() => server.close())
 
-  await t.rejects(refuseOutdatedCluster(auth, [`127.0.0.1:${server.port}`]), /the node a-1 runs Waiter 0\.5\.0/)
+  await t.rejects(refuseOutdatedCluster(auth, [server.address]), /the node a-1 runs Waiter 0\.5\.0/)
 })
