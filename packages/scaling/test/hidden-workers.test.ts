@@ -3,6 +3,11 @@ import t from 'tap'
 import { NONE } from './observations.ts'
 import { run, runThrice, type Sketch, within } from './world.ts'
 
+const SEEDS = [1, 2, 3, 4, 5, 6]
+
+const meanShare = (runs: ReturnType<typeof run>[], from: number): number =>
+  runs.reduce((sum, { share }) => sum + share(from), 0) / runs.length
+
 function pooled(pool: number, page: object, load: Sketch['load'], more: Partial<Sketch> = {}): Sketch {
   const routes = [{ name: 'page', path: '/page', usesPool: true, ...page }]
   return { application: { pool, startWaitSeconds: 1 }, routes, load, ...more }
@@ -121,5 +126,38 @@ t.test('H18 a stall before the first answer is tried with a second instance', as
   }
   const page = { name: 'page', path: '/page', usesPool: true, rate: 0.7, waitSeconds: 5, fromSeconds: 3 }
   const sketch = pooled(1, {}, [{ seconds: 90, rate: 1 }], { routes: [waves, page] })
-  for (const { share } of runThrice(sketch)) within(t, share(40), [0.3, 1], 'timely answers')
+  within(
+    t,
+    meanShare(
+      SEEDS.map(seed => run(sketch, { seed })),
+      40,
+    ),
+    [0.8, 1],
+    'timely answers',
+  )
+})
+
+t.test('H20 a pool is counted although its provider becomes slow while the load rises', async t => {
+  const load = [
+    { seconds: 30, rate: 0.5 },
+    { seconds: 60, rate: 1, dependencySpeed: 0.2 },
+  ]
+  const sketch = pooled(8, { rate: 18, querySeconds: 0.37, spread: 0.2 }, load, { dependency: { querySeconds: 0.37 } })
+  for (const seed of SEEDS) within(t, run(sketch, { seed }).share(45), [0.95, 1], `seed ${seed}`)
+})
+
+t.test('H9 H18 a stall that holds requests back gets a second instance, and that gets time to answer', async t => {
+  const wave = {
+    name: 'wave',
+    path: '/page',
+    usesPool: true,
+    waves: { count: 8, everySeconds: 500 },
+    waitSeconds: 30,
+    patienceSeconds: -25,
+  }
+  const page = { name: 'page', path: '/page', usesPool: true, rate: 0.8, waitSeconds: 5.7, fromSeconds: 3 }
+  const sketch = pooled(1, {}, [{ seconds: 90, rate: 1 }], { routes: [wave, page] })
+  const runs = SEEDS.map(seed => run(sketch, { seed }))
+  for (const { during } of runs) t.ok(during(30, 60).some(({ requested }) => requested > 1))
+  within(t, meanShare(runs, 50), [0.4, 1], 'timely answers')
 })

@@ -78,6 +78,11 @@ const ROWS: readonly Row[] = [
   ['H5 a queue that harms clients is cut', 'opening', sampled(HARMED), 'cut-for-clients', [4, 40]],
   ['H5 it is cut while instances start too', 'opening', { ...sampled(HARMED), isGrowing: true }, 'cut-for-clients'],
   ['H5 at a firm level, they get time to answer', 'opening', { ...sampled(HARMED), ...FIRM_STEP }],
+  [
+    'H5 so do starts without a step, if workers add up',
+    'opening',
+    { ...sampled(HARMED), isLevelFirm: true, areWorkersComing: true },
+  ],
   ['H5 they get none after a cut', 'opening', { ...sampled(HARMED), ...FIRM_STEP, hasQueued: true }, 'cut-for-clients'],
   ['H5 a deep queue that loses a few is cut', 'opening', { ...IN_VAIN, ...sampled(LOSING_FEW) }, 'cut-for-clients'],
   ['H5 a queue that a higher limit only lengthened is cut', 'opening', IN_VAIN, 'cut-queue', [4, 40]],

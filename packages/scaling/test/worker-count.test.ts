@@ -130,6 +130,14 @@ t.test('WC6 workers that do not grow with the instances belong to a dependency',
     t.equal(count({ workers: 4, instances: 3, isShared: true, rate: 7.5, work: () => 0.5 }, seed).shared, 4)
 })
 
+t.test('WC6 the workers of instances add up, and those of a dependency do not', async t => {
+  for (const seed of SEEDS) {
+    const server = { workers: 4, instances: 6, rate: 45, work: () => 0.5 }
+    t.ok(count(server, seed).doAddUp, `instances, seed ${seed}`)
+    t.notOk(count({ ...server, isShared: true, rate: 7.5 }, seed).doAddUp, `a dependency, seed ${seed}`)
+  }
+})
+
 t.test('WC6 shared workers end when routers report no more times', async t => {
   const counted = count({ workers: 4, instances: 3, isShared: true, rate: 7.5, work: () => 0.5 }, 1)
   counted.observe([], 60)

@@ -28,6 +28,8 @@ export interface Knowledge {
   readonly hasProbeWaited: boolean
   /** Set if all instances together were counted to work on only so many requests at once. */
   readonly sharedWorkers: number | undefined
+  /** True if all instances together were seen to work on several times as many requests as one. */
+  readonly doWorkersAddUp: boolean
 }
 
 export interface Facts extends Omit<Observation, 'routes'>, Knowledge {

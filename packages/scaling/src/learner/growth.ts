@@ -42,7 +42,7 @@ export class Growth {
   #troubledSeconds = 0
   #calmSeconds = 0
   #vainSeconds = 0
-  #seconds = 0
+  #unansweredSeconds = 0
   #relievedAt: number = -NONE
   readonly #pauses = new Pauses(PAUSE_SECONDS.useless)
 
@@ -77,8 +77,9 @@ export class Growth {
     const troubled = [...new Set([...facts.suspects, ...findHeld(facts, limit)])]
     const [{ seconds, isLevelKnown }, { step }] = [facts, this]
     const [isTroubled, isCut] = [troubled.length > 0, limit !== undefined && limit.phase !== 'opening']
-    this.hasAnswered ||= totalOf(facts.routes, 'answers') > 0
-    this.#seconds += seconds
+    const isAnswered = totalOf(facts.routes, 'answers') > 0
+    this.hasAnswered ||= isAnswered
+    this.#unansweredSeconds = Number(!isAnswered) * (this.#unansweredSeconds + seconds)
     this.#troubledSeconds = Number(isTroubled) * (this.#troubledSeconds + seconds)
     this.#calmSeconds = isTroubled || limit !== undefined ? 0 : this.#calmSeconds + seconds
     this.#useful.observe(facts, !isLevelKnown && (hasReserve || (step ?? limit) !== undefined), isCut)
@@ -108,7 +109,7 @@ export class Growth {
     const patienceSeconds = facts.evidence === undefined ? PATIENCE_SECONDS.suspect : PATIENCE_SECONDS.evidence
     if (this.#troubledSeconds < patienceSeconds || facts.now < this.#pauses.dueAt) return
     const { useful, doubled, hasAnswered } = this
-    if (isShared(facts, limit) && (hasAnswered || this.#seconds < UNANSWERED_SECONDS)) return
+    if (isShared(facts, limit) && this.#unansweredSeconds < UNANSWERED_SECONDS) return
     const start = { facts, troubled, useful, doubled, hasAnswered, hasFailed: this.finding?.hasHelped === false }
     const to = isWorthAStep(start) ? sizeStep(start) : 0
     if (to > facts.requested) this.step = new Step(facts, troubled, to)
@@ -131,7 +132,7 @@ export class Growth {
 
 /** Returns the routes whose requests wait in routers because they were seen to queue behind them. */
 function findHeld({ hasQueue, hasProbeWaited }: Facts, limit: Limit | undefined): Routes {
-  return limit?.isHolding && hasQueue && (limit.phase === 'steering' || hasProbeWaited) ? limit.routes : []
+  return limit?.isHolding && hasQueue && (limit.phase !== 'opening' || hasProbeWaited) ? limit.routes : []
 }
 
 /** Each instance can work on one request. So if fewer requests make progress than instances run, the bottleneck is elsewhere. */

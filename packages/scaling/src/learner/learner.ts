@@ -149,6 +149,7 @@ export class Learner {
         isStarting: now < this.#coldAt + SLOW_START_SECONDS,
         hasProbeWaited: this.#probe.hasWaited,
         sharedWorkers: this.#workers.shared,
+        doWorkersAddUp: this.#workers.doAddUp,
       },
     )
   }

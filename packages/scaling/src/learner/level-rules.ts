@@ -87,7 +87,9 @@ export const LEVEL_RULES: readonly LevelRule[] = [
       const isTelling = facts.filledCores === 0 && !isFittingLevel(facts) && workers < facts.concurrencyLevel
       const hasWaited = facts.passages?.some(({ ahead }) => (ahead[workers - 1] ?? 0) > WAIT_SECONDS) === true
       const matters = hasWaited || level.value < NONE || facts.suspects.length > 0
-      const isSure = support > (someHave(facts.routes, 'isLosing') ? SURE.whileLosing : SURE.support)
+      // While a dependency is slow, the times of one instance fit no count well. The comparison of instances still works.
+      const isCompared = facts.doWorkersAddUp && facts.suspects.length > 0
+      const isSure = isCompared || support > (someHave(facts.routes, 'isLosing') ? SURE.whileLosing : SURE.support)
       return isOpen && isTelling && matters && isSure && !mayBeShared(workers, facts)
         ? { value: workers, source: 'counted', isFirm: true }
         : undefined

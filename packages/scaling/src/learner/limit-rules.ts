@@ -23,6 +23,8 @@ export interface LimitFacts extends Pick<Facts, 'hasProbeWaited' | 'isLevelFirm'
   readonly hasQueued: boolean
   /** True while further instances are starting or being judged. */
   readonly isGrowing: boolean
+  /** True while instances start whose workers are known to add up, even if no step has asked for them. */
+  readonly areWorkersComing: boolean
   readonly phaseSeconds: number
   /** The time since the limit last changed or a client last left. It is 0 while requests from before the change drain. */
   readonly quietSeconds: number
@@ -232,8 +234,8 @@ export const LIMIT_RULES: readonly LimitRule[] = [
  * At a firm level, the slots bound a flood, and clients leave because they have waited in the router. So new instances get the
  * time to answer, unless they are known to flood something.
  */
-function awaitsStep({ isGrowing, isLevelFirm, hasQueued }: LimitFacts): boolean {
-  return isGrowing && isLevelFirm && !hasQueued
+function awaitsStep({ isGrowing, areWorkersComing, isLevelFirm, hasQueued }: LimitFacts): boolean {
+  return (isGrowing || areWorkersComing) && isLevelFirm && !hasQueued
 }
 
 function when(applies: boolean, value: number): number | undefined {

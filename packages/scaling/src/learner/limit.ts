@@ -98,6 +98,7 @@ export class Limit {
     const { routes, value, isHolding, hasQueued } = this
     const state: LimitFacts = {
       ...{ routes, value, isHolding, hasQueued, isGrowing, sample },
+      areWorkersComing: facts.doWorkersAddUp && facts.requested > facts.healthy,
       hasProbeWaited: facts.hasProbeWaited,
       isStarting: facts.isStarting,
       isLevelFirm: facts.isLevelFirm,

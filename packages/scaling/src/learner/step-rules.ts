@@ -28,8 +28,9 @@ export interface Start {
 
 export function isWorthAStep({ facts, troubled }: Start): boolean {
   const { outstanding, probeSeconds, suspects, filledCores, isLevelKnown, hasProbeWaited } = facts
-  const isDeep = longestDelayOf(suspects) > KNOWN_DELAY_SECONDS || troubled.length > suspects.length || hasProbeWaited
-  const areMany = outstanding > FEW.requests || probeSeconds > FEW.probeSeconds
+  const isHeld = troubled.length > suspects.length
+  const isDeep = longestDelayOf(suspects) > KNOWN_DELAY_SECONDS || isHeld || hasProbeWaited
+  const areMany = outstanding > FEW.requests || probeSeconds > FEW.probeSeconds || isHeld
   // Starts take CPU time from the requests, so a step on top of another would seem to be needed.
   const mayStart = filledCores === 0 && facts.requested <= facts.healthy + 1
   const isLosing = someHave(suspects, 'isLosing')

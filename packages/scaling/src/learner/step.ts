@@ -125,8 +125,8 @@ export class Step {
   #followNew({ healthy, requested, now }: Facts, isCut: boolean): void {
     const [{ routes }, times] = [this, this.#times]
     this.flood = Math.max(0, this.flood - FLOOD_SHARE * (totalOf(routes, 'answers') + totalOf(routes, 'dropped')))
-    // No instance can help while a dependency pauses.
-    if (someHave(routes, 'isSilent') && !isCut)
+    // No instance can help while a dependency pauses. In a stall before any answer, nothing tells how long a new one needs.
+    if (isCut ? routes.every(({ all }) => all.base === undefined) : someHave(routes, 'isSilent'))
       times.verdict = Math.min(
         times.ready + START_SECONDS.others,
         Math.max(times.verdict, now + VERDICT_SECONDS.underCut),

@@ -6,6 +6,8 @@ import { WorkerCount } from './worker-count.ts'
 const SHARED_SUPPORT = 6
 /** Two counts that differ by less than this factor may be those of the same workers. */
 export const SHARED_FACTOR = 1.5
+/** The workers add up if all instances together have at least this multiple of the likeliest count. */
+const ADDED_FACTOR = 3
 /** Times have ceased if none has come for this long, plus the time of so many requests. */
 const CEASED = { seconds: 5, requests: 2 }
 
@@ -26,6 +28,14 @@ export class Workers {
     const { workers, support } = this.#inAll.best
     const isSure = this.isTimed && support > (this.#wasShared ? 0 : SHARED_SUPPORT)
     return isSure && workers < SHARED_FACTOR * this.each.least ? workers : undefined
+  }
+
+  /**
+   * True if requests at other instances have overtaken the queue of a full one. A queue in a shared dependency keeps its order
+   * whichever instance a request comes from.
+   */
+  get doAddUp(): boolean {
+    return this.isTimed && this.#inAll.least >= ADDED_FACTOR * this.each.best.workers
   }
 
   observe(passages: readonly Passage[], now: number): void {
