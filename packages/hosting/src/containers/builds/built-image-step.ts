@@ -34,7 +34,9 @@ export class BuiltImageStep implements StartStep {
     })
   }
 
-  async prepare({ definition: { id, effective } }: PendingStart): Promise<StartAdditions> {
+  async prepare(start: PendingStart): Promise<StartAdditions> {
+    this.#attempts.endPauseFor(start)
+    const { id, effective } = start.definition
     const { release } = effective
     if (release === undefined)
       throw new WaiterError(

@@ -68,7 +68,9 @@ export class KeptMountsStep implements StartStep {
     return effective.image !== undefined && (effective.keep ?? []).length > 0
   }
 
-  async prepare({ definition: { id, core, effective }, earlier }: PendingStart): Promise<StartAdditions> {
+  async prepare(start: PendingStart): Promise<StartAdditions> {
+    this.#attempts.endPauseFor(start)
+    const [{ id, core, effective }, { earlier }] = [start.definition, start]
     const { host, notes } = this.#parts
     const { image = '', keptFolder = '', isOpenToImageUser, workingDirectory } = earlier ?? {}
     const hasImageUser = isOpenToImageUser === true && workingDirectory === undefined

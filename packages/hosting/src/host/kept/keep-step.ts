@@ -72,6 +72,7 @@ export class KeepStep implements StartStep {
 
   async prepare(start: PendingStart): Promise<StartAdditions> {
     const { definition, identity, earlier, isInstance, isReleaseStep, isExclusive } = start
+    this.#attempts.endPauseFor(start)
     const { dataDirectory = '', workingDirectory: release } = earlier ?? {}
     const running = await this.#listRunning(definition)
     const isOnlyOne = definition.effective['single-instance'] === true || running?.length === 0

@@ -75,8 +75,10 @@ export class ReleaseFilesStep implements StartStep {
     return effective.image === undefined && effective.release !== undefined
   }
 
-  async prepare({ definition, earlier, isInstance, isReleaseStep }: PendingStart): Promise<StartAdditions> {
+  async prepare(start: PendingStart): Promise<StartAdditions> {
+    const { definition, earlier, isInstance, isReleaseStep } = start
     const { clock, directories } = this.#host
+    this.#attempts.endPauseFor(start)
     if (pinnedVersionOf(definition.core) !== undefined) {
       await this.#views.update(definition, earlier?.dataDirectory)
       return {}

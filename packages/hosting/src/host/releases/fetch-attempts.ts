@@ -1,4 +1,5 @@
 import { BoundedMap, type Millis, type WaiterError } from '@waiter/base'
+import type { PendingStart } from '@waiter/drivers/process-parts'
 import { describeHostTrouble, type ReleaseHost } from './release-host.ts'
 
 /** How long one attempt to download a release, and to unpack or load it, may take. */
@@ -18,8 +19,14 @@ export class FetchAttempts {
     this.#host = host
   }
 
+  /** A release step runs again only when its owner asks for that, so it must not fail for the attempt before. */
+  endPauseFor({ definition, isReleaseStep }: PendingStart): void {
+    if (!isReleaseStep) return
+    for (const key of [...this.#failures.keys()]) if (key.startsWith(definition.id)) this.#failures.delete(key)
+  }
+
   /**
-   * @param key names the service, and any input whose change ends the pause
+   * @param key begins with the id of the service, and names any input whose change ends the pause
    * @param action completes the sentence "The host … cannot"
    */
   async run<T>(key: string, action: string, attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {

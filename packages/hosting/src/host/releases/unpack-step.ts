@@ -50,6 +50,7 @@ export class UnpackStep implements StartStep {
     const { id: serviceId, effective } = start.definition
     const id = effective.release!
     const action = `unpack the release ${shortReleaseId(id)}`
+    this.#attempts.endPauseFor(start)
     const additions = await this.#attempts.run(serviceId, action, signal => this.#provide(start, signal))
     if (start.isInstance) await this.#requireTurn(start.definition, additions.workingDirectory!)
     return additions
