@@ -42,6 +42,8 @@ export const hasTags = (release: Release): boolean => RELEASES.indexOf(release) 
 export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url))
 /** Git ignores this folder. It cannot be in `node_modules`, where Node does not strip types. */
 const PROGRAMS = join(ROOT, '.tap', 'released')
+/** No package depends on these, but since 0.6.0 the build reads their licences. If it fails, each command builds again. */
+const COPIED_LIBRARIES = ['@jsep-plugin/assignment', '@jsep-plugin/regex', 'jsep']
 
 /** Not a user of any machine: the ids of services do not depend on who runs the tests. */
 export const RECORDED_USER = 'recorded-user'
@@ -108,6 +110,7 @@ export interface ReleasedPrograms {
  */
 export function unpackPrograms(release: Release): ReleasedPrograms {
   const inputs = [archiveOf(release, 'programs'), join(ROOT, 'package-lock.json')].map(file => readFileSync(file))
+  inputs.push(Buffer.from(COPIED_LIBRARIES.join()))
   const path = join(
     PROGRAMS,
     `${release}-${createHash('sha256').update(Buffer.concat(inputs)).digest('hex').slice(0, 12)}`,
@@ -217,6 +220,7 @@ function linkLibraries(programs: string): void {
     if (folder === undefined) throw new Error(misfit(name, wanted))
     link(folder, name)
   }
+  for (const name of COPIED_LIBRARIES) link(join(installed, name), name)
   // The pinned Node.
   for (const name of readdirSync(installed)) if (name.startsWith('node-linux-')) link(join(installed, name), name)
 }
