@@ -287,7 +287,7 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
          resources: {limits: {cpu: 1, memory: 64Mi, nvidia.com/gpu: "2"}},
          securityContext: {runAsUser: 7, privileged: true},
          volumeMounts: [{name: site, mountPath: /site}, {name: host, mountPath: /host}]}]`)
-  const { stdout, stderr } = await commandLine.runHere(['import', '-'], { stdin })
+  const { stdout, stderr } = await commandLine.runHere(['import', '-', '--accept-loss'], { stdin })
   const token = parse(stdout)
   t.strictSame(token.env, { B: 'b', PORT: '80' })
   t.has(token, {
@@ -464,7 +464,7 @@ t.test('a cluster-local Service stays internal, also with --public', async t => 
       'name: hello',
       `name: hello, labels: {${key}: cluster-local}`,
     )
-    const args = ['import', '-', '--objects', '--domain', 'example.com', '--public', '--fail-on-loss']
+    const args = ['import', '-', '--objects', '--domain', 'example.com', '--public']
     const { stdout, stderr } = await commandLine.runHere(args, { stdin })
     const { internal, hosts, authentication } = parse(stdout).spec
     t.strictSame([internal, hosts, authentication], [true, undefined, 'disabled'], key)
@@ -475,7 +475,7 @@ t.test('a cluster-local Service stays internal, also with --public', async t => 
       internal: true,
       hosts: ['hello.default.internal'],
     })
-    const plain = await commandLine.runHere(['import', '-'], { stdin })
+    const plain = await commandLine.runHere(['import', '-', '--accept-loss'], { stdin })
     t.equal(parse(plain.stdout).internal, undefined)
     t.match(plain.stderr, /To make it internal, add --run-as-user/)
   }
@@ -489,12 +489,12 @@ t.test('--public gives tokens that Waiter accepts without logins', async t => {
   t.match(await commandLine.runHere(['import', '-', '--public'], { stdin: PRINTED }), { code: 2, stdout: '' })
 })
 
-t.test('losses are listed apart from remarks, and fail the import only on request', async t => {
+t.test('losses are listed apart from remarks, and fail the import unless they are accepted', async t => {
   const stdin = service('hostNetwork: true, serviceAccountName: a, containers: [{image: a}]')
-  const { code, stderr } = await commandLine.runHere(['import', '-'], { stdin })
+  const { code, stderr } = await commandLine.runHere(['import', '-', '--accept-loss'], { stdin })
   t.equal(code, 0)
   t.match(stderr, /^waiter: this behaviour is lost:\n.*hostNetwork.*\nwaiter: remarks:\n(.*\n)*.*must grant/)
-  const strict = await commandLine.runHere(['import', '-', '--fail-on-loss'], { stdin })
+  const strict = await commandLine.runHere(['import', '-'], { stdin })
   t.match(strict, { code: 1, stderr: /hostNetwork.*\nwaiter: nothing was converted/ })
   t.equal(strict.stdout, '', 'a pipeline applies nothing')
   t.equal((await commandLine.runHere(['import', '-', '--fail-on-loss'], { stdin: PRINTED })).code, 0)
@@ -524,7 +524,9 @@ t.test('the tags of traffic become the tags of an object', async t => {
   ]
   const tagged = parse(service('containers: [{image: a}]'))
   tagged.spec.traffic = traffic
-  const { stdout, stderr } = await commandLine.runHere(['import', '-', '--objects'], { stdin: JSON.stringify(tagged) })
+  const { stdout, stderr } = await commandLine.runHere(['import', '-', '--objects', '--accept-loss'], {
+    stdin: JSON.stringify(tagged),
+  })
   const { spec } = parse(stdout)
   t.strictSame(spec.tags, [{ name: 'current' }, { name: 'old', version: 'hello-00001' }])
   t.equal(spec['traffic-split'], undefined)

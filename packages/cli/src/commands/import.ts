@@ -29,8 +29,8 @@ interface Found {
 }
 
 export interface ImportOptions extends ConvertOptions {
-  /** If true, nothing is printed on standard output if any behaviour would be lost. */
-  readonly failOnLoss?: boolean | undefined
+  /** Without this, nothing is printed on standard output if any behaviour would be lost. */
+  readonly acceptLoss?: boolean | undefined
 }
 
 /**
@@ -54,8 +54,8 @@ export async function importServices(
     throw cliError('document', 'there is no Service of serving.knative.dev in what was read; nothing was converted')
   const { documents, losses, remarks } = convertAll(services, options)
   if (losses.length > 0) io.err(['waiter: this behaviour is lost:', ...losses].join('\n'))
-  if (losses.length > 0 && options.failOnLoss)
-    throw cliError('document', 'nothing was converted: change these fields, or accept the loss without --fail-on-loss')
+  if (losses.length > 0 && !options.acceptLoss)
+    throw cliError('document', 'nothing was converted: change these fields, or add --accept-loss')
   io.err(['waiter: remarks:', ...remarks].join('\n'))
   for (const remark of listGeneralRemarks(options)) io.err(`waiter: for all Services: ${remark}`)
   const others = found.length - services.length
