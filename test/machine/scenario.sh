@@ -46,7 +46,7 @@ reload() { systemctl reload waiter && has_instance; }
 upgrade() {
   mkdir -p /etc/systemd/system/waiter.service.d
   printf '[Service]\nEnvironment=WAITER_SCHEDULER_CONFIG__PROCESS__CLOSE_PORTS=false\n' >/etc/systemd/system/waiter.service.d/ports.conf
-  sed -i '/^  process:/a\    close-ports: false' /etc/waiter/waiter.yaml && setup new && has_instance
+  sed -i '/^  process:/a\    close-ports: false\n    share-account: true' /etc/waiter/waiter.yaml && setup new && has_instance
 }
 undo() { setup new --undo && ! pgrep -u waiter -a; }
 owner() { ps -o user:32= -p "$(visit)"; }

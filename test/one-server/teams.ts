@@ -159,8 +159,8 @@ t.test(
     const visit = () => runAs('red', 'curl -fsS https://red.example.com/')
     // These are the owners that the setup of 0.6.0 has left.
     await t.rejects(runAs('root', `${WIPE}; install -d -o waiter /var/lib/waiter; waiter setup --yes`))
-    t.match(readFileSync('/run/journal', 'utf8'), /because root does not run it.*close-ports: false/s)
-    const decide = "sed -i '/^  process:/a\\    close-ports: false' /etc/waiter/waiter.yaml"
+    t.match(readFileSync('/run/journal', 'utf8'), /share-account: true.*close-ports: false/s)
+    const decide = "sed -i '/^  process:/a\\    close-ports: false\\n    share-account: true' /etc/waiter/waiter.yaml"
     await runAs('root', `${decide}; waiter setup --yes`)
     await runAs(
       'root',

@@ -24,13 +24,16 @@ interface Host {
   readonly host?: string
   /** The request log of an earlier release. Without it, the data directory is new. */
   readonly past?: readonly LoggedRequest[]
-  readonly roles?: 'control'
+  readonly roles?: 'control' | 'router'
+  readonly isPlainUser?: boolean
+  readonly sharesAccount?: boolean
 }
 
-function settingsOf({ login = {}, containers, host = '127.0.0.1' }: Host) {
+function settingsOf({ login = {}, containers, host = '127.0.0.1', sharesAccount = false }: Host) {
+  const process = { 'close-ports': false, 'share-account': sharesAccount }
   return loadSettings(undefined, {}, [
     { variable: 'login', path: ['authenticator-config'], value: login },
-    { variable: 'scheduler', path: ['scheduler-config'], value: { containers, process: { 'close-ports': false } } },
+    { variable: 'scheduler', path: ['scheduler-config'], value: { containers, process } },
     { variable: 'host', path: ['host'], value: host },
   ])
 }
@@ -46,7 +49,10 @@ function use(directory: string, past: readonly LoggedRequest[]): void {
 async function start(directory: string, host: Host): Promise<readonly string[]> {
   if (host.past !== undefined) use(directory, host.past)
   try {
-    const installation = readInstallation(settingsOf(host), directory, host.roles ?? 'both')
+    const installation = {
+      ...readInstallation(settingsOf(host), directory, host.roles ?? 'both'),
+      isRoot: !host.isPlainUser,
+    }
     recordSettled(directory, await requireDecisions(GUARDS, installation), silentLogger)
     return []
   } catch (error) {
@@ -162,4 +168,17 @@ t.test('logins turn the safe defaults on, and a key overrides them', async t => 
   t.equal(allowsCommands(settingsOf({ login: KEYS })), true, 'commands run on a host without containers')
   const containers = { ...ENGINE, 'allow-commands': true, 'separate-owners': false }
   t.strictSame(valuesOf({ login: { ...KEYS, 'public-metrics': true }, containers }), [true, true, false])
+})
+
+t.test("with logins, services share Waiter's account only if the operator says so", async t => {
+  const plain = { login: KEYS, isPlainUser: true }
+  await check(t, [
+    ['no logins', { isPlainUser: true }, []],
+    ['root', { login: KEYS }, []],
+    ['a plain user', plain, ['share-account: true']],
+    ['the operator has agreed', { ...plain, sharesAccount: true }, []],
+    ['only routers', { ...plain, roles: 'router' }, []],
+    ['only images', { ...plain, containers: ENGINE }, []],
+    ['images and commands', { ...plain, containers: { ...ENGINE, 'allow-commands': true } }, ['share-account: true']],
+  ])
 })

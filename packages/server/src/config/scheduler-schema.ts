@@ -268,6 +268,12 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       .describe(
         'Whether Waiter, if root runs it, [creates an account](setup.md#an-account-for-each-user) for each `run-as-user`.',
       ),
+    'share-account': z
+      .boolean()
+      .default(false)
+      .describe(
+        "With logins but without root, let services [share Waiter's account](../operations/security.md#accounts-of-services).",
+      ),
     'guest-account': z
       .string()
       .min(1)

@@ -10,6 +10,7 @@ import { GUESTS } from './guests.ts'
 import { findOpenAccess } from './open-access.ts'
 import { guardOpenPorts } from './open-ports.ts'
 import { guardPublicAddress } from './public-address.ts'
+import { SHARED_ACCOUNT } from './shared-account.ts'
 import { TRUSTED_DOMAIN } from './trusted-domain.ts'
 
 const REMOTE_ACCESS: Guard = {
@@ -76,6 +77,7 @@ const SEPARATE_OWNERS: Guard = {
 export const GUARDS: readonly Guard[] = [
   REMOTE_ACCESS,
   guardPublicAddress(),
+  SHARED_ACCOUNT,
   guardOpenPorts(),
   guardTrustedHeader(),
   TRUSTED_DOMAIN,
