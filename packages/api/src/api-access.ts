@@ -73,16 +73,16 @@ export async function enterApi(
   hasPublicMetrics = false,
 ): Promise<Entry> {
   const { head } = exchange
-  const remote =
-    FOR_VISITORS.test(head.path) || head.path.startsWith(DOWNLOAD_PATH)
-      ? undefined
-      : parts.foreignPages.refuseRemote(exchange)
+  const isForVisitors = FOR_VISITORS.test(head.path) || head.path.startsWith(DOWNLOAD_PATH)
+  const remote = isForVisitors ? undefined : parts.foreignPages.refuseRemote(exchange)
   const foreign = refuseForeignCall(parts, exchange, headers) ?? remote
   if (foreign !== undefined) return { isRefused: true, error: foreign, answerHeaders: [] }
   const cors = await corsHeaders(parts, exchange)
   const access = hasPublicMetrics && head.path === '/metrics' ? 'open' : accessOf(head.path)
   const isOpen = access === 'ticket' && parts.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
+  const stranger = isForVisitors ? undefined : await parts.foreignPages.refuseAccount(exchange)
+  if (stranger !== undefined) return { isRefused: true, error: stranger, answerHeaders: cors }
   const discovery = access === 'token' ? await parts.finder.discover(exchange, headers) : undefined
   const entry = await identify(parts, exchange, headers, discovery)
   // Check the `x-waiter-*` headers only after authentication. Whether they are allowed can depend on the credentials,

@@ -23,6 +23,7 @@ export type {
   OwnResponse,
   RenamedHost,
   RequestHead,
+  SocketEnds,
   StreamWriter,
 } from './contract/exchange.ts'
 export type { Greet } from './contract/greeting.ts'

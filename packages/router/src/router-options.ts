@@ -12,6 +12,7 @@ import type { AccessLog } from './access-log/access-log.ts'
 import type { ClusterLink } from './cluster/cluster-link.ts'
 import type { Messages } from './errors/messages.ts'
 import type { SupportInfo } from './errors/support-info.ts'
+import type { ManagingAccounts } from './gates/account-gate.ts'
 import type { CorsSettings } from './gates/cors-gate.ts'
 import type { RouterGossipSettings } from './gossip/router-gossip.ts'
 import type { SiblingMeasures } from './peers/sibling-measures.ts'
@@ -51,6 +52,8 @@ export interface RouterOptions {
   readonly trustedProxies: readonly string[]
   /** If true, `/metrics` needs no login. */
   readonly hasPublicMetrics?: boolean
+  /** Present if only some accounts of this machine may manage Waiter. */
+  readonly managingAccounts?: ManagingAccounts | undefined
   /** Returns this router's first port if it has a public port too. Internal services answer only there. */
   readonly insidePort?: () => number | undefined
   /** Returns this router's HTTPS port, if it has one. */

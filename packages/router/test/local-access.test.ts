@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { connect } from 'node:http2'
 import { createServicesConfig } from '@waiter/services'
 import type { TestResponse } from '@waiter/testkit'
@@ -54,6 +55,10 @@ t.test('recognises a proxy by the client that it names, or by the host that it k
   const isWaiterHost = (host: string) => host === 'localhost' || host === 'the-machine'
   for (const [host, headers, sign] of rows)
     t.equal(findSignOfProxy({ host, get: name => headers[name] }, isWaiterHost), sign, JSON.stringify([host, headers]))
+  const signOf = (httpVersion: string, connection?: string) =>
+    findSignOfProxy({ host: '127.0.0.1', httpVersion, get: name => ({ connection })[name] }, isWaiterHost)
+  t.equal(signOf('1.0', 'close'), 'connection', 'a bare proxy_pass of nginx')
+  t.strictSame([signOf('1.0'), signOf('1.0', 'Keep-Alive'), signOf('1.1', 'close')], [undefined, undefined, undefined])
 })
 
 t.test('without logins, the clients of a proxy use services, and manage nothing', async t => {
@@ -132,6 +137,38 @@ t.test('the same holds for WebSockets and HTTP/2', async t => {
   t.equal(await statusOf({ ':path': '/tokens' }), 200)
   t.equal(await statusOf({ ':path': '/tokens', ':authority': 'waiter.example.com' }), 403)
   t.equal(await statusOf({ ':path': '/', ...FORWARDED, ...ON_THE_FLY }), 403)
+})
+
+t.test("without logins, the machine's other accounts use services, and manage nothing", async t => {
+  let uid: number | undefined = 1000
+  let lookups = 0
+  const find = async () => {
+    lookups += 1
+    return uid
+  }
+  const router = await startTestRouter(t, { managingAccounts: { uids: [0, 1000], find }, hasPublicMetrics: true })
+  const write = () => router.call({ method: 'POST', path: '/token?token=blog', body: JSON.stringify(TOKEN) })
+  const visit = (headers: object) => router.call({ path: '/', headers: { 'x-waiter-queue-timeout': '1', ...headers } })
+  t.equal((await write()).status, 200)
+  t.ok(isAdmitted(await visit(ON_THE_FLY)))
+  const refused = { status: 403, text: /allow-other-accounts: true/ }
+  for (uid of [1001, undefined]) {
+    t.match(await write(), refused)
+    t.match(await visit(ON_THE_FLY), refused)
+    t.match(await router.call({ path: '/token?token=blog' }), refused)
+    t.match(await router.call({ path: '/waiter-ping', headers: ON_THE_FLY }), refused)
+  }
+  lookups = 0
+  for (const headers of [{ host: 'blog' }, { 'x-waiter-token': 'blog' }]) t.ok(isAdmitted(await visit(headers)))
+  for (const path of ['/status', '/metrics']) t.equal((await router.call({ path })).status, 200, path)
+  t.equal(lookups, 0, 'visits and scrapes cost no lookup')
+  const session = connect(`http://127.0.0.1:${router.port}`)
+  t.teardown(() => session.destroy())
+  for (const path of ['/tokens', '/apps']) {
+    const [answer] = await once(session.request({ ':path': path }).resume(), 'response')
+    t.equal(answer[':status'], 403)
+  }
+  t.equal(lookups, 1, 'a connection is judged once')
 })
 
 t.test('allow-remote-access lets them manage Waiter', async t => {

@@ -6,9 +6,10 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { findAccount } from '@waiter/base/socket-account'
 import type { RelayOrders } from './host-relay.ts'
 import { CONNECTIONS_MAX, refuse, relay } from './relay.ts'
-import { findAccount, mayBeRouter } from './socket-owners.ts'
+import { mayBeRouter } from './socket-owners.ts'
 
 const FIRST_FD = 3
 const CHECK_MS = 1_000

@@ -5,9 +5,9 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { findAccount } from '@waiter/base/socket-account'
 import t from 'tap'
 import { openRelay } from '../../src/links/host-relay.ts'
-import { findAccount } from '../../src/links/socket-owners.ts'
 
 const STRANGER = 65_533
 const HAS_IPV6 = Object.values(networkInterfaces()).some(all => all?.some(({ address }) => address === '::1'))

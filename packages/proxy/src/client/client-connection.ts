@@ -82,10 +82,6 @@ export class ClientConnection implements SocketListener {
     return this.#socket.remoteAddress
   }
 
-  readRemotePort(): number {
-    return this.#socket.readRemotePort()
-  }
-
   get localPort(): number {
     return this.#socket.localPort
   }

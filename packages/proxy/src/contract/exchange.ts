@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import type { TakePiece } from '../exchanges/body-reader.ts'
 import type { Claim, Party, SharedResource } from './claim.ts'
 import type { Outcome } from './outcome.ts'
@@ -37,6 +38,9 @@ export interface RequestHead {
    */
   forEach(callback: (name: string, value: string) => void, lowerPrefix?: string): void
 }
+
+/** The addresses and ports of a connection. */
+export type SocketEnds = Partial<Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>>
 
 /** Looks up a field of the backend's response head. It is valid only during `onResponseHead`. */
 export type HeaderGetter = (lowerName: string) => string | undefined
@@ -180,8 +184,8 @@ export interface Exchange {
   readonly head: RequestHead
   /** The remote address of the socket. */
   readonly remoteAddress: string
-  /** Returns the remote port of the socket, or 0 if it is unknown. */
-  readRemotePort?(): number
+  /** The ends of the client's connection. All requests of one connection have the same object. */
+  readonly ends?: SocketEnds | undefined
   readonly localPort: number
   /** Whether the client's connection to the proxy is encrypted. */
   readonly isSecure: boolean

@@ -49,8 +49,8 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     return this.client.remoteAddress
   }
 
-  readRemotePort(): number {
-    return this.client.readRemotePort()
+  get ends(): Exchange['ends'] {
+    return this.client.socket.ends
   }
 
   get proof(): object | undefined {

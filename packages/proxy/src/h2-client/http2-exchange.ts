@@ -22,7 +22,7 @@ export interface Http2Peer {
   readonly localPort: number
   readonly isSecure: boolean
   readonly streamCount: number
-  readonly socket: { readonly hasVanished: boolean; readonly proof?: object | undefined; readRemotePort(): number }
+  readonly socket: { readonly hasVanished: boolean } & Pick<Exchange, 'proof' | 'ends'>
 }
 
 /** The exchange of an HTTP/2 client: one stream. */
@@ -51,8 +51,8 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
     return this.#peer.remoteAddress
   }
 
-  readRemotePort(): number {
-    return this.#peer.socket.readRemotePort()
+  get ends(): Exchange['ends'] {
+    return this.#peer.socket.ends
   }
 
   get proof(): object | undefined {

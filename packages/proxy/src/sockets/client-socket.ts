@@ -2,6 +2,7 @@ import { fstatSync, readSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { withoutIpv4Mapping } from '@waiter/base'
+import type { SocketEnds } from '../contract/exchange.ts'
 import { descriptorOf } from './descriptor.ts'
 import { TextWriter } from './text-writer.ts'
 
@@ -111,8 +112,8 @@ export class ClientSocket {
     return this.#isPaused
   }
 
-  readRemotePort(): number {
-    return this.#socket.remotePort ?? 0
+  get ends(): SocketEnds {
+    return this.#socket
   }
 
   /** Returns the socket's inode number, which identifies it in `/proc/net/tcp`. Returns undefined once it is closed. */

@@ -34,8 +34,8 @@ export class LoggedExchange implements Exchange {
     return this.#inner.remoteAddress
   }
 
-  readRemotePort(): number {
-    return this.#inner.readRemotePort?.() ?? 0
+  get ends(): Exchange['ends'] {
+    return this.#inner.ends
   }
 
   get proof(): object | undefined {

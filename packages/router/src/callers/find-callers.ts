@@ -45,7 +45,7 @@ function originOf({ parts, environment }: ProxiedRequest): Origin {
   const chain = FORWARDED_FOR.exec(environment.requestLinesOf(parts))?.[1] ?? exchange.remoteAddress
   return {
     addresses: chain.split(',').map(address => address.trim()),
-    clientPort: exchange.readRemotePort?.() ?? 0,
+    clientPort: exchange.ends?.remotePort ?? 0,
     routerPort: exchange.localPort,
   }
 }

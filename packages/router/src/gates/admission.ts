@@ -119,6 +119,23 @@ export class AdmissionGates {
     if (loop !== undefined) return refuse(loop)
     const discovery = selection.discovery.value
     if (link !== undefined) return this.#admitLink(request, discovery, link)
+    const { exchange, headers } = request
+    const verdict = headers && this.#options.foreignPages.refuseAccountOfHeaders(exchange, headers, discovery)
+    return verdict === undefined
+      ? this.#admitClient(request, discovery)
+      : verdict.then(this.#onAccountJudged.bind(this, request, discovery))
+  }
+
+  #onAccountJudged(
+    request: IncomingRequest,
+    discovery: Discovery,
+    error: RequestError | undefined,
+  ): Admission | Promise<Admission> {
+    return error === undefined ? this.#admitClient(request, discovery) : refuse(error)
+  }
+
+  #admitClient(request: IncomingRequest, discovery: Discovery): Admission | Promise<Admission> {
+    const { selection } = request
     const early = selection.isPlain ? undefined : this.refuseEarly(request.exchange, discovery)
     const error = early ?? this.#options.https?.redirect(request.exchange, discovery)
     if (error !== undefined) return refuse(error)

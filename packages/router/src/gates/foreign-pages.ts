@@ -17,6 +17,7 @@ import {
 } from '@waiter/services'
 import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
+import type { AccountGate } from './account-gate.ts'
 import { findSignOfProxy } from './sign-of-proxy.ts'
 
 /** The error for a browser request from a page that does not belong to Waiter. */
@@ -85,6 +86,8 @@ export interface ForeignPagesOptions {
   readonly isOneUser: () => boolean
   /** True if nobody logs in, and only this machine may manage Waiter. */
   readonly isLocalOnly: boolean
+  /** Present if only some accounts of this machine may manage Waiter. */
+  readonly accounts?: Pick<AccountGate, 'refuse'> | undefined
   /** Returns true if pages of this origin may use the API. */
   readonly isAllowedInApi: (exchange: Exchange, origin: string) => boolean
   readonly unsupportedHeaders: readonly string[]
@@ -189,6 +192,22 @@ export class ForeignPages {
       message: `Without logins, only this machine may ${act}, and the header ${sign} shows that this request may come from another one. ${advice}, or have users log in (docs/operations/security.md). To let everybody who reaches this address run commands, add "allow-remote-access: true" under authenticator-config.one-user`,
       errorClass: 'waiter.ServiceForbidden',
     }
+  }
+
+  /** Resolves with an error if the sender's account may not manage Waiter. Returns undefined if all accounts may. */
+  refuseAccount(exchange: Exchange): Promise<RequestError | undefined> | undefined {
+    return this.#options.accounts?.refuse(exchange)
+  }
+
+  /** Does the same for a request to a service, which manages Waiter only if its headers ask for more than one token. */
+  refuseAccountOfHeaders(
+    exchange: Exchange,
+    headers: WaiterHeaders,
+    discovery: Discovery,
+  ): Promise<RequestError | undefined> | undefined {
+    // The sign of a proxy gets the more helpful message.
+    const isJudged = this.#isManaging(headers, discovery) && this.refuseRemote(exchange) === undefined
+    return isJudged ? this.refuseAccount(exchange) : undefined
   }
 
   /** Without logins, a request from another machine counts as the one user's, but it must not reach closed versions. */

@@ -21,6 +21,7 @@ const REACHABLE = /\.(?:[a-z]{2,}|xn--[\w-]+)\.?$|^[\d.]+$|:/
 interface Head {
   /** The host in lower case, without a port. */
   readonly host: string
+  readonly httpVersion?: string
   get(name: string): string | undefined
 }
 
@@ -30,5 +31,7 @@ export function findSignOfProxy(head: Head, isWaiterHost: (host: string) => bool
   if (head.host !== '' && !isLocal(head.host)) return 'host'
   const original = head.get('x-forwarded-host')?.toLowerCase().replace(/:\d+$/, '')
   if (original !== undefined && !isLocal(original)) return 'x-forwarded-host'
-  return CLIENT_HEADERS.find(name => head.get(name) !== undefined)
+  // A bare `proxy_pass` of nginx shows only this sign. Other clients of HTTP/1.0 omit the header, which is its default.
+  const isNginx = head.httpVersion === '1.0' && head.get('connection') === 'close'
+  return CLIENT_HEADERS.find(name => head.get(name) !== undefined) ?? (isNginx ? 'connection' : undefined)
 }

@@ -19,6 +19,10 @@ export const authenticator = section(
       .describe('Whether `/metrics` can be read without a login. Default: only with `one-user`.'),
     'one-user': section('Everybody is the same user.', {
       'run-as-user': userName.optional().describe('This user. Default: the user who started Waiter.'),
+      'allow-other-accounts': z
+        .boolean()
+        .default(false)
+        .describe("Let this machine's other accounts manage Waiter, and so run commands."),
       'allow-remote-access': z
         .boolean()
         .default(false)

@@ -8,6 +8,7 @@ import {
 import { systemClock } from '@waiter/base/node'
 import type { Exchange } from '@waiter/proxy'
 import {
+  AccountGate,
   AdmissionGates,
   type ApiServer,
   type AsyncRequests,
@@ -152,6 +153,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     credentialOf: exchange => authentication.credentialOf(exchange),
     isOneUser: () => authentication.isOneUser,
     isLocalOnly: authenticator.kind === 'one-user' && authenticator.allowsRemoteAccess !== true,
+    accounts: options.managingAccounts && new AccountGate(options.managingAccounts),
     isAllowedInApi: (exchange, origin) => cors.isAllowedInApi(exchange, origin),
   })
   const cors = new CorsGate({ ...options.cors, foreignPages, isHttps: exchange => clientFacts.isHttps(exchange) })

@@ -57,6 +57,7 @@ import { VERSION } from '../version.ts'
 import { createOthersTest } from './ask-other-routers.ts'
 import { watchFullDisks } from './full-disks.ts'
 import { keepGossip } from './keep-gossip.ts'
+import { findManagingAccounts } from './managing-accounts.ts'
 import { keepRouterList } from './router-list.ts'
 import { type Router, startRouter } from './start-router.ts'
 import { askRequestRates, warmUpIfBusy } from './warm-up-if-busy.ts'
@@ -99,6 +100,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     consentMaxAgeSecs: settings['consent-expiry-days'] * SECS_PER_DAY,
     trustedProxies: settings['trusted-proxies'],
     hasPublicMetrics: hasPublicMetrics(settings),
+    managingAccounts: findManagingAccounts(settings),
     httpsPort,
     insidePort: () => insidePort,
     hasCertificate: tls && (host => (tls.files.find(host) ?? tls.acme?.find(host)) !== undefined),
