@@ -128,6 +128,20 @@ t.test('data in HOME outlasts its instance, and what a start writes there does n
   t.has(await read('notes'), { keep: ['HOME'], 'single-instance': false })
 })
 
+t.test('a kept path gets a fixed directory only once requests write there', async t => {
+  const code = `fs.mkdirSync('keys', { recursive: true }), fs.existsSync('keys/id') || fs.writeFileSync('keys/id', 'x') //`
+  const deployAndRead = async (version: number) => {
+    t.match(await deploy('keys', code + version), { code: 0 })
+    const { keep, 'fixed-directory': isFixed } = await read('keys')
+    return { keep, isFixed }
+  }
+  await deployAndRead(1)
+  for (const version of [2, 3]) t.strictSame(await deployAndRead(version), { keep: ['keys'], isFixed: undefined })
+  await get('keys', '/save/keys/1.jpg')
+  t.strictSame(await deployAndRead(4), { keep: ['keys'], isFixed: true })
+  t.equal(await get('keys', '/read/keys/1.jpg'), '200 x')
+})
+
 t.test("the release's files follow deployments, failures and rollbacks, and a command settles a conflict", async t => {
   const ship = (text: string, code = '', keys = {}) => {
     writeFiles(`${root}/site`, { 'pics/logo': text, 'pics/theme': text })

@@ -52,6 +52,7 @@ export {
   describeFilesOf,
   describeTemporaryFiles,
   listKeptStores,
+  listStartPaths,
   mayHoldServedData,
   NEWEST_COPY,
   NO_COPY,

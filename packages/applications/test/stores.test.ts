@@ -99,6 +99,18 @@ t.test('a store limits a running version without a new one, unless the owner ask
   t.strictSame(listAmendedEtags(amended), [tokenEtag(TOKEN)])
 })
 
+t.test('a path that only starts write gets no fixed directory, unless its name promises data', async t => {
+  const isFixed = (places: readonly NoticedPlace[], keys = {}) =>
+    plan(places, { instances: [] }, keys)?.token['fixed-directory'] === true
+  const start = { when: 'start', source: 'r1' } as const
+  const keeping = { keep: ['key'], 'automatic-keys': { keep: ['key'] } }
+  t.notOk(isFixed([place('key', start)]))
+  t.notOk(isFixed([place('key', start), place('HOME')], keeping))
+  t.ok(isFixed([place('key', start), place('up')], keeping))
+  t.ok(isFixed([place('key'), place('HOME')], keeping))
+  t.ok(isFixed([place('uploads', start)]))
+})
+
 t.test('the leader takes all copies of a path together, once no instance writes to them', async t => {
   const choose = (isInUse: boolean) => {
     const copies = ['1', '3', '2'].map(id => ({ id, bytes: 1, changedAt: id, isInUse: isInUse && id === '1' }))

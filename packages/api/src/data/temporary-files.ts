@@ -8,6 +8,7 @@ import {
   describeFilesOf,
   describeTemporaryFiles,
   listKeptStores,
+  listStartPaths,
   recentPlacesOf,
   type TemporaryFilesRecord,
   type Tenant,
@@ -92,6 +93,7 @@ export async function lookForFiles(
   readonly taken?: TemporaryFilesRecord['taken']
   readonly unkept?: readonly string[]
   readonly stores?: readonly WrittenPlace[]
+  readonly 'start-paths'?: readonly string[]
   readonly conflicts?: readonly string[] | undefined
 }> {
   const record = await readOwnToken(call, parts, token)
@@ -120,7 +122,10 @@ export async function lookForFiles(
         taken: stored.taken,
         conflicts: stored.conflicts,
         ...(unkept.length > 0 && { unkept }),
-        ...(record['automatic-keys'] && { stores: listKeptStores(places, listAutomaticPaths(record)) }),
+        ...(record['automatic-keys'] && {
+          stores: listKeptStores(places, listAutomaticPaths(record)),
+          'start-paths': listStartPaths(places, listAutomaticPaths(record)),
+        }),
       }
     await pause(LOOK.everyMs)
   }

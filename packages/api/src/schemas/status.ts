@@ -94,6 +94,7 @@ export const temporaryFilesSchema: z.ZodType = z.lazy(() =>
     stores: temporaryFiles()
       .shape.places.optional()
       .describe('The databases and stores in paths that Waiter chose to keep.'),
+    'start-paths': texts().optional().describe('The paths that Waiter chose to keep, and that only starts write.'),
     conflicts: texts().optional().describe('The files that both the release and the application have changed.'),
     choice: z
       .strictObject({

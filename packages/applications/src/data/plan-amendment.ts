@@ -9,12 +9,14 @@ import {
   KEPT_HOME,
   KEPT_PATHS_MAX,
   liesIn,
+  listAutomaticPaths,
   overlaps,
   withChosenPaths,
 } from '@waiter/services/data'
 import { isDerived } from './file-worth.ts'
 import {
   ALL_COPIES,
+  listStartPaths,
   mayHoldServedData,
   NO_COPY,
   type NoticedPlace,
@@ -66,7 +68,9 @@ export function planAmendment(input: AmendmentInput): Amendment | undefined {
     needsSingle && instances.length === 0 && token['data-directory'] && token['single-instance'] === false
   if (paths.length === 0 && !lacksSingle) return token === given ? undefined : { token, paths, chosen: [] }
   const home = added.findLast(({ path }) => path === KEPT_HOME)?.source
-  const amended = { ...withChosenPaths({ ...token }, paths, needsSingle), 'last-update-time': nowMs } as TokenRecord
+  const startPaths = listStartPaths(places, [...listAutomaticPaths(token), ...paths])
+  const keys = withChosenPaths({ ...token }, paths, needsSingle, startPaths)
+  const amended = { ...keys, 'last-update-time': nowMs } as TokenRecord
   const chosen = [...(notes.chosen ?? []).filter(word => word !== NO_COPY), ALL_COPIES, home ?? []].flat()
   return { token: inPlaceOf(token, amended), paths, chosen: [...new Set(chosen)] }
 }

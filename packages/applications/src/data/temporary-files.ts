@@ -7,10 +7,11 @@ import {
   KEPT_HOME,
   KEPT_PATHS_MAX,
   liesIn,
+  overlaps,
   type TemporaryFilesNotice,
   type WrittenPlace,
 } from '@waiter/services/data'
-import { isCompiled, isDerived } from './file-worth.ts'
+import { isClearlyData, isCompiled, isDerived } from './file-worth.ts'
 import { splitAroundKept } from './written-files.ts'
 
 const DAY_MS = 86_400_000
@@ -190,6 +191,18 @@ export function describeTemporaryFiles(
 /** Lists the places in these paths at which hosts have noticed a database or a store. */
 export function listKeptStores(places: readonly WrittenPlace[], keep: readonly string[]): readonly WrittenPlace[] {
   return places.filter(({ path, holds }) => holds && keep.some(one => liesIn(path ?? '', one))).map(showPlace)
+}
+
+/** Lists those of the paths at which hosts have seen only starts write. A name such as `uploads` promises more. */
+export function listStartPaths(places: readonly WrittenPlace[], paths: readonly string[]): readonly string[] {
+  return paths.filter(path => {
+    const own = places.filter(place => place.path !== null && overlaps(place.path, path))
+    return own.length > 0 && own.every(place => isOfStarts(place) && !isClearlyData(place))
+  })
+}
+
+function isOfStarts({ when }: WrittenPlace): boolean {
+  return when === 'start' || when === 'each-start'
 }
 
 export function replaceAsideNotes(

@@ -111,6 +111,7 @@ interface Answers {
     readonly taken?: ChoiceOutcome['taken']
     readonly unkept?: readonly string[]
     readonly stores?: TemporaryFilesNotice['places']
+    readonly 'start-paths'?: readonly string[]
     readonly conflicts?: readonly string[]
     readonly choice?: ChoiceOutcome
   }

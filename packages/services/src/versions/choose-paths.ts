@@ -8,7 +8,12 @@ const SINGLE = 'single-instance'
 const AUTOMATIC = 'automatic-keys'
 
 /** Adds paths that Waiter has chosen, and the keys that they need. The owner's keys stay as they are. */
-export function withChosenPaths(body: JsonObject, paths: readonly string[], needsSingle: boolean): JsonObject {
+export function withChosenPaths(
+  body: JsonObject,
+  paths: readonly string[],
+  needsSingle: boolean,
+  startPaths?: readonly string[],
+): JsonObject {
   const keep = joinKeptPaths(listKeptPaths(body), paths)
   const chosen = {
     ...(body['data-directory'] === undefined && { 'data-directory': true }),
@@ -18,7 +23,7 @@ export function withChosenPaths(body: JsonObject, paths: readonly string[], need
   }
   const record = { ...Object(body[AUTOMATIC]), ...chosen, keep: [...listAutomaticPaths(body), ...paths] }
   const kept = { ...body, ...chosen, keep, [AUTOMATIC]: record }
-  return paths.length > 0 ? withFixedDirectory(kept) : kept
+  return paths.length > 0 ? withFixedDirectory(kept, startPaths) : kept
 }
 
 /** Names a setting that rules out further kept paths. A traffic split needs the old version, which would have to stop. */

@@ -1,4 +1,4 @@
-import { needsSingleInstance, planAutoKeep } from '@waiter/applications'
+import { listStartPaths, needsSingleInstance, planAutoKeep } from '@waiter/applications'
 import type { JsonObject } from '@waiter/documents'
 import {
   findKeepConflict,
@@ -113,5 +113,6 @@ export async function findWrittenFiles(target: Target, body: JsonObject, folder?
     look.notice?.places.some(one => one.path === KEPT_HOME && one.when === 'serving')
   const covered = hasHome && wish === undefined ? [...(keepOf(kept) ?? []), KEPT_HOME] : keepOf(kept)
   const from = [...new Set(added.flatMap(({ copies }) => copies.map(({ id }) => id)))].join(',')
-  return { kept: { paths, needsSingle }, from, notice: await warnOfFiles(target, look, covered) }
+  const startPaths = [...(look['start-paths'] ?? []), ...listStartPaths(added, paths)]
+  return { kept: { paths, needsSingle, startPaths }, from, notice: await warnOfFiles(target, look, covered) }
 }

@@ -43,9 +43,9 @@ export function withFoundPaths(
   body: JsonObject,
   paths: readonly string[],
   needsSingle: boolean,
-  cluster: Cluster,
+  facts: Cluster & Pick<CommonFacts, 'kept'>,
 ): JsonObject {
-  return withChosenPaths(body, paths, needsSingle && !findWish(body, cluster)) as JsonObject
+  return withChosenPaths(body, paths, needsSingle && !findWish(body, facts), facts.kept?.startPaths) as JsonObject
 }
 
 /** Adds the paths that the token keeps and the folder does not list. Only `keep: []` drops them. */

@@ -25,6 +25,8 @@ export interface Built {
 export interface KeptPaths {
   readonly paths: readonly string[]
   readonly needsSingle: boolean
+  /** The kept paths that only starts write. */
+  readonly startPaths?: readonly string[]
 }
 
 export interface ClusterFacts {

@@ -18,7 +18,7 @@ import type { FileNotes } from './file-notes.ts'
 import type { ReleaseFilesStep } from './release-files-step.ts'
 import { StartTimes } from './start-times.ts'
 import { StoreSearch } from './store-search.ts'
-import { listCode, placeCode, placeHome, placeKeptStores } from './written-places.ts'
+import { listCode, placeCode, placeHome, placeKept } from './written-places.ts'
 
 /** The limit on the instances whose files are listed at once. */
 const LISTINGS_MAX = 2
@@ -261,16 +261,15 @@ export class FileWatch implements InstanceObserver {
       const data = isWanted && effective.keep?.length ? findDataDirectory(definition) : undefined
       const code = await listCode(look, host.directories, name, usesFixedDirectory(effective) ? data : undefined)
       // The record still knows the starts from before this process.
-      const noted = notes
-        .find(tenant)
-        ?.places?.flatMap(one => (one.host === host.hostId && one.start ? [one.start] : []))
+      const noted = notes.find(tenant)?.places?.filter(one => one.host === host.hostId) ?? []
+      const earlier = noted.flatMap(({ start }) => (start ? [start] : []))
       const isEnded = !this.#running.has(instance.record.instanceId)
       const unkept = [
         ...(await placeHome(look, sandbox, code.sources)).map(place => this.#describeHome(place, sandbox, isEnded)),
-        ...(await placeCode(look, code, [...starts.list(effective.release), ...(noted ?? [])])),
+        ...(await placeCode(look, code, [...starts.list(effective.release), ...earlier])),
       ]
       const isShared = data !== undefined && !effective['single-instance']
-      const kept = isShared ? await placeKeptStores(look, data, code.sources, starts.list()) : []
+      const kept = isShared ? await placeKept(look, data, code.sources, starts.list(), noted) : []
       if (pinnedVersionOf(core) !== undefined && !this.#parts.labeller.pinned.isOpen(definition)) return kept
       // The leader must not take a tag's files for those of the latest version.
       return [...(pinnedVersionOf(core) === undefined ? unkept : unkept.map(forNoticeOnly)), ...kept]

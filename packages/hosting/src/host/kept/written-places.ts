@@ -7,6 +7,7 @@ import {
   isGeneratedAsset,
   isInstalledCode,
   isPicture,
+  listStartPaths,
   mayBeMentioned,
   placeBesideCode,
   type SeenPlace,
@@ -109,34 +110,51 @@ export async function placeHome(look: Look, sandbox: string, sources: Sources): 
   return [{ ...withStoreFirst(place, stores), when: isServed ? 'serving' : 'start' }]
 }
 
-/** Lists the stores that have appeared in paths which instances share. @param starts those of all versions */
-export async function placeKeptStores(
+/**
+ * Lists the stores that have appeared in paths which instances share, and tells whether requests have begun to write
+ * where only starts did.
+ *
+ * @param starts those of all versions
+ * @param noted what this host has reported so far
+ */
+export async function placeKept(
   look: Look,
   dataDirectory: string,
   sources: Sources,
   starts: readonly Start[],
+  noted: readonly SeenPlace[],
 ): Promise<readonly SeenPlace[]> {
   const sinceMs = Math.min(look.record.startedAtMs, ...starts.map(([fromMs]) => fromMs))
   const places: SeenPlace[] = []
   for (const path of listAutomaticPaths(look.definition.effective)) {
-    const files = (await listKept(dataDirectory, path))
+    const ofStarts = noted.find(one => one.path === path && listStartPaths([one], [path]).length > 0)
+    const files = (await listKept(dataDirectory, path, ofStarts === undefined))
       // A file that is older than its creation was copied there, as those of a release are.
       .filter(({ modifiedAtMs, bornAtMs }) => modifiedAtMs > sinceMs && modifiedAtMs >= bornAtMs)
       .map(file => ({ ...file, isServed: findStart(starts, file.modifiedAtMs) === undefined }))
     const stores = await look.stores.find(files.filter(mayBeStore), sources)
     if (stores.size > 0)
       places.push({ ...withStoreFirst({ path, files: [...stores.keys()] }, stores), when: 'serving' })
+    else if (ofStarts !== undefined && path !== KEPT_HOME) {
+      const served = files.flatMap(file => (file.isServed && !isDerived(file.path) ? file.path : []))
+      // A place that no host reports for a month is forgotten.
+      places.push(served.length > 0 ? { path, files: served, when: 'serving' } : ofStarts)
+    }
   }
   return places
 }
 
-async function listKept(dataDirectory: string, kept: string): Promise<readonly Omit<WrittenFile, 'isServed'>[]> {
+async function listKept(
+  dataDirectory: string,
+  kept: string,
+  skipsPictures: boolean,
+): Promise<readonly Omit<WrittenFile, 'isServed'>[]> {
   const below = relative(dataDirectory, locateRealKept(dataDirectory, kept))
   const name = kept === KEPT_HOME ? '~' : withoutSlash(kept)
   const stats = lookBelow(dataDirectory, below)
   if (stats?.isFile()) return [{ ...describeFile(name, stats), at: [dataDirectory, below] }]
   if (!stats?.isDirectory()) return []
-  const skips = (path: string): boolean => isPicture(path) && isAmongUploads(`${name}/${path}`)
+  const skips = (path: string): boolean => skipsPictures && isPicture(path) && isAmongUploads(`${name}/${path}`)
   return (await searchFiles(join(dataDirectory, below), { skips }))
     .map(file => ({ ...file, path: `${name}/${file.path}`, at: [dataDirectory, join(below, file.path)] as const }))
     .filter(({ path }) => judgeByName(path) === 'data')

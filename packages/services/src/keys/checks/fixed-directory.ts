@@ -1,4 +1,5 @@
 import type { JsonObject } from '../../values/json.ts'
+import { listKeptPaths } from './automatic-keys.ts'
 import { KEPT_HOME } from './kept-paths.ts'
 
 const KEY = 'fixed-directory'
@@ -11,9 +12,15 @@ export function usesFixedDirectory(keys: Keys): boolean {
   return keys[KEY] === true && admitsFixedDirectory(keys)
 }
 
-/** Gives a version with kept paths beside its code a fixed directory, unless its owner has decided. */
-export function withFixedDirectory<Body extends JsonObject>(body: Body): Body {
-  if (body[KEY] !== undefined || !admitsFixedDirectory(body)) return body
+/**
+ * Gives a version with kept paths beside its code a fixed directory, unless its owner has decided.
+ *
+ * @param startPaths those that only starts write. They are not worth a pause, which a single instance has anyway.
+ */
+export function withFixedDirectory<Body extends JsonObject>(body: Body, startPaths: readonly string[] = []): Body {
+  const spared = body['single-instance'] === true ? [] : startPaths
+  const keep = listKeptPaths(body).filter(path => !spared.includes(path))
+  if (body[KEY] !== undefined || !admitsFixedDirectory({ ...body, keep })) return body
   return { ...body, [KEY]: true, 'automatic-keys': { ...Object(body['automatic-keys']), [KEY]: true } }
 }
 
