@@ -32,6 +32,7 @@ import { echoService, helloService, onTheFly, postToken, serviceIdOf } from '../
 
 /** The status of a request to each recorded token (see `test/released/record.ts`). */
 const STATUSES = { shop: 200, split: 200, unlucky: 200, 'www.shop.example': 301, half: 400, closed: 503, paused: 503 }
+const ALL_STEPS = 'first\nsecond\nthird\nfourth\n'
 
 /** A release may answer more than the one before it, but not less, nor anything else. */
 async function expectAnswers(t: Test, waiter: StartedWaiter, answers: Answers): Promise<void> {
@@ -170,6 +171,10 @@ async function expectSteps(t: Test, waiter: StartedWaiter, steps: RecordedSteps)
   const client = { url: waiter.url, user: 'anna' }
   await deployAgain({ ...client, token: NOTES, files: describeAnnasNotes('third') })
   await expectNotes('third', 'first\nsecond\nthird\n', 'a new deployment has one step')
+  await deployAgain({ ...client, token: NOTES, files: describeAnnasNotes('fourth') })
+  await expectNotes('fourth', ALL_STEPS, 'a second deployment has the kept files')
+  t.equal((await anna.request({ method: 'POST', path: `/token-rollback?token=${NOTES}` })).status, 200)
+  await expectNotes('third', ALL_STEPS, 'so has a rollback to new code')
   const output = await runCommand(client, ['run', NOTES, '--beside', '--', 'cat uploads/task.txt'])
   t.equal(output, KEPT_NOTES.byTask, 'a task finds the kept files')
 
@@ -269,7 +274,7 @@ for (const release of RELEASES) {
     t.equal(restored.status, 200, `a snapshot of ${release} can be restored: ${restored.text}`)
     await expectAllAnswers()
     if (steps !== undefined) {
-      const expected = { ...KEPT_NOTES, stepped: 'second', steps: 'first\nsecond\nthird\n' }
+      const expected = { ...KEPT_NOTES, stepped: 'second', steps: ALL_STEPS }
       t.strictSame(await readNotes(actAs('anna', waiter), 'second'), expected, 'a restore repeats no step')
     }
     if (findings !== undefined) await expectPhotos(t, actAs('anna', waiter), 'second', 'after a restore')
