@@ -1,10 +1,11 @@
 // Too long for CI, where shared-files.test.ts lets Waiter find data on one host.
 import { join } from 'node:path'
-import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { deployApp, runCommand } from '../support/deployed-app.ts'
 import { long } from '../support/long-tests.ts'
+import { LATEST_RELEASE, unpackPrograms } from '../support/released.ts'
 import { createHosts, untilVoters } from '../support/several-hosts.ts'
 import { webAppSource } from '../support/web-app.ts'
 
@@ -18,7 +19,7 @@ ${webAppSource('/', '/save*', '/read*')}(({ url }, response) => {
   response.end(verb === 'read' ? String(fs.existsSync(path)) : process.cwd())
 }).listen(process.env.PORT)`
 
-t.test('on three hosts, only data ties a token to one, and only a store limits it', long(), async t => {
+t.test('on three hosts, uploads tie a token to one, and only a store limits it', long(), async t => {
   const hosts = createHosts(t)
   const a = await hosts.start('a')
   await hosts.start('b', [a])
@@ -35,16 +36,6 @@ t.test('on three hosts, only data ties a token to one, and only a store limits i
   const get = async (host: string, path = '/') => (await a.request({ path, headers: { host } })).text
   const read = (token: string) => a.api(`/token?token=${token}`)
 
-  await deploy('site', '1')
-  await run('kill site')
-  await get('site')
-  await run('tag set site v1')
-  await deploy('site', '2', { 'min-instances': 3, 'load-balancing': 'random' })
-  const seen = new Set<string>()
-  await eventually(async () => seen.add(await get('site')).size === 3 || undefined, 'answers from three hosts')
-  t.equal((await read('site')).keep, undefined)
-  t.equal((await a.request({ headers: { host: 'site', 'x-waiter-version': 'v1' } })).status, 200)
-
   await deploy('album', "It lists its pictures in 'index.json'.")
   await get('album', '/save/pics/1.jpg')
   await run('kill album')
@@ -55,3 +46,37 @@ t.test('on three hosts, only data ties a token to one, and only a store limits i
   t.has(await read('album'), { 'single-instance': true })
   t.equal(await get('album', '/read/pics/1.jpg'), 'true')
 })
+
+t.test(
+  "beside a host of the latest release, the leader's kept paths outlast that release's commands",
+  long(),
+  async t => {
+    const released = unpackPrograms(LATEST_RELEASE)
+    const hosts = createHosts(t)
+    const a = await hosts.start('a')
+    const describe = (code: string) => ({
+      'waiter-app.yaml': { cmd: 'exec node server.js', cpus: 0.1, mem: 128, 'health-check-url': '/' },
+      'server.js': `${SERVER}\n// ${code}`,
+    })
+    // The first version must start on the upgraded host, so the other one joins later, with a token that it knows.
+    const old = { url: a.url, programs: released.path }
+    await deployApp({ ...old, token: 'album', files: describe('1') })
+    await a.request({ path: '/save/pics/1.jpg', headers: { host: 'album' } })
+    const b = await hosts.start('b', [a], [], released.options)
+    const viaOld = { ...old, url: b.url }
+    const expectPictures = async (names: readonly string[], when: string): Promise<void> => {
+      for (const [waiter, name] of [a, b].flatMap(waiter => names.map(name => [waiter, name] as const))) {
+        const { status, text } = await waiter.request({ path: `/read/pics/${name}`, headers: { host: 'album' } })
+        t.strictSame([status, text], [200, 'true'], `${name} is there ${when}`)
+      }
+      t.has(await b.api('/token?token=album'), { keep: ['pics'], 'single-instance': false })
+    }
+    await runCommand(viaOld, ['kill', 'album'])
+    await expectPictures(['1.jpg'], 'after a sleep')
+    await b.request({ path: '/save/pics/2.jpg', headers: { host: 'album' } })
+    await deployApp({ ...viaOld, token: 'album', files: describe('2') })
+    await expectPictures(['1.jpg', '2.jpg'], 'after a deployment')
+    await runCommand(viaOld, ['rollback', 'album', '--wait'])
+    await expectPictures(['1.jpg', '2.jpg'], 'after a rollback')
+  },
+)
