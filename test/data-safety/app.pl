@@ -63,12 +63,13 @@ $SIG{PIPE} = "IGNORE";
 # The numbers are those of Linux: AF_INET, SOCK_STREAM, TCP; SOL_SOCKET, SO_REUSEADDR.
 socket my $listener, 2, 1, 6;
 setsockopt $listener, 1, 2, 1;
-bind $listener, pack "S n C4 x8", 2, $ENV{PORT}, 127, 0, 0, 1 or die "bind: $!";
+bind $listener, pack "S n C4 x8", 2, $ENV{PORT}, 0, 0, 0, 0 or die "bind: $!";
 listen $listener, 128;
 while (accept my $peer, $listener) {
   my ($action, $query) = do { local $/ = "\r\n\r\n"; <$peer> } =~ m{^\w+ /(\w*)\??(\S*)};
   my @words = split /,/, $query;
   my $body = $action eq "write" ? (write_file(@words) ? "written" : "refused")
+    : $action eq "fill" ? save($words[0], "x" x 2**20)
     : $action eq "delete" ? unlink(@words) : describe(@words);
   syswrite $peer, "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: " . length($body) . "\r\n\r\n$body";
 }

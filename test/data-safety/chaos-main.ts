@@ -41,6 +41,9 @@ const results = await runSeeds(seeds, { checkout, jobs: readNumber('jobs', 1), r
 const totals = new Map<string, number>()
 for (const [name, count] of results.flatMap(({ counts }) => Object.entries(counts)))
   totals.set(name, (totals.get(name) ?? 0) + count)
+const points = [...totals.keys()].filter(name => name.startsWith('crash before '))
+for (const name of points) totals.delete(name)
+if (points.length > 0) totals.set('places in the code at which a move crashed', points.length)
 console.log(
   Array.from(totals, ([name, count]) => `${name}: ${count}`)
     .sort()

@@ -46,5 +46,5 @@ export async function openCommand(checkout: string, program: string, home: strin
   }
 
   return (words, input) =>
-    within((words[0] === 'run' ? runApart : runHere)(words, input), `waiter ${words.join(' ')}`, { timeoutMs: 120_000 })
+    within((words[0] === 'run' ? runApart : runHere)(words, input), `waiter ${words.join(' ')}`, { timeoutMs: 300_000 })
 }

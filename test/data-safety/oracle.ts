@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { listAutomaticPaths } from '@waiter/services/data'
+import { isAutomatic, listAutomaticPaths } from '@waiter/services/data'
 import { findJournalFaults } from './journal.ts'
 import { listOffers } from './recovery.ts'
 import { listEverShipped, listShipped, PUBLIC, SETUP, THEME } from './release-files.ts'
@@ -39,7 +39,9 @@ export class Oracle {
   workingDirectory = ''
   /** The number of releases so far. */
   codes = 0
-  hasDiskBeenFull = false
+  #hasDiskBeenFull = false
+  /** A version that starts on a full disk gets links in place of a fixed directory that Waiter chose. */
+  #mayHaveLinks = false
   readonly #site: Site
   readonly #writes = new Set<Write>()
   #readable = new Set<Write>()
@@ -97,6 +99,11 @@ export class Oracle {
 
   forget(writes: Iterable<Write>): void {
     for (const write of writes) for (const set of [this.#writes, this.#readable, this.#kept]) set.delete(write)
+  }
+
+  expectFullDisk(): void {
+    this.#hasDiskBeenFull = true
+    this.#mayHaveLinks = true
   }
 
   /** A backup has only the data directory. */
@@ -162,7 +169,8 @@ export class Oracle {
   #checkPaths({ paths }: View): void {
     const dotted = paths.map(path => /\/\.[^/]*/.exec(path)?.[0]).find(Boolean)
     if (this.#site.plan.hasHiddenDirectory && dotted) this.#site.fault(`A path of the application contains ${dotted}.`)
-    if (!this.isOrdinary) return
+    this.#mayHaveLinks &&= isAutomatic(this.settings, 'fixed-directory') && !paths[0].endsWith('/waiter-app')
+    if (!this.isOrdinary || this.#mayHaveLinks) return
     this.#site.count('checks in a fixed directory')
     this.#fixedPath ??= paths[0]
     if (this.#fixedPath !== paths[0]) this.#site.fault('The working directory has changed.')
@@ -182,7 +190,7 @@ export class Oracle {
     )
     const unnamed = [...this.missing].filter(({ path }) => !offers.some(offer => offer.names(path)))
     if (unnamed.length > 0) this.#site.fault(`Files are neither readable nor named: ${describe(unnamed)}`)
-    if (!this.hasDiskBeenFull && offers.some(({ isDropped }) => isDropped))
+    if (!this.#hasDiskBeenFull && offers.some(({ isDropped }) => isDropped))
       this.#site.fault('Files were dropped although there was space.')
     this.forget(unnamed)
   }

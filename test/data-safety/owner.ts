@@ -6,6 +6,7 @@ import { embedReleaseLine } from '@waiter/applications'
 import type { DeploymentReport, HistoryEntry } from '@waiter/status'
 import { eventually } from '@waiter/testkit'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { planCrash } from './crash.ts'
 import { describe, Oracle, type Settings, type Write } from './oracle.ts'
 import { type Action, type HostEvent, SETTINGS, type Step } from './plan.ts'
 import { listOffers, listRemedies } from './recovery.ts'
@@ -18,8 +19,14 @@ const SERVE = 'exec perl app.pl serve'
 const MIGRATE = 'perl app.pl migrate'
 /** With `auto-keep`, no deployment may leave the files in these places behind. */
 const CLEAR_DATA = ['uploads', 'data', 'var/db']
+const ARCHIVE_BYTES_MAX = 2 ** 24
 const CHOICES_MAX = 5
 const LOAD = { clients: 2, writesMax: 8, everyMs: 250 }
+/** Twenty tokens start at once after a reboot, and other groups may share the cores. */
+const SERVING_MS_MAX = 180_000
+const FINDING = { msMax: 60_000, everyMs: 2_000 }
+/** About so many changes to files make a first keeping: with links, and with a fixed directory. */
+const MOVE_CHANGES = [45, 110] as const
 
 /** Does to one token what its plan says, and lets the oracle check each step. */
 export class Owner {
@@ -30,7 +37,11 @@ export class Owner {
   readonly #snapshot: string
   /** A migration does not end while this file exists. */
   readonly #hold: string
+  /** The writes into new directories that the present step has made. */
+  readonly #firsts: Write[] = []
   #writes = 0
+  #albums = 0
+  #deployMs = 0
   #interrupted: Promise<unknown> | undefined
   #endHold: (() => void) | undefined
   #isDiskFull = false
@@ -52,7 +63,9 @@ export class Owner {
     'restore during a migration': () => this.#restoreDuringMigration(),
     follow: () => this.#followAdvice(),
     recover: () => this.#recoverAll(),
-    'overlapping deploys': () => this.#deployTwice(),
+    'overlapping commands': step => this.#overlap(step),
+    'first write': step => this.#writeDuringCommand(step),
+    'crash in a move': step => this.#crashInMove(step),
     tag: () => this.#tags.set('v1', this.#oracle.code, ['tag', 'set', this.#token, 'v1']),
     trial: () => this.#deployTrial(),
     'use tags': ({ coin }) => this.#tags.use(() => this.#makeWrite(coin ? PUBLIC : 'uploads')),
@@ -68,9 +81,9 @@ export class Owner {
   }
 
   async install(): Promise<void> {
-    const { isNew, isShared, keep, keepsPublicEarly, migration, hasHiddenDirectory } = this.site.plan
+    const { isNew, isShared, keep, keepsPublicEarly, migration, hasHiddenDirectory, hosts } = this.site.plan
     this.site.begin('install')
-    this.site.note(JSON.stringify({ isNew, isShared, keep, migration, hasHiddenDirectory }))
+    this.site.note(JSON.stringify({ isNew, isShared, keep, migration, hasHiddenDirectory, hosts }))
     if (!isNew) await this.site.callApi('POST', '/token', '{"cmd": "true", "auto-keep": false}')
     this.#oracle.settings = { keep }
     await this.#deployAndCheck()
@@ -84,6 +97,7 @@ export class Owner {
     this.site.begin(step.action)
     await this.#actions[step.action](step)
     await this.#check()
+    await this.#requireFirsts()
   }
 
   async prepareFor(event: HostEvent): Promise<void> {
@@ -91,20 +105,23 @@ export class Owner {
     this.site.begin(event)
     if (event === this.site.plan.interruption && event !== 'new host' && event !== 'full disk')
       await this.#beginMigration()
+    if (event === 'nearly full disk') await this.site.callApplication('fill', [`${await this.#writeFirst()}/film`])
+    const moment = this.site.plan.moveInterruptions[event]
+    if (this.#interrupted === undefined && moment !== undefined) await this.#beginMove(moment)
     if (this.#interrupted === undefined && this.site.plan.updateInterruptions.includes(event)) await this.#beginUpdate()
   }
 
-  async actOnFullDisk(): Promise<void> {
-    const step = this.site.plan.onFullDisk
-    this.#oracle.hasDiskBeenFull = true
+  async actOn(event: 'full disk' | 'nearly full disk'): Promise<void> {
+    const step = { ...this.site.plan.onFullDisk, ...(event === 'nearly full disk' && { action: 'deploy' as const }) }
+    this.#oracle.expectFullDisk()
     this.#isDiskFull = true
     await this.#actions[step.action](step)
     this.#isDiskFull = false
   }
 
   async resumeAfter(event: HostEvent): Promise<void> {
-    const changesVersion = this.#interrupted !== undefined || event === 'new host' || event === 'full disk'
-    const besideCode = changesVersion ? [] : this.#oracle.readable.filter(({ place }) => place !== 'HOME')
+    const changesVersion = this.#interrupted !== undefined || event === 'new host' || event.endsWith('full disk')
+    const besideCode = changesVersion ? [] : this.#listOnEachHost().filter(({ place }) => place !== 'HOME')
     this.#endHold?.()
     await this.#endMigration()
     if (event === 'new host') {
@@ -116,6 +133,17 @@ export class Owner {
     await this.#check()
     const gone = besideCode.filter(write => !this.#oracle.readable.includes(write))
     if (gone.length > 0) this.site.fault(`A ${event} has taken files from the serving version: ${describe(gone)}`)
+    await this.#requireFirsts()
+  }
+
+  /** With two hosts, the next instance or task may run on the one that lacks an unkept file. */
+  #listOnEachHost(): readonly Write[] {
+    return this.#oracle.readable.filter(({ place }) => this.site.plan.hosts === 1 || this.#oracle.keeps(place))
+  }
+
+  #listCarried(): readonly Write[] {
+    const isData = (place: string): boolean => CLEAR_DATA.includes(place) || place.startsWith('album')
+    return this.#oracle.readable.filter(({ place }) => this.#oracle.keeps(place) || isData(place))
   }
 
   /** Proves that everything comes back which Waiter has only named so far. */
@@ -170,11 +198,11 @@ export class Owner {
   }
 
   async #pack(step: Step): Promise<void> {
-    const wanted = this.#oracle.readable.filter(({ place }) => place !== 'HOME' && place !== 'WAITER_DATA')
+    const wanted = this.#listOnEachHost().filter(({ place }) => place !== 'HOME' && place !== 'WAITER_DATA')
     const places = [...new Set(wanted.map(({ place }) => place))].join(' ')
     // Without a fixed directory, kept paths are links, and the manual asks for -h.
     const { stdout } = await this.#runTask(step, `tar c${this.#oracle.isOrdinary ? '' : 'h'}f - code ${places}`)
-    const content = execFileSync('tar', ['-xO'], { input: stdout })
+    const content = execFileSync('tar', ['-xO'], { input: stdout, maxBuffer: ARCHIVE_BYTES_MAX })
     const lacking = wanted.filter(({ text }) => !content.includes(text))
     if (lacking.length > 0) this.site.fault(`The archive lacks files: ${describe(lacking)}`)
   }
@@ -207,7 +235,7 @@ export class Owner {
   async #deployAndCheck(): Promise<void> {
     let before: readonly Write[] = []
     const { code, text } = await this.#deploy(() => {
-      before = this.#oracle.readable.filter(({ place }) => this.#oracle.keeps(place) || CLEAR_DATA.includes(place))
+      before = this.#listCarried()
     })
     if (code !== 0 && !this.#isDiskFull) this.site.fault(`waiter deploy failed: ${text.trim()}`)
     if (code !== 0 || this.#isDiskFull) return
@@ -241,15 +269,89 @@ export class Owner {
     return this.#tags.set('next', String(this.#oracle.codes), words)
   }
 
-  /** One of the two may be refused as outdated. */
-  async #deployTwice(): Promise<void> {
-    const before = this.#oracle.readable.filter(({ place }) => this.#oracle.keeps(place) || CLEAR_DATA.includes(place))
+  /** Writes into a directory that has never had a file. A request that meets a command may fail, and then promises nothing. */
+  async #writeFirst(count = 1): Promise<string> {
+    const place = `album${++this.#albums}`
+    // If two hosts have data, Waiter leaves the choice to the owner, and only names the files.
+    const { hosts, isShared } = this.site.plan
+    const mayBeOnBoth = hosts > 1 && isShared && !this.#oracle.keeps('WAITER_DATA')
+    for (let done = 0; done < count; done++) {
+      if (done > 0) await delay(LOAD.everyMs)
+      const write = this.#makeWrite(place)
+      const { text } = await this.site.callApplication('write', [write.path, write.text])
+      this.site.note(`${describe([write])}: ${text}`)
+      if (text !== 'written') continue
+      this.#oracle.acknowledge(write)
+      if (!mayBeOnBoth) this.#firsts.push(write)
+    }
+    return place
+  }
+
+  /** The host may find the files only when their instance has ended, and then starts the new version again. */
+  async #requireFirsts(): Promise<void> {
+    const oracle = this.#oracle
+    const firsts = this.#firsts.splice(0)
+    const listLeft = () =>
+      firsts.filter(write => oracle.missing.has(write) && (this.site.plan.isNew || oracle.keeps(write.place)))
+    for (const untilMs = Date.now() + FINDING.msMax; listLeft().length > 0 && Date.now() < untilMs; ) {
+      await delay(FINDING.everyMs)
+      await this.#check()
+    }
+    if (listLeft().length > 0) this.site.fault(`First writes are left behind: ${describe(listLeft())}`)
+  }
+
+  /** It may be refused, since another command may have changed the token. */
+  async #runRival({ rival }: Step): Promise<unknown> {
+    const { site } = this
+    if (rival === 'kill') return await site.waiter(['kill', this.#token, '--force'])
+    if (rival === 'update') return await site.waiter(['update', this.#token, '--mem', String(128 + this.#albums)])
+    if (rival === 'rollback') {
+      const [target] = await this.#listEarlierVersions()
+      return target && (await site.waiter(['rollback', this.#token, '--to', target.etag]))
+    }
     const [, folder = '', ...flags] = this.#prepareDeployment()
     const copy = `${folder}-${this.#oracle.codes}`
     cpSync(folder, copy, { recursive: true })
-    await Promise.all([this.site.waiter(['deploy', copy, ...flags]), this.#deploy()])
+    return await site.waiter(['deploy', copy, ...flags])
+  }
+
+  async #overlap(step: Step): Promise<void> {
+    const before = this.#listCarried()
+    await this.#writeFirst()
+    const [first, second] = [() => this.#runRival(step), () => this.#deploy()]
+    const lateMs = step.coin ? 0 : step.moment! * this.#deployMs
+    await Promise.all(
+      step.rival === 'deploy' ? [first(), delay(lateMs).then(second)] : [second(), delay(lateMs).then(first)],
+    )
     await this.#check()
     this.#requireCarried(before)
+  }
+
+  /** Only a deployment waits for its version, so the moment is a part of the time that the last one took. */
+  async #writeDuringCommand(step: Step): Promise<void> {
+    const command = step.rival === 'deploy' ? this.#deploy() : this.#runRival(step)
+    const lateMs = step.moment! * this.#deployMs * (step.rival === 'deploy' ? 1 : 0.5)
+    await Promise.all([command, delay(lateMs).then(() => this.#writeFirst(3))])
+  }
+
+  /** Has a new directory kept, and returns when the worker that moves it has come to the drawn change. */
+  async #beginMove(moment: number): Promise<void> {
+    const place = await this.#writeFirst()
+    const crash = planCrash(this.site, 1 + Math.floor(moment * MOVE_CHANGES[this.site.plan.hasHiddenDirectory ? 0 : 1]))
+    const keep = async (): Promise<void> => {
+      await this.site.waiter(['data', 'keep', this.#token, place])
+      await this.site.waiter(['ping', this.#token, '--timeout', '30'])
+    }
+    this.#endHold = crash.end
+    this.#interrupted = (this.site.plan.isNew ? this.#deploy() : keep()).catch(error => this.site.fault(error.message))
+    await crash.reach(this.#interrupted)
+  }
+
+  async #crashInMove({ moment }: Step): Promise<void> {
+    await this.#beginMove(moment!)
+    this.#endHold?.()
+    await this.#interrupted
+    this.#interrupted = undefined
   }
 
   /** The earlier version must go on with its own files. Then the cause goes away, and the new one serves. */
@@ -281,7 +383,9 @@ export class Owner {
     const words = this.#prepareDeployment()
     for (let tries = 1; ; tries++) {
       beforeTry?.()
+      const beganMs = Date.now()
       const result = await this.site.waiter(words)
+      if (this.#interrupted === undefined) this.#deployMs = Math.min(Date.now() - beganMs, FINDING.msMax)
       const choice = /would start without data.*?waiter (data keep [^#\n]+)/s.exec(result.text)?.[1]
       if (result.text.includes('From this version on')) this.site.count('automatic keeps')
       if (choice === undefined || this.#isDiskFull || tries > CHOICES_MAX) return result
@@ -300,9 +404,13 @@ export class Owner {
   }
 
   /** A token that existed before its first deployment has a first version without code. */
-  async #rollBack({ coin }: Step): Promise<void> {
+  async #listEarlierVersions(): Promise<readonly HistoryEntry[]> {
     const [, ...earlier] = await this.site.callApi<HistoryEntry[]>('GET', '/token-versions')
-    const target = earlier.filter(({ version }) => version !== null).at(coin ? 0 : -1)
+    return earlier.filter(({ version }) => version !== null)
+  }
+
+  async #rollBack({ coin }: Step): Promise<void> {
+    const target = (await this.#listEarlierVersions()).at(coin ? 0 : -1)
     if (target === undefined) return
     const kept = this.#oracle.readable.filter(({ place }) => this.#oracle.keeps(place))
     await this.#expect(['rollback', this.#token, '--to', target.etag])
@@ -364,6 +472,8 @@ export class Owner {
     const words = command.replace('COPY', 'newest').split(' ')
     this.site.count('followed commands')
     if (/ \.(release-|waiter)/.test(command)) this.site.fault(`Waiter advises keeping its own files: ${command}`)
+    // No host can take its first copy from another one.
+    if (words.includes('--from') && this.site.plan.hosts > 1) this.#firsts.length = 0
     if (words[0] === 'retry') this.site.addToJournal('retry')
     if (words[1] === 'recover' && words.length > 3) this.#oracle.expectReplacement()
     const { code, text } = await this.site.waiter(words)
@@ -378,7 +488,7 @@ export class Owner {
     rmSync(file, { force: true })
     await this.#expect([...command.split(' '), '--to', file])
     this.site.count('downloads')
-    const content = execFileSync('tar', ['-xOf', file])
+    const content = execFileSync('tar', ['-xOf', file], { maxBuffer: ARCHIVE_BYTES_MAX })
     return [...this.#oracle.missing].filter(({ text }) => content.includes(text))
   }
 
@@ -427,7 +537,7 @@ export class Owner {
       await this.#follow(remedy)
       return undefined
     }
-    await eventually(isServing, 'the latest version', { everyMs: 150 }).catch(error => {
+    await eventually(isServing, 'the latest version', { everyMs: 400, timeoutMs: SERVING_MS_MAX }).catch(error => {
       throw new Error(`The latest version does not serve. ${said || error.cause}`)
     })
     await this.#oracle.check()

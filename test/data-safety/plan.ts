@@ -2,11 +2,11 @@
 import { createPrng, type Prng } from '@waiter/base'
 import { PUBLIC } from './release-files.ts'
 
-/** So many consecutive seeds have the same host, and can share one Waiter. */
-const SEEDS_PER_HOST = 20
+/** So many consecutive seeds are a group, which shares one cluster. */
+const SEEDS_PER_GROUP = 20
 
 const EVENTS = ['restart', 'crash', 'reboot', 'power loss', 'new host', 'full disk'] as const
-export type HostEvent = (typeof EVENTS)[number]
+export type HostEvent = (typeof EVENTS)[number] | 'nearly full disk'
 
 /** The one place that is a file. Each write renames a new file over it. */
 export const SETTINGS = 'settings.json'
@@ -33,10 +33,14 @@ const WEIGHTS = {
   follow: 2,
   recover: 1,
 } as const
-/** These end a round. The seeds of the first two hosts go without them, so that CI stays quick. */
-const EXTRAS = ['overlapping deploys', 'tag', 'trial'] as const
-const FIRST_SEED_WITH_EXTRAS = 2 * SEEDS_PER_HOST
-export type Action = keyof typeof WEIGHTS | (typeof EXTRAS)[number] | 'use tags'
+/** These end a round. The seeds of the first two groups go without them, so that CI stays quick. */
+const EXTRAS = ['overlapping commands', 'first write', 'crash in a move'] as const
+const TAGGING = ['tag', 'trial'] as const
+const FIRST_GROUP_WITH_EXTRAS = 2
+export type Action = keyof typeof WEIGHTS | (typeof EXTRAS | typeof TAGGING)[number] | 'use tags'
+/** The commands that a deployment or a first write may meet. */
+const RIVALS = ['deploy', 'deploy', 'rollback', 'update', 'kill'] as const
+export type Rival = (typeof RIVALS)[number]
 const ACTIONS = Object.entries(WEIGHTS).flatMap(([action, weight]) => Array<Action>(weight).fill(action as Action))
 const ON_FULL_DISK: readonly Action[] = ['write', 'task write', 'tar in', 'deploy', 'rollback', 'keep', 'kill']
 
@@ -45,14 +49,26 @@ export interface Step {
   readonly place: string
   /** Decides between two forms of an action, such as a task with or without `--beside`. */
   readonly coin: boolean
+  readonly rival?: Rival
+  /** From 0 to 1: how far a command or a move has come when the write or the crash happens. */
+  readonly moment?: number
 }
 
-export interface HostPlan {
+export interface Strike {
+  readonly event: HostEvent
+  /** The hosts that stop. A full disk and a restore strike all. */
+  readonly hosts: readonly number[]
+  /** The room that a nearly full disk has. */
+  readonly spareBytes: number
+}
+
+export interface GroupPlan {
   readonly hasHiddenDirectory: boolean
-  readonly events: readonly HostEvent[]
+  readonly hosts: 1 | 2
+  readonly strikes: readonly Strike[]
 }
 
-export interface SeedPlan extends HostPlan {
+export interface SeedPlan extends GroupPlan {
   readonly seed: number
   /** Whether `waiter deploy` creates the token. It then writes `auto-keep`, and with kept paths `fixed-directory`. */
   readonly isNew: boolean
@@ -72,17 +88,24 @@ export interface SeedPlan extends HostPlan {
   readonly interruption: HostEvent
   /** The events that strike while the host changes the release's files in a kept path. */
   readonly updateInterruptions: readonly HostEvent[]
+  /** The events that strike while the host moves files into a newly kept path, each with its `moment`. */
+  readonly moveInterruptions: Partial<Record<HostEvent, number>>
 }
 
-export const hostOf = (seed: number): number => Math.floor(seed / SEEDS_PER_HOST)
+export const groupOf = (seed: number): number => Math.floor(seed / SEEDS_PER_GROUP)
 
-export function planHost(host: number): HostPlan {
-  const random = createPrng(~host)
-  const left = [...EVENTS]
-  return {
-    hasHiddenDirectory: host % 2 === 0,
-    events: EVENTS.flatMap(() => left.splice(random.below(left.length), 1)),
-  }
+export function planGroup(group: number): GroupPlan {
+  const random = createPrng(~group)
+  const left: HostEvent[] = [...EVENTS]
+  const events = EVENTS.flatMap(() => left.splice(random.below(left.length), 1))
+  if (group >= FIRST_GROUP_WITH_EXTRAS) events.splice(random.below(events.length), 0, 'nearly full disk')
+  const hosts = group % 3 === 2 ? 2 : 1
+  const strikes = events.map(event => ({
+    event,
+    hosts: hosts === 1 ? [0] : pick(random, [[0], [1], [0, 1]]),
+    spareBytes: 2 ** (18 + random.below(6)),
+  }))
+  return { hasHiddenDirectory: group % 2 === 0, hosts, strikes }
 }
 
 export function planSeed(seed: number): SeedPlan {
@@ -91,30 +114,35 @@ export function planSeed(seed: number): SeedPlan {
   const isShared = seed % 4 === 2
   const keep =
     isShared || random.below(4) === 0 ? [] : KEEPABLE.filter(path => path === 'uploads' || random.below(2) === 0)
+  const hasExtras = groupOf(seed) >= FIRST_GROUP_WITH_EXTRAS
+  const drawMoment = (): number => random.below(1000) / 1000
   const drawStep = (actions: readonly Action[]): Step => {
     const action = pick(random, actions)
     const place = pick(random, action === 'keep' ? KEPT_LATER : PLACES)
     // Each of several instances has a HOME of its own.
-    return { action, place: isShared && place === 'HOME' ? 'uploads' : place, coin: random.below(2) === 0 }
+    const step = { action, place: isShared && place === 'HOME' ? 'uploads' : place, coin: random.below(2) === 0 }
+    return hasExtras ? { ...step, rival: pick(random, RIVALS), moment: drawMoment() } : step
   }
-  const extras: readonly Action[][] =
-    seed < FIRST_SEED_WITH_EXTRAS
-      ? []
-      : isNew && keep.length === 0
-        ? [[...EXTRAS], ['use tags']]
-        : [[EXTRAS[0], 'write']]
+  const hasTags = isNew && keep.length === 0
+  const extras: readonly (readonly Action[])[] = !hasExtras
+    ? []
+    : hasTags
+      ? [[...EXTRAS, ...TAGGING], ['use tags']]
+      : [EXTRAS]
   const drawRound = (first: Action) => [[first], ACTIONS, ACTIONS, ...extras].map(drawStep)
-  const host = planHost(hostOf(seed))
+  const group = planGroup(groupOf(seed))
+  // The manual ends a restore with `waiter status`.
+  const drawAfter = ({ event }: Strike) =>
+    event === 'nearly full disk' ? [] : drawRound(event === 'new host' ? 'follow' : 'write')
   return {
-    ...host,
+    ...group,
     seed,
     isNew,
     isShared,
     withdraws: seed % 3 === 1,
     keep,
     migration: pick(random, isNew ? ['key', 'key', 'none'] : ['key', 'line', 'none']),
-    // The manual ends a restore with `waiter status`.
-    rounds: [drawRound('write'), ...host.events.map(event => drawRound(event === 'new host' ? 'follow' : 'write'))],
+    rounds: [drawRound('write'), ...group.strikes.map(drawAfter)],
     onFullDisk: drawStep(ON_FULL_DISK),
     interruption: pick(random, EVENTS),
     updateInterruptions: [
@@ -122,6 +150,7 @@ export function planSeed(seed: number): SeedPlan {
       pick(random, ['crash', 'power loss', 'restart', 'reboot']),
     ],
     keepsPublicEarly: isNew && random.below(4) > 0,
+    moveInterruptions: hasExtras ? { [pick(random, ['crash', 'power loss'])]: drawMoment() } : {},
   }
 }
 

@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { hostOf } from './plan.ts'
+import { groupOf } from './plan.ts'
 
 export interface SeedResult {
   readonly seed: number
@@ -15,17 +15,17 @@ export interface SeedResult {
 
 export interface RunOptions {
   readonly checkout?: string | undefined
-  /** How many hosts run at once. */
+  /** How many groups run at once. */
   readonly jobs: number
   readonly report?: (results: readonly SeedResult[], directory: string) => void
 }
 
-/** Runs each host in namespaces of its own. The directory of a host with a fault stays, because it has Waiter's log. */
+/** Runs each group in namespaces of its own. The directory of a group with a fault stays, because it has Waiter's log. */
 export async function runSeeds(seeds: readonly number[], options: RunOptions): Promise<readonly SeedResult[]> {
   const { checkout = join(import.meta.dirname, '../..'), jobs, report } = options
   const { findProgram } = await import(join(checkout, 'scripts/lib/programs.mjs'))
   const main = [process.execPath, join(import.meta.dirname, 'host-main.ts'), checkout, findProgram('cli')]
-  const groups = Map.groupBy(seeds, hostOf).values()
+  const groups = Map.groupBy(seeds, groupOf).values()
   const all: SeedResult[] = []
   const work = async (): Promise<void> => {
     for (const group of groups) {

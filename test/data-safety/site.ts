@@ -2,10 +2,10 @@ import { appendFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { request, type TestResponse } from '@waiter/testkit'
 import type { Command, Result } from './command.ts'
-import { PORT } from './host.ts'
+import { giveToWaiter, PORT } from './host.ts'
 import type { SeedPlan } from './plan.ts'
 
-const REQUEST_MS_MAX = 60_000
+const REQUEST_MS_MAX = 180_000
 
 /** One seed's token, as its owner reaches it, with a record of all that was said. */
 export class Site {
@@ -32,11 +32,12 @@ export class Site {
     this.#command = command
     mkdirSync(join(this.directory, 'app'), { recursive: true })
     this.addToJournal('')
+    for (const name of ['', 'journal']) giveToWaiter(join(this.directory, name))
   }
 
   begin(step: string): void {
     this.#step = `${++this.#steps}. ${step}`
-    this.result.transcript.push(`  ${this.#step} (${new Date().toISOString().slice(11, 21)})`)
+    this.#record(`  ${this.#step} (${new Date().toISOString().slice(11, 21)})`)
     this.count(step)
   }
 
@@ -45,7 +46,13 @@ export class Site {
   }
 
   note(text: string): void {
-    this.result.transcript.push(text.trimEnd().replace(/^/gm, '      '))
+    this.#record(text.trimEnd().replace(/^/gm, '      '))
+  }
+
+  /** The file shows how far a running seed has come. */
+  #record(text: string): void {
+    this.result.transcript.push(text)
+    appendFileSync(join(this.directory, 'transcript'), `${text}\n`)
   }
 
   /** A fault that lasts is reported only at its first step. */
@@ -74,7 +81,11 @@ export class Site {
     return JSON.parse(text)
   }
 
-  callApplication(action: 'read' | 'write' | 'delete', words: readonly string[], tag?: string): Promise<TestResponse> {
+  callApplication(
+    action: 'read' | 'write' | 'fill' | 'delete',
+    words: readonly string[],
+    tag?: string,
+  ): Promise<TestResponse> {
     const signal = AbortSignal.timeout(REQUEST_MS_MAX)
     return request({
       port: PORT,
