@@ -35,6 +35,8 @@ export interface AmendmentInput {
   readonly instances: readonly string[]
   /** Set if that version is about to get a second instance: `anywhere` if the cluster has several hosts. */
   readonly grows?: 'here' | 'anywhere' | undefined
+  /** The host that has the token's data directory, if that exists. */
+  readonly dataHost?: string | undefined
   readonly nowMs: Millis
 }
 
@@ -87,7 +89,8 @@ function withStore(token: TokenRecord, store: string | undefined): TokenRecord {
 }
 
 /** A data directory is on one host. So if several have data, the owner must choose, as `waiter deploy` then asks. */
-function listUnkept({ token, notes, nowMs }: AmendmentInput, places: readonly NoticedPlace[]): readonly NoticedPlace[] {
+function listUnkept(input: AmendmentInput, places: readonly NoticedPlace[]): readonly NoticedPlace[] {
+  const { token, notes, nowMs, dataHost } = input
   const keep = token.keep ?? []
   // The data directory has an earlier copy of a path that the owner has stopped keeping.
   const known = [...keep, ...(notes.taken ?? []).map(({ path }) => path)]
@@ -97,6 +100,10 @@ function listUnkept({ token, notes, nowMs }: AmendmentInput, places: readonly No
     .flatMap(place => splitAroundKept(place, keep).map(part => ({ ...place, ...part })))
     .filter(({ path }) => path !== null && isKeepable(path) && !known.some(one => overlaps(one, path)))
   const unkept = all.filter(({ when }) => when !== undefined)
+  // Files that were left on another host cannot come along, and must not prevent the keeping of other paths.
+  const isAlsoElsewhere = ({ path }: NoticedPlace): boolean =>
+    all.some(one => one.host !== dataHost && mayHoldServedData(one) && overlaps(one.path!, path!))
+  if (dataHost !== undefined) return unkept.filter(one => one.host === dataHost && !isAlsoElsewhere(one))
   const served = unkept.filter(({ when }) => when === 'serving')
   const [host, other] = new Set((served.length > 0 ? served : unkept).map(one => one.host))
   const isAlone = other === undefined && !all.some(one => one.when === undefined && one.host !== host)

@@ -1,7 +1,15 @@
 import { randomUUID } from 'node:crypto'
 import { keepsByItself, planAmendment, type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/applications'
 import { BoundedMap, type Millis, updateRecord, type WorkQueue } from '@waiter/base'
-import { isSingleInstance, mergeDefaults, STORE_PREFIXES, type TokenRecord, tokenEtag } from '@waiter/services'
+import {
+  dataKeyOf,
+  isSingleInstance,
+  mergeDefaults,
+  parseDataRecord,
+  STORE_PREFIXES,
+  type TokenRecord,
+  tokenEtag,
+} from '@waiter/services'
 import { findStore } from '@waiter/services/data'
 import { StoreMirror } from '@waiter/store/port'
 import { hasInstances } from '../locks/lock-members.ts'
@@ -177,7 +185,9 @@ export class FileKeeper implements StartGate {
   /** @returns true if the token has got another version */
   async #amend(token: string): Promise<boolean> {
     const { options, log, signal } = this.#state
-    const [record, planned] = [this.#tokens.findLive(token), this.#plan(token)]
+    const dataHost = await this.#readDataHost(token)
+    const record = this.#tokens.findLive(token)
+    const planned = this.#plan(token, record, dataHost)
     // Clusters that share their tokens do not see each other's files.
     if (record === undefined || planned === undefined || (await options.store.describeShared?.())) return false
     const { paths, chosen } = planned
@@ -185,7 +195,7 @@ export class FileKeeper implements StartGate {
     const update = (text: string | undefined): string | undefined => {
       const stored = text === undefined ? undefined : (JSON.parse(text) as TokenRecord)
       if (signal.aborted || stored === undefined || tokenEtag(stored) !== tokenEtag(record)) return text
-      return JSON.stringify(this.#plan(token, stored)?.token ?? stored)
+      return JSON.stringify(this.#plan(token, stored, dataHost)?.token ?? stored)
     }
     const key = STORE_PREFIXES.tokens + token
     const { isWritten } = await updateRecord({ store: options.store, key, update, busy: 'give-up' })
@@ -193,7 +203,15 @@ export class FileKeeper implements StartGate {
     return tokenEtag(planned.token) !== tokenEtag(record)
   }
 
-  #plan(token: string, record = this.#tokens.findLive(token)): ReturnType<typeof planAmendment> {
+  async #readDataHost(token: string): Promise<string | undefined> {
+    const record = this.#tokens.findLive(token)
+    if (record === undefined || this.#findNotes(token, record)?.places === undefined) return undefined
+    const entry = await this.#state.options.store.get(dataKeyOf({ token, owner: record.owner }))
+    const data = entry && parseDataRecord(entry.value)
+    return data?.state === 'created' ? data.host : undefined
+  }
+
+  #plan(token: string, record = this.#tokens.findLive(token), dataHost?: string): ReturnType<typeof planAmendment> {
     const { clock, options } = this.#state
     const notes = record && this.#findNotes(token, record)
     if (record === undefined || notes?.places === undefined) return undefined
@@ -214,6 +232,7 @@ export class FileKeeper implements StartGate {
       token: record,
       notes,
       instances: latest === undefined ? [] : this.#listHosts(latest, false),
+      dataHost,
       grows: isGrowing ? (hasSeveralHosts ? 'anywhere' : 'here') : undefined,
       nowMs: Math.round(clock.wallMs()),
     })
