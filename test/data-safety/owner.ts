@@ -511,7 +511,7 @@ export class Owner {
         else this.site.count('drops')
         return oracle.forget(unseen)
       }
-      tried.add(offer.command)
+      tried.add(offer.key)
       this.site.count('recoveries')
       const said = await this.#follow(offer.command)
       await this.#check()
