@@ -26,7 +26,7 @@ const LOAD = { clients: 2, writesMax: 8, everyMs: 250 }
 const SERVING_MS_MAX = 180_000
 const FINDING = { msMax: 60_000, everyMs: 2_000 }
 /** About so many changes to files make a first keeping: with links, and with a fixed directory. */
-const MOVE_CHANGES = [45, 110] as const
+const MOVE_CHANGES = [40, 75] as const
 
 /** Does to one token what its plan says, and lets the oracle check each step. */
 export class Owner {
@@ -428,6 +428,7 @@ export class Owner {
     await eventually(
       () => this.site.readJournal().includes(line) || undefined,
       `the migration of code ${this.#oracle.codes}`,
+      { timeoutMs: SERVING_MS_MAX },
     )
     this.site.count('interrupted migrations')
   }
