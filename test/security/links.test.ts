@@ -26,8 +26,17 @@ const get = async (user: string, token: string, path: string): Promise<string> =
   (await actAs(user, waiter).request({ path, headers: { host: token } })).text
 const cli = (user: string, ...words: string[]) => runCommand({ url: waiter.url, user }, words)
 
-/** Alice's services. `shared` admits every login, `public` everybody, and the others only her. */
-const TARGETS = ['private', 'internal', 'shared', 'public', 'private---open', 'public---open', 'public---closed']
+/** Alice's services. `shared` admits every login, `public` everybody, `inside` everybody inside, and the others only her. */
+const TARGETS = [
+  'private',
+  'internal',
+  'shared',
+  'public',
+  'private---open',
+  'public---open',
+  'public---closed',
+  'inside',
+]
 const LINKS = Object.fromEntries(TARGETS.map((target, at) => [`L${at}`, target]))
 await write('alice', 'private')
 await write('alice', 'internal', { internal: true })
@@ -35,16 +44,20 @@ await write('alice', 'shared', { 'permitted-user': '*' })
 const PUBLIC = { 'permitted-user': '*', authentication: 'disabled' }
 await write('alice', 'public', { ...PUBLIC, version: 'old' })
 await api('alice', 'PUT', '/token-tags?token=public&tag=closed', { open: false })
-await write('alice', 'public', PUBLIC)
+await write('alice', 'public', { ...PUBLIC, editor: 'bob' })
+await write('alice', 'inside', { ...PUBLIC, internal: true })
 for (const token of ['private', 'public']) await api('alice', 'PUT', `/token-tags?token=${token}&tag=open`, {})
 
 async function listReached(call: (target: string, variable: string) => Promise<boolean>): Promise<string[]> {
   const isReached = await Promise.all(Object.entries(LINKS).map(([variable, target]) => call(target, variable)))
   return TARGETS.filter((_, at) => isReached[at])
 }
-/** The test connects from this machine, so it counts as inside. */
-const reachedByClient = (user?: string) =>
-  listReached(async host => (await (user ? actAs(user, waiter) : waiter).request({ headers: { host } })).status === 200)
+/** The test connects from this machine, so it counts as inside unless it names a proxy's client. */
+const reachedByClient = (user?: string, headers = {}) =>
+  listReached(async host => {
+    const { status } = await (user ? actAs(user, waiter) : waiter).request({ headers: { host, ...headers } })
+    return status === 200
+  })
 const reachedByService = (user: string, token: string) =>
   listReached(async (_, variable) => {
     const answer = await get(user, token, `/call/${variable}/`)
@@ -53,23 +66,26 @@ const reachedByService = (user: string, token: string) =>
   })
 
 t.test('each kind of caller reaches only what it may', async t => {
-  const ANYBODY = ['public', 'public---open']
+  const OUTSIDERS = ['public', 'public---open']
+  const ANYBODY = [...OUTSIDERS, 'inside']
   const LOGINS = ['shared', ...ANYBODY]
   await write('alice', 'front', { links: LINKS, editor: 'eve' })
   const { text: warned } = await write('bob', 'bobs', { links: LINKS })
   await write('admin', 'admins', { links: LINKS })
   t.strictSame(
     {
+      'a client outside': await reachedByClient(undefined, { 'x-forwarded-for': '192.0.2.7' }),
       'an anonymous client': await reachedByClient(),
-      'a second user': await reachedByClient('bob'),
-      "that user's service": await reachedByService('bob', 'bobs'),
+      'a second user': await reachedByClient('eve'),
+      'the service of another user, who edits public': await reachedByService('bob', 'bobs'),
       "an administrator's service": await reachedByService('admin', 'admins'),
       "the owner's service": await reachedByService('alice', 'front'),
     },
     {
+      'a client outside': OUTSIDERS,
       'an anonymous client': ANYBODY,
       'a second user': LOGINS,
-      "that user's service": LOGINS,
+      'the service of another user, who edits public': LOGINS,
       "an administrator's service": LOGINS,
       "the owner's service": TARGETS.filter(target => target !== 'public---closed'),
     },
