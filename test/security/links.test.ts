@@ -93,13 +93,15 @@ t.test('each kind of caller reaches only what it may', async t => {
   t.match(warned, 'The link L0 to private is refused, because bob may not call private.')
   t.match(warned, 'The link L6 to public---closed is refused, because the tag closed of public is closed.')
 
-  const edited = linkService('edited', { 'run-as-user': 'alice', editor: 'eve', links: { L0: 'private' } })
+  const edited = linkService('edited', { 'run-as-user': 'alice', editor: 'eve', links: LINKS })
   await write('alice', 'edited', { editor: 'eve' })
   const byEditor = [
     await api('eve', 'POST', '/token?token=edited', edited),
     await api('eve', 'PUT', '/token-tags?token=edited&tag=trial', { description: edited }),
   ]
   for (const { status, text } of byEditor) t.match(`${status} ${text}`, /^403 .*Not allowed to edit parameter links/s)
+  const hasUrl = async (_: string, variable: string) => (await get('alice', 'edited', `/url/${variable}`)) !== ''
+  t.strictSame(await listReached(hasUrl), [], 'an editor who adds a link')
 
   // The tag keeps the version with the links running.
   await api('alice', 'PUT', '/token-tags?token=front&tag=linked', {})
