@@ -6,10 +6,12 @@ import { linkService } from '../support/link-app.ts'
 import { apply, findWaiter, get, IMAGES, kubectl } from './fixture.ts'
 
 const TIME = { timeoutMs: 180_000 }
+/** An updated service keeps an instance for this period, and so do the services that it calls. */
+const ROLLOUT = { 'fallback-period-secs': 30 }
 const inTeam = (...args: string[]) => kubectl(['--namespace=team', ...args], TIME)
 
 async function applyService(name: string, version: number, more: object): Promise<void> {
-  const keys = { image: IMAGES.shell, cpus: 0.01, mem: 128, version: String(version), ...more }
+  const keys = { image: IMAGES.shell, cpus: 0.01, mem: 128, version: String(version), ...ROLLOUT, ...more }
   const spec = linkService(`${name} ${version}`, keys, 'node')
   await apply({ apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata: { name, namespace: 'team' }, spec })
   await inTeam('wait', `waitertoken/${name}`, '--for=condition=Ready', '--timeout=150s')
@@ -31,6 +33,11 @@ t.test('a pinned front end outlasts deployments, a sleep and the loss of a route
   await applyService('api', 1, api)
   await applyService('front', 1, { links: { API: 'api---v1' }, 'release-cmd': 'wget -qO- "$API" | grep front.team' })
   await checkChain('at first')
+  const keys = (await get('--namespace=team', 'secrets')).items.flatMap(
+    ({ data }: { data?: { 0?: string } }) => data?.[0] ?? [],
+  )
+  const specs = JSON.stringify(await get('--namespace=team', 'pods,replicasets'))
+  t.ok(keys.length >= 2 && keys.every((one: string) => !specs.includes(atob(one))), 'only Secrets have the keys')
   for (const version of [2, 3, 4]) {
     await applyService('api', version, api)
     await checkChain(`beside version ${version}`)

@@ -2,16 +2,23 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync, cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { eventually, isRunning, type StartedWaiter } from '@waiter/testkit'
+import { eventually, isRunning, listProcesses, type StartedWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { readExamples } from '../support/console-examples.ts'
 import { openPageShell } from '../support/follow-page.ts'
+import { linkService } from '../support/link-app.ts'
 import { actAs, configureLogins, keyOf } from '../support/logins.ts'
 import { long } from '../support/long-tests.ts'
+import { postToken } from '../support/services.ts'
 import { createHosts, untilVoters } from '../support/several-hosts.ts'
 import { TEST_MS_MAX } from '../support/time-limit.ts'
 
 const hasGrpc = spawnSync('/usr/bin/python3', ['-c', 'import grpc']).status === 0
+const isClosed = (url: string): Promise<boolean> =>
+  fetch(`${url}/status`).then(
+    () => false,
+    ({ cause }) => cause?.code === 'ECONNREFUSED',
+  )
 t.setTimeout(TEST_MS_MAX)
 
 t.test(
@@ -63,12 +70,38 @@ t.test(
       process.kill(lost.pid, 'SIGSTOP')
       process.kill(router!.pid, 'SIGKILL')
       try {
-        await eventually(() => !isRunning(router!.pid) || undefined, 'the router to end')
+        // A killed process keeps its sockets until its last thread has ended. Until then, calls can be on that router.
+        await eventually(async () => (await isClosed(lost.url)) || undefined, 'the router to end')
         for (let count = 0; count < 5; count++) t.equal(await visit(other), PINNED)
       } finally {
         process.kill(lost.pid, 'SIGCONT')
       }
       await eventually(async () => (await visit(lost).catch(() => '')) === PINNED || undefined, 'the router to return')
     }
+  },
+)
+
+t.test(
+  'links work on a host without routers, and a new control process replaces an instance without a relay',
+  long(),
+  async t => {
+    t.setTimeout(TEST_MS_MAX)
+    const hosts = createHosts(t)
+    const control = await hosts.start('a', [], ['--roles', 'control', '--nodes', '1'])
+    const router = await hosts.start('b', [control], ['--roles', 'router'])
+    await postToken(router, 'api', linkService('api'))
+    await postToken(router, 'front', linkService('front', { links: { API: 'api' }, 'min-instances': 1 }))
+    const visit = async () => (await router.request({ path: '/call/API/', headers: { host: 'front' } })).text
+    const ANSWER = '200 {"name":"api","url":"/","caller":"front"}'
+    t.equal(await visit(), ANSWER)
+
+    const [starter] = control.processes('control')
+    const relay = listProcesses().find(
+      ({ parentPid, words }) => parentPid === starter!.pid && /host-relay/.test(words.join()),
+    )
+    process.kill(starter!.pid, 'SIGKILL')
+    await eventually(() => !isRunning(starter!.pid) || undefined, 'the control process to end')
+    process.kill(relay!.pid, 'SIGKILL')
+    await eventually(async () => (await visit()) === ANSWER || undefined, 'a new instance')
   },
 )

@@ -44,7 +44,7 @@ rules:
     resources: [ replicasets ]
     verbs: [ get, list, watch, create, patch, delete ]
   - apiGroups: [ "" ]
-    resources: [ secrets ] # for `waiter secrets`; Waiter never reads a Secret
+    resources: [ secrets ] # for `waiter secrets` and the keys of links; Waiter never reads a Secret
     verbs: [ create, update, delete ]
   - apiGroups: [ "" ]
     resources: [ pods ]

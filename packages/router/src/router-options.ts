@@ -102,6 +102,8 @@ export interface RouterOptions {
   readonly passwordFor: (serviceId: string) => string
   /** Returns the keys with which the relay of a link may sign its claim. Without them, no link works. */
   readonly linkKeysFor?: (claim: string) => readonly string[]
+  /** Returns the URL by which the relays of links know this router, once it listens. */
+  readonly ownUrl?: () => string | undefined
   /** Encrypts the secrets of tokens. */
   readonly secretSealer: SecretSealer
   /** The operator's replacements for Waiter's error messages. */

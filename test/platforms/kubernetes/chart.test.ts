@@ -99,7 +99,7 @@ t.test(
     ]
     for (const [namespace, more] of Object.entries({
       'edge-services': ['secrets', 'leases'],
-      team: ['services', 'waitertokens', 'waitertokens/status'],
+      team: ['secrets', 'services', 'waitertokens', 'waitertokens/status'],
       ml: ['secrets'],
     })) {
       const there = objects.filter(({ metadata }) => metadata.namespace === namespace)

@@ -18,11 +18,9 @@ rules:
   - apiGroups: [apps]
     resources: [replicasets]
     verbs: [get, list, watch, create, patch, delete]
-  {{- if $hasApiTokens }}
   - apiGroups: [""]
-    resources: [secrets] # for `waiter secrets`; Waiter never reads a Secret
+    resources: [secrets] # for `waiter secrets` and the keys of links; Waiter never reads a Secret
     verbs: [create, update, delete]
-  {{- end }}
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, create, patch, delete] # get and create are for tasks and builds

@@ -2,14 +2,14 @@
  * The relay of one instance or task on a host. It gets its listening sockets from descriptor 3 on, and its orders on
  * stdin. It belongs to no process of Waiter, so it outlasts their restarts, and ends with the process that it serves.
  */
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { findAccount } from '@waiter/base/socket-account'
 import type { RelayOrders } from './host-relay.ts'
 import { CONNECTIONS_MAX, refuse, relay } from './relay.ts'
-import { mayBeRouter } from './socket-owners.ts'
+import { readStartTicks } from './start-ticks.ts'
 
 const FIRST_FD = 3
 const CHECK_MS = 1_000
@@ -18,8 +18,8 @@ const LINGER_MS_MAX = 300_000
 
 const input = await text(process.stdin)
 if (input === '') process.exit(0)
-const { links, directory, user } = JSON.parse(input) as RelayOrders
-const startTicks = readStartTicks()
+const { links, directory, user, note } = JSON.parse(input) as RelayOrders
+const startTicks = readStartTicks(user.pid)
 let connections = 0
 let routers: { readonly urls: readonly string[]; readonly untilMs: number } | undefined
 
@@ -27,7 +27,7 @@ for (const [index, link] of links.entries()) {
   const server = createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, async client => {
     connections += 1
     client.on('error', () => undefined).once('close', () => connections--)
-    if (await isUser(client)) await relay(client, link, { list: listRouters, admits: mayBeRouter })
+    if (await isUser(client)) await relay(client, link, { list: listRouters })
     else refuse(client, '403 Forbidden', 'This link belongs to another service.')
   })
   server.maxConnections = CONNECTIONS_MAX
@@ -38,7 +38,9 @@ let lingeredMs = 0
 setInterval(() => {
   if (isRunning()) return
   lingeredMs += CHECK_MS
-  if (connections === 0 || lingeredMs > LINGER_MS_MAX) process.exit(0)
+  if (connections > 0 && lingeredMs <= LINGER_MS_MAX) return
+  rmSync(note, { force: true })
+  process.exit(0)
 }, CHECK_MS)
 
 async function isUser(client: Socket): Promise<boolean> {
@@ -50,14 +52,7 @@ async function isUser(client: Socket): Promise<boolean> {
 }
 
 function isRunning(): boolean {
-  return startTicks !== undefined && readStartTicks() === startTicks
-}
-
-/** Returns undefined if the process has ended, even if nobody has collected it. */
-function readStartTicks(): string | undefined {
-  const stat = readOr(() => readFileSync(`/proc/${user.pid}/stat`, 'latin1'), '')
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return fields[0] === 'Z' ? undefined : fields[19]
+  return startTicks !== undefined && readStartTicks(user.pid) === startTicks
 }
 
 /** Each file has a router of this host, and then those of others. Connections are spread over the former. */

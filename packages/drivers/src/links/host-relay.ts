@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import type { SignedLink } from './relay.ts'
+import { endUserOf, noteRelay } from './relay-notes.ts'
 
 const PROGRAM = fileURLToPath(new URL('host-relay-main.ts', import.meta.url))
 const NODE_FLAGS = ['--max-semi-space-size=1', '--v8-pool-size=1']
@@ -21,7 +22,7 @@ export interface RelayPlan {
 /** The first process of an instance or a task, and the account or the container's address that may use its links. */
 export type RelayUser = { readonly pid: number } & ({ readonly uid: number } | { readonly address: string })
 
-export type RelayOrders = RelayPlan & { readonly user: RelayUser }
+export type RelayOrders = RelayPlan & { readonly user: RelayUser; readonly note: string }
 
 /** A relay that holds its connections until it knows whom it serves. */
 export interface HostRelay {
@@ -64,8 +65,11 @@ export async function openRelay(plan: RelayPlan, address = '127.0.0.1'): Promise
         plan.links.map(({ variable }, at) => [variable, `http://${address}:${ports[at]}`]),
       ),
       serve: user => {
-        if (!input.writableEnded) input.end(JSON.stringify({ ...plan, user } satisfies RelayOrders))
-        child.once('exit', code => code === 0 || kill(user.pid))
+        if (input.writableEnded) return
+        const note = noteRelay(plan.directory, child.pid!, user.pid)
+        input.end(JSON.stringify({ ...plan, user, note } satisfies RelayOrders))
+        if (child.exitCode === null && child.signalCode === null) child.once('exit', () => endUserOf(note))
+        else endUserOf(note)
       },
       cancel: () => void input.end(),
     }
@@ -81,13 +85,5 @@ async function listen(server: Server, host: string): Promise<void> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRNOTAVAIL') throw error
     await once(server.listen({ host: '0.0.0.0', port: 0, exclusive: true }), 'listening')
-  }
-}
-
-function kill(pid: number): void {
-  try {
-    process.kill(pid, 'SIGKILL')
-  } catch {
-    // It has ended too.
   }
 }

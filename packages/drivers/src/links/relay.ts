@@ -1,5 +1,5 @@
 /** Joins the connections of a link's URL to routers. It reads none of their bytes, so every protocol of routers works. */
-import { createHmac } from 'node:crypto'
+import { createHmac, randomUUID } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -11,6 +11,7 @@ const PAUSE_MS = 100
 /** A router that has not answered is tried last for this long. */
 const DOUBT_MS = 10_000
 const KEEP_ALIVE_MS = 10_000
+const REFUSED = 'No router knows the key of this link. If the cluster secret has changed, restart the caller.'
 /** The limit on the open connections of one link. */
 export const CONNECTIONS_MAX = 4_096
 
@@ -21,18 +22,24 @@ export interface SignedLink {
   readonly key: string
 }
 
+type LinkKey = Pick<SignedLink, 'claim' | 'key'>
+
 export interface Routers {
   /** Returns the URLs of the routers to try, the best first. */
   list(): readonly string[]
-  /** Says whether the program that has sent a challenge may get the signature, and the client's bytes. */
-  admits?(router: Socket): Promise<boolean>
+  /** True if any router may answer at such a URL, as behind a Kubernetes Service. */
+  readonly isBalanced?: boolean
 }
+
+/** `refused` means that a program has answered the signature with something else than its own. */
+type Failure = 'absent' | 'refused'
 
 const doubtedUntilMs = new Map<string, number>()
 
-export async function relay(client: Socket, link: SignedLink, routers: Routers): Promise<void> {
+export async function relay(client: Socket, link: LinkKey, routers: Routers): Promise<void> {
   const router = await findRouter(client, link, routers)
-  if (router === undefined) return refuse(client, '503 Service Unavailable', 'No router of Waiter takes this link.')
+  if (router === 'absent') return refuse(client, '503 Service Unavailable', 'No router of Waiter takes this link.')
+  if (router === 'refused') return refuse(client, '403 Forbidden', REFUSED)
   for (const [from, to] of [
     [client, router],
     [router, client],
@@ -50,28 +57,30 @@ export function refuse(client: Socket, status: string, reason: string): void {
   setTimeout(() => client.destroy(), GREETING_MS).unref()
 }
 
-async function findRouter(client: Socket, link: SignedLink, routers: Routers): Promise<Socket | undefined> {
+async function findRouter(client: Socket, link: LinkKey, routers: Routers): Promise<Socket | Failure> {
   const untilMs = performance.now() + WAIT_MS_MAX
   const isDoubted = (url: string): number => Number((doubtedUntilMs.get(url) ?? 0) > performance.now())
   for (let allowedMs = GREETING_MS; ; allowedMs += GREETING_MS / 2) {
+    const failures = new Set<Failure>()
     for (const url of routers.list().toSorted((a, b) => isDoubted(a) - isDoubted(b))) {
       const router = await greet(url, link, routers, Math.min(allowedMs, untilMs - performance.now()))
-      if (router !== undefined) return router
+      if (typeof router !== 'string') return router
+      failures.add(router)
       doubtedUntilMs.set(url, performance.now() + DOUBT_MS)
     }
-    if (client.destroyed || performance.now() >= untilMs) return undefined
+    if (failures.has('refused') && !failures.has('absent')) return 'refused'
+    if (client.destroyed || performance.now() >= untilMs) return 'absent'
     await sleep(PAUSE_MS)
   }
 }
 
-/** None of the client's bytes are sent before a router has answered, so trying the next one repeats no request. */
-function greet(
-  url: string,
-  { claim, key }: SignedLink,
-  routers: Routers,
-  allowedMs: number,
-): Promise<Socket | undefined> {
-  const { promise, resolve } = Promise.withResolvers<Socket | undefined>()
+/**
+ * None of the client's bytes are sent before a router has proved that it has the key too. So trying the next one repeats no
+ * request, and a program that has taken the port of a stopped router gets none.
+ */
+function greet(url: string, { claim, key }: LinkKey, routers: Routers, allowedMs: number): Promise<Socket | Failure> {
+  const { promise, resolve } = Promise.withResolvers<Socket | Failure>()
+  const sign = (text: string): string => createHmac('sha256', key).update(text).digest('hex')
   const { hostname, port } = new URL(url)
   const router = connect({
     host: hostname.replace(/^\[|]$/g, ''),
@@ -81,22 +90,25 @@ function greet(
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_MS,
   })
-  const giveUp = (): void => {
+  const giveUp = (failure: Failure): void => {
     clearTimeout(timer)
     router.destroy()
-    resolve(undefined)
+    resolve(failure)
   }
-  const timer = setTimeout(giveUp, Math.max(1, allowedMs))
-  router.on('error', giveUp).once('end', giveUp).write(toLine('waiter-link'))
-  router.once('data', async (line: Buffer) => {
+  const miss = (): void => giveUp('absent')
+  const timer = setTimeout(miss, Math.max(1, allowedMs))
+  router.on('error', miss).once('end', miss).write(toLine('waiter-link'))
+  router.once('data', (line: Buffer) => {
     // A router of an earlier release answers with an HTTP error.
-    if (line[0] !== 0 || line.indexOf('\n') !== line.length - 1) return giveUp()
-    clearTimeout(timer)
-    router.pause()
-    if ((await routers.admits?.(router)) === false || router.destroyed) return giveUp()
-    const signature = createHmac('sha256', key).update(line.subarray(1, -1)).digest('hex')
-    router.off('end', giveUp).write(toLine(`${claim} ${signature}`))
-    resolve(router)
+    if (line[0] !== 0 || line.indexOf('\n') !== line.length - 1) return miss()
+    const [called, counter] = [routers.isBalanced ? '*' : url, randomUUID()]
+    const signature = sign(`relay ${called} ${counter} ${line.subarray(1, -1)}`)
+    router.write(toLine(`${claim} ${signature} ${called} ${counter}`))
+    router.once('data', (reply: Buffer) => {
+      if (!reply.equals(toLine(sign(`router ${counter}`)))) return giveUp('refused')
+      clearTimeout(timer)
+      resolve(router.pause().off('end', miss))
+    })
   })
   return promise
 }

@@ -1,4 +1,6 @@
 /** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
+
+export { watchEarlierRelays } from '../links/relay-notes.ts'
 export { findAccount, type UserIdentity } from './accounts.ts'
 export { provideAccount } from './created-accounts.ts'
 export { DotlessFolder } from './dotless/dotless-folder.ts'

@@ -8,11 +8,15 @@ import { web } from './world.ts'
 const podOf = (description: ServiceDescription, requiresNonRoot = false) =>
   JSON.parse(
     JSON.stringify(
-      createPodSpec(web('s', description), {
-        defaultImage: undefined,
-        requiresNonRoot,
-        environmentFor: ({ effective }) => effective.env,
-      }),
+      createPodSpec(
+        web('s', description),
+        {
+          defaultImage: undefined,
+          requiresNonRoot,
+          environmentFor: ({ effective }) => effective.env,
+        },
+        { ownerName: 's' },
+      ),
     ),
   )
 

@@ -1,6 +1,7 @@
 import type { OpenSecrets } from '@waiter/services'
+import { eventually } from '@waiter/testkit'
 import t from 'tap'
-import { secretName } from '../../src/kubernetes/spec/names.ts'
+import { linksSecretName, secretName } from '../../src/kubernetes/spec/names.ts'
 import { createWorld, web } from './world.ts'
 
 const SECRETS = '/api/v1/namespaces/default/secrets'
@@ -53,5 +54,26 @@ t.test('a Secret that a crash has left without an owner ends with its service', 
   await scheduler.create(web('shop', { env: { WAITER_SECRETS_ID: '1' } }), 0, fence)
   t.equal((await admin.call('POST', SECRETS, { metadata: { name: secretName('shop') } })).status, 201)
   await scheduler.delete('shop', fence)
+  t.strictSame((await admin.call('GET', SECRETS)).body.items, [])
+})
+
+t.test('the keys of links are in a Secret of their own, which each leader renews', async t => {
+  const { cluster, admin, lead } = await createWorld(t)
+  const signWith = (key: string) => ({
+    links: { router: 'http://router', image: 'web', program: '', sign: () => [{ variable: 'API', claim: 'c', key }] },
+  })
+  const readKey = async (): Promise<string> =>
+    atob(
+      (await admin.call('GET', `${SECRETS}/${linksSecretName(cluster.replicaSets()[0]!.metadata.name)}`)).body.data[0],
+    )
+  const first = await lead(signWith('the-first-key'))
+  const shop = web('shop')
+  await first.scheduler.create({ ...shop, core: { ...shop.core, links: { API: 'api' } } }, 0, first.fence)
+  t.equal(await readKey(), 'the-first-key')
+  t.notMatch(JSON.stringify(cluster.replicaSets()), /the-first-key/)
+
+  const second = await lead(signWith('the-second-key'))
+  await eventually(async () => (await readKey()) === 'the-second-key' || undefined, 'the new key')
+  await second.scheduler.delete('shop', second.fence)
   t.strictSame((await admin.call('GET', SECRETS)).body.items, [])
 })

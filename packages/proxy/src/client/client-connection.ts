@@ -451,7 +451,7 @@ export class ClientConnection implements SocketListener {
   }
 
   #readGreeting(greet: Greet): boolean {
-    this.#greeting ??= new GreetingReader(greet, this.#socket, message => this.refuse(403, message, null))
+    this.#greeting ??= new GreetingReader(greet, this.#socket, (status, text) => this.refuse(status, text, null))
     return this.#greeting.read(this.#input)
   }
 

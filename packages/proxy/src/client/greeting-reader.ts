@@ -4,6 +4,7 @@ import type { InputBuffer } from '../sockets/input-buffer.ts'
 
 const LINE_BYTES_MAX = 4_096
 const FIRST_LINE = 'waiter-link'
+const MALFORMED = 'The request line is malformed'
 
 /** Returns true if the input of a connection that has had no request yet begins with a line of a greeting. */
 export function isGreeting({ bytes, start }: InputBuffer, socket: ClientSocket): boolean {
@@ -14,10 +15,10 @@ export function isGreeting({ bytes, start }: InputBuffer, socket: ClientSocket):
 export class GreetingReader {
   readonly #greet: Greet
   readonly #socket: ClientSocket
-  readonly #refuse: (message: string) => void
+  readonly #refuse: (status: number, message: string) => void
   #greeting: Greeting | undefined
 
-  constructor(greet: Greet, socket: ClientSocket, refuse: (message: string) => void) {
+  constructor(greet: Greet, socket: ClientSocket, refuse: (status: number, message: string) => void) {
     this.#greet = greet
     this.#socket = socket
     this.#refuse = refuse
@@ -28,22 +29,30 @@ export class GreetingReader {
     const { bytes, start } = input
     const length = bytes.subarray(start, Math.min(input.end, start + LINE_BYTES_MAX)).indexOf('\n')
     if (length < 0) {
-      if (input.length >= LINE_BYTES_MAX) this.#refuse('The greeting is too long')
+      if (input.length >= LINE_BYTES_MAX) this.#refuse(400, MALFORMED)
       return false
     }
     const line = bytes.toString('latin1', start + 1, start + length)
-    // Any other line is a damaged request, whose client expects an HTTP response.
-    const verdict = this.#greeting?.verify(line) ?? (line === FIRST_LINE ? undefined : 'The request line is malformed')
     input.consumeTo(start + length + 1)
-    if (verdict === undefined) this.#challenge()
-    else if (typeof verdict === 'string') this.#refuse(verdict)
-    else this.#socket.proof = verdict
+    if (this.#greeting !== undefined) this.#verify(this.#greeting, line)
+    else if (line === FIRST_LINE) this.#challenge()
+    // Any other line is a damaged request, whose client expects an HTTP response.
+    else this.#refuse(400, MALFORMED)
     return true
+  }
+
+  #verify(greeting: Greeting, answer: string): void {
+    const verdict = greeting.verify(answer)
+    if (typeof verdict === 'string') this.#refuse(403, verdict)
+    else {
+      this.#socket.proof = verdict.proof
+      this.#socket.writeText(`\0${verdict.reply}\n`)
+    }
   }
 
   #challenge(): void {
     this.#greeting = this.#greet(this.#socket.localPort)
-    if (this.#greeting === undefined) this.#refuse('This port takes no greeting')
+    if (this.#greeting === undefined) this.#refuse(403, 'This port takes no greeting')
     else this.#socket.writeText(`\0${this.#greeting.challenge}\n`)
   }
 }

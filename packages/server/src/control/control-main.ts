@@ -56,6 +56,7 @@ import { createCommitStep } from './applications/release-commit.ts'
 import { SecretsReader } from './applications/secrets-reader.ts'
 import { beginSession, type ControlSession } from './control-session.ts'
 import { asClusterNode, askLeader, followMembers, selfOf } from './group-node.ts'
+import { keepRelays } from './keep-relays.ts'
 import { createLinkStep } from './link-step.ts'
 import { noteMembers } from './note-members.ts'
 import { openHistory } from './open-history.ts'
@@ -98,7 +99,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const history = openHistory(message, member, auth)
   const departure = new HostDeparture({
     hostId,
-    ask: async () => leadership.current?.fleet.describeHosts() ?? (await askLeader(member, calls)),
+    ask: async () => leadership.current?.fleet.describeHosts() ?? (await askLeader(member, calls)).hosts,
     onChange: () => leadership.current?.fleet.review(),
     onEnd: why => parent.tell({ kind: 'departed', why }),
     log,
@@ -234,6 +235,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     httpBind && (await (await import('./serve-http.ts')).serveHttp(httpBind, { message, member, measure, peek, log }))
   const self = selfOf(message, { grpc: server.address, raft: member.address })
   followRaft(member, leadership, log)
+  keepRelays(message, async () => (await askLeader(member, calls)).routers, stopping.signal, log)
   const stopFormatWatch = watchRecordFormat(member.store, why => parent.tell({ kind: 'outdated', why }), log)
   parent.onMembers(members => member.setPeers(members))
   parent.onDrain(isDraining => departure.set(isDraining))

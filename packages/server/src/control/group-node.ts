@@ -23,10 +23,13 @@ export function selfOf(
   return stampAddress({ id: raft.id, nodeId, hostId: host.hostId, ...where }, known, Date.now())
 }
 
-/** Asks the leader, on whichever host it runs, for the states of the hosts. */
-export async function askLeader(member: RaftMember, calls: ClusterCalls): Promise<readonly HostState[]> {
+/** Asks the leader, on whichever host it runs, for the states of the hosts and routers. */
+export async function askLeader(
+  member: RaftMember,
+  calls: ClusterCalls,
+): Promise<{ readonly hosts: readonly HostState[]; readonly routers: readonly { readonly httpUrl: string }[] }> {
   const { address } = member.leaderNews()
-  return address === '' ? [] : (await calls.members(onlyControl(address))).hosts
+  return address === '' ? { hosts: [], routers: [] } : await calls.members(onlyControl(address))
 }
 
 /** Asks this process and the control nodes of other hosts which of the marked processes have ended. */

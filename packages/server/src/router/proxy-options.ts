@@ -48,7 +48,11 @@ export function proxyOptionsOf(
       dropResponseCookiePrefixes: OWN_COOKIES,
     },
     upstreamTls: options.upstreamTls ?? {},
-    greet: createLinkGreeting({ keysFor: options.linkKeysFor ?? (() => []), insidePort: () => options.insidePort?.() }),
+    greet: createLinkGreeting({
+      keysFor: options.linkKeysFor ?? (() => []),
+      ownUrl: () => options.ownUrl?.(),
+      insidePort: () => options.insidePort?.(),
+    }),
     onExchange: exchange => pipeline.handle(exchange),
     renderError: (status, message, head) => ownAnswers.renderRefusal(status, message, head),
     onRefusal: refusal => options.accessLog?.refused(refusal),

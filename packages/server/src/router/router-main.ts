@@ -46,6 +46,7 @@ import { LogFile } from '../log-file.ts'
 import { openNodeAuth } from '../node-security.ts'
 import type { RouterStart } from '../process/messages.ts'
 import { type ParentLink, runChild } from '../process/run-child.ts'
+import { keepRouterList } from '../router-list.ts'
 import { openSecretSealer } from '../secret-sealer.ts'
 import { createLinkKeyFor, createPasswordFor } from '../service-password.ts'
 import { createDiskProbe } from '../telemetry/disk-probe.ts'
@@ -58,7 +59,6 @@ import { createOthersTest } from './ask-other-routers.ts'
 import { watchFullDisks } from './full-disks.ts'
 import { keepGossip } from './keep-gossip.ts'
 import { findManagingAccounts } from './managing-accounts.ts'
-import { keepRouterList } from './router-list.ts'
 import { type Router, startRouter } from './start-router.ts'
 import { askRequestRates, warmUpIfBusy } from './warm-up-if-busy.ts'
 import { watchHostClocks } from './watch-host-clocks.ts'
@@ -79,6 +79,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   let securePort: number | undefined
   const httpsPort = () => securePort
   let insidePort: number | undefined
+  let ownUrl: string | undefined
   const tls = message.tls && (await openTls(message, { store, httpsPort, log }, certs => router.setCertificates(certs)))
   const keyFiles = await openKeyFiles(settings, process.env, log)
   const fullDisks = watchFullDisks(message, store, log)
@@ -103,6 +104,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     managingAccounts: findManagingAccounts(settings),
     httpsPort,
     insidePort: () => insidePort,
+    ownUrl: () => ownUrl,
     hasCertificate: tls && (host => (tls.files.find(host) ?? tls.acme?.find(host)) !== undefined),
     hasIssuedCertificate: host => {
       const file = tls?.files.find(host)
@@ -161,6 +163,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   })
   const port = await listenOrExplain(() => router.listen({ ...bind, reusePort: bind.isShared }), bind)
   if (message.publicPort !== undefined) insidePort = port
+  ownUrl = urlsOf(message, { port, securePort: undefined, publicPort: undefined }).httpUrl
   const publicPort = await listenPublicly(router, message)
   securePort = tls && (await listenSecurely(router, bind, tls))
   const { httpUrl, httpsUrl, publicUrl } = urlsOf(message, { port, securePort, publicPort })

@@ -84,6 +84,11 @@ export function secretName(setName: string): string {
   return `waiter-secrets-${md5(setName)}`
 }
 
+/** Returns the name of the Secret that holds the keys of links. It is a second one, because the application gets all of the first. */
+export function linksSecretName(setName: string): string {
+  return secretName(`${setName}/links`)
+}
+
 /** Returns true for every name that `secretName` can return. */
 export function isOwnSecretName(name: string): boolean {
   return /^waiter-secrets-[0-9a-f]{32}$/.test(name)

@@ -53,10 +53,20 @@ export interface TokenSecret {
   readonly keys: readonly string[]
 }
 
+interface PodSecretNames {
+  /** The name of the ReplicaSet, or of a task's pod. Those of its Secrets derive from it. */
+  readonly ownerName: string
+  readonly secret?: TokenSecret | undefined
+}
+
 /**
  * Creates the pod spec. Waiter's fields override the user's template, and undefined fields are omitted from the JSON.
  */
-export function createPodSpec(definition: ServiceDefinition, options: PodSpecOptions, secret?: TokenSecret): object {
+export function createPodSpec(
+  definition: ServiceDefinition,
+  options: PodSpecOptions,
+  { ownerName, secret }: PodSecretNames,
+): object {
   const { effective } = definition
   const { containers = [], initContainers, volumes = [], ...template } = effective['pod-template']?.spec ?? {}
   const data = renderDataSources(effective)
@@ -75,7 +85,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
       { ...options, copiesNode },
     )
   // The download comes first, so that the user's init containers can mount the release.
-  const links = renderLinks(definition, options, escapeDollars)
+  const links = renderLinks(definition, { ...options, ownerName }, escapeDollars)
   const init = [
     ...(download ? [download] : []),
     ...(links ? [links.container] : []),
@@ -92,7 +102,13 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
       ...containers.filter(one => one !== own).map(createOther),
     ],
     initContainers: init.length > 0 ? init : undefined,
-    volumes: [...volumes, ...data.volumes, ...volume.volumes, ...(download ? [RELEASE_VOLUME] : [])],
+    volumes: [
+      ...volumes,
+      ...data.volumes,
+      ...volume.volumes,
+      ...(download ? [RELEASE_VOLUME] : []),
+      ...(links ? [links.volume] : []),
+    ],
     nodeSelector: effective['node-selector'],
     tolerations: [...(effective.tolerations ?? []), ...gpuTolerations],
     serviceAccountName: effective['service-account'],

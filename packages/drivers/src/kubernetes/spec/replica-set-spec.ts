@@ -61,7 +61,10 @@ export function createReplicaSetSpec(
   const added = effective['pod-template']?.metadata
   const secret = secrets && { name: secretName(name), keys: Object.keys(secrets.values) }
   const revision = secrets && { [ANNOTATIONS.secretsRevision]: String(secrets.revision) }
-  const pod = pinImages(createPodSpec(definition, options, secret) as EvictablePod, options.pins ?? {})
+  const pod = pinImages(
+    createPodSpec(definition, options, { ownerName: name, secret }) as EvictablePod,
+    options.pins ?? {},
+  )
   const [port = 0] = containerPortsOf(definition)
   const hooked = addEvictionHooks(pod, { effective, port }, options)
   return {

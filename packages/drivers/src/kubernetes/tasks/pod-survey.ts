@@ -5,7 +5,7 @@ import { unlessGone } from '../api/api-error.ts'
 import type { Pod } from '../api/objects.ts'
 import { objectPath } from '../api/paths.ts'
 import { allowsNamespace } from '../spec/access.ts'
-import { secretName } from '../spec/names.ts'
+import { linksSecretName, secretName } from '../spec/names.ts'
 import { hasCommandEnded, type TaskPod } from '../state/task-pods.ts'
 import type { PodParts } from '../task-port.ts'
 import { ServiceSecrets } from '../write/service-secrets.ts'
@@ -106,7 +106,9 @@ export class PodSurvey {
       // A deposed leader knows none of its successor's tasks.
       await confirmTerm()
       // The Secret goes first, because only the pod leads to it.
-      if (JSON.stringify(pod.spec).includes(secretName(name))) await new ServiceSecrets(api).delete(seen)
+      const spec = JSON.stringify(pod.spec)
+      if ([secretName, linksSecretName].some(nameOf => spec.includes(nameOf(name))))
+        await new ServiceSecrets(api).delete(seen)
       await follower.deletePod(seen)
       log.warn({ task: id, namespace, name }, 'deleted the pod of a task that the store did not know')
     })

@@ -21,9 +21,11 @@ import { TaskLog } from '../../tasks/task-log.ts'
 import type { ApiClient } from '../api/api-client.ts'
 import { namespaceOf, objectOfService } from '../spec/access.ts'
 import { chooseImage } from '../spec/choose-image.ts'
+import { renderLinkKeys } from '../spec/link-fields.ts'
 import { secretName } from '../spec/names.ts'
 import { assertRunsAsPods, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import type { ReplicaSetsOptions } from '../write/replica-sets.ts'
+import { hasSecrets } from '../write/service-secrets.ts'
 import type { PodKeeperCall } from './in-pod/protocol.ts'
 import { callPodKeeper } from './keeper-client.ts'
 import { fetchFinishedRuns } from './object-step-gate.ts'
@@ -192,8 +194,9 @@ export class PodTasks implements TaskRunner {
       const options = { ...specOptions(), ...own }
       assertRunsAsPods(definition.effective, options)
       await claims.ensure(definition, user === undefined ? 'step' : 'command')
+      const values = { token: secrets, links: renderLinkKeys(definition, options.links) }
       const earlier = records.all.get(id)
-      const task = { ...facts, atMs: clock.wallMs(), pod: { ...pod, hasSecret: secrets !== undefined } }
+      const task = { ...facts, atMs: clock.wallMs(), pod: { ...pod, hasSecret: hasSecrets(values) } }
       if (earlier?.pod?.hasSecret !== task.pod.hasSecret) await save(task)
       const secret = secrets && { name: secretName(pod.name), keys: Object.keys(secrets) }
       const { POD_KEEPER_TEXT: program } = await import('./keeper-texts.ts')
@@ -202,7 +205,7 @@ export class PodTasks implements TaskRunner {
         api,
         { ...order, id, pod, timeMsMax, hasFiles, secret, program, annotations },
         options,
-        secrets,
+        values,
       )
       // The wait for the quota does not count towards the time in which the pod must start.
       if (earlier !== undefined) await save(task)

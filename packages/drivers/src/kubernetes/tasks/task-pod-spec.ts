@@ -74,7 +74,10 @@ export function createTaskPod(order: TaskPodOrder, options: ReplicaSetSpecOption
   assertRunsAsPods(effective, options)
   const cmd = client?.terminal === undefined ? command : wrapInTerminal(command, client.terminal)
   const changed: ServiceDefinition = { ...definition, effective: { ...effective, cmd } }
-  const spec = pinImages(createPodSpec(changed, options, order.secret) as Spec, options.pins ?? {})
+  const spec = pinImages(
+    createPodSpec(changed, options, { ownerName: pod.name, secret: order.secret }) as Spec,
+    options.pins ?? {},
+  )
   const [app, ...sidecars] = spec.containers
   const added = effective['pod-template']?.metadata
   const labels = {

@@ -1,10 +1,17 @@
 import { type Clock, WaiterError } from '@waiter/base'
 import { type Fence, schedulerError } from '@waiter/schedulers'
-import { type OpenSecrets, ordinaryIdOf, SECRETS_ID_VARIABLE, type ServiceDefinition } from '@waiter/services'
+import {
+  listLinks,
+  type OpenSecrets,
+  ordinaryIdOf,
+  SECRETS_ID_VARIABLE,
+  type ServiceDefinition,
+} from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
 import type { ReplicaSet } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
+import { renderLinkKeys } from '../spec/link-fields.ts'
 import { ANNOTATIONS, HOLD_GATE, LABELS, labelValue } from '../spec/names.ts'
 import { DOWNLOAD_MEM_MB_MIN } from '../spec/release-fields.ts'
 import { createReplicaSetSpec, type ReplicaSetSpec, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
@@ -15,7 +22,7 @@ import { renderLeader, type SetFacts, type TemplateImage } from '../state/read-r
 import type { DataClaims } from './data-claims.ts'
 import { sizeInitContainers } from './limit-ranges.ts'
 import type { PinRecords } from './pin-records.ts'
-import { ServiceSecrets } from './service-secrets.ts'
+import { hasSecrets, type PodSecrets, ServiceSecrets } from './service-secrets.ts'
 
 /**
  * The retry limit for write conflicts. It is high, because the ReplicaSet controller writes the status whenever a pod
@@ -24,7 +31,7 @@ import { ServiceSecrets } from './service-secrets.ts'
 const CONFLICTS_MAX = 20
 const EMPTY_HOOK = /preStop: Required value/
 
-/** Returns the secrets of a service's token, or undefined if it has none. */
+/** Returns the secrets of a service's token, or undefined if it has none. It throws if the service may get neither secrets nor links. */
 export type ReadSecrets = (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
 
 /** Returns the release in which a service's release step has left its files, if it has. */
@@ -72,10 +79,11 @@ export class ReplicaSets {
 
   async #createWithSecret(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
     const { cache, claims, readSecrets } = this.#options
-    const secrets = await readSecrets?.(definition)
-    const wanted = await this.#render(definition, secrets, false)
+    const opened = await readSecrets?.(definition)
+    const wanted = await this.#render(definition, opened, false)
+    const secrets = this.#collect(definition, opened)
     await claims.ensure(definition)
-    if (secrets === undefined) return await this.#create(definition, wanted, replicas, fence)
+    if (!hasSecrets(secrets)) return await this.#create(definition, wanted, replicas, fence)
     // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
     await this.#secrets.write(wanted.metadata, secrets)
     await this.#create(definition, wanted, replicas, fence).catch(async error => {
@@ -153,6 +161,19 @@ export class ReplicaSets {
     this.#stepFiles.set(service, files)
   }
 
+  /** Writes the keys that the present cluster secret gives a service's links. The kubelet passes them on to running pods. */
+  async renewLinkKeys({ definition, set }: KubeService): Promise<void> {
+    if (definition === undefined || set === undefined) return
+    const { readSecrets, specOptions } = this.#options
+    await readSecrets?.(definition)
+    const { metadata } = createReplicaSetSpec(definition, specOptions())
+    await this.#secrets.write(metadata, this.#collect(definition, undefined), set.uid)
+  }
+
+  #collect(definition: ServiceDefinition, opened: OpenSecrets | undefined): PodSecrets {
+    return { token: opened?.values, links: renderLinkKeys(definition, this.#options.specOptions().links) }
+  }
+
   /** Makes new pods meet the Pod Security Standard `restricted`, or ends that. */
   async restrict(service: KubeService, isRestricted: boolean, fence: Fence): Promise<void> {
     const { definition } = service
@@ -172,8 +193,8 @@ export class ReplicaSets {
     const mark = isRestricted === wasRestricted ? {} : { [ANNOTATIONS.restricted]: String(isRestricted) }
     const annotations = { ...metadata.annotations, ...mark }
     // The template names the revision of the secrets, so it must not be ahead of the Secret.
-    if (secrets !== undefined && service.set !== undefined)
-      await this.#secrets.write(metadata, secrets, service.set.uid)
+    if (service.set !== undefined)
+      await this.#secrets.write(metadata, this.#collect(definition, secrets), service.set.uid)
     await this.change(service, fence, () => ({ annotations, spec: { template: spec.template } }))
   }
 
@@ -192,7 +213,8 @@ export class ReplicaSets {
 
   /** Deletes the ReplicaSet. The Kubernetes garbage collector then deletes its pods. */
   async delete(service: KubeService, fence: Fence): Promise<void> {
-    const hasSecret = service.definition?.core.env?.[SECRETS_ID_VARIABLE] !== undefined
+    const core = service.definition?.core ?? {}
+    const hasSecret = core.env?.[SECRETS_ID_VARIABLE] !== undefined || listLinks(core).length > 0
     await this.#compareAndSet(service, fence, async set => {
       const preconditions = { uid: set.uid, resourceVersion: set.version }
       this.#expectEvents(set)

@@ -1,15 +1,25 @@
 import { schedulerError } from '@waiter/schedulers'
-import type { OpenSecrets } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import { hasReason, hasStatus, unlessGone } from '../api/api-error.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
-import { secretName } from '../spec/names.ts'
+import { linksSecretName, secretName } from '../spec/names.ts'
 
 const API_VERSIONS = { ReplicaSet: 'apps/v1', Pod: 'v1' } as const
+const NAMES = { token: secretName, links: linksSecretName } as const
+const PARTS = ['token', 'links'] as const
+
+type Values = Readonly<Record<string, string>>
+type Owner = ObjectName & { readonly labels: object }
+
+/** The secrets of a pod's token, and the keys of its links. Each has a Secret of its own, unless it is undefined. */
+export type PodSecrets = { readonly [Part in (typeof PARTS)[number]]?: Values | undefined }
+
+export function hasSecrets({ token, links }: PodSecrets): boolean {
+  return token !== undefined || links !== undefined
+}
 
 /**
- * Writes the Secret objects from which pods get the secrets of their tokens, one for each ReplicaSet or task. It never reads a
- * Secret, so Waiter needs no permission for that.
+ * Writes the Secret objects of each ReplicaSet or task. It never reads a Secret, so Waiter needs no permission for that.
  */
 export class ServiceSecrets {
   readonly #api: ApiClient
@@ -19,24 +29,30 @@ export class ServiceSecrets {
   }
 
   /**
-   * Creates or replaces the Secret of a ReplicaSet, or of a task's pod.
+   * Creates or replaces the Secrets of a ReplicaSet, or of a task's pod.
    *
-   * @param uid the uid of that owner, once it exists. Kubernetes then deletes the Secret with its owner.
+   * @param uid the uid of that owner, once it exists. Kubernetes then deletes the Secrets with it.
    */
   async write(
-    set: ObjectName & { readonly labels: object },
-    { values }: Pick<OpenSecrets, 'values'>,
+    set: Owner,
+    secrets: PodSecrets,
     uid?: string,
     kind: keyof typeof API_VERSIONS = 'ReplicaSet',
   ): Promise<void> {
-    const place = placeOf(set)
     const ownerReferences = uid === undefined ? [] : [{ apiVersion: API_VERSIONS[kind], kind, name: set.name, uid }]
+    for (const part of PARTS) {
+      const values = secrets[part]
+      if (values !== undefined) await this.#put(placeOf(set, part), { labels: set.labels, ownerReferences }, values)
+    }
+  }
+
+  async #put(place: ObjectName, metadata: object, values: Values): Promise<void> {
     const data = Object.entries(values).map(([name, value]) => [name, Buffer.from(value).toString('base64')])
     const object = {
       apiVersion: 'v1',
       kind: 'Secret',
       type: 'Opaque',
-      metadata: { ...place, labels: set.labels, ownerReferences },
+      metadata: { ...place, ...metadata },
       data: Object.fromEntries(data),
     }
     const replace = (): Promise<unknown> => this.#api.replace(objectPath('secrets', place), object)
@@ -51,17 +67,17 @@ export class ServiceSecrets {
       if (!hasStatus(error, 403)) throw error
       const advice = / quota: /.test((error as Error).message)
         ? 'Ask for a larger quota of Secrets.'
-        : 'For secrets, Waiter needs the verbs create, update and delete on secrets in this namespace.'
+        : 'For secrets and links, Waiter needs the verbs create, update and delete on secrets in this namespace.'
       throw schedulerError('WTR_SECRETS_UNAVAILABLE', `${(error as Error).message} ${advice}`, error)
     }
   }
 
-  /** Deletes the Secret of a task, or of a ReplicaSet that could not be created. */
+  /** Deletes the Secrets of a task, or of a ReplicaSet that could not be created. */
   async delete(set: ObjectName): Promise<void> {
-    await unlessGone(this.#api.delete(objectPath('secrets', placeOf(set))))
+    for (const part of PARTS) await unlessGone(this.#api.delete(objectPath('secrets', placeOf(set, part))))
   }
 }
 
-function placeOf({ namespace, name }: ObjectName): ObjectName {
-  return { namespace, name: secretName(name) }
+function placeOf({ namespace, name }: ObjectName, part: keyof PodSecrets): ObjectName {
+  return { namespace, name: NAMES[part](name) }
 }

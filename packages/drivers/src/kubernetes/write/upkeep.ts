@@ -1,4 +1,4 @@
-import { alignPause, type Logger, sleep, type Term } from '@waiter/base'
+import { alignPause, type Logger, type Millis, sleep, type Term } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
 import { computeRetryDelayMs, type KeyedLock } from '@waiter/schedulers/driver'
 import { ordinaryIdOf } from '@waiter/services'
@@ -33,6 +33,9 @@ const EVENT_QUERIES_MAX = 5
 const EVENTS_MAX = 100
 /** The limit on records of digests that are deleted per round. */
 const PIN_DELETIONS_MAX = 20
+/** The limit on services whose links get their keys per round, and the pause after a failure. */
+const RENEWALS_MAX = 20
+const RENEWAL_PAUSE_MS = 60_000
 
 export interface UpkeepOptions extends Omit<RetriesOptions, 'unrestrict'> {
   readonly api: ApiClient
@@ -55,6 +58,8 @@ type Task = () => Promise<void>
  */
 export class Upkeep {
   readonly #options: UpkeepOptions
+  /** When the keys of a service's links are written next. */
+  readonly #renewalAtMs = new WeakMap<KubeService, Millis>()
   #wake = new AbortController()
 
   constructor(options: UpkeepOptions) {
@@ -112,6 +117,7 @@ export class Upkeep {
       ...tasks,
       ...listRetries({ ...this.#options, unrestrict }),
       ...this.#listPinDeletions(),
+      ...this.#listRenewals(),
       ...claims.listTasks(),
     ]
   }
@@ -133,6 +139,20 @@ export class Upkeep {
       if (mustSave) await pins.save(id, added ?? {})
       if (choose() !== undefined) await this.#order(service, fence => sets.change(service, fence, choose))
     }
+  }
+
+  /** Each leader writes the keys of all links once, because it may be the first one with a new cluster secret. */
+  #listRenewals(): Task[] {
+    const { cache, sets, clock } = this.#options
+    const nowMs = clock.nowMs()
+    const isDue = (service: KubeService): boolean =>
+      service.set?.definition.core.links !== undefined && (this.#renewalAtMs.get(service) ?? nowMs) <= nowMs
+    const due = [...cache.services.values()].filter(isDue).slice(0, RENEWALS_MAX)
+    return due.map(service => async () => {
+      this.#renewalAtMs.set(service, nowMs + RENEWAL_PAUSE_MS)
+      await this.#order(service, () => sets.renewLinkKeys(service))
+      this.#renewalAtMs.set(service, Number.POSITIVE_INFINITY)
+    })
   }
 
   #listPinDeletions(): Task[] {

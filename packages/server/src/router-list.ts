@@ -2,7 +2,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
-import { isLoopback } from '../config/loopback.ts'
+import { isLoopback } from './config/loopback.ts'
 
 const SETTLE_MS = 1_000
 const OTHERS_MAX = 16
@@ -11,6 +11,7 @@ interface RouterListOptions {
   readonly directory: string
   readonly nodeId: string
   readonly advertise: string
+  /** Empty for a node without routers. */
   readonly ownUrl: string
   readonly listUrls: () => readonly string[]
   readonly log: Logger
@@ -32,7 +33,7 @@ export function keepRouterList({ directory, nodeId, advertise, ownUrl, listUrls,
     isDue = false
     const others = listUrls().filter(url => url !== ownUrl && isReachable(url))
     const text = [ownUrl, ...[...new Set(others)].sort().slice(0, OTHERS_MAX)].join('\n')
-    if (text === written) return
+    if (text === written || text === '') return
     try {
       mkdirSync(directory, { recursive: true, mode: 0o700 })
       replaceFile(join(directory, `${nodeId}.txt`), text, { mode: 0o600, isDurable: false })
