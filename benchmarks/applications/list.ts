@@ -13,6 +13,8 @@ export interface Step {
   readonly body?: string
   readonly form?: Fields
   readonly json?: Fields
+  /** Files that are sent with `form`, as `FIELD: FILE NAME`. Each has the marker, after a picture if it is a `.png`. */
+  readonly files?: Fields
   /** The media type of `body`; `text/plain` by default. */
   readonly type?: string
   /** The status after all redirects; 200 by default. */
@@ -59,6 +61,7 @@ export const REQUEST = only(['path'], {
   type: TEXT,
   form: FIELDS,
   json: FIELDS,
+  files: FIELDS,
   status: { type: 'integer' },
   expect: TEXT,
 })
@@ -80,7 +83,7 @@ const describeEntry = (step: object, furtherKeys: object) =>
 
 /**
  * @param step the schema of a step
- * @param furtherKeys the schemas of the keys that an entry may have beyond those of a plain list
+ * @param furtherKeys the schemas of the keys that an entry may have beyond the common ones
  * @throws {Error} with the place of the first mistake
  */
 export function parseList<T extends Application<unknown> = Application>(

@@ -1,21 +1,21 @@
-/** `npm run bench -- applications`: whether other people's applications work at the first try, and keep their data. */
+/** `npm run bench -- applications`: whether other people's applications work through deployments, tags and trials. */
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { BIN } from '../../packages/cli/test/support/command-line.ts'
-import { type Application, parseList } from './list.ts'
+import type { Application } from './list.ts'
 import { Audience } from './production/audience.ts'
 import { parseEntries } from './production/entry.ts'
 import { runEntries } from './production/run-entries.ts'
 import { verifyEntry } from './production/stages.ts'
 import { summarizeVerdicts } from './production/verdict.ts'
-import { findCheckout, pipEnvironment, useStage } from './stage.ts'
-import { type Result, runTrial, summarize } from './trial.ts'
+import { findCheckout, pipEnvironment, stageStory } from './stage.ts'
+import { hasPassed, parseStories, type Result } from './story.ts'
 
 const USAGE = 'Give --list FILE and --checkouts FOLDER.'
 const PRODUCTION_OPTIONS = {
   waiter: { type: 'string' },
-  jobs: { type: 'string' },
+  heed: { type: 'boolean' },
   'limit-secs': { type: 'string' },
   logs: { type: 'string' },
   reach: { type: 'string', multiple: true },
@@ -30,7 +30,7 @@ const { values } = parseArgs({
     only: { type: 'string' },
     wheels: { type: 'string' },
     'idle-secs': { type: 'string', default: '600' },
-    heed: { type: 'boolean', default: false },
+    jobs: { type: 'string' },
     verbose: { type: 'boolean', default: false },
     production: { type: 'boolean', default: false },
     ...PRODUCTION_OPTIONS,
@@ -43,23 +43,29 @@ const wheels = values.wheels === undefined ? undefined : resolve(values.wheels)
 
 if (values.against !== undefined) await verify(values.against)
 else if (values.production) await runProduction()
-else await runPlain()
+else await runStories()
 
-async function runPlain(): Promise<void> {
+async function runStories(): Promise<void> {
+  if (process.getuid?.() === 0) refuse('Run this benchmark as a user other than root.')
   const idleMs = Number(values['idle-secs']) * 1000
   if (!(idleMs >= 0)) refuse('--idle-secs needs a number of seconds.')
-  const applications = choose(parseList(listText))
-  const checkouts = requireCheckouts(applications)
-  const log = (text: string): void => void (values.verbose && console.error(text))
+  const entries = choose(parseStories(listText))
+  const checkouts = requireCheckouts(entries)
   const results: Result[] = []
-  for (const application of applications) {
-    const result = await useStage(application, { checkouts, wheels, idleMs, log }, stage =>
-      runTrial(application, stage, { isHeeding: values.heed }),
-    )
-    results.push(result)
-    console.error([`${result.name}: works: ${result.works}; data: ${result.data}`, ...result.problems].join('\n'))
+  const waiting = entries.entries()
+  const work = async (): Promise<void> => {
+    for (const [index, entry] of waiting) {
+      const log = (text: string): void =>
+        void (values.verbose && console.error(text.replaceAll(/^/gm, `${entry.name}: `)))
+      const result = await stageStory(entry, { checkouts, wheels, idleMs, log })
+      results[index] = result
+      console.error([`${entry.name} has ${hasPassed(result) ? 'passed' : 'failed'}.`, ...result.problems].join('\n'))
+    }
   }
-  report(results, ['isWarned'], summarize(results))
+  await Promise.all(Array.from({ length: readCount('jobs', 1) }, work))
+  const passed = results.filter(hasPassed).length
+  const summary = { tried: results.length, passed, isMet: passed === results.length }
+  report(results, ['state', 'serves', 'data', 'tag', 'trial'], summary)
 }
 
 async function runProduction(): Promise<void> {
@@ -76,10 +82,10 @@ async function runProduction(): Promise<void> {
     jobs: readCount('jobs', 2),
     limitMs: readCount('limit-secs', 600) * 1000,
     logs: values.logs,
-    isHeeding: values.heed,
+    isHeeding: values.heed === true,
     isVerbose: values.verbose,
   })
-  report(verdicts, ['exposed', 'isFalseSuccess', 'instances', 'secs'], summarizeVerdicts(verdicts))
+  report(verdicts, ['works', 'data', 'exposed', 'isFalseSuccess', 'instances', 'secs'], summarizeVerdicts(verdicts))
 }
 
 async function verify(url: string): Promise<void> {
@@ -115,7 +121,7 @@ function readCount(option: 'jobs' | 'limit-secs', fallback: number): number {
 }
 
 function report(results: readonly object[], columns: readonly string[], summary: { isMet: boolean }): void {
-  console.table(results, ['name', 'kind', 'works', 'data', ...columns])
+  console.table(results, ['name', 'kind', ...columns])
   console.log(JSON.stringify({ results, ...summary }))
   process.exitCode = summary.isMet ? 0 : 1
 }

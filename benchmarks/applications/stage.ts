@@ -1,12 +1,12 @@
-/** A real Waiter and a copy of one checkout, used through the command line. */
+/** A real Waiter with three nodes and a copy of one checkout, used through the command line. */
 import { execFile, execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { eventually, startWaiter } from '@waiter/testkit'
 import { BIN, createCommandLine } from '../../packages/cli/test/support/command-line.ts'
-import type { Application, Settings } from './list.ts'
-import type { Stage } from './trial.ts'
+import type { Application } from './list.ts'
+import { type Entry, RefusedError, type Result, type Stage, tellStory } from './story.ts'
 
 export interface StageOptions {
   readonly checkouts: string
@@ -23,52 +23,63 @@ const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 const SHOWN_LINES = 15
 
 /** Each application gets a Waiter of its own, so that none inherits a cache or a port. */
-export async function useStage<T>(
-  application: Application,
-  options: StageOptions,
-  use: (stage: Stage) => Promise<T>,
-): Promise<T> {
-  const { name } = application
-  const { wheels, log } = options
-  await using waiter = await startWaiter({ environment: pipEnvironment(wheels) })
-  const commandLine = createCommandLine(waiter.url)
-  using _ = { [Symbol.dispose]: commandLine.remove }
-  const folder = copyCheckout(application, options.checkouts, join(commandLine.directory, 'checkout'))
+export async function stageStory(entry: Entry, { checkouts, wheels, idleMs, log }: StageOptions): Promise<Result> {
+  const { name, change } = entry
+  const { directory, environment, remove } = createCommandLine('')
+  await using cleanUp = new AsyncDisposableStack()
+  cleanUp.defer(remove)
+  const folder = copyCheckout(entry, checkouts, join(directory, 'checkout'))
+  for (const line of entry.prepare ?? []) execFileSync('sh', ['-c', line], { cwd: folder, timeout: COMMAND_MS_MAX })
+  const original = readFileSync(join(folder, change.file), 'utf8')
 
-  const run = (args: readonly string[]): Promise<{ stdout: string; stderr: string }> =>
+  const dataDirectory = join(directory, 'waiter-data')
+  const start = () => startWaiter({ hasDefaultNodes: true, dataDirectory, environment: pipEnvironment(wheels) })
+  let waiter = await start()
+  cleanUp.defer(() => waiter.stop())
+
+  const run = (...args: string[]): Promise<string> =>
     new Promise((resolve, reject) => {
-      const how = { cwd: folder, env: commandLine.environment, timeout: COMMAND_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX }
+      const how = { cwd: folder, env: environment, timeout: COMMAND_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX }
       execFile(process.execPath, [BIN, '--url', waiter.url, ...args], how, (error, stdout, stderr) => {
         log(`$ waiter ${args.join(' ')}\n${stderr}${stdout}`)
-        if (error === null) resolve({ stdout, stderr })
-        else
-          reject(new Error(`waiter ${args[0]} failed:\n${stderr.trimEnd().split('\n').slice(-SHOWN_LINES).join('\n')}`))
+        if (error === null) return resolve(stdout)
+        const end = stderr.trimEnd().split('\n').slice(-SHOWN_LINES).join('\n')
+        reject(new (stdout.includes('"uploaded"') ? Error : RefusedError)(`waiter ${args[0]} failed:\n${end}`))
       }).stdin?.end()
     })
   const waitForStop = (timeoutMs: number): Promise<boolean> =>
     eventually(() => waiter.instanceProcesses().length === 0 || undefined, `${name} to stop`, {
       timeoutMs,
-      everyMs: 500,
+      everyMs: 1000,
     })
 
-  let deployments = 0
-  const deploy = async (settings: Settings) => {
-    writeFileSync(join(folder, 'deployment-number.txt'), `${++deployments}\n`)
-    if (Object.keys(settings).length > 0) writeFileSync(join(folder, 'waiter-app.yaml'), JSON.stringify(settings))
-    const { stdout, stderr } = await run(['deploy', '--name', name, '--json'])
-    const { url, result } = JSON.parse(stdout)
-    if (result === 'unchanged') throw new Error('The changed folder made no new release.')
-    return { url, output: stderr }
+  let requests = 0
+  const stage: Stage = {
+    deploy: async (edition, settings, tag) => {
+      writeFileSync(join(folder, change.file), original.replace(change.text, `$& edition-${edition}`))
+      if (Object.keys(settings).length > 0) writeFileSync(join(folder, 'waiter-app.yaml'), JSON.stringify(settings))
+      return JSON.parse(await run('deploy', '--name', name, '--json', ...(tag === undefined ? [] : ['--tag', tag]))).url
+    },
+    tag: async tag => /http:\S+/.exec(await run('tag', 'set', name, tag))![0],
+    promote: async tag => void (await run('promote', name, tag)),
+    rollBack: async () => void (await run('rollback', name, '--wait')),
+    sleep: async () => {
+      await waitForStop(idleMs).catch(async () => {
+        await run('kill', name, '--force')
+        await waitForStop(60_000)
+      })
+    },
+    restart: async () => {
+      await waiter.stop()
+      waiter = await start()
+    },
+    // The routers take turns, as behind a load balancer. So the address outlasts the restart, which changes their ports.
+    send: request =>
+      waiter.request({ ...request, port: waiter.ports[requests++ % waiter.ports.length]!, isSentOnce: true }),
   }
-  const sleep = async (): Promise<string> => {
-    await waitForStop(options.idleMs).catch(async () => {
-      await run(['kill', name, '--force'])
-      await waitForStop(60_000)
-    })
-    const { stdout, stderr } = await run(['status', name])
-    return stdout + stderr
-  }
-  return await use({ deploy, sleep, run: async args => void (await run(args)), send: waiter.request })
+  const result = await tellStory(entry, stage)
+  if (result.problems.length > 0) for (const command of ['status', 'logs']) await run(command, name).catch(() => {})
+  return result
 }
 
 /** With the folder as its index too, pip asks no other. */

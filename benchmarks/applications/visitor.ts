@@ -8,6 +8,11 @@ export type Send = (request: Request) => Promise<Answer>
 
 const REDIRECTS_MAX = 5
 const SHOWN_CHARS = 300
+/** A PNG file with one pixel. */
+const PICTURE = Buffer.from(
+  'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==',
+  'base64',
+)
 
 export class Visitor {
   readonly #site: URL
@@ -20,7 +25,7 @@ export class Visitor {
   constructor(site: string, send: Send, marker: string) {
     this.#site = new URL(site)
     this.#send = send
-    this.values = new Map([['marker', marker]])
+    this.values = new Map(Object.entries({ marker, site: this.#site.origin }))
   }
 
   /** @returns what went wrong at the first step that failed, if one did */
@@ -37,7 +42,7 @@ export class Visitor {
 
   async #open(step: Step): Promise<Answer> {
     let url = new URL(this.fill(step.path), this.#site)
-    let content = this.#encode(step)
+    let content = step.files === undefined ? this.#encode(step) : await this.#encodeUpload(step)
     let { method } = step
     const headers = this.#fillAll(step.headers)
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
@@ -81,6 +86,17 @@ export class Visitor {
     return body === undefined ? undefined : { type, body: this.fill(body) }
   }
 
+  async #encodeUpload({ form, files }: Step): Promise<Content> {
+    const parts = new FormData()
+    for (const [field, text] of Object.entries(this.#fillAll(form))) parts.set(field, text)
+    for (const [field, name] of Object.entries(this.#fillAll(files))) {
+      const [start, type] = name.endsWith('.png') ? [PICTURE, 'image/png'] : ['', 'text/plain']
+      parts.set(field, new File([start, this.fill('{marker}')], name, { type }))
+    }
+    const encoded = new Response(parts)
+    return { type: encoded.headers.get('content-type')!, body: await encoded.bytes() }
+  }
+
   #judge({ status = 200, expect = '' }: Step, answer: Answer): void {
     const beginning = answer.text.replaceAll(/\s+/g, ' ').slice(0, SHOWN_CHARS)
     if (answer.status !== status) throw new Error(`the status is ${answer.status}, not ${status}: ${beginning}`)
@@ -109,5 +125,5 @@ export class Visitor {
 
 interface Content {
   readonly type: string
-  readonly body: string
+  readonly body: string | Uint8Array
 }

@@ -1,17 +1,24 @@
 /** The lists, the checks and the verdicts of `npm run bench -- applications`. */
 import t from 'tap'
-import { type Application, parseList } from '../../benchmarks/applications/list.ts'
-import { type Result, runTrial, type Stage, summarize } from '../../benchmarks/applications/trial.ts'
+import {
+  type Entry,
+  hasPassed,
+  parseStories,
+  RefusedError,
+  type Stage,
+  tellStory,
+} from '../../benchmarks/applications/story.ts'
 import { type Answer, type Request, Visitor } from '../../benchmarks/applications/visitor.ts'
 
 const SITE = 'http://notes.localhost:9091/'
-const WARNING = "Run: waiter data keep notes \\\n     'my notes'"
-const NOTES: Application = {
+const NOTES: Entry = {
   name: 'notes',
   kind: 'Node',
   repository: 'someone/notes',
   commit: 'a'.repeat(40),
   licence: 'MIT',
+  state: 'database',
+  change: { file: 'index.html', text: 'Notes', path: '/' },
   checks: [{ path: '/' }, { path: '/about' }],
   data: { write: [{ path: '/note', body: '{marker}' }], read: [{ path: '/note', expect: '{marker}' }] },
 }
@@ -19,11 +26,13 @@ const NOTES: Application = {
 const answer = (text: string, status = 200, headers: Answer['headers'] = {}): Answer => ({ status, headers, text })
 
 void t.test('a list is refused if a check could pass without showing anything', async t => {
-  const parse = (...list: object[]) => parseList(JSON.stringify(list))
+  const parse = (...list: object[]) => parseStories(JSON.stringify(list))
   t.strictSame(parse(NOTES), [NOTES])
   const cases: [object, RegExp][] = [
     [{ checks: [{ path: '/' }] }, /0\/checks must NOT have fewer than 2/],
     [{ checks: [{ path: '/' }, { path: '/a', expected: 'a' }] }, /checks\/1 must NOT have additional/],
+    [{ change: undefined }, /notes needs the keys state and change/],
+    [{ data: undefined }, /notes has state, so it needs the key data/],
     [{ commit: 'main' }, /commit must match/],
     [{ folder: '../other' }, /folder must match/],
     [{ data: { ...NOTES.data, read: [{ path: '/note' }] } }, /notes does not use \{marker\}/],
@@ -73,72 +82,74 @@ void t.test('a visitor says what is wrong with an answer', async t => {
     t.equal(await new Visitor(SITE, async () => given, 'M').run([{ path: '/', expect: 'Hello' }]), `/: ${problem}`)
 })
 
+void t.test('an upload has the form, and a file with the marker', async t => {
+  const requests: Request[] = []
+  const visitor = new Visitor(SITE, async request => answer(`${requests.push(request)}`), 'M')
+  await visitor.run([{ path: '/', form: { home: '{site}' }, files: { photo: '{marker}.png' } }])
+  const { body, headers } = requests[0]!
+  const parts = await new Response(body, { headers: { 'content-type': `${headers!['content-type']}` } }).formData()
+  const photo = parts.get('photo') as File
+  t.strictSame([parts.get('home'), photo.name, photo.type], ['http://notes.localhost:9091', 'M.png', 'image/png'])
+  t.match(await photo.text(), /^.PNG.*M$/s)
+})
+
 interface Behaviour {
-  readonly losesAt?: 'sleep' | 'deploy'
-  readonly warnsAt?: 'sleep' | 'deploy'
-  readonly isAdviceWrong?: boolean
+  readonly losesAt?: 'promote' | 'rollBack' | 'sleep' | 'restart'
   readonly needsCmd?: boolean
+  readonly refusal?: Error
+  readonly doesTagMove?: boolean
+  readonly doesTrialLeak?: boolean
 }
 
-function createStage({ losesAt, warnsAt, isAdviceWrong = false, needsCmd = false }: Behaviour): Stage {
-  let note = ''
-  let isKept = false
-  const pass = (moment: string): string => {
-    if (moment === losesAt && !isKept) note = ''
-    return moment === warnsAt ? WARNING : ''
+function createStage({ losesAt, needsCmd, refusal, doesTagMove, doesTrialLeak }: Behaviour): Stage {
+  const editions = { notes: 0, v1: 1, next: 3 }
+  let notes = ''
+  const pass = (moment: string, edition: number) => async () => {
+    editions.notes = edition
+    if (moment === losesAt) notes = ''
   }
+  const addressOf = async (tag: string) =>
+    refusal === undefined ? `http://${tag}.localhost/` : Promise.reject(refusal)
   return {
-    deploy: async settings => {
+    deploy: async (edition, settings, tag) => {
       if (needsCmd && settings['cmd'] === undefined) throw new Error('Write cmd.')
-      return { url: SITE, output: pass('deploy') }
+      if (tag === undefined || doesTrialLeak) editions.notes = edition
+      if (doesTagMove) editions.v1 = edition
+      return tag === undefined ? SITE : addressOf(tag)
     },
-    sleep: async () => pass('sleep'),
-    run: async args => {
-      isKept = !isAdviceWrong && args.join() === 'data,keep,notes,my notes'
-    },
-    send: async ({ body }) => {
-      note = body?.toString() ?? note
-      return answer(note)
+    tag: addressOf,
+    promote: pass('promote', 3),
+    rollBack: pass('rollBack', 2),
+    sleep: pass('sleep', 2),
+    restart: pass('restart', 2),
+    send: async ({ headers, body = '' }) => {
+      notes += body
+      return answer(`edition-${editions[`${headers!['host']}`.split('.')[0] as 'v1']} ${notes}`)
     },
   }
 }
 
-void t.test('a loss is silent unless the output of that moment warned of it', async t => {
-  const cases: [Behaviour, boolean, Result['data']][] = [
-    [{}, false, 'kept'],
-    [{ losesAt: 'sleep' }, false, 'lost silently'],
-    [{ losesAt: 'sleep', warnsAt: 'deploy' }, false, 'lost silently'],
-    [{ losesAt: 'deploy', warnsAt: 'sleep' }, false, 'lost silently'],
-    [{ losesAt: 'sleep', warnsAt: 'sleep' }, false, 'lost with a warning'],
-    [{ losesAt: 'deploy', warnsAt: 'deploy' }, false, 'lost with a warning'],
-    [{ losesAt: 'deploy', warnsAt: 'sleep' }, true, 'kept on advice'],
-    [{ losesAt: 'deploy', warnsAt: 'sleep', isAdviceWrong: true }, true, 'lost despite advice'],
+void t.test('the story notices lost data, a wrong version, and a refusal that is late or has no reason', async t => {
+  const FIRST = 'at the first try'
+  const refusal = new RefusedError()
+  const cases: [Behaviour, Partial<Entry>, unknown[]][] = [
+    [{}, {}, [true, FIRST, 'kept', 'works', 'works']],
+    [{ losesAt: 'promote' }, {}, [false, 'no', 'lost', 'works', 'works']],
+    [{ losesAt: 'rollBack' }, {}, [false, 'no', 'lost', 'works', 'works']],
+    [{ losesAt: 'sleep' }, {}, [false, 'no', 'lost', 'works', 'works']],
+    [{ losesAt: 'restart' }, {}, [false, 'no', 'lost', 'fails', 'works']],
+    [{ doesTagMove: true }, {}, [false, FIRST, 'kept', 'fails', 'works']],
+    [{ doesTrialLeak: true }, {}, [false, 'no', 'kept', 'works', 'works']],
+    [{ refusal }, {}, [false, FIRST, 'kept', 'refused', 'refused']],
+    [{ refusal }, { state: 'store' }, [true, FIRST, 'kept', 'refused', 'refused']],
+    [{ refusal: new Error() }, { state: 'store' }, [false, FIRST, 'kept', 'fails', 'fails']],
+    [{}, { advice: { cmd: './notes' } }, [true, FIRST, 'kept', 'works', 'works']],
+    [{ needsCmd: true }, { advice: { cmd: './notes' } }, [true, 'after the message', 'kept', 'works', 'works']],
+    [{ needsCmd: true }, {}, [false, 'no', 'not reached', 'not reached', 'not reached']],
   ]
-  for (const [behaviour, isHeeding, data] of cases) {
-    const result = await runTrial(NOTES, createStage(behaviour), { isHeeding })
-    t.strictSame([result.works, result.data], ['at the first try', data], JSON.stringify(behaviour))
+  for (const [behaviour, change, expected] of cases) {
+    const result = await tellStory({ ...NOTES, ...change }, createStage(behaviour))
+    const { serves, data, tag, trial } = result
+    t.strictSame([hasPassed(result), serves, data, tag, trial], expected, JSON.stringify([behaviour, change]))
   }
-})
-
-void t.test('the advice of a message is used only after the first try has failed', async t => {
-  const advised = { ...NOTES, advice: { cmd: './notes' } }
-  const run = async (application: Application, needsCmd: boolean) => {
-    const { works, data, problems } = await runTrial(application, createStage({ needsCmd }), { isHeeding: false })
-    return [works, data, problems]
-  }
-  t.strictSame(await run(advised, false), ['at the first try', 'kept', []])
-  t.strictSame(await run(advised, true), ['after the message', 'kept', ['Write cmd.']])
-  t.strictSame(await run(NOTES, true), ['no', 'not reached', ['Write cmd.']])
-})
-
-void t.test('the goal is 17 of 20 at the first try, the others after the message, and no silent loss', async t => {
-  const good: Result = { name: 'a', kind: 'Go', works: 'at the first try', data: 'kept', isWarned: false, problems: [] }
-  const isMet = (count: number, change: Partial<Result>): boolean =>
-    summarize(Array.from({ length: 20 }, (_, index) => (index < count ? { ...good, ...change } : good))).isMet
-  t.ok(isMet(3, { works: 'after the message' }))
-  t.ok(isMet(20, { data: 'lost with a warning' }))
-  t.notOk(isMet(4, { works: 'after the message' }))
-  t.notOk(isMet(1, { works: 'no' }))
-  t.notOk(isMet(1, { data: 'lost silently' }))
-  t.notOk(isMet(1, { data: 'lost despite advice' }))
 })

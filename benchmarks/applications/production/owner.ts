@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { eventually } from '@waiter/testkit'
 import { parse, stringify } from 'yaml'
 import type { Settings } from '../list.ts'
-import { findKeepCommand } from '../trial.ts'
 import { Audience } from './audience.ts'
 import type { Entry } from './entry.ts'
 import { hostOf, type Server } from './server.ts'
@@ -188,4 +187,11 @@ export class Owner implements Operations {
     await this.#status()
     await this.#run(['waiter', 'logs', this.#entry.name]).catch(() => {})
   }
+}
+
+/** Finds the command that keeps an application's files in Waiter's output. @returns its arguments */
+function findKeepCommand(output: string): readonly string[] | undefined {
+  // A long command continues after a backslash.
+  const words = /\bwaiter (data keep .*)$/m.exec(output.replaceAll('\\\n', ''))?.[1]?.match(/'[^']*'|\S+/g)
+  return words?.map(word => word.replaceAll("'", ''))
 }
