@@ -1,6 +1,7 @@
 /** A real Waiter with three nodes and a copy of one checkout, used through the command line. */
 import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { eventually, startWaiter } from '@waiter/testkit'
@@ -25,11 +26,15 @@ const SHOWN_LINES = 15
 /** Each application gets a Waiter of its own, so that none inherits a cache or a port. */
 export async function stageStory(entry: Entry, { checkouts, wheels, idleMs, log }: StageOptions): Promise<Result> {
   const { name, change } = entry
-  const { directory, environment, remove } = createCommandLine('')
+  const { directory, environment } = createCommandLine('')
   await using cleanUp = new AsyncDisposableStack()
-  cleanUp.defer(remove)
+  // Other stories go on meanwhile.
+  cleanUp.defer(() => rm(directory, { recursive: true, force: true }))
   const folder = copyCheckout(entry, checkouts, join(directory, 'checkout'))
-  for (const line of entry.prepare ?? []) execFileSync('sh', ['-c', line], { cwd: folder, timeout: COMMAND_MS_MAX })
+  const shell = (lines: readonly string[]): void => {
+    for (const line of lines) execFileSync('sh', ['-c', line], { cwd: folder, timeout: COMMAND_MS_MAX })
+  }
+  shell(entry.prepare ?? [])
   const original = readFileSync(join(folder, change.file), 'utf8')
 
   const dataDirectory = join(directory, 'waiter-data')
@@ -73,6 +78,7 @@ export async function stageStory(entry: Entry, { checkouts, wheels, idleMs, log 
       await waiter.stop()
       waiter = await start()
     },
+    shell,
     // The routers take turns, as behind a load balancer. So the address outlasts the restart, which changes their ports.
     send: request =>
       waiter.request({ ...request, port: waiter.ports[requests++ % waiter.ports.length]!, isSentOnce: true }),

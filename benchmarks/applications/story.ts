@@ -8,6 +8,7 @@ export interface Entry extends Application {
   /** The edition's number is written after `text` in `file`, and `path` shows it. */
   readonly change: { readonly file: string; readonly text: string; readonly path: string; readonly status?: number }
   readonly prepare?: readonly string[]
+  readonly 'advice-commands'?: readonly string[]
   readonly signup?: readonly Step[]
   readonly login?: readonly Step[]
 }
@@ -26,6 +27,8 @@ export interface Stage {
   /** Waits until there is no instance. */
   sleep(): Promise<void>
   restart(): Promise<void>
+  /** Runs shell commands in the folder. */
+  shell(lines: readonly string[]): void
   readonly send: Send
 }
 
@@ -53,6 +56,7 @@ export function parseStories(text: string): readonly Entry[] {
     state: { enum: ['none', 'database', 'store'] },
     change: only(['file', 'text', 'path'], { file: TEXT, text: TEXT, path: TEXT, status: { type: 'integer' } }),
     prepare: several(TEXT),
+    'advice-commands': several(TEXT),
     signup: several(REQUEST),
     login: several(REQUEST),
   })
@@ -101,10 +105,12 @@ class Story {
   async tell(): Promise<void> {
     const stage = this.#stage
     await this.#begin().catch((error: Error) => {
-      if (this.#entry.advice === undefined) throw error
+      const { advice, 'advice-commands': commands } = this.#entry
+      if ((advice ?? commands) === undefined) throw error
       this.result.serves = 'after the message'
       this.result.problems.push(error.message)
-      this.#settings = { ...this.#settings, ...this.#entry.advice }
+      this.#settings = { ...this.#settings, ...advice }
+      stage.shell(commands ?? [])
       return this.#begin()
     })
     await this.#load()

@@ -118,6 +118,7 @@ function createStage({ losesAt, needsCmd, refusal, doesTagMove, doesTrialLeak }:
       return tag === undefined ? SITE : addressOf(tag)
     },
     tag: addressOf,
+    shell: () => {},
     promote: pass('promote', 3),
     rollBack: pass('rollBack', 2),
     sleep: pass('sleep', 2),
