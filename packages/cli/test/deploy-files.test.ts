@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { chmodSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { THIS_SYSTEM } from '@waiter/base/system'
 import t from 'tap'
@@ -135,6 +135,32 @@ t.test('tracked files that .gitignore lists stay at home, and are named', async 
   t.notMatch(describeLeftOut(many, true).join(), /more/)
   writeFileSync(join(home, '.waiterignore'), '!/dist/')
   t.ok(choose('.').list.includes('dist/0.js'), 'the advice works for a directory')
+})
+
+t.test('a file of settings that Git ignores is named', async t => {
+  const folder = createFolder(t, {
+    ...empty('settings.php', 'shop/local_settings.py', 'config.mine.php', 'notes.php'),
+    '.gitignore': '*.php\n*.py',
+    '.waiterignore': 'config.mine.php',
+  })
+  t.match(describeLeftOut(chooseFiles(folder, []), false), [
+    /may need these settings: settings.php, shop\/local_settings.py\. To/,
+  ])
+})
+
+t.test('an ignored directory with a tracked placeholder is uploaded empty', async t => {
+  const placeholders = ['cache/.gitkeep', 'var/a/.keep', 'var/b/index.php', 'var/link/.keep', 'mine/.gitkeep']
+  const home = createFolder(t, {
+    ...empty(...placeholders, 'cache/secret', 'var/other/a', 'untracked/.gitkeep'),
+    '.gitignore': 'cache\nvar\nuntracked',
+    '.waiterignore': 'mine',
+  })
+  const { git, choose } = asUser(home)
+  git('.', 'init')
+  git('.', 'add', '-f', ...placeholders)
+  rmSync(join(home, 'var/link'), { recursive: true })
+  symlinkSync('other', join(home, 'var/link'))
+  t.strictSame(choose('.').paths, ['.gitignore', '.waiterignore', 'cache', 'var', 'var/a', 'var/b'])
 })
 
 t.test('.waiterignore wins over .gitignore and the defaults, but cannot include .git, .env or credentials', async t => {

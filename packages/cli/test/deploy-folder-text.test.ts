@@ -1,5 +1,7 @@
 import t from 'tap'
 import { parseAppFile } from '../../buildpack/src/app-file.ts'
+import { explainMissingPath } from '../src/deploy/folder/left-out.ts'
+import { adviseInstaller } from '../src/deploy/follow/hints.ts'
 import { readProject } from '../src/deploy/folder/read-project.ts'
 import { explainWindowsLineEnds } from '../src/deploy/folder/windows-line-ends.ts'
 import { createFolder } from './support/folders.ts'
@@ -18,4 +20,24 @@ t.test('a failed start script with CRLF is named', async t => {
     t.match(explainWindowsLineEnds(command, project), /^The script bin\/start has Windows line ends/, command)
   for (const command of ['./good.sh', 'node ./app.js', './missing'])
     t.equal(explainWindowsLineEnds(command, project), undefined, command)
+})
+
+t.test('a failed start names the ignored path that its output mentions', async t => {
+  const ignored = ['themes/a.php', 'uploads/a', 'version', 'var/a', 'keys.json', 'node_modules/a', '.env']
+  const files = { ...Object.fromEntries(ignored.map(path => [path, ''])), '.gitignore': '*' }
+  const { chosen } = await readProject(createFolder(t, files), '.')
+  const rows: readonly (readonly [string, string?])[] = [
+    ['require_once(/var/lib/waiter/scheduler/releases/1a-2b/themes/sky/theme.php): Failed', 'themes'],
+    ["Directory 'uploads' does not exist", 'uploads'],
+    ['Cannot open ./keys.json: no such file', 'keys.json'],
+    ['Wrong version of /var/lib/a in /srv/releases/1a/node_modules/a.js; see ".env" and old-keys.json'],
+  ]
+  for (const [line, path] of rows) t.equal(/!\/(\S+)/.exec(explainMissingPath(chosen, [line]) ?? '')?.[1], path, line)
+})
+
+t.test('an application with an installer is advised a health check that passes before it has run', async t => {
+  const files = new Set(['index.php', 'install.php', 'robots.txt'])
+  t.match(adviseInstaller(files, {}), /health-check-url: \/robots.txt$/)
+  t.equal(adviseInstaller(files, { 'health-check-url': '/' }), undefined)
+  t.equal(adviseInstaller(new Set(['index.php', 'robots.txt']), {}), undefined)
 })

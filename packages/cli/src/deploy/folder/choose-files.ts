@@ -1,4 +1,4 @@
-import { type Dirent, existsSync, readdirSync } from 'node:fs'
+import { type Dirent, existsSync, lstatSync, readdirSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { DEFAULT_DATA_DIR } from '@waiter/base/node'
 import { APP_FILES } from '@waiter/buildpack'
@@ -53,6 +53,8 @@ export const NEVER_UPLOADED: ReadonlySet<string> = new Set(['.git', '.env', '.wa
 const ENV_FILE = /^(?:\.env(?:\.(?!example$|sample$|template$|dist$).+)?|.+\.env)$/
 /** Such a file is tracked only so that its directory exists. */
 const PLACEHOLDER = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/
+/** Such a file may be tracked only so that a web server does not list its directory. */
+const LISTING_GUARD = /\/(?:\.htaccess|index\.(?:php|html?))$/
 
 /**
  * Lists the content of a folder that belongs in its release. Links are not followed.
@@ -96,7 +98,7 @@ class Walk {
   readonly #excluded: string[] = []
   readonly #trackedIgnored: string[] = []
   /** The tracked files at or below each path, in its composed form. */
-  readonly #tracked = new Map<string, string[]>()
+  readonly #tracked = new Map<string, ArchivePath[]>()
 
   constructor(folder: string, docker: DockerIgnore | undefined, computer: Computer) {
     this.#folder = folder
@@ -167,7 +169,22 @@ class Walk {
     if (source === undefined || (source === 'exclude' && tracked !== undefined)) return false
     if (source === 'exclude') this.#excluded.push(path + end)
     if (source === 'git' && tracked?.some(file => !PLACEHOLDER.test(file))) this.#trackedIgnored.push(path + end)
+    if (source === 'git' && isDirectory) this.#addHeldDirectories(path, tracked ?? [])
     return true
+  }
+
+  /** A clone has the ignored directories that hold a placeholder, and applications rely on them. They are uploaded empty. */
+  #addHeldDirectories(top: ArchivePath, tracked: readonly ArchivePath[]): void {
+    const isDirectory = (path: string) => lstatSync(join(this.#folder, path), { throwIfNoEntry: false })?.isDirectory()
+    const held = tracked
+      .filter(file => PLACEHOLDER.test(file) || LISTING_GUARD.test(file))
+      .map(file =>
+        listWithParents(file)
+          .slice(1)
+          .filter(path => path.length >= top.length),
+      )
+      .filter(directories => directories.toReversed().every(isDirectory))
+    this.paths.push(...new Set(held.flat()))
   }
 
   #track(file: ArchivePath): void {

@@ -43,7 +43,7 @@ export async function followVersion(
   const conflicts = written.isFirst ? [] : await nameConflicts(target, body, hasStarted)
   if (conflicts.length > 0) report['hidden-files'] = [report['hidden-files'] ?? [], conflicts].flat()
   if (outcome.state !== 'serving') {
-    for (const hint of listHints(target, body, outcome.symptom ?? null)) io.err(hint)
+    for (const hint of listHints(target, body, outcome.symptom ?? null, outcome.output)) io.err(hint)
     return EXIT.failed
   }
   if (written.isFirst) await suggestStartingPage(target, body, rolloutMs)
