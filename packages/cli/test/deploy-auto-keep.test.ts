@@ -23,6 +23,7 @@ t.test('a new token gets auto-keep, and keeps a database that it will write', as
     ],
     ['an own build', { 'waiter-app.yaml': { build: 'make' } }, {}, [true]],
     ['a database server', { 'requirements.txt': 'flask\npsycopg2' }, {}, [true]],
+    ['a driver of PHP', { 'db.php': '<?php mysqli_connect($host);' }, {}, [true]],
     ['several instances', { 'waiter-app.yaml': { 'max-instances': 2 } }, {}, [true, 'shop.db']],
     ['files of a deleted token', {}, listing([{ place: 'code', keep: ['shop.db'] }]), [true]],
     ['the key is off', { 'waiter-app.yaml': { 'auto-keep': false } }, {}, []],

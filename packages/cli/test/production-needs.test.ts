@@ -301,6 +301,8 @@ t.test('one keep line covers databases, uploads and JSON files', async t => {
     [flask('A = "a.json"\nopen(A, "w")\nopen("b.json")\napp.config["UPLOAD_FOLDER"] = "up"'), 'a.json, up'],
     [flask('A = A + A\nUPLOAD_DIR = A\nUPLOAD_PATH = "/srv"\nUPLOAD_FOLDER = "../up"\nMEDIA_ROOT = f((('), undefined],
     [{ Procfile: 'web: php -S a', 'index.php': '', 'data/.gitkeep': '', 'cache/.gitkeep': '' }, 'data'],
+    [flask('sqlite3.connect("cache.sqlite")'), undefined],
+    [flask('sqlite3.connect("geocaches.sqlite")'), 'geocaches.sqlite'],
     [json, 'data'],
     [{ ...json, 'data/countries.json': '' }, 'data/a.json'],
     [
@@ -321,6 +323,7 @@ t.test('one keep line covers databases, uploads and JSON files', async t => {
 
 t.test('a release step is advised if nothing creates the tables', async t => {
   const django = { ...DJANGO, 'shop/settings.py': 'DATABASES = {}' }
+  const once = { ...flask(), 'init_db.py': 'run("CREATE TABLE a")' }
   const command = (line: string) => flask(`@app.cli.command()\ndef init_db(drop):\n    ${line}\n    db.create_all()`)
   const rows: readonly (readonly [Files, string?])[] = [
     [{ ...django, Procfile: 'web: gunicorn shop.wsgi' }, 'python manage.py migrate --noinput'],
@@ -332,12 +335,16 @@ t.test('a release step is advised if nothing creates the tables', async t => {
     [{ ...node('prisma'), 'prisma/migrations/1/migration.sql': '' }, 'npx prisma migrate deploy'],
     [command('if drop: db.drop_all()'), 'FLASK_APP=app:app flask init-db'],
     [command('db.drop_all()')],
+    [{ ...flask(), 'db_create.py': 'run("CREATE TABLE IF NOT EXISTS a")' }, 'python db_create.py'],
+    [{ ...flask('import db_create'), 'db_create.py': 'run("CREATE TABLE IF NOT EXISTS a")' }],
+    [once],
   ]
   for (const [files, step] of rows) {
     t.strictSame(/release-cmd: (.*)/.exec((await deploy(t, files)).said)?.[1], step, JSON.stringify(files))
     t.notMatch((await deploy(t, files, { 'release-cmd': 'true' })).said, 'release-cmd')
   }
   t.match((await deploy(t, command('db.drop_all()'))).said, /waiter run \w+ -- 'FLASK_APP=app:app flask init-db'/)
+  t.match((await deploy(t, once)).said, /waiter run \w+ -- 'python init_db\.py'/)
   const models = { ...django, 'cart/models.py': 'class Item(models.Model): pass' }
   t.match((await deploy(t, models)).said, 'makemigrations cart')
   t.notMatch((await deploy(t, { ...models, 'cart/migrations/0001_initial.py': '' })).said, 'makemigrations')
@@ -348,6 +355,12 @@ t.test('PHP runs with Apache, and beside a site its owner must choose', async t 
   t.match(await deploy(t, php), { body: { cmd: /apache\.sh \.$/, affinity: 'cookie' }, said: 'keep: [data]' })
   t.match(await planFiles(t, { ...php, 'public/index.php': '<?php run();' }), { start: { cmd: /apache\.sh public$/ } })
   t.match(await planFiles(t, { 'manager.php': '' }), { start: { cmd: /apache\.sh \. manager\.php$/ } })
+  const board = { 'board.php': '', 'settings.php': '', 'inc/html.php': '' }
+  t.match(await planFiles(t, board), { start: { cmd: /apache\.sh \. board\.php$/ } })
+  await t.rejects(
+    planFiles(t, { ...board, 'feed.php': '' }),
+    /no index\.php.*cmd: exec sh \.waiter\/apache\.sh \. board\.php/s,
+  )
   const packaged = { ...php, 'composer.json': { require: { 'a/b': '1' }, config: { 'vendor-dir': 'lib/' } } }
   t.match((await planFiles(t, packaged)).build, 'composer install')
   t.notMatch((await planFiles(t, { ...packaged, 'lib/autoload.php': '' })).build, 'composer')

@@ -248,6 +248,8 @@ t.test('a store or single-instance rules out new tags, and only a store may end 
   t.match(tryTag(found, { name: 'v2' }), { error: { status: 409, message: reason } })
   const single = write(undefined, code(1, { 'single-instance': true }))
   t.match(tryTag(single, { name: 'v1' }), { error: { status: 409, message: /after the next deployment/ } })
+  const fixed = write(undefined, code(1, { 'single-instance': true, 'fixed-port': 3000 }))
+  t.match(tryTag(fixed, { name: 'v1' }), { error: { message: /has fixed-port, .* listen on \$PORT/ } })
   const lifted = write(single, code(2, { 'single-instance': false }))
   t.match(tryTag(lifted, { name: 'v1', version: labelOf(1) }), { error: { message: /version has single-instance/ } })
   const atStake = (keys: object): number =>

@@ -19,7 +19,11 @@ const WRITTEN =
   /\b(?:(?:write|append)File(?:Sync)?|JSONFile\w*|FileSync|TinyDB)\(|\bopen\((?=[^\n]{1,120}, *["'][wa]["'])/g
 const DATA_DIRECTORY = /\bdata_?(?:dir|folder) *=/gi
 const SERVER_DRIVER = /^(?:psycopg|asyncpg|pg$|postgres|(?:py)?mysql|mariadb)/
+/** PHP's drivers are extensions, which no list of packages names. */
+const PHP_DRIVER = /\b(?:mysqli(?:_connect)?|pg_connect)\(|\bPDO\(["'](?:mysql|pgsql):/
 const TOOL = /(?:^|\/)(?:scripts?|tools?|build)[/.]|\.config\./
+/** A cache must not limit a token to one instance, or end its tags. */
+const CACHE = /(?<![a-z])caches?(?![a-z])/i
 const CODE = /\.(?:py|[cm]?[jt]sx?|php|rb|html|ejs|css)$/
 
 type Evaluate = (pattern: RegExp) => readonly string[]
@@ -61,7 +65,9 @@ export function listSurePaths(
   const isMigrated = /\b(?:migrate|upgrade)\b/.test(String(keys['release-cmd']))
   const sure = chooseEntries(application, databases).filter(path => isMigrated || isNew(path))
   // An application with the driver of a database server may use SQLite only on a laptop.
-  const mayUseServer = !isSet('DATABASE_URL') && application.packages.some(name => SERVER_DRIVER.test(name))
+  const hasDriver =
+    application.packages.some(name => SERVER_DRIVER.test(name)) || application.search(PHP_DRIVER) !== undefined
+  const mayUseServer = !isSet('DATABASE_URL') && hasDriver
   if (sure.length === 0 || mayUseServer) return []
   return chooseEntries(application, [...sure, ...uploads.filter(isNew)]).slice(0, KEPT_PATHS_MAX)
 }
@@ -102,7 +108,7 @@ function findData(
       .map(fromTop)
   const url = isSet('DATABASE_URL') ? fromTop(known.get('env.DATABASE_URL') ?? '') : undefined
   return {
-    databases: findDatabases(application, evaluate, url),
+    databases: findDatabases(application, evaluate, url).filter(path => !CACHE.test(path)),
     written: findWritten(application, evaluate),
     uploads: search(/\bstorages\.backends|cloudinary/) ? [] : evaluate(UPLOADS).flatMap(toRelative),
   }

@@ -12,6 +12,9 @@ const FLASK_COMMAND =
   /^@app\.cli\.command\((?:["']([\w-]+)["'])?\).*\r?\n(?:@.*\r?\n)*def (\w+).*((?:\r?\n(?:[ \t].*)?)*)/gm
 const SETUP_COMMAND =
   /^\s*@(?:click|app\.cli)\.command\((?:["']|\)\s+(?:@.*\s+)*def )((?:init|create|setup)[-_]?(?:db|database|tables))(["'(])/gm
+const SETUP_SCRIPT = /^(?:(?:init|create|setup)_?(?:db|database|tables)|(?:db|database)_(?:init|create|setup))\.py$/
+/** A script that has none of these can run at each deployment. */
+const UNREPEATABLE = /drop|delete|remove|unlink|insert|update|session\.|executescript|CREATE TABLE(?! IF NOT EXISTS)/i
 /** A release step runs at each deployment, so it must neither drop tables nor add rows. */
 const CHANGES_ROWS = /drop|delete|remove|unlink|session\.|execute/i
 /** An application may migrate by itself when it starts. */
@@ -49,10 +52,14 @@ export const TABLE_NEEDS: readonly Need[] = [
     package: /^flask$/,
     advise: (application, { keys }) => {
       const [, name, end] = application.searchAll(SETUP_COMMAND)[0]?.match ?? []
+      const script = findSetupScript(application)
       const isFirst = application.cmd !== '' && (keys['release'] ?? keys[RELEASE_CMD]) === undefined
-      if (name === undefined || !isFirst || findStep(application) !== undefined) return undefined
+      if ((name ?? script) === undefined || !isFirst || findStep(application) !== undefined) return undefined
       // Click derives a command's name from that of its function.
-      const command = `${nameFlask(application.cmd)} ${end === '(' ? name.replaceAll('_', '-') : name}`
+      const command =
+        name === undefined
+          ? `python ${script}`
+          : `${nameFlask(application.cmd)} ${end === '(' ? name.replaceAll('_', '-') : name}`
       return `The application may answer 500 until its own command has set up the database. That command may delete data, so run it only once, and then deploy again:\n  waiter run <token> -- '${command}'`
     },
   },
@@ -86,6 +93,15 @@ function listUnmigrated({ paths, read }: Application): readonly string[] {
     .filter(name => /^\w+$/.test(name))
 }
 
+/** Finds a script that creates the tables, and that no other file imports. */
+function findSetupScript({ paths, search, cmd, read }: Application): string | undefined {
+  const isUsed = (path: string): boolean =>
+    cmd.includes(path) || search(new RegExp(String.raw`\b(?:import|from) \.?${posix.parse(path).name}\b`)) !== undefined
+  return paths.find(
+    path => SETUP_SCRIPT.test(path) && /create[ _](?:table|all)|executescript/i.test(read(path)) && !isUsed(path),
+  )
+}
+
 function installs(name: string): RegExp {
   return new RegExp(String.raw`INSTALLED_APPS[^\])]{0,2000}["'.]${name}["'.]`)
 }
@@ -100,6 +116,9 @@ function findStep(application: Application): string | undefined {
   const django = findDjangoDirectory(application)
   if (django !== undefined) return search(/^DATABASES\b/m) && `python ${django}manage.py migrate --noinput`
   if (paths.some(path => path.startsWith('prisma/migrations/'))) return 'npx prisma migrate deploy'
+  const script = findSetupScript(application)
+  if (script !== undefined && !UNREPEATABLE.test(application.read(script)) && !paths.includes('migrations/env.py'))
+    return `python ${script}`
   const commands = searchAll(FLASK_COMMAND).filter(({ match }) => match[3]!.includes('create_all('))
   // The application may create its tables when it starts.
   if (searchAll(/\bcreate_all\b/g).length > commands.length) return undefined

@@ -198,6 +198,8 @@ export function refuseAllTags(present: PresentToken): string | undefined {
       ? `The token has max-instances: 1 and no fallback, so no second version can run. To allow one: ${change('max-instances', 2)}`
       : undefined
   const [store, paths] = [findStore(record), listKeptPaths(single)]
+  if (store === undefined && single['fixed-port'] !== undefined)
+    return 'The token has fixed-port, so no second version can run. Make the application listen on $PORT, and unset fixed-port and single-instance.'
   const isChosen = isAutomatic(single, 'single-instance') && paths.length > 0
   const file = store ?? (isChosen ? `a database or a store in ${nameSome(paths)}` : undefined)
   const cause = file === undefined ? '' : `, because two processes could damage ${file}`

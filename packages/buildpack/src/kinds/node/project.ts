@@ -125,6 +125,8 @@ function choosePnpmMajor(folder: Folder): number {
   return hasSigns ? 10 : 9
 }
 
+const SETS_PORT = /^(?:cross-env )?((?:\w+=[\w./:-]* )*)PORT=\d+ ((?:\w+=[\w./:-]* )*)/
+
 /** Returns the command that starts the package's server, or undefined if the package has none for production. */
 export function chooseNodeStart(manifest: JsonObject, folder: Folder, isBuilt = false): string | undefined {
   const hasBuild = isBuilt || scriptOf(manifest, 'build') !== undefined
@@ -137,11 +139,15 @@ export function chooseNodeStart(manifest: JsonObject, folder: Folder, isBuilt = 
     if (start === 'nest start' && scriptOf(manifest, 'start:prod') !== undefined) return 'npm run start:prod'
     if (start === 'next dev' || start === 'next') return 'node_modules/.bin/next start'
   }
+  // A port in the script would override `$PORT`, and so limit the token to one instance without tags.
+  const [setsPort = '', before = '', after = ''] = SETS_PORT.exec(start) ?? []
+  const plain = start.slice(setsPort.length).replace(/^nodemon (?=[\w./-]+\.[cm]?js$)/, 'node ')
   // A plain Node command runs without npm, which would add its own start and memory to every instance.
-  const plain = start.replace(/^nodemon (?=[\w./-]+\.[cm]?js$)/, 'node ')
   if (scriptOf(manifest, 'prestart') !== undefined || !/^node [\w ./=@:-]+$/.test(plain)) return 'npm start'
   // Node refuses to start if the file of `--env-file` is missing, and `.env` files are not uploaded.
-  return plain.replaceAll(/ --env-file[= ](?:\.\/)?(\S+)/g, (flag, path) => (folder.has(path) ? flag : ''))
+  return (before + after + plain).replaceAll(/ --env-file[= ](?:\.\/)?(\S+)/g, (flag, path) =>
+    folder.has(path) ? flag : '',
+  )
 }
 
 function isDevelopmentServer(manifest: JsonObject, start: string): boolean {

@@ -16,7 +16,9 @@ export function findPhp(source: Source): Finding | undefined {
   // An empty file, or one with only a comment, merely keeps a server from listing its directory.
   const isIndex = (path: string): boolean =>
     has(path) && (path === 'index.php' || !has('index.php') || !GUARD.test(read(path)))
-  const index = ['public/index.php', 'web/index.php', 'index.php'].find(isIndex) ?? findOnlyScript(source)
+  const scripts = listTopScripts(source)
+  const index =
+    ['public/index.php', 'web/index.php', 'index.php'].find(isIndex) ?? (scripts.length === 1 ? scripts[0] : undefined)
   const vendor = /"vendor-dir"\s*:\s*"([^"]+)"/.exec(read('composer.json'))?.[1] ?? 'vendor'
   const hasPackages =
     /"require"\s*:\s*\{[^}]*"[\w.-]+\/[\w.-]+"/.test(read('composer.json')) && !has(posix.join(vendor, 'autoload.php'))
@@ -28,7 +30,15 @@ export function findPhp(source: Source): Finding | undefined {
     runtime: `Apache with mod_php${hasPackages ? ', and Composer' : ''}`,
   }
   if (line?.includes(APACHE_LAUNCHER)) return apache
-  if (index === undefined) return undefined
+  if (index === undefined) {
+    const [example] = scripts
+    if (example === undefined) return undefined
+    const advice = [
+      'It has no index.php, so name the script of its front page.',
+      `cmd: exec sh ${APACHE_LAUNCHER} . ${example}`,
+    ]
+    return { name: 'PHP', source: example, advice }
+  }
   if (line !== undefined) {
     const note = `Waiter installs no PHP packages for your own command. If it needs them, write in ${APP_FILE}:\n  build: ${COMPOSER}`
     return hasPackages ? { name: 'PHP', source: index, notes: [note] } : undefined
@@ -80,10 +90,11 @@ export function listEmptyDirectories(paths: readonly string[]): readonly string[
     .filter(name => content.every(path => !path.startsWith(`${name}/`) || path.startsWith(`${name}/.`)))
 }
 
-/** Returns the file of an application that consists of one PHP script, in a folder with nothing else to run. */
-function findOnlyScript({ paths, manifest, line, isExecutable }: Source): string | undefined {
-  if ((manifest ?? line) !== undefined || paths.some(path => /^(?:public|dist|build|_site)\/index\.html$/.test(path)))
-    return undefined
-  const [script = '', other] = paths.filter(path => /\.(?:php|py|go|rs)$/.test(path) || isExecutable(path))
-  return other === undefined && /^\w[\w.-]*\.php$/.test(script) ? script : undefined
+/** Lists the PHP scripts at the top of a folder that has nothing else to run, without those that hold settings. */
+function listTopScripts({ paths, manifest, line, isExecutable }: Source): readonly string[] {
+  const isOther = (path: string): boolean =>
+    /^(?:public|dist|build|_site)\/index\.html$|\.(?:py|go|rs)$/.test(path) ||
+    (isExecutable(path) && !path.endsWith('.php'))
+  if ((manifest ?? line) !== undefined || paths.some(isOther)) return []
+  return paths.filter(path => /^\w[\w.-]*\.php$/.test(path) && !/config|settings/i.test(path))
 }
