@@ -1,9 +1,9 @@
 import t from 'tap'
 import { parseAppFile } from '../../buildpack/src/app-file.ts'
 import { explainMissingPath } from '../src/deploy/folder/left-out.ts'
-import { adviseInstaller } from '../src/deploy/follow/hints.ts'
 import { readProject } from '../src/deploy/folder/read-project.ts'
 import { explainWindowsLineEnds } from '../src/deploy/folder/windows-line-ends.ts'
+import { adviseInstaller } from '../src/deploy/follow/hints.ts'
 import { createFolder } from './support/folders.ts'
 
 t.test('memory in the settings may have a unit', async t => {

@@ -1,6 +1,6 @@
-import type { ChosenFiles } from './choose-files.ts'
-import { joinArchivePaths } from '@waiter/releases'
 import { quoteWord } from '@waiter/base'
+import { joinArchivePaths } from '@waiter/releases'
+import type { ChosenFiles } from './choose-files.ts'
 
 const PATHS_SHOWN_MAX = 10
 const RELEASE_DIRECTORY = /\/[\w./-]*?\/(?:releases\/[\w-]+|waiter-app)\//g
