@@ -56,6 +56,7 @@ async function listReached(call: (target: string, variable: string) => Promise<b
 const reachedByClient = (user?: string, headers = {}) =>
   listReached(async host => {
     const { status } = await (user ? actAs(user, waiter) : waiter).request({ headers: { host, ...headers } })
+    if (![200, 401, 403, 404].includes(status)) throw new Error(`${host} answered with ${status}`)
     return status === 200
   })
 const reachedByService = (user: string, token: string) =>

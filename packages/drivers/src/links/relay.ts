@@ -68,8 +68,10 @@ async function findRouter(client: Socket, link: LinkKey, routers: Routers): Prom
       failures.add(router)
       doubtedUntilMs.set(url, performance.now() + DOUBT_MS)
     }
-    if (failures.has('refused') && !failures.has('absent')) return 'refused'
-    if (client.destroyed || performance.now() >= untilMs) return 'absent'
+    const isOver = client.destroyed || performance.now() >= untilMs
+    // An absent router may return, and the program that has refused may be no router.
+    if (failures.has('refused') && (isOver || !failures.has('absent'))) return 'refused'
+    if (isOver) return 'absent'
     await sleep(PAUSE_MS)
   }
 }
