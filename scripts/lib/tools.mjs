@@ -19,6 +19,7 @@ export const TOOLS = {
     hosts: ['benchmarks/hosts/main.ts', 'three hosts in network namespaces are cut off, killed and healed'],
     knative: ['benchmarks/knative/main.ts', 'Waiter beside Knative Serving on one real cluster'],
     leader: ['benchmarks/leader/main.ts', 'one leader with 10,000 services and 100 routers'],
+    links: ['benchmarks/links/main.ts', 'the CPU time of a call through a link, and the cost of idle links'],
     'no-tuning': ['benchmarks/no-tuning/main.ts', 'timely answers without settings, beside the best fixed settings'],
     'pod-memory': ['benchmarks/footprint/pods-main.ts', "the memory of the chart's idle pods after use"],
     proxy: ['benchmarks/proxy/main.ts', 'CPU per request beside nginx and HAProxy'],
@@ -31,7 +32,7 @@ export const TOOLS = {
     traffic: ['benchmarks/traffic/live/main.ts', 'whether the autoscaler harms services with mixed, real traffic'],
     turns: ['benchmarks/turns/main.ts', 'how long requests wait when only one of two services fits'],
     upgrade: ['test/compatibility/upgrade-hosts.test.ts', 'three hosts are upgraded under traffic'],
-    wakes: ['benchmarks/wakes/main.ts', 'the cold start of a chain of three services, with and without wakes'],
+    wakes: ['benchmarks/wakes/main.ts', 'the cold start of a chain of three services, with wakes, links or neither'],
   },
   sim: {
     cluster: ['packages/server/test/simulation/main.ts', 'routers, leaders and a scheduler under faults'],
