@@ -13,11 +13,10 @@ export function isOpenToAll(directory: string): boolean {
 
 /**
  * Returns the environment for a Waiter that runs as root, which would refuse the test services' users because they have
- * no account. The services run as `nobody`, or as root if `nobody` cannot read the test programs. Without root,
- * they share Waiter's account.
+ * no account. The services run as `nobody`, or as root if `nobody` cannot read the test programs.
  */
 export function guestEnvironment(checkout: string): Readonly<Record<string, string>> {
-  if (process.getuid?.() !== 0) return { WAITER_SCHEDULER_CONFIG__PROCESS__SHARE_ACCOUNT: 'true' }
+  if (process.getuid?.() !== 0) return {}
   if (isOpenToAll(checkout)) return { WAITER_SCHEDULER_CONFIG__PROCESS__GUEST_ACCOUNT: 'nobody' }
   return { PATH: `${ACCOUNTS}:${process.env['PATH']}` }
 }

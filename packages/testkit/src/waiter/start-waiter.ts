@@ -111,8 +111,12 @@ const START_MS_MAX = 90_000
 const STOP_MS_MAX = 40_000
 const REQUEST_MS_MAX = 60_000
 const LOG_CHARS_MAX = 4 * 1024 * 1024
-/** Tests poll over new connections, and finding the account of each would read the table of all the machine's sockets. */
-const ALL_ACCOUNTS = { WAITER_AUTHENTICATOR_CONFIG__ONE_USER__ALLOW_OTHER_ACCOUNTS: 'true' }
+const ACCOUNT_SETTINGS = {
+  // Tests poll over new connections, and finding the account of each would read the table of all the machine's sockets.
+  WAITER_AUTHENTICATOR_CONFIG__ONE_USER__ALLOW_OTHER_ACCOUNTS: 'true',
+  // Tests with logins also run without root.
+  WAITER_SCHEDULER_CONFIG__PROCESS__SHARE_ACCOUNT: 'true',
+}
 
 /**
  * Starts Waiter and waits until it is ready. Nothing is left behind however the test ends: `stop()` checks for
@@ -198,7 +202,7 @@ function spawnWaiter(
     // variable `_` is cleared, because Waiter reads it to detect nohup, under which the tests may run.
     env: {
       ...(programs === ROOT
-        ? { ...process.env, ...guestEnvironment(ROOT), ...ALL_ACCOUNTS }
+        ? { ...process.env, ...guestEnvironment(ROOT), ...ACCOUNT_SETTINGS }
         : { ...process.env, NODE_COMPILE_CACHE: undefined, NODE_OPTIONS: `--require="${FLUSH_CACHE}"` }),
       _: undefined,
       ...environment,
