@@ -28,6 +28,8 @@ export class AccountGate {
   async #judge(ends: SocketEnds): Promise<RequestError | undefined> {
     const uid = await this.#accounts.find(ends)
     if (uid !== undefined && this.#accounts.uids.includes(uid)) return undefined
+    // The lookup may have failed only this time, as for lack of file descriptors.
+    if (uid === undefined) this.#verdicts.delete(ends)
     // A client that has closed its socket has no account any more, but its request would still take effect.
     const sender = uid === undefined ? 'Linux names no account for this request' : `this request comes from uid ${uid}`
     return {
