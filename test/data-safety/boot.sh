@@ -8,14 +8,17 @@ shift
 cat /proc/sys/kernel/random/uuid >"$directory/boot-id"
 mount --bind "$directory/boot-id" /proc/sys/kernel/random/boot_id
 
-# Stored absolute paths outlast a restore only if all hosts have their disks at one path.
-mount --bind "$PWD" "$directory/../disk"
-cd "$(dirname "$directory")/disk"
+confine=()
+if [ -n "${AS_NOBODY-}" ]; then
+  # Stored absolute paths outlast a restore only if all hosts have their disks at one path.
+  mount --bind "$PWD" "$directory/../disk"
+  cd "$(dirname "$directory")/disk"
 
-# Waiter runs as nobody. The kernel gives no user namespace to a process whose root directory has been changed.
-mount --rbind / /mnt
-confine=(unshare --root=/mnt "--wd=$PWD" setpriv --reuid=65534 --regid=65534 --clear-groups env "HOME=$directory")
-if "${confine[@]}" unshare --user true 2>/dev/null; then echo 'Waiter could create a user namespace.' >&2; exit 1; fi
+  # Waiter runs as nobody. The kernel gives no user namespace to a process whose root directory has been changed.
+  mount --rbind / /mnt
+  confine=(unshare --root=/mnt "--wd=$PWD" setpriv --reuid=65534 --regid=65534 --clear-groups env "HOME=$directory")
+  if "${confine[@]}" unshare --user true 2>/dev/null; then echo 'Waiter could create a user namespace.' >&2; exit 1; fi
+fi
 
 while read -r order options; do
   if [ "$order" = start ]; then

@@ -86,6 +86,7 @@ export class Host {
     const boot = ['bash', join(import.meta.dirname, 'boot.sh'), this.#directory, ...this.#command]
     this.#boot ??= spawn('unshare', ['--pid', '--kill-child', '--mount-proc', ...boot], {
       cwd: this.#disk,
+      env: { ...process.env, AS_NOBODY: 'yes' },
       stdio: ['pipe', 'pipe', 'inherit'],
     })
     const isKnown = existsSync(this.#secret)

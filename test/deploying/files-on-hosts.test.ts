@@ -48,7 +48,7 @@ t.test('on three hosts, uploads tie a token to one, and only a store limits it',
 })
 
 t.test(
-  "beside a host of the latest release, the leader's kept paths outlast that release's commands",
+  "beside a host of the latest release, the leader's kept paths outlast writes through that host",
   long(),
   async t => {
     const released = unpackPrograms(LATEST_RELEASE)
@@ -69,12 +69,14 @@ t.test(
         const { status, text } = await waiter.request({ path: `/read/pics/${name}`, headers: { host: 'album' } })
         t.strictSame([status, text], [200, 'true'], `${name} is there ${when}`)
       }
-      t.has(await b.api('/token?token=album'), { keep: ['pics'], 'single-instance': false })
+      const { keep, 'single-instance': isSingle } = await b.api('/token?token=album')
+      t.strictSame([keep.includes('pics'), isSingle], [true, false])
     }
     await runCommand(viaOld, ['kill', 'album'])
     await expectPictures(['1.jpg'], 'after a sleep')
     await b.request({ path: '/save/pics/2.jpg', headers: { host: 'album' } })
-    await deployApp({ ...viaOld, token: 'album', files: describe('2') })
+    // The command of 0.6.0 would take an amendment during its deployment for somebody else's write.
+    await deployApp({ url: b.url, token: 'album', files: describe('2') })
     await expectPictures(['1.jpg', '2.jpg'], 'after a deployment')
     await runCommand(viaOld, ['rollback', 'album', '--wait'])
     await expectPictures(['1.jpg', '2.jpg'], 'after a rollback')

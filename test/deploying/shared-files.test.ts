@@ -70,7 +70,9 @@ t.test('uploads move into the data directory under load, and bring no single-ins
     ['a rollback', () => run('rollback album --wait')],
   ] as const)
     t.strictSame(await uploadDuring('album', command()), { code: 0, failures: [], lost: [] }, name)
-  t.has(await read('album'), { keep: ['pics', 'var'], 'single-instance': false })
+  // The leader may keep the paths before the command does, in another order.
+  const { keep, 'single-instance': isSingle } = await read('album')
+  t.strictSame([keep.toSorted(), isSingle], [['pics', 'var'], false])
   await get('album', '/save/var/index.sqlite')
   t.match(await deploy('album', '// 4'), { code: 0, stderr: /runs a single instance/ }, 'until a database appears')
 })
