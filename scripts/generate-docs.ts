@@ -4,6 +4,8 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { withBounds } from './docs/bounds.ts'
+import { withCalls } from './docs/calls.ts'
+import { withCommands } from './docs/commands.ts'
 import { renderConfiguration } from './docs/configuration.ts'
 import { renderErrors } from './docs/errors.ts'
 import { renderLimits } from './docs/limits-page.ts'
@@ -14,6 +16,8 @@ import { withPermissions } from './docs/permissions.ts'
 import { withSnapshotContent } from './docs/snapshot-content.ts'
 
 const PAGES: Readonly<Record<string, (before: string) => string>> = {
+  'docs/reference/api.md': withCalls,
+  'docs/reference/cli.md': withCommands,
   'docs/reference/configuration.md': renderConfiguration,
   'docs/reference/errors.md': renderErrors,
   'docs/reference/limits.md': renderLimits,

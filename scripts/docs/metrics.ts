@@ -40,11 +40,10 @@ An error may still come before the first scrape. So the [alert rules](../operati
 ## Counts of instances in a large cluster
 
 If a cluster has more than eight router processes, \`waiter_instances_healthy\` and \`waiter_instances_requested\` can lag, because the leader sends
-these counts less often. To get the longest lag, multiply the number of router processes that serve the service by 150 ms. With 20 processes, the
-counts lag by up to 3 s. If six or fewer processes serve the service, the longest lag is one second.
+these counts less often. To get the longest lag, multiply the number of router processes that serve the service by 150 ms. If six or fewer
+processes serve the service, the longest lag is one second.
 
-If more than 32 processes serve the service and a count changes by less than 10 %, the lag can be four times as long. With 40 processes, that is
-4 × 40 × 150 ms = 24 s. A change from or to zero shows at once.
+If more than 32 processes serve the service and a count changes by less than 10 %, the lag can be four times as long. A change from or to zero shows at once.
 `
 
 /** The page shows these texts where the `# HELP` line of a scrape is too short for a new reader. */
@@ -122,19 +121,15 @@ export function renderMetrics(): string {
 
 These metrics have the labels \`service\` and \`metric_group\`. A router process exports them only for the services for which it has had a request.
 
-A _slot_ is room for one request in flight at one instance. The leader divides the slots of a service's instances among the routers. A request waits
-in its router's queue until it gets a slot, which may be borrowed from another router.
-
 ${renderRows(SERVICE_METRICS)}
 ## Routers
 
-Each router process exports these metrics. _Gossip_ is the protocol by which routers tell each other, without the leader, which routers are alive
-and which instances they have _ejected_. A router ejects an instance by sending it no requests for a while, because requests have failed there.
+Each router process exports these metrics. [clusters.md](clusters.md#what-routers-know-of-each-other) explains gossip and ejections.
 
 ${renderRows(ROUTER_METRICS)}
 ## Control processes
 
-A control process stores the state of the cluster with Raft, and can become the leader. Each node that has a control process exports these metrics
+Each node that has a control process exports these metrics
 for its own process.
 
 ${renderRows(CONTROL_METRICS)}

@@ -1,6 +1,6 @@
+import { OPEN_DEPLOYMENTS_MAX } from '@waiter/applications'
 import { DISK_RESERVE_BYTES } from '@waiter/base'
 import { BUILD_LIMITS, UPLOAD_LIMITS } from '@waiter/releases'
-import { OPEN_DEPLOYMENTS_MAX } from '@waiter/applications'
 import { QUEUES_PER_USER_MAX } from '../../packages/api/src/deployments/stored-queue.ts'
 import { RELEASES_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-records.ts'
 import { UPLOADS_MAX, UPLOADS_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-store.ts'

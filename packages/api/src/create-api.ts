@@ -24,7 +24,7 @@ import { addDiskRoutes } from './cluster/disk-routes.ts'
 import { addDrainRoutes } from './cluster/drain-routes.ts'
 import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
-import { Endpoints } from './contract/endpoint.ts'
+import { type EndpointSpec, Endpoints } from './contract/endpoint.ts'
 import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
 import { addAsideRoutes } from './data/aside-routes.ts'
 import { addDataRoutes } from './data/data-routes.ts'
@@ -53,6 +53,8 @@ import { addConsentRoutes } from './users/consent.ts'
 
 /** The running API. */
 export interface Api {
+  /** The contracts of all endpoints, from which the manual's tables are generated. */
+  readonly specs: readonly EndpointSpec[]
   serve(exchange: Exchange, context: RequestContext): Promise<void>
   /** Stops background work and open streams. */
   close(): void
@@ -126,6 +128,7 @@ export function createApi(parts: ApiParts): Api {
   }
 
   return {
+    specs: endpoints.specs,
     close: () => {
       watch.stop()
       dashboard.close()

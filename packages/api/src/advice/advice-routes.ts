@@ -25,7 +25,7 @@ export function addAdviceRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/advice',
-      summary: 'Changes of a token that its recorded use supports',
+      summary: 'Suggest changes to a token',
       description: 'The list is empty unless the name is a token whose service the caller may inspect.',
       tag: 'services',
       access: 'user',

@@ -2,10 +2,10 @@ import { WaiterError } from '@waiter/base'
 import type { InstanceSignal } from '@waiter/protocol'
 import { askRouters, type GoalState } from '@waiter/router'
 import { z } from 'zod'
-import { answer, type ApiParts, leaderOf, requireManager } from '../api-context.ts'
-import { findService } from './apps.ts'
+import { type ApiParts, answer, leaderOf, requireManager } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, integer } from '../contract/query.ts'
+import { findService } from './apps.ts'
 
 /** The longest time that a user who stops an instance may allow for its requests to finish. */
 const DRAIN_TIMEOUT_MS_MAX = 3_600_000
@@ -53,7 +53,7 @@ export function addInstanceRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/apps/:id/instance/:iid/kill',
-      summary: 'Stop an instance: after what runs there, or with `force` at once',
+      summary: 'Stop an instance after its running requests',
       tag: TAG,
       access: 'control',
       query: { timeout, force: flag('Stop it at once.') },

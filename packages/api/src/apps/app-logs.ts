@@ -3,11 +3,11 @@ import type { StreamWriter } from '@waiter/proxy'
 import type { LogEntry } from '@waiter/schedulers'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, baseUrlOf, leaderOf, notManager, takenOver, viewerOf } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, text } from '../contract/query.ts'
 import { findService } from './apps.ts'
 import { parseByteRange } from './byte-range.ts'
 import { keepReadable, ownTokensOf } from './readable-logs.ts'
-import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, text } from '../contract/query.ts'
 
 /** The size of the chunks in which a file from an instance's working directory is fetched. */
 const PIECE_BYTES = 256 * 1024
@@ -38,7 +38,7 @@ export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/apps/:id/logs',
-      summary: "Files of an instance's working directory, or the content of one",
+      summary: "List or read the files of an instance's directory",
       description:
         'Without `file` a listing; with it the bytes of that file. `range: bytes=-4096` gives its end. Nothing outside of the directory is shown, whatever links say.',
       tag: 'instances',

@@ -79,7 +79,7 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path,
-      summary: 'The overrides of a service',
+      summary: 'Show the overrides of a service',
       tag: TAG,
       access: 'control',
       answers: {
@@ -106,7 +106,7 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path,
-      summary: 'Override parameters of a live service; its id stays',
+      summary: 'Change parameters without a new version',
       description:
         'Merged over the overrides in force. Only parameters that docs/reference/parameters.md lists as changeable.',
       tag: TAG,

@@ -2,11 +2,10 @@ import type { ServiceView } from '@waiter/protocol'
 import { askRouters } from '@waiter/router'
 import { mayInspect, type ServiceDescription } from '@waiter/services'
 import { z } from 'zod'
-import { aggregateMetrics } from '../reports/aggregate.ts'
 import {
-  answer,
   type ApiCall,
   type ApiParts,
+  answer,
   baseUrlOf,
   leaderOf,
   mayLookInside,
@@ -17,13 +16,14 @@ import {
   viewerOf,
   withIsoTime,
 } from '../api-context.ts'
-import { parseAppFilters } from './app-filters.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, integer } from '../contract/query.ts'
-import { viewInactive } from './inactive-service.ts'
-import { renderApp, type RenderAppContext, renderAppDetails } from './render-app.ts'
-import { findFallback, tokenSetsOf, withdrawalsOf } from './render-versions.ts'
+import { aggregateMetrics } from '../reports/aggregate.ts'
 import { appDetailsSchema, appSchema, deletionSchema } from '../schemas/service.ts'
+import { parseAppFilters } from './app-filters.ts'
+import { viewInactive } from './inactive-service.ts'
+import { type RenderAppContext, renderApp, renderAppDetails } from './render-app.ts'
+import { findFallback, tokenSetsOf, withdrawalsOf } from './render-versions.ts'
 import { visibleDescription } from './visible-description.ts'
 
 /** How long to wait for the routers' metrics. Healthy routers respond within milliseconds. */
@@ -40,7 +40,7 @@ export function addAppRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/apps',
-      summary: 'Services that run or are known',
+      summary: 'List services, by default those that you manage',
       description:
         'Those that the caller manages; with `run-as-user` (`*`: anybody) those of others too, whose `env` shows no values.',
       tag: TAG,
@@ -71,7 +71,7 @@ export function addAppRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/apps/:id',
-      summary: 'One service with its instances',
+      summary: 'Show a service: instances, last scaling decision, problem',
       tag: TAG,
       access: 'user',
       query: {
@@ -108,7 +108,7 @@ function addDeletion(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'delete',
       path: '/apps/:id',
-      summary: 'Stop a service and forget it; the next request starts it anew',
+      summary: 'Stop a service; the next request starts it again',
       tag: TAG,
       access: 'control',
       query: {

@@ -23,7 +23,7 @@ export function addEjectRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/eject',
-      summary: 'Have this router leave an instance alone for a while',
+      summary: 'Have this router avoid an instance, for 5 minutes at most',
       tag: 'instances',
       access: 'control',
       body: bodySchema,
@@ -53,7 +53,7 @@ export function addEjectRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/ejected/:service-id',
-      summary: 'Instances of a service that this router leaves alone now',
+      summary: 'List the instances that this router avoids',
       tag: 'instances',
       access: 'user',
       answers: {

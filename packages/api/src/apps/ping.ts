@@ -38,7 +38,7 @@ export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
       {
         method,
         path: '/waiter-ping',
-        summary: 'Does the service that the headers or host mean answer its health check? Starts it if needed',
+        summary: 'Start the selected service if needed, and check its health',
         description: '200 also if it does not. `x-waiter-timeout` (ms, 300000 when absent) limits the whole.',
         tag: 'services',
         access: 'use',

@@ -1,6 +1,6 @@
 import { debugHeadersOf, requestErrorOf } from '@waiter/router'
 import { ID_PATHS } from '../api-access.ts'
-import { addHeaders, answerText, type ApiParts, takenOver } from '../api-context.ts'
+import { type ApiParts, addHeaders, answerText, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag } from '../contract/query.ts'
 
@@ -11,7 +11,7 @@ export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void 
       {
         method: 'get',
         path,
-        summary: "The id of the service that the request's headers or host mean",
+        summary: 'Show the id of the service that the headers or the host select',
         tag: 'services',
         access: 'use',
         query: { latest: flag('Never an older version.') },

@@ -68,7 +68,7 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
     {
       method: 'get',
       path: '/logs',
-      summary: 'The output of all instances of a token or a service',
+      summary: 'Read the output of all instances',
       tag: 'instances',
       access: 'operate',
       query: QUERY,

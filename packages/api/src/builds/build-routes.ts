@@ -64,7 +64,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Build an uploaded release for a token, or join the build that has the same inputs',
       description:
         'Give either a `command` or the text of a `dockerfile`. The build has the `run-as-user` and `env` of `description`, and at least its `mem`; the key `mem` sets the limit exactly. A `command` also gets the `secrets` of the token that the request names. It does not change the token.',
-      tag: 'tokens',
+      tag: 'deployments',
       access: 'change-token',
       body: buildRequest,
       answers: {
@@ -99,7 +99,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/image-check',
       summary: 'Pull an image for a token on one host, and report its digest and port',
       description: 'The pull uses the logins of the `run-as-user` of `description`. It does not change the token.',
-      tag: 'tokens',
+      tag: 'deployments',
       access: 'change-token',
       body: imageRequest,
       answers: {

@@ -18,7 +18,7 @@ export function addCheckRoute(endpoints: Endpoints, parts: ApiParts): void {
       path: '/token-check',
       summary: 'Check whether a deployment could build and write a token',
       description: 'This changes nothing. The `release` of `description` need not exist.',
-      tag: 'tokens',
+      tag: 'deployments',
       access: 'change-token',
       query: { token: text('The token.') },
       body: z.strictObject({

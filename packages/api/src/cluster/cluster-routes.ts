@@ -51,7 +51,7 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/cluster/members',
-      summary: 'The control nodes: who leads, who votes, how far each of them is',
+      summary: 'List the control nodes: role, leader, and how far each is behind',
       description:
         'Only the leader knows how far the others are, when they were heard, what hosts run, and which routers there are; without one, a control node tells what it knows.',
       tag: 'operations',
@@ -64,7 +64,7 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/cluster/transfer-leader',
-      summary: 'Let another control node lead, for example before its host is taken down',
+      summary: 'Make another control node the leader',
       tag: 'operations',
       access: 'administrator',
       query: { node: text('Name of the node; it must be a voter.') },
@@ -81,7 +81,7 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/cluster/leave',
-      summary: 'Let a control node go for good',
+      summary: 'Remove a control node for good',
       description:
         'Answers when it is noted. Its routers drain; the node is demoted and let go as soon as another one has taken its place; its processes ' +
         'then end by themselves. It is gone when `/cluster/members` does not list it any more. Refused when those that are ' +

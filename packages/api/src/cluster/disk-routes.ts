@@ -1,9 +1,9 @@
 import { DISK_USER_KINDS, type DiskReport } from '@waiter/services/data'
 import { z } from 'zod'
 import { type ApiParts, requireAdministrator } from '../api-context.ts'
+import { type Hosts, openHosts, problemsSchema } from '../ask-hosts.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
-import { type Hosts, openHosts, problemsSchema } from '../ask-hosts.ts'
 
 const PATH = '/cluster/disks'
 
@@ -32,7 +32,7 @@ export function addDiskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'get',
       path: PATH,
-      summary: 'What takes the space on the disk of each host',
+      summary: 'Show what takes the disk space of each host',
       answers: { 200: { description: 'The disks, and the hosts that have not answered.', json: disksSchema } },
     },
     async ({ call }) => {

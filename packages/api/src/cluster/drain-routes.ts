@@ -37,7 +37,7 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/drain',
-      summary: 'Is this node draining?',
+      summary: 'Show whether this node drains',
       tag: 'operations',
       access: 'user',
       answers: { 200: { description: 'Whether, and since when.', json: drainSchema } },
@@ -48,7 +48,7 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/drain',
-      summary: 'Drain this node: `/status` answers 503 from now on',
+      summary: 'Take a node out of service',
       description:
         'Its routers get no slots of their own any more; what comes all the same is served with slots that others lend. It lasts until `/undrain`, or until the router process ends. When all nodes of a host drain, and others do not, what runs on that host is started on others, then stopped there.',
       tag: 'operations',
@@ -81,7 +81,7 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/undrain',
-      summary: 'A node that drains serves again',
+      summary: 'Put a drained node back into service',
       tag: 'operations',
       access: 'administrator',
       query: { node: text('Another node; this one when absent.') },

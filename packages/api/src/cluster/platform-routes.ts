@@ -25,7 +25,7 @@ export function addPlatformRoutes(endpoints: Endpoints, { leader }: ApiParts): v
     {
       method: 'get',
       path: '/cluster/platforms',
-      summary: 'The platforms that run instances, and whether they are reachable',
+      summary: 'List the platforms, and whether they are reachable',
       tag: 'operations',
       access: 'user',
       answers: { 200: { description: 'As the leader sees them.', json: platformsSchema } },

@@ -37,7 +37,7 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/cluster/snapshot',
-      summary: 'A checked copy of tokens, overrides and suspensions, all of one moment',
+      summary: 'Take a snapshot',
       description:
         'Has what tokens have, secrets in their `env` as well. Of any size: its last line is a checksum, without which it is not whole. It lists releases; `/cluster/releases/{id}` has their archives.',
       tag: 'operations',
@@ -61,7 +61,7 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/cluster/restore',
-      summary: 'Put such a copy into an empty cluster',
+      summary: 'Restore a snapshot; `force=true` replaces the present data',
       description:
         'The body is the file, of up to 4 GiB. All of it is checked before anything changes. It takes effect all at once, or not at all, up to 12 MiB of changes; more in `pieces`, each of them so.',
       tag: 'operations',
@@ -76,7 +76,7 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/cluster/restore-token',
-      summary: 'Take one token back to such a copy',
+      summary: 'Restore one token from a snapshot',
       description:
         'The body is the file. The token, its secrets and its versions are replaced, and no other token changes.',
       tag: 'operations',
@@ -123,7 +123,7 @@ function addRecoveryRoute(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/cluster/recover',
-      summary: 'Write the tokens that Redis has lost back from the copy of this cluster',
+      summary: 'Write the tokens that Redis has lost back to it',
       description: 'It changes nothing if no token is lost.',
       tag: 'operations',
       access: 'administrator',

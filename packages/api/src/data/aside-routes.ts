@@ -43,7 +43,7 @@ const load = () => import('./set-aside.ts')
 
 /** Registers the calls that list the files which hosts have set aside, and bring them back. */
 export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  const common = { tag: 'tokens', access: 'user' } as const
+  const common = { tag: 'data', access: 'user' } as const
   endpoints.add(
     {
       ...common,
@@ -73,7 +73,7 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'get',
       path: `${PATH}/archive`,
-      summary: 'Download the files of such an entry',
+      summary: 'Download files that were set aside',
       query: ENTRY,
       answers: { 200: { description: 'The tar file.', media: ['application/x-tar'] } },
     },
@@ -84,7 +84,7 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'post',
       path: `${PATH}/recovery`,
-      summary: "Bring the files of such an entry back at the start of the token's next instance",
+      summary: "Bring such files back when the token's next instance starts",
       description:
         'The token needs `keep` and `single-instance`. The order expires unless an instance starts within 15 minutes.',
       query: ENTRY,
@@ -103,7 +103,7 @@ export function addAsideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'get',
       path: `${PATH}/recovery`,
-      summary: 'Whether those files are back',
+      summary: 'Show whether those files are back',
       query: { ...TOKEN, recovery: text('The answer to the order.') },
       answers: { 200: { description: '`skipped` has some of the files whose place was taken.', json: recoverySchema } },
     },

@@ -21,7 +21,7 @@ const turnSchema: z.ZodType = z.lazy(() =>
 export function addQueueRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const common = {
     path: '/token-deployments',
-    tag: 'tokens',
+    tag: 'deployments',
     access: 'change-token',
     query: {
       token: text('The token.'),

@@ -3,7 +3,7 @@ import type { Exchange } from '@waiter/proxy'
 import { chooseFormat, supportLinksFor } from '@waiter/router'
 import { localAddress } from '@waiter/services'
 import { z } from 'zod'
-import { answer, answerText, type ApiCall, type ApiParts, isLoggedIn } from '../api-context.ts'
+import { type ApiCall, type ApiParts, answer, answerText, isLoggedIn } from '../api-context.ts'
 import { describeOutages } from '../cluster/platform-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
@@ -61,7 +61,7 @@ export function addBasicRoutes(endpoints: Endpoints, parts: ApiParts, showPage: 
     {
       method: 'get',
       path: '/settings',
-      summary: 'The configuration in force',
+      summary: 'Show the configuration in force, without secrets',
       description: 'With defaults; secrets are hidden.',
       tag: 'operations',
       access: 'user',
@@ -84,7 +84,7 @@ export function addBasicRoutes(endpoints: Endpoints, parts: ApiParts, showPage: 
     {
       method: 'get',
       path: '/profiles',
-      summary: 'Named sets of defaults for service descriptions',
+      summary: 'List the named sets of defaults for services',
       tag: 'services',
       access: 'user',
       answers: {
@@ -141,7 +141,7 @@ function addStatus(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/status',
-      summary: 'Does this router want requests?',
+      summary: 'Answer 200, or 503 while the node drains',
       tag: 'operations',
       access: 'public',
       query: { include: include('include', ['request-info', 'server-info']) },

@@ -25,7 +25,7 @@ export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts
     {
       method: 'get',
       path: '/ready',
-      summary: 'Should a load balancer prefer other routers?',
+      summary: 'Answer 200, or 503 if the router drains, is new or is cut off',
       description: 'A router that fails this check still serves what it can. If all routers fail it, use them all.',
       tag: 'operations',
       access: 'public',

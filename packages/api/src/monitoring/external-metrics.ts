@@ -29,7 +29,7 @@ export function addExternalMetricsRoutes(endpoints: Endpoints, parts: ApiParts):
     {
       method: 'post',
       path,
-      summary: 'Report the load of instances that clients reach past Waiter',
+      summary: 'Report the load of instances that clients reach without a router',
       description:
         'Body: `{cluster, "service-metrics": {service-id: {instance-id: {"updated-at", metrics: {"active-request-count", "last-request-time"}}}}}`. The caller must manage every service of it that runs.',
       tag: 'metrics',

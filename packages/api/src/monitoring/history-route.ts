@@ -12,7 +12,7 @@ export function addHistoryRoute(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/history',
-      summary: 'Requests, latencies, instances, memory and CPU over the last hour, day or week',
+      summary: 'Show requests, latencies, instances, memory and CPU over time',
       description: 'Without `token` and `service-id`: the sum of all services.',
       tag: 'services',
       access: 'user',

@@ -18,7 +18,7 @@ export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/metrics',
-      summary: 'What this router measured',
+      summary: "Show this router's metrics",
       description:
         'JSON; Prometheus text, of all workers of its node, with `format=prometheus`, or when `accept` asks for it. With `public-metrics`, it needs no login.',
       tag: 'metrics',

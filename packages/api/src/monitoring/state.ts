@@ -25,7 +25,7 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
     {
       method: 'get',
       path: '/state',
-      summary: 'What there is to look at',
+      summary: 'List the sections that `/state/NAME` shows',
       tag: 'state',
       access: 'user',
       answers: { 200: { description: 'Addresses of the parts.', json: stateIndexSchema } },
@@ -67,7 +67,7 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
     {
       method: 'get',
       path: '/state/:service-id',
-      summary: 'State: one service',
+      summary: 'Show the slots, ejections, queue and scaling of a service',
       tag: 'state',
       access: 'user',
       answers: { 200: { description: "This router's view, and the leader's.", json: stateSchema } },

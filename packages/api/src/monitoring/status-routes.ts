@@ -30,7 +30,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/overview',
-      summary: 'The state of tokens, and of services without a token',
+      summary: 'Show what runs, as `waiter status` does',
       description:
         'Without `owner` and `name`: those that the caller may change. Those that need attention come first.',
       tag: 'services',
@@ -80,7 +80,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/explain',
-      summary: 'Scaling decisions, starts, stops and cold starts of a token or service',
+      summary: 'Show scaling decisions, starts, stops and cold starts',
       description: '`output` is empty, and no route is named, unless the caller may inspect the service.',
       tag: 'services',
       access: 'user',
@@ -111,7 +111,7 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   }
   const common = {
     method: 'post',
-    tag: 'tokens',
+    tag: 'deployments',
     access: 'change-token',
     query: { token: text('The token.') },
   } as const
@@ -122,7 +122,7 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'get',
       path: '/token-versions',
-      summary: 'The latest writes of a token, and what became of each',
+      summary: 'List the latest writes of a token, as `waiter history` does',
       access: 'user',
       answers: { 200: { description: 'Newest first.', json: historySchema } },
     },
@@ -157,7 +157,7 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'get',
       path: '/token-release-step',
-      summary: "The state and the output of the release step of a token's latest version",
+      summary: 'Show the state and the output of a release step',
       access: 'operate',
       query: {
         ...common.query,

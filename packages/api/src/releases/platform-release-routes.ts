@@ -28,7 +28,7 @@ export function addPlatformReleaseRoutes(endpoints: Endpoints, parts: ApiParts):
     {
       method: 'get',
       path: `${DOWNLOAD_PATH}:id`,
-      summary: 'The archive of a release, for a pod or a task',
+      summary: 'Download the archive of a release into a pod or a task',
       description: `It needs Basic authentication as \`${DOWNLOAD_USER}\`, with the signature that Waiter gives to the release's pods and tasks. Otherwise it gives 404.`,
       tag: 'operations',
       access: 'public',
@@ -50,7 +50,7 @@ export function addPlatformReleaseRoutes(endpoints: Endpoints, parts: ApiParts):
       path: '/release-check',
       summary: "Check before an upload whether a token's platform can run a release",
       description: '`description` is the token to be written, and `build` says whether the release needs a build.',
-      tag: 'tokens',
+      tag: 'deployments',
       access: 'user',
       body: z.strictObject({
         description: z.looseObject({}, { error: 'description must be the token that will name the release.' }),

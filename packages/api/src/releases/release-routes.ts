@@ -30,7 +30,7 @@ const STORED = { description: 'A majority of the voters have it on disk.', json:
 export function addReleaseRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const common = {
     path: '/releases/:id',
-    tag: 'tokens',
+    tag: 'deployments',
     access: 'change-token',
     query: { token: text('The token that will name the release. It need not exist yet.') },
   } as const
@@ -44,7 +44,7 @@ export function addReleaseRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       ...common,
       method: 'get',
-      summary: 'The sizes of an uploaded release',
+      summary: 'Show the sizes of a release; 404 if it must be uploaded',
       description: 'Use `HEAD` to find out whether an upload is needed. The release of another user gives 404.',
       answers: { 200: { description: 'A token may name it. Its grace period starts again.', json: releaseSchema } },
     },
@@ -76,7 +76,7 @@ function addBackupRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       ...common,
       method: 'get',
-      summary: 'The archive of a release, for a backup',
+      summary: 'Download the archive of a release for a backup',
       answers: { 200: { description: 'The tar.gz file.', media: ['application/gzip'] } },
     },
     async ({ call }) => {

@@ -35,7 +35,7 @@ export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       ...common,
       method: 'get',
-      summary: "The tags of a token's versions, with their addresses",
+      summary: 'List the tags of a token, with their addresses',
       access: 'user',
       query: {
         ...ofToken,
@@ -106,7 +106,7 @@ export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'get',
       path: '/token-promotion',
-      summary: 'The token that makes a tagged version the latest one',
+      summary: 'Show the token that would promote a tagged version',
       description:
         'This changes nothing. Write the answer with `POST /token`. The header `x-waiter-newer-settings` lists the keys that have changed since the trial, and stay.',
       answers: { 200: { description: 'The token to write.', json: withKeys('Token', z.looseObject({})) } },
@@ -124,7 +124,7 @@ export function addTagRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       method: 'post',
       path: '/token-tags-check',
-      summary: 'What a write of a token would do to its tags',
+      summary: 'Check what a write of a token would do to its tags',
       description: 'This changes nothing.',
       query: ofToken,
       body: z.strictObject({ description }),

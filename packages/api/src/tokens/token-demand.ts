@@ -23,7 +23,7 @@ export function addTokenDemandRoute(endpoints: Endpoints, parts: ApiParts): void
     {
       method: 'get',
       path: '/token-demand',
-      summary: 'The requests that a token got, per interval',
+      summary: "Count a token's requests per interval over the last day",
       tag: 'tokens',
       access: 'user',
       query: {

@@ -41,7 +41,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
     {
       method: 'get',
       path: '/tokens',
-      summary: 'All tokens that a query selects, or with `watch=true` a stream of them',
+      summary: 'List tokens, or watch their changes',
       tag: 'tokens',
       access: 'user',
       query: {
@@ -66,7 +66,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
     {
       method: 'get',
       path: '/tokens/owners',
-      summary: 'Owners of tokens',
+      summary: 'List the owners of tokens',
       tag: 'tokens',
       access: 'user',
       answers: { 200: { description: 'Keys by owner.', json: z.record(z.string(), z.string()) } },
@@ -123,7 +123,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
     {
       method: 'get',
       path: '/token-history',
-      summary: 'Former versions of a token',
+      summary: 'List former versions, newest first, and their withdrawals',
       tag: 'tokens',
       access: 'user',
       query: { token: text('The token; required.'), length: integer('length', 'Versions at most.') },

@@ -71,7 +71,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'get',
       path: '/token',
-      summary: 'A token',
+      summary: 'Show a token; the header `etag` is its version',
       tag: 'tokens',
       access: 'user',
       query: { token: tokenName, include: include('include', ['metadata', 'deleted']) },
@@ -120,7 +120,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'post',
       path: '/token',
-      summary: 'Create or update a token',
+      summary: 'Create a token, or replace its whole description',
       tag: 'tokens',
       access: 'change-token',
       query: {
@@ -194,7 +194,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     {
       method: 'delete',
       path: '/token',
-      summary: 'Delete a token',
+      summary: 'Delete a token, but keep its history',
       tag: 'tokens',
       access: 'hand-over',
       query: {
