@@ -316,7 +316,9 @@ function addImport(add: AddCommand): void {
     .option('--accept-loss', 'print the tokens even if some behaviour is lost')
     .option('--auto-tune', "scale by Waiter's own policy with auto-tune, instead of by Knative's rules")
     .option('--domain <domain>', 'domain of Knative; the tokens get the host names that the services have there')
-    .addOption(new Option('--fail-on-loss', 'the default').conflicts('acceptLoss').hideHelp())
+    .addOption(
+      new Option('--fail-on-loss', 'print nothing if some behaviour is lost (the default)').conflicts('acceptLoss'),
+    )
     .option('--objects', 'print WaiterToken objects for kubectl apply instead')
     .option('--public', 'callers need no login, as in Knative; cluster-local services stay internal')
     .option('--run-as-user <user>', 'user that the services run as (default: the user who asks)')
