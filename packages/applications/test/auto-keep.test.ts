@@ -49,6 +49,8 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
     ),
     'n',
   ],
+  ['the pages of a forum', seen(['index.html', 'res/1.html'], ['board.php']), 'index.html, res'],
+  ['compiled and cached pages', seen(['dist/index.html', 'cache/1.html'], ['server.js']), ''],
   ['a log', at('log.txt'), ''],
   ['a log of a day', at('access-log-2027-01-04.txt'), ''],
   ['a log among data', at('data', 'data/log.jsonl'), 'data'],

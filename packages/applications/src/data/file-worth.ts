@@ -1,6 +1,6 @@
 // Tells by its name whether a file that an application has written is data, or can be made again.
 import { isLog, type WrittenPlace } from '@waiter/services/data'
-import { hasDataName, isCode, isInstalledCode } from './written-files.ts'
+import { hasDataName, isCode, isInstalledCode, isProgram } from './written-files.ts'
 
 const CACHE = /(?<![a-z])cache[ds]?(?![a-z])|^storage\/framework\//i
 const BUILD_OUTPUT = /(?:^|\/)(?:dist|build|generated|compiled)\/|\.(?:map|webmanifest|mo)$|manifest\.json$/
@@ -29,6 +29,6 @@ export function isDerived(file: string): boolean {
   return (
     CACHE.test(outside) ||
     isLog(outside) ||
-    (!isData(file) && !isInstalledCode(file) && (isCode(file) || BUILD_OUTPUT.test(file) || TOOL_FILE.test(file)))
+    (!isData(file) && !isInstalledCode(file) && (isProgram(file) || BUILD_OUTPUT.test(file) || TOOL_FILE.test(file)))
   )
 }

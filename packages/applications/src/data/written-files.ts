@@ -65,6 +65,11 @@ export function isCode(file: string): boolean {
   return CODE.test(nameOf(file))
 }
 
+/** Returns true for code that only its author or a compiler writes. Wikis and forums write HTML pages for their users. */
+export function isProgram(file: string): boolean {
+  return isCode(file) && !/\.html?$/.test(file)
+}
+
 /** Returns true for a file of a release that no kept directory may hide. */
 export function mustStayInRelease(file: string): boolean {
   return (isCode(file) || PART_OF_RELEASE.test(file)) && !PLACEHOLDER.test(file)
@@ -120,7 +125,7 @@ export function suggestKeptPaths(files: {
       ? databases.filter(path => !/-(?:wal|journal)$/.test(path))
       : placeBesideCode([...databases, ...data], code).flatMap(({ path }) => path ?? [])
   return paths
-    .filter(path => isKeepable(path) && (!isCode(path) || INSTALLED_SETTINGS.test(path)))
+    .filter(path => isKeepable(path) && (!isProgram(path) || INSTALLED_SETTINGS.test(path)))
     .slice(0, KEPT_PATHS_MAX)
 }
 

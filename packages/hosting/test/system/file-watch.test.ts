@@ -65,6 +65,22 @@ for (const isKnown of [true, false])
     },
   )
 
+for (const isOfStart of [true, false])
+  t.test(isOfStart ? "a page of another instance's start is no data" : 'a page of a request is data', async t => {
+    const { watch, code, unpackedAtMs, describe, listPlaces } = await begin(t)
+    const nowMs = Date.now()
+    const { running } = describe('a', nowMs - 2 * HOUR_MS, nowMs - HOUR_MS)
+    do writeFileSync(join(code, 'index.html'), 'page')
+    while (statSync(join(code, 'index.html')).ctimeMs <= unpackedAtMs + 1)
+    if (isOfStart) watch.remember(describe('b', nowMs - HOUR_MS / 2, nowMs + HOUR_MS))
+    watch.follow(running)
+    await watch.finish(running)
+    t.strictSame(
+      listPlaces().map(({ path, when }) => [path, when]),
+      isOfStart ? [] : [['index.html', 'serving']],
+    )
+  })
+
 t.test('the HOME of an ended instance does not make the leader restart a running one', async t => {
   const { watch, describe, listPlaces } = await begin(t)
   const [ended, { running }] = [describe('a', 1, 2), describe('b', 3, 4)]

@@ -73,7 +73,9 @@ export async function placeCode(
   starts: readonly Start[],
 ): Promise<readonly SeenPlace[]> {
   const { written = [], generated = [] } = Object.groupBy(code.written, ({ path, changedAtMs }) =>
-    isGeneratedAsset(path, changedAtMs, look.record.healthyAtMs ?? 0) ? 'generated' : 'written',
+    isGeneratedAsset(path, changedAtMs, findStart(starts, changedAtMs)?.[1] ?? look.record.healthyAtMs ?? 0)
+      ? 'generated'
+      : 'written',
   )
   const startOf = new Map(written.map(({ path, changedAtMs }) => [path, findStart(starts, changedAtMs)]))
   const files = written.map(file => ({ ...file, isServed: startOf.get(file.path) === undefined }))
