@@ -1,4 +1,4 @@
-/** What is done with one application, and how it is judged. README.md tells the story in words. */
+/** Takes one application through its deployments, and judges the result. README.md lists the steps. */
 import { randomBytes } from 'node:crypto'
 import { type Application, only, parseList, REQUEST, type Settings, type Step, several, TEXT } from './list.ts'
 import { type Send, Visitor } from './visitor.ts'

@@ -300,7 +300,7 @@ export class Owner {
     if (listLeft().length > 0) this.site.fault(`First writes are left behind: ${describe(listLeft())}`)
   }
 
-  /** It may be refused, since another command may have changed the token. */
+  /** Waiter may refuse the rival command, because another one may have changed the token. */
   async #runRival({ rival }: Step): Promise<unknown> {
     const { site } = this
     if (rival === 'kill') return await site.waiter(['kill', this.#token, '--force'])

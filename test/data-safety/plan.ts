@@ -2,7 +2,7 @@
 import { createPrng, type Prng } from '@waiter/base'
 import { PUBLIC } from './release-files.ts'
 
-/** So many consecutive seeds are a group, which shares one cluster. */
+/** The number of consecutive seeds that share one cluster. */
 const SEEDS_PER_GROUP = 20
 
 const EVENTS = ['restart', 'crash', 'reboot', 'power loss', 'new host', 'full disk'] as const

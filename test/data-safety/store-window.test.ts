@@ -10,7 +10,7 @@ import { createHosts } from '../support/several-hosts.ts'
 import { webAppSource } from '../support/web-app.ts'
 
 const CLIENTS = 4
-/** So many writes in a row must come from one process. */
+/** The number of consecutive writes that must come from one process. */
 const ALONE_WRITES = 100
 const WRITES_MAX = 2_000
 
