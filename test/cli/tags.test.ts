@@ -121,14 +121,11 @@ t.test('a trial leaves the token alone, and its promotion keeps the files that w
   t.equal(await ask('blog', 'caller', 'PUT'), 'one and a photo')
   await run('update blog --hosts ["blog.apps.test"] --env DATABASE=moved')
   const promoted = await run('promote blog next --watch-secs 0 --json', { user: 'editor' })
-  t.has(
-    JSON.parse(promoted.stdout),
-    { result: 'updated', url: urlOf('blog'), 'kept-paths': ['uploads'] },
-    promoted.stderr,
-  )
+  t.has(JSON.parse(promoted.stdout), { result: 'updated', url: urlOf('blog') }, promoted.stderr)
   t.notMatch(promoted.stderr, /Building|Uploading|hosts/)
   t.match(promoted.stderr, /changed since the trial, and stay as they are: env\.DATABASE\n/)
-  t.match((await run('show blog --json')).stdout, /"DATABASE": ?"moved"/)
+  // The leader may keep the upload after the update, before the promotion does. The token is the same either way.
+  t.has((await read('show blog')).clusters.test.token, { env: { DATABASE: 'moved' }, keep: ['uploads'] })
   t.equal(await ask('blog'), 'two and a photo')
 })
 
@@ -142,8 +139,9 @@ t.test("what a closed trial writes does not become the token's data", async t =>
     await deploy(token, 'three', '--tag next')
     t.equal(await ask(`${token}---next`, 'owner', 'POST'), 'three and a test')
     if (hasPhoto) await ask(token, 'caller', 'PUT')
-    const promoted = await run(`promote ${token} next --watch-secs 0`)
+    const promoted = await run(`promote ${token} next --watch-secs 0 --json`)
     t.strictSame([promoted.code, await ask(token)], [0, `three${suffix}`], promoted.stderr)
+    t.strictSame(JSON.parse(promoted.stdout)['kept-paths'], hasPhoto ? ['uploads'] : undefined)
     const next = await deploy(token, 'four')
     t.strictSame([next.code, await ask(token)], [0, `four${suffix}`], next.stderr)
     t.match((await run(`data recover ${token}`)).stdout, /uploads/, 'the files are not lost')
