@@ -39,6 +39,18 @@ t.test('a folder with --port is deployed, updated, withdrawn and rolled back', a
   await eventually(async () => (await get('shop')) === 'two' || undefined, 'the earlier version')
 })
 
+t.test('a Node server with a port in its code runs beside its own tag', async t => {
+  const deploy = (text: string) => {
+    const program = `const port = ${port + 3}\n${listen(text, 'port')}`
+    writeFiles(join(directory, 'moved'), { 'package.json': {}, 'server.js': program })
+    return run(['deploy', 'moved', '--watch-secs', '0'])
+  }
+  t.match(await deploy('one'), { code: 0 })
+  t.match(await run(['tag', 'set', 'moved', 'v1']), { code: 0 })
+  t.match(await deploy('two'), { code: 0 })
+  t.strictSame([await get('moved---v1'), await get('moved')], ['one', 'two'])
+})
+
 t.test('a fixed port is refused without single-instance, and with an image', async t => {
   write('many', '', { 'single-instance': false })
   t.match(await run(['deploy', 'many', '--port', '3000']), { code: 1, stderr: /fixed-port needs single-instance/ })

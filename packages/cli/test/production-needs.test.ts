@@ -51,6 +51,38 @@ function run(cmd: unknown, printed: string, env: Record<string, string> = {}): s
   return execFileSync('/bin/bash', ['--norc', '-c', servers.join('') + cmd], { env, encoding: 'utf8' }).trim()
 }
 
+t.test('a port that is written into the code of a Node server is moved, unless that could break it', async t => {
+  const rows: readonly (readonly [code: string, isMoved: boolean, page?: string])[] = [
+    ['app.listen(3000)', true],
+    ['const port = 3000;\r\napp.listen(port, () => console.log(`http://localhost:${port}`))', true],
+    ['const port = 3000 // mine\nfastify.listen({ port })', true],
+    ['fastify.listen({ port: 3000, host })', true],
+    ['app.listen(process.env.PORT || 3000)', false],
+    ['const port = process.env.PORT || 3000\napp.listen(port)', false],
+    ['const port = 3000 + offset\napp.listen(port)', false],
+    ['app.listen(0)', false],
+    ['serve(app)\nmetrics.listen(9090)', false],
+    ['bot.start(process.env.PORT)\nmetrics.listen(9090)', false],
+    ['new WebSocketServer({ port: 8080 })\napp.listen(3000)', false],
+    ["require('socket.io')(8080)\napp.listen(3000)", false],
+    ['app.listen(process.env.PORT); metrics.listen(9090)', false],
+    ["app.listen(3000)\nfetch('http://localhost:3000/api')", false],
+    ['const port = 3000\napp.listen(port)\nfetch(`http://127.0.0.1:${port}/api`)', false],
+    ['app.listen(3000)', false, '<form action="http://localhost:3000/">'],
+  ]
+  for (const [code, isMoved, page = ''] of rows) {
+    const { body } = await deploy(t, { ...node('express', code), 'public/index.html': page })
+    t.equal(String(body['cmd']).includes('move-port'), isMoved, code)
+  }
+  for (const [start, isMoved] of [
+    ['node migrate.js && nodemon server.js', true],
+    ['next start', false],
+  ] as const) {
+    const { body } = await deploy(t, { 'package.json': { scripts: { start } }, 'server.js': 'app.listen(3000)' })
+    t.equal(String(body['cmd']).includes('move-port'), isMoved, start)
+  }
+})
+
 t.test('servers get their variables for production, unless the user has set them', async t => {
   const names = 'example.com,shop.localhost,shop'
   const rows: readonly (readonly [Files, string, string])[] = [

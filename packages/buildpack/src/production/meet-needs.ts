@@ -20,6 +20,7 @@ import { mayRun } from './running-code.ts'
 import { SESSION_NEEDS } from './sessions.ts'
 import { TABLE_NEEDS } from './tables.ts'
 import { WORKING_DIRECTORY_NEED } from './working-directory.ts'
+import { WRITTEN_PORT_NEED } from './written-port.ts'
 
 const KEEP_NEED: Need = { advise: (application, { keys }, isSet) => adviseKeep(application, keys, isSet) }
 const NEEDS: readonly Need[] = [
@@ -28,6 +29,7 @@ const NEEDS: readonly Need[] = [
   GUNICORN_NEED,
   PUMA_NEED,
   WORKING_DIRECTORY_NEED,
+  WRITTEN_PORT_NEED,
   ...SESSION_NEEDS,
   ...BACKGROUND_NEEDS,
   ...TABLE_NEEDS,

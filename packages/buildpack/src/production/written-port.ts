@@ -1,0 +1,54 @@
+// A Node server whose port is written into its code would need `fixed-port`, and so could neither scale nor have tags.
+import { scriptOf } from '../kinds/node/project.ts'
+import { parseMember } from '../providers/toml.ts'
+import type { Application, Need } from './need.ts'
+
+const SCRIPT = '.waiter/move-port.cjs'
+const LISTEN = /\.listen\(\s*(?:\{\s*port\s*:\s*|\{\s*)?(\w*)(\s*[,)}])?/g
+/** The program of a framework would open `$PORT` by itself. */
+const OWN_SCRIPT = /(?:^|[ ;])(?:node|nodemon|tsx|ts-node) /
+/** Such code opens a second port, so the written one may be that of a debugger or of metrics. */
+const OTHER_PORT =
+  /\benv\W{1,2}PORT\b|\bPORT\b.{0,200}\} *= *process\.env|\bserve\(|(?:Server|\bio\W{0,2})\(\s*(?:\d|\{\s*port\b)/
+const PAGE = /\.(?:html?|ejs|hbs|pug|vue|svelte)$/
+const PAGES_READ_MAX = 500
+
+/** Returns the port of the server, if the code listens only once, on a number, and does not call that address. */
+function findWrittenPort({ packages, cmd, paths, read, search, searchAll, mayHave }: Application): number | undefined {
+  const start = `${cmd}; ${cmd.endsWith(' start') && scriptOf(parseMember(read('package.json')), 'start')}`
+  if (!packages.includes('node') || !OWN_SCRIPT.test(start) || search(OTHER_PORT)) return undefined
+  const [only, other] = searchAll(LISTEN)
+  const [, argument = '', end] = only?.match ?? []
+  if (only === undefined || other !== undefined || end === undefined) return undefined
+  const constant = new RegExp(String.raw`\b(?:const|let|var) ${argument}(?:: number)? *= *(\d+) *(?:;|//|\r?$)`, 'm')
+  const port = Number(/^\d+$/.test(argument) ? argument : constant.exec(read(only.path))?.[1])
+  if (!(port > 0)) return undefined
+  // A line that only prints the address does no harm.
+  const ownAddress = new RegExp(
+    String.raw`^(?!.*\b(?:log|info|debug)\()(?=.*(?:localhost|127\.0\.0\.1):(?:${port}\b|\$\{|["']))`,
+    'm',
+  )
+  const pages = paths.filter(path => PAGE.test(path)).slice(0, PAGES_READ_MAX)
+  return mayHave(text => ownAddress.test(text)) || pages.some(path => ownAddress.test(read(path))) ? undefined : port
+}
+
+function composeScript(port: number): string {
+  return `// Waiter has added this file. The server listens on $PORT, where its code says ${port}.
+const { prototype } = require('net').Server
+const { listen } = prototype
+const move = port => (String(port) === '${port}' ? Number(process.env.PORT || port) : port)
+prototype.listen = function (first, ...rest) {
+  return listen.call(this, first && first.port ? { ...first, port: move(first.port) } : move(first), ...rest)
+}
+`
+}
+
+export const WRITTEN_PORT_NEED: Need = {
+  when: application => findWrittenPort(application) !== undefined,
+  edit: {
+    name: 'a script that moves the port in the code to $PORT',
+    mark: SCRIPT,
+    apply: cmd => `export NODE_OPTIONS="--require=\\"$PWD/${SCRIPT}\\" $NODE_OPTIONS"; ${cmd}`,
+    files: application => ({ [SCRIPT]: composeScript(findWrittenPort(application)!) }),
+  },
+}
