@@ -78,8 +78,10 @@ ErrorLog "|/bin/cat"
 TypesConfig /etc/mime.types
 # Each idle connection of a router would hold a worker.
 KeepAlive Off
-StartServers 2
-MinSpareServers 2
+# Apache would need four seconds to get from two workers to twenty, and the requests of a wake would wait for that.
+StartServers @{APACHE_WORKERS}
+MinSpareServers 1
+MaxSpareServers @{APACHE_WORKERS}
 ServerLimit @{APACHE_WORKERS}
 MaxRequestWorkers @{APACHE_WORKERS}
 
