@@ -198,7 +198,13 @@ export { type HostRoute, matchRoute } from './hosts/host-routes.ts'
 export type { OwnedName } from './hosts/name-conflict.ts'
 export { tokenUrls } from './hosts/token-urls.ts'
 export { hasVersionHosts, versionUrls } from './hosts/version-urls.ts'
-export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './keys/checks/affinity.ts'
+export {
+  plannedSlotsOf,
+  SESSION_COOKIE_PREFIX,
+  sessionHeaderOf,
+  slotsForNewSessions,
+  slotsForSessions,
+} from './keys/checks/affinity.ts'
 export { COMMIT_ID, SUBJECT_CHARS_MAX } from './keys/checks/deploy-commit.ts'
 export {
   domainKey,

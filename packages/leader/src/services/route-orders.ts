@@ -3,7 +3,7 @@ import { LIMITED_ROUTES_MAX, type RouteOrders } from '@waiter/protocol'
 import type { RouteLimit } from '@waiter/scaling'
 import { dealPermits } from '@waiter/slots'
 import type { ManagedService } from './managed-service.ts'
-import { slowStartOf } from './slow-start-of.ts'
+import { slotsEachOf, slowStartOf } from './slow-start-of.ts'
 import type { Subscriber } from './subscriber.ts'
 
 const NOBODY: readonly RouterId[] = []
@@ -30,7 +30,7 @@ export function updateRouteOrders(service: ManagedService, attached: Attached, n
   const described = definition.effective['concurrency-level']
   const { slots = Number.POSITIVE_INFINITY, routeLimit: limit } = service.limitingLearner ?? {}
   const hasFewerInAll = slots < service.healthyCount * described
-  const hasFewerSlots = hasFewerInAll || (service.healthyCount > 0 && service.slotsEach < described)
+  const hasFewerSlots = hasFewerInAll || (service.healthyCount > 0 && slotsEachOf(service, nowMs) < described)
   const limitedRoutes = limit?.routes.slice(0, LIMITED_ROUTES_MAX) ?? []
   const parts = limit && computeParts(service, { ...limit, routes: limitedRoutes }, attached, nowMs)
   const first = hasOtherPolicy || limitedRoutes.length > 0 ? undefined : slowStartOf(service, nowMs)

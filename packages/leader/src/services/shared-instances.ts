@@ -6,6 +6,7 @@ import { findFullInstances } from './full-instances.ts'
 import type { Expired } from './instance-expiry.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import type { ManagedService } from './managed-service.ts'
+import { slotsEachOf } from './slow-start-of.ts'
 import type { TrackedInstance } from './tracked-instance.ts'
 
 /** What else a ledger's instances were derived from. Each change of an instance gives a service a new `Expired`. */
@@ -13,7 +14,8 @@ const sharedFrom = new WeakMap<Expired, string>()
 
 /** Tells one service's slot ledger which instances may get requests, and with how many slots, if that has changed. */
 export function shareInstances(service: ManagedService, expired: Expired, nowMs: Millis): void {
-  const { definition, loads, sick, lost, ledger, slotsEach } = service
+  const { definition, loads, sick, lost, ledger } = service
+  const slotsEach = slotsEachOf(service, nowMs)
   const slotsInAll = service.limitingLearner?.slots ?? Number.POSITIVE_INFINITY
   const sockets = findFreeSockets(service)
   const full = findFullInstances(service, expired.ids, sockets)

@@ -1,5 +1,6 @@
 import type { Millis } from '@waiter/base'
 import { SLOW_START_SECONDS } from '@waiter/scaling'
+import { slotsForSessions } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
 
 /** Until there is a learner, a new service begins with so many requests, if its `concurrency-level` is above the other number. */
@@ -21,10 +22,21 @@ export function slowStartOf(service: ManagedService, nowMs: Millis): number | un
   return isNew(service, nowMs) ? WITHOUT_LEARNER.requests : undefined
 }
 
+/**
+ * Returns the most slots that one instance gets now. Sessions get all slots, except in the first seconds of a cold start:
+ * the first instance would take the whole backlog, and keep those sessions while the other instances start.
+ */
+export function slotsEachOf(service: ManagedService, nowMs: Millis): number {
+  const { slotsEach, level, definition, healthyCount } = service
+  if (definition.effective.affinity === undefined || level >= slotsEach || healthyCount === 0) return slotsEach
+  const isCold = isNew(service, nowMs) && service.lingering.length === 0
+  return isCold ? Math.min(slotsEach, slotsForSessions(level)) : slotsEach
+}
+
 /** Returns when a slow start must be looked at again, because it ends with time alone. */
 export function nextSlowStartReviewMs(service: ManagedService, nowMs: Millis): Millis {
   const isOn = service.definition.effective['auto-tune'] === true && slowStartOf(service, nowMs) !== undefined
-  return isOn ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
+  return isOn || slotsEachOf(service, nowMs) < service.slotsEach ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
 }
 
 /** A new leader has no learner either, but it has seen no instance start. */

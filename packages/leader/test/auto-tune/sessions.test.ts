@@ -31,12 +31,25 @@ t.test('the learner of a service with sessions adds instances, but holds no requ
   const routeLimit = { routes: ['GET /report'], inFlight: 1, isExact: true }
   const { orders, seen } = fakeLearner(t, { level: 8, slots: 2, slotsEach: 2, routeLimit, slowStart: 4 })
   const w = await open(t, 24)
+  await w.load(5_000)
   t.match(seen.at(-1), { hasSessions: true, isTuned: true, routes: [{ route: 'GET /report', inFlight: 24 }] })
   t.strictSame([w.count(), w.slots(), w.clients.waiting], [3, 750, 0])
   t.equal(w.front.routeOrders.get(w.clients.definition.id), undefined)
   orders.scaleOut = 5
   await w.load(1_000)
   t.equal(w.count(), 5)
+})
+
+t.test('the first instance of a cold start takes only as many new sessions as its level, for some seconds', async t => {
+  fakeLearner(t, { level: 6 })
+  const w = await begin(t)
+  const app = define({ 'max-instances': 1 })
+  w.front.reportWork(app, NO_WORK)
+  await w.serve(app)
+  const slots = (): number[] => [...w.front.services.get(app.id)!.leases.values()]
+  t.strictSame(slots(), [8], 'a quarter is reserved')
+  await w.pass(5_000)
+  t.strictSame(slots(), [250])
 })
 
 t.test('the level of a service with sessions is stored for the service and its token', async t => {
