@@ -47,6 +47,7 @@ export class Oracle {
   #readable = new Set<Write>()
   /** The writes that have reached a kept path. It is not enough to set those aside. */
   #kept = new Set<Write>()
+  readonly #everKept = new Set<string>()
   #fixedPath: string | undefined
   /** The files of the release that the application has tried to change or delete. */
   readonly #touched = new Set<string>()
@@ -88,6 +89,11 @@ export class Oracle {
   keeps(place: string): boolean {
     if (place === 'WAITER_DATA') return this.settings['data-directory'] === true
     return (this.settings.keep ?? []).some(kept => `${place}/`.startsWith(kept.replace(/\/?$/, '/')))
+  }
+
+  /** A running instance may still see such a place, but a new process does not. */
+  hasDropped(place: string): boolean {
+    return this.#everKept.has(place) && !this.keeps(place)
   }
 
   acknowledge(write: Write): void {
@@ -177,6 +183,7 @@ export class Oracle {
   }
 
   #checkKept(): void {
+    for (const { place } of this.#writes) if (this.keeps(place)) this.#everKept.add(place)
     const gone = new Set([...this.#kept.intersection(this.missing)].filter(({ place }) => this.keeps(place)))
     if (gone.size > 0) this.#site.fault(`The application cannot read kept files: ${describe(gone)}`)
     this.#kept = this.#kept.difference(gone).union(new Set(this.readable.filter(({ place }) => this.keeps(place))))

@@ -198,7 +198,9 @@ export class Owner {
   }
 
   async #pack(step: Step): Promise<void> {
-    const wanted = this.#listOnEachHost().filter(({ place }) => place !== 'HOME' && place !== 'WAITER_DATA')
+    const wanted = this.#listOnEachHost().filter(
+      ({ place }) => place !== 'HOME' && place !== 'WAITER_DATA' && !this.#oracle.hasDropped(place),
+    )
     const places = [...new Set(wanted.map(({ place }) => place))].join(' ')
     // Without a fixed directory, kept paths are links, and the manual asks for -h.
     const { stdout } = await this.#runTask(step, `tar c${this.#oracle.isOrdinary ? '' : 'h'}f - code ${places}`)

@@ -19,7 +19,9 @@ export interface Offer {
 }
 
 export function listRemedies(text: string): readonly string[] {
-  const commands = Array.from(text.matchAll(REMEDY), ([, words]) => words!.replace(/\s+/g, ' ').replaceAll("'", ''))
+  // A long command goes on in the next line, as in a shell.
+  const joined = text.replaceAll('\\\n', '')
+  const commands = Array.from(joined.matchAll(REMEDY), ([, words]) => words!.replace(/\s+/g, ' ').replaceAll("'", ''))
   return [...new Set(commands.map(command => command.trim()))]
 }
 
