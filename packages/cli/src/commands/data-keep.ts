@@ -77,13 +77,11 @@ export async function addKeptPaths(
     if ([before['deploy-keys']].flat().includes('keep') && (before['auto-keep'] !== true || kept.length === 0))
       tell('Add the paths to keep in waiter-app.yaml too, or the next deployment removes them.')
   }
-  if (from !== undefined)
-    await awaitNextTry(
-      api,
-      token,
-      from.flatMap(words => words.split(',')),
-      tell,
-    )
+  if (from !== undefined) {
+    const chosen = from.flatMap(words => words.split(','))
+    etag = (await retryStep(api, token, chosen)) ?? etag
+    await awaitNextTry(api, token, chosen, tell)
+  }
   const code = await waitIfWanted(io, { api, token, etag }, { wait: true })
   return { api, paths: named.length > 0 ? named : kept, code }
 }
@@ -121,6 +119,13 @@ async function requireTaken(
   if (missed === undefined) return
   if (isSurelyMissed(chosen, taken)) throw cliError('notDone', printable(missed))
   tell(printable(missed))
+}
+
+/** A release step that could not start without the choice does not run again by itself. Returns the etag of its retry. */
+async function retryStep(api: WaiterApi, token: string, chosen: readonly string[]): Promise<string | undefined> {
+  const { state, reason, 'release-step': step } = await startVersion(api, token)
+  const hasEnded = state === 'withdrawn' || step?.state === 'failed'
+  return hasEnded && isAnsweredBy(reason, chosen) ? (await ask(api, 'POST /token-retry', { token })).etag : undefined
 }
 
 /** A token that has waited for the choice counts as failed until its host has tried again, and has made the copy. */

@@ -1,6 +1,6 @@
 import { open, rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { NEWEST_COPY } from '@waiter/applications'
+import { isAnsweredBy, NEWEST_COPY, NO_COPY } from '@waiter/applications'
 import { countOf, formatBytes, printable, quoteWord } from '@waiter/base'
 import type { JsonObject } from '@waiter/documents'
 import { withoutSystemKeys } from '@waiter/documents'
@@ -180,6 +180,10 @@ async function keepPaths(context: CommandContext, wanted: Wanted, added: readonl
   if (added.length === 0) return []
   // An application may fail to start without its files, so the outcome of this start does not matter.
   await addKeptPaths(context, token, added, { from: [NEWEST_COPY] })
+  if (isAnsweredBy((await startVersion(api, token)).reason, [NO_COPY])) {
+    progressOf(context.io, token)('The files are on another host, so the paths begin empty, and get them next.')
+    await addKeptPaths(context, token, [], { from: [NO_COPY] })
+  }
   const { choice } = await ask(api, 'POST /temporary-files', { token, 'end-choice': 'true' })
   const taken = choice?.taken.filter(({ path, copy }) => copy === entry.id && added.includes(path)) ?? []
   const needed = paths.length === 0 || entry.place === 'home' ? entry.keep : paths
