@@ -137,7 +137,8 @@ export class Oracle {
       `Code ${view.code} runs in ${view.paths[0]}, keeps [${this.settings.keep ?? ''}], and lacks [${describe(this.missing)}].`,
     )
     const hasMigration = site.plan.migration !== 'none'
-    for (const fault of findJournalFaults(site.readJournal(), hasMigration)) site.fault(fault)
+    const runsMax = site.plan.migration === 'line' ? site.plan.hosts : 1
+    for (const fault of findJournalFaults(site.readJournal(), hasMigration, runsMax)) site.fault(fault)
     if (hasMigration && view.built !== view.code)
       site.fault(`Code ${view.code} lacks the file that its migration made.`)
     this.#checkPaths(view)
