@@ -318,9 +318,13 @@ export class Owner {
   }
 
   async #overlap(step: Step): Promise<void> {
-    const before = this.#listCarried()
+    let before = this.#listCarried()
     await this.#writeFirst()
-    const [first, second] = [() => this.#runRival(step), () => this.#deploy()]
+    // A deployment may stop for a choice, with which the owner gives a copy up.
+    const forgetGivenUp = (): void => {
+      before = before.filter(write => !this.#oracle.missing.has(write))
+    }
+    const [first, second] = [() => this.#runRival(step), () => this.#deploy(forgetGivenUp)]
     const lateMs = step.coin ? 0 : step.moment! * this.#deployMs
     await Promise.all(
       step.rival === 'deploy' ? [first(), delay(lateMs).then(second)] : [second(), delay(lateMs).then(first)],
