@@ -4,7 +4,14 @@ import { isAnsweredBy, NEWEST_COPY, NO_COPY } from '@waiter/applications'
 import { countOf, formatBytes, printable, quoteWord } from '@waiter/base'
 import type { JsonObject } from '@waiter/documents'
 import { withoutSystemKeys } from '@waiter/documents'
-import { type AsideRow, findWishForInstances, isAutomatic, liesIn, type RecoveryState } from '@waiter/services/data'
+import {
+  type AsideRow,
+  findWishForInstances,
+  isAutomatic,
+  liesIn,
+  overlaps,
+  type RecoveryState,
+} from '@waiter/services/data'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { CALL_MS_MAX, textOf, type WaiterApi } from '../http/waiter-api.ts'
@@ -17,6 +24,8 @@ import { addKeptPaths } from './data-keep.ts'
 import { reportProblems } from './disk.ts'
 
 const EXAMPLES_MAX = 3
+/** The API takes twenty names of copies. */
+const CHOSEN_MAX = 19
 const STOP_MS = 60_000
 /** As long as the host keeps an order. */
 const RECOVERY_S = 900
@@ -181,8 +190,11 @@ async function keepPaths(context: CommandContext, wanted: Wanted, added: readonl
   // An application may fail to start without its files, so the outcome of this start does not matter.
   await addKeptPaths(context, token, added, { from: [NEWEST_COPY] })
   if (isAnsweredBy((await startVersion(api, token)).reason, [NO_COPY])) {
-    progressOf(context.io, token)('The files are on another host, so the paths begin empty, and get them next.')
-    await addKeptPaths(context, token, [], { from: [NO_COPY] })
+    progressOf(context.io, token)('A path that only another host has begins empty, and gets its files next.')
+    // A named copy wins over none, so each path that the host has still begins with its newest copy.
+    const { entries } = await ask(api, 'GET /set-aside', { token })
+    const copies = entries.filter(({ keep }) => keep.some(one => added.some(path => overlaps(path, one))))
+    await addKeptPaths(context, token, [], { from: [...copies.slice(0, CHOSEN_MAX).map(({ id }) => id), NO_COPY] })
   }
   const { choice } = await ask(api, 'POST /temporary-files', { token, 'end-choice': 'true' })
   const taken = choice?.taken.filter(({ path, copy }) => copy === entry.id && added.includes(path)) ?? []
