@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 import { SLOW_START_SECONDS } from '@waiter/scaling'
-import { slotsForSessions } from '@waiter/services'
+import { isSingleInstance, slotsForSessions } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
 
 /** Until there is a learner, a new service begins with so many requests, if its `concurrency-level` is above the other number. */
@@ -29,8 +29,9 @@ export function slowStartOf(service: ManagedService, nowMs: Millis): number | un
 export function slotsEachOf(service: ManagedService, nowMs: Millis): number {
   const { slotsEach, level, definition, healthyCount } = service
   if (definition.effective.affinity === undefined || level >= slotsEach || healthyCount === 0) return slotsEach
+  const mayGrow = definition.effective['max-instances'] > 1 && !isSingleInstance(definition.effective)
   const isCold = isNew(service, nowMs) && service.lingering.length === 0
-  return isCold ? Math.min(slotsEach, slotsForSessions(level)) : slotsEach
+  return isCold && mayGrow ? Math.min(slotsEach, slotsForSessions(level)) : slotsEach
 }
 
 /** Returns when a slow start must be looked at again, because it ends with time alone. */

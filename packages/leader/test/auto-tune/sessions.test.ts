@@ -40,17 +40,22 @@ t.test('the learner of a service with sessions adds instances, but holds no requ
   t.equal(w.count(), 5)
 })
 
-t.test('the first instance of a cold start takes only as many new sessions as its level, for some seconds', async t => {
-  fakeLearner(t, { level: 6 })
-  const w = await begin(t)
-  const app = define({ 'max-instances': 1 })
-  w.front.reportWork(app, NO_WORK)
-  await w.serve(app)
-  const slots = (): number[] => [...w.front.services.get(app.id)!.leases.values()]
-  t.strictSame(slots(), [8], 'a quarter is reserved')
-  await w.pass(5_000)
-  t.strictSame(slots(), [250])
-})
+for (const [level, most, first] of [
+  [6, 10, 8],
+  [1, 10, 4],
+  [6, 1, 250],
+])
+  t.test(`with level ${level} and up to ${most} instances, a cold start gives sessions ${first} slots`, async t => {
+    fakeLearner(t, { level })
+    const w = await begin(t)
+    const app = define({ 'max-instances': most })
+    w.front.reportWork(app, NO_WORK)
+    await w.serve(app)
+    const slots = () => [...w.front.services.get(app.id)!.leases.values()][0]
+    t.equal(slots(), first)
+    await w.pass(5_000)
+    t.equal(slots(), 250)
+  })
 
 t.test('the level of a service with sessions is stored for the service and its token', async t => {
   const { recalled } = fakeLearner(t, { learned: { level: 8 }, experience: { level: 8 } })

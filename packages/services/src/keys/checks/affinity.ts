@@ -34,9 +34,9 @@ export function slotsForNewSessions(slots: number): number {
   return slots - Math.floor(slots / SLOTS_PER_RESERVED)
 }
 
-/** Returns the slots of which new sessions may take so many. */
+/** Returns the slots of which new sessions may take so many. At least one is reserved. */
 export function slotsForSessions(newSessions: number): number {
-  return newSessions + Math.floor(newSessions / (SLOTS_PER_RESERVED - 1))
+  return Math.max(SLOTS_PER_RESERVED, newSessions + Math.floor(newSessions / (SLOTS_PER_RESERVED - 1)))
 }
 
 /** Returns the number of concurrent requests at which an instance is full for scaling. */
