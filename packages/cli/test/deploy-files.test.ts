@@ -163,16 +163,6 @@ t.test('an ignored directory with a tracked placeholder is uploaded empty', asyn
   t.strictSame(choose('.').paths, ['.gitignore', '.waiterignore', 'cache', 'var', 'var/a', 'var/b'])
 })
 
-t.test('an ignored directory for uploads is uploaded empty', async t => {
-  const folder = createFolder(t, {
-    ...empty('public/uploads/a.png', 'media/ann/b.png', 'uploaded_files/c', 'dist/d.js', 'uploader/e', 'attachments/f'),
-    '.gitignore': 'uploads\nmedia\nuploaded_files\ndist\nuploader',
-    '.waiterignore': 'attachments',
-  })
-  const directories = chooseFiles(folder, []).paths.filter(path => !path.startsWith('.'))
-  t.strictSame(directories, ['media', 'public', 'public/uploads', 'uploaded_files'])
-})
-
 t.test('.waiterignore wins over .gitignore and the defaults, but cannot include .git, .env or credentials', async t => {
   const secret = ['.git/config', 'sub/.git', '.env', 'sub/.ENV', '.waiter/cluster-secret', '.waiter.json']
   const folder = createFolder(t, {

@@ -61,6 +61,9 @@ t.test('a port that is written into the code of a Node server is moved, unless t
     ['const port = process.env.PORT || 3000\napp.listen(port)', false],
     ['const port = 3000 + offset\napp.listen(port)', false],
     ['app.listen(0)', false],
+    ['Hapi.server({ port: 3000 })\nmetrics.listen(9090)', false],
+    ["app.listen(3000)\nfetch('http://localhost:3000/a').then(r => console.log(r))", false],
+    ["app.listen(3000)\nhttp.get({ host: 'localhost', port: 3000 })", false],
     ['serve(app)\nmetrics.listen(9090)', false],
     ['bot.start(process.env.PORT)\nmetrics.listen(9090)', false],
     ['new WebSocketServer({ port: 8080 })\napp.listen(3000)', false],
@@ -77,9 +80,32 @@ t.test('a port that is written into the code of a Node server is moved, unless t
   for (const [start, isMoved] of [
     ['node migrate.js && nodemon server.js', true],
     ['next start', false],
+    ['node server.js & next start', false],
+    ['node server.js && next start', false],
   ] as const) {
     const { body } = await deploy(t, { 'package.json': { scripts: { start } }, 'server.js': 'app.listen(3000)' })
     t.equal(String(body['cmd']).includes('move-port'), isMoved, start)
+  }
+  const files = node('express', 'app.listen(3000)')
+  t.notMatch((await deploy(t, files, { 'fixed-port': 4000 })).body['cmd'], /move-port/)
+  const { cmd } = (await deploy(t, files)).body
+  const { plan } = await deploy(t, { ...files, 'waiter-app.yaml': { cmd } })
+  t.match([plan.start, plan.files], [{ cmd }, { '.waiter/move-port.cjs': /3000/ }], 'a copied command gets the script')
+})
+
+t.test('a missing directory for uploads is created, unless the application prepares it', async t => {
+  const multer = "diskStorage({ destination: (req, file, cb) => cb(null, 'public/uploads/') })"
+  const rows: readonly (readonly [Files, boolean, JsonObject?])[] = [
+    [node('multer', multer), true],
+    [{ ...node('multer', multer), 'public/uploads/.gitkeep': '' }, false],
+    [node('multer', `${multer}\nfs.mkdirSync('public/uploads')`), false],
+    [{ ...node('multer', multer), 'start.sh': 'ln -s /srv/files public/uploads' }, false],
+    [node('multer', multer), false, { 'release-cmd': 'ln -sfn "$WAITER_DATA" public/uploads' }],
+    [flask("app.config['UPLOAD_FOLDER'] = 'public/uploads'"), true],
+  ]
+  for (const [files, isCreated, keys] of rows) {
+    const { body } = await deploy(t, files, keys)
+    t.equal(String(body['cmd']).includes('mkdir -p public/uploads; '), isCreated, JSON.stringify([files, keys]))
   }
 })
 

@@ -14,7 +14,7 @@ import { findWorkingDirectory } from './working-directory.ts'
 const DATABASE =
   /["']NAME["']\s*:|DATABASE_UR[IL]["'\]]* *=|\b(?:sqlite3?\.connect|create_engine|Database(?:Sync)?)\(|(?=\bf["']sqlite:)/g
 const UPLOADS =
-  /\b(?:MEDIA_ROOT|uploads?_?(?:folder|dir|path))["'\]]* *=|\b(?:multer\w*|diskStorage)\(\{\s*dest(?:ination)?:|\bdestination\b[^;]{0,80}?\b(?:cb|callback)\(null,/gi
+  /\b(?:MEDIA_ROOT|uploads?_?(?:folder|dir|path))["'\]]* *=|\b(?:multer\w*|diskStorage)\(\{\s*dest(?:ination)?:(?!\s*(?:function\b|async\b|\())|\bdestination\b[^;]{0,80}?\b(?:cb|callback)\(null,/gi
 const WRITTEN =
   /\b(?:(?:write|append)File(?:Sync)?|JSONFile\w*|FileSync|TinyDB)\(|\bopen\((?=[^\n]{1,120}, *["'][wa]["'])/g
 const DATA_DIRECTORY = /\bdata_?(?:dir|folder) *=/gi
@@ -79,6 +79,10 @@ export function listDatabases(
   isSet: (name: string) => boolean,
 ): readonly string[] {
   return keys['auto-keep'] === true ? (findData(application, keys, isSet).databases ?? []) : []
+}
+
+export function listUploadDirectories(application: Application, { env = {} }: JsonObject): readonly string[] {
+  return [...new Set(findData(application, { env }, () => false).uploads)]
 }
 
 function findData(

@@ -19,6 +19,7 @@ import { PUMA_NEED } from './puma.ts'
 import { mayRun } from './running-code.ts'
 import { SESSION_NEEDS } from './sessions.ts'
 import { TABLE_NEEDS } from './tables.ts'
+import { UPLOAD_DIRECTORIES_NEED } from './upload-directories.ts'
 import { WORKING_DIRECTORY_NEED } from './working-directory.ts'
 import { WRITTEN_PORT_NEED } from './written-port.ts'
 
@@ -30,6 +31,7 @@ const NEEDS: readonly Need[] = [
   PUMA_NEED,
   WORKING_DIRECTORY_NEED,
   WRITTEN_PORT_NEED,
+  UPLOAD_DIRECTORIES_NEED,
   ...SESSION_NEEDS,
   ...BACKGROUND_NEEDS,
   ...TABLE_NEEDS,
@@ -66,7 +68,7 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
   const application = openApplication(source, 'cmd' in plan.start ? plan.start.cmd : '', plan.provider)
   const deployment = describeDeployment(circumstances, plan.defaults)
   const variables = listVariables(deployment, circumstances)
-  const needs = findNeeds(application, variables)
+  const needs = findNeeds(application, variables, deployment.keys)
   refuseFaults(needs, application, deployment, circumstances)
   const edits = needs.flatMap(({ edit }) =>
     edit && 'cmd' in plan.start && !plan.start.cmd.includes(edit.mark) ? edit : [],
@@ -82,6 +84,7 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
   return {
     plan: {
       ...applyEdits(plan, edits, deployment, application),
+      ...addFiles(plan, needs, application),
       defaults: mergeDeep({ ...plan.defaults, ...common.defaults, ...work.defaults }, sessions.defaults ?? {}),
       neededKeys: NEEDED_KEYS.filter(key => key in { ...common.defaults, ...work.defaults }),
       migrations: hashMigrations(application, step),
@@ -105,14 +108,14 @@ export function meetNeeds(source: Source, plan: Plan, circumstances: Circumstanc
 export function adviseAhead(source: Source, lines: string, circumstances: Circumstances): readonly string[] {
   const application = openApplication(source, lines)
   const deployment = describeDeployment(circumstances, {})
-  const needs = findNeeds(application, listVariables(deployment, circumstances))
+  const needs = findNeeds(application, listVariables(deployment, circumstances), deployment.keys)
   return [
     ...findExposures(needs, application, deployment, circumstances).exposures.map(({ text }) => text),
     ...advise(needs, application, deployment, circumstances),
   ]
 }
 
-function findNeeds(application: Application, variables: readonly string[]): readonly Need[] {
+function findNeeds(application: Application, variables: readonly string[], keys: JsonObject): readonly Need[] {
   const { packages, paths, cmd, search } = application
   return NEEDS.flatMap(need => {
     const name = need.package === undefined ? '' : packages.find(one => need.package?.test(one))
@@ -124,7 +127,7 @@ function findNeeds(application: Application, variables: readonly string[]): read
       (need.code === undefined || search(need.code) !== undefined) &&
       (need.code === undefined || need.work !== 'unasked' || mayRun(application, need.code)) &&
       (need.unlessCode === undefined || search(need.unlessCode) === undefined) &&
-      (need.when?.(application, variable => variables.includes(variable)) ?? true)
+      (need.when?.(application, variable => variables.includes(variable), keys) ?? true)
     return applies ? { name, ...need } : []
   })
 }
@@ -159,8 +162,13 @@ function applyEdits(plan: Plan, edits: readonly Edit[], deployment: Deployment, 
     ...plan,
     start: { ...plan.start, cmd: path + server },
     withoutStep: withoutStep && { ...withoutStep, cmd: path + embedReleaseLine(withoutStep.line, server) },
-    files: Object.assign({}, plan.files, ...edits.map(({ files }) => files?.(application))),
   }
+}
+
+/** A command that has an edit already, as one that the owner has copied from the token, needs its files too. */
+function addFiles({ start, files }: Plan, needs: readonly Need[], application: Application): Pick<Plan, 'files'> {
+  const added = 'cmd' in start ? needs.flatMap(({ edit }) => edit?.files?.(application) ?? []) : []
+  return added.length === 0 ? {} : { files: Object.assign({}, files, ...added) }
 }
 
 function isSingle(keys: JsonObject): boolean {

@@ -79,7 +79,7 @@ export interface Need {
   readonly cmd?: RegExp
   readonly code?: RegExp
   readonly unlessCode?: RegExp
-  when?(application: Application, isSet: (variable: string) => boolean): boolean
+  when?(application: Application, isSet: (variable: string) => boolean, keys: JsonObject): boolean
 
   readonly edit?: Edit
   /** Set if only one instance knows a session. */

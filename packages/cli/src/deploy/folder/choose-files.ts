@@ -55,8 +55,6 @@ const ENV_FILE = /^(?:\.env(?:\.(?!example$|sample$|template$|dist$).+)?|.+\.env
 const PLACEHOLDER = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/
 /** Such a file may be tracked only so that a web server does not list its directory. */
 const LISTING_GUARD = /\/(?:\.htaccess|index\.(?:php|html?))$/
-/** Owners create such a directory by hand, and libraries such as Multer fail without it. */
-const UPLOADS = /(?:^|\/)(?:[\w-]*upload(?:s|ed)?(?:[_-]\w+)?|media|attachments)$/i
 
 /**
  * Lists the content of a folder that belongs in its release. Links are not followed.
@@ -175,7 +173,7 @@ class Walk {
     return true
   }
 
-  /** A clone has the ignored directories that hold a placeholder, and applications rely on them. They are uploaded empty, as is one for uploads. */
+  /** A clone has the ignored directories that hold a placeholder, and applications rely on them. They are uploaded empty. */
   #addHeldDirectories(top: ArchivePath, tracked: readonly ArchivePath[]): void {
     const isDirectory = (path: string) => lstatSync(join(this.#folder, path), { throwIfNoEntry: false })?.isDirectory()
     const held = tracked
@@ -186,7 +184,7 @@ class Walk {
           .filter(path => path.length >= top.length),
       )
       .filter(directories => directories.toReversed().every(isDirectory))
-    this.paths.push(...new Set([...(UPLOADS.test(top) ? [top] : []), ...held.flat()]))
+    this.paths.push(...new Set(held.flat()))
   }
 
   #track(file: ArchivePath): void {
