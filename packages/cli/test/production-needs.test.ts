@@ -54,7 +54,7 @@ function run(cmd: unknown, printed: string, env: Record<string, string> = {}): s
 t.test('a port that is written into the code of a Node server is moved, unless that could break it', async t => {
   const rows: readonly (readonly [code: string, isMoved: boolean, page?: string])[] = [
     ['app.listen(3000)', true],
-    ['const port = 3000;\r\napp.listen(port, () => console.log(`http://localhost:${port}`))', true],
+    [`const port = 3000;\r\napp.listen(port, () => console.log(\`http://localhost:\${port}\`))`, true],
     ['const port = 3000 // mine\nfastify.listen({ port })', true],
     ['fastify.listen({ port: 3000, host })', true],
     ['app.listen(process.env.PORT || 3000)', false],
@@ -70,7 +70,7 @@ t.test('a port that is written into the code of a Node server is moved, unless t
     ["require('socket.io')(8080)\napp.listen(3000)", false],
     ['app.listen(process.env.PORT); metrics.listen(9090)', false],
     ["app.listen(3000)\nfetch('http://localhost:3000/api')", false],
-    ['const port = 3000\napp.listen(port)\nfetch(`http://127.0.0.1:${port}/api`)', false],
+    [`const port = 3000\napp.listen(port)\nfetch(\`http://127.0.0.1:\${port}/api\`)`, false],
     ['app.listen(3000)', false, '<form action="http://localhost:3000/">'],
   ]
   for (const [code, isMoved, page = ''] of rows) {

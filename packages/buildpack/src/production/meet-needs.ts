@@ -167,7 +167,7 @@ function applyEdits(plan: Plan, edits: readonly Edit[], deployment: Deployment, 
 
 /** A command that has an edit already, as one that the owner has copied from the token, needs its files too. */
 function addFiles({ start, files }: Plan, needs: readonly Need[], application: Application): Pick<Plan, 'files'> {
-  const added = 'cmd' in start ? needs.flatMap(({ edit }) => edit?.files?.(application) ?? []) : []
+  const added = 'cmd' in start ? needs.flatMap(({ edit }) => (edit?.files ? [edit.files(application)] : [])) : []
   return added.length === 0 ? {} : { files: Object.assign({}, files, ...added) }
 }
 
