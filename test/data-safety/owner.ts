@@ -8,7 +8,7 @@ import { eventually } from '@waiter/testkit'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { planCrash } from './crash.ts'
 import { describe, Oracle, type Settings, type Write } from './oracle.ts'
-import { type Action, type HostEvent, SETTINGS, type Step } from './plan.ts'
+import { type Action, type HostEvent, SETTINGS, type Step, THROW_AWAY } from './plan.ts'
 import { listOffers, listRemedies } from './recovery.ts'
 import { holdUpdate, listShipped, PUBLIC, SETUP, THEME } from './release-files.ts'
 import type { Site } from './site.ts'
@@ -513,9 +513,11 @@ export class Owner {
         .filter(({ isDropped }) => !isDropped)
         .sort((a, b) => seen.indexOf(a.command) - seen.indexOf(b.command))
       if (offer === undefined || tried.size > 2 * this.#writes) {
-        const lost = [...unseen].filter(({ path }) => !offers.some(({ isDropped, names }) => isDropped && names(path)))
+        const mayBeGone = ({ place, path }: Write): boolean =>
+          place === THROW_AWAY && offers.some(({ isDropped, names }) => isDropped && names(path))
+        const lost = [...unseen].filter(write => !mayBeGone(write))
         if (lost.length > 0) this.site.fault(`Files were named, but do not come back: ${describe(lost)}`)
-        else this.site.count('drops')
+        else this.site.count('drops of throw-away files')
         return oracle.forget(unseen)
       }
       tried.add(offer.key)

@@ -10,10 +10,12 @@ export type HostEvent = (typeof EVENTS)[number] | 'nearly full disk'
 
 /** The one place that is a file. Each write renames a new file over it. */
 export const SETTINGS = 'settings.json'
+/** The one place whose files are no data. A host with a full disk may drop them. */
+export const THROW_AWAY = 'tmp'
 const KEEPABLE = ['uploads', 'data', 'HOME', 'var/db', '.tmp', SETTINGS]
 /** `var` contains another kept path, to which a rollback returns. */
 const KEPT_LATER = [...KEEPABLE, 'var', 'var']
-const PLACES = [...KEEPABLE, 'uploads', 'data', 'tmp', 'var/up', 'WAITER_DATA', PUBLIC, PUBLIC]
+const PLACES = [...KEEPABLE, 'uploads', 'data', THROW_AWAY, 'var/up', 'WAITER_DATA', PUBLIC, PUBLIC]
 
 const WEIGHTS = {
   write: 4,
