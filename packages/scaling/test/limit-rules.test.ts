@@ -22,7 +22,7 @@ const QUIET = { routes: [SILENT], quietSeconds: 2.5 }
 
 const FACTS: LimitFacts = {
   ...{ routes: [calmRoute()], value: 100, evidence: undefined, hasProbeWaited: false, isStarting: false },
-  ...{ hasAnswers: false, valueBefore: 100 },
+  ...{ hasAnswers: false, valueBefore: 100, filledCores: 0 },
   ...{ isHolding: true, hasHeld: false, hasQueued: false, isGrowing: false, phaseSeconds: 0.5, quietSeconds: 0 },
   ...{ sinceDrop: { answers: 0, seconds: 0 }, relief: 0, sample: undefined, workBefore: undefined, advice: undefined },
 }
@@ -45,6 +45,7 @@ const ROWS: readonly Row[] = [
   ['H4 prompt answers raise a limit', 'opening', sampled(PROMPT), 'raise', [180, 400]],
   ['H4 it rises less after a queue', 'opening', { ...sampled(PROMPT), hasQueued: true }, 'raise', [110, 179]],
   ['H4 slow answers raise a limit that is untried', 'opening', sampled(QUEUED), 'raise', [110, 179]],
+  ['H4 on full cores, they cut it', 'opening', { ...sampled(QUEUED), workBefore: 11, filledCores: 2 }, 'cut-queue'],
   ['H4 slow answers raise it if they have become more', 'opening', { ...IN_VAIN, workBefore: 3 }, 'raise'],
   [
     'H4 a flood that drains does not raise it',

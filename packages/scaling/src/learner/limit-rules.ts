@@ -9,7 +9,8 @@ import { sumOf } from './sums.ts'
 /** A limit is `opening` while it looks for a queue, `steering` near the knee of one, and `stalled` while it sheds load. */
 export type Phase = 'opening' | 'steering' | 'stalled'
 
-export interface LimitFacts extends Pick<Facts, 'hasProbeWaited' | 'isLevelFirm' | 'isStarting' | 'sharedWorkers'> {
+export interface LimitFacts
+  extends Pick<Facts, 'filledCores' | 'hasProbeWaited' | 'isLevelFirm' | 'isStarting' | 'sharedWorkers'> {
   readonly routes: Routes
   readonly value: number
   /** The value with which a rule has ended the last phase. */
@@ -294,9 +295,13 @@ function isFollowing(facts: LimitFacts, sample: Sample): boolean {
   return isPrompt(facts, sample) || sample.work > needed
 }
 
-/** A higher limit costs a healthy route nothing, so it is tried before a cut. A young route has no base to judge by. */
-function isUntried({ hasQueued, hasHeld, evidence, routes }: LimitFacts): boolean {
+/**
+ * A higher limit costs a healthy route nothing, so it is tried before a cut. A young route has no base to judge by. On full
+ * cores, further requests could only queue.
+ */
+function isUntried({ hasQueued, hasHeld, evidence, routes, filledCores }: LimitFacts): boolean {
   return (
+    filledCores === 0 &&
     !hasQueued &&
     evidence !== 'flood' &&
     evidence !== 'no-gain' &&

@@ -99,6 +99,7 @@ export class Limit {
     const state: LimitFacts = {
       ...{ routes, value, isHolding, hasQueued, isGrowing, sample },
       areWorkersComing: facts.doWorkersAddUp && facts.requested > facts.healthy,
+      filledCores: facts.filledCores,
       hasProbeWaited: facts.hasProbeWaited,
       isStarting: facts.isStarting,
       isLevelFirm: facts.isLevelFirm,
