@@ -1,55 +1,12 @@
 import { execFileSync } from 'node:child_process'
 import type { JsonObject } from '@waiter/documents'
-import t, { type Test } from 'tap'
-import { type Circumstances, meetNeeds } from '../../buildpack/src/production/meet-needs.ts'
-import { openSource } from '../src/deploy/folder/open-source.ts'
+import t from 'tap'
+import type { Circumstances } from '../../buildpack/src/production/meet-needs.ts'
 import { readProject } from '../src/deploy/folder/read-project.ts'
 import { adviseNewToken, adviseOnData } from '../src/deploy/read/advice.ts'
 import { createFolder, type Files } from './support/folders.ts'
+import { DJANGO, deploy, EXISTING, flask, HOSTS, node, run } from './support/needs.ts'
 import { planFiles, planFolder } from './support/plans.ts'
-import { composeBody, composeImageBody } from './support/tokens.ts'
-
-const node = (names: string, code = ''): Files => ({
-  'package.json': {
-    scripts: { start: 'node server.js' },
-    dependencies: Object.fromEntries(names.split(' ').map(name => [name, '1'])),
-  },
-  'server.js': code,
-})
-const flask = (code = '', more = ''): Files => ({
-  'requirements.txt': `flask\n${more}`,
-  'app.py': `app = Flask(__name__)\n${code}`,
-})
-const DJANGO = {
-  'requirements.txt': 'django',
-  'manage.py': 'import django',
-  'shop/wsgi.py': '',
-  'shop/asgi.py': 'application = ProtocolTypeRouter({"http": get_asgi_application()})',
-  'shop/settings.py': 'ALLOWED_HOSTS = []\nASGI_APPLICATION = "shop.asgi.application"',
-}
-const HOSTS = { hosts: ['*.example.org', 'example.com/shop'] }
-const EXISTING = { cmd: 'serve', release: 'r', 'deploy-plan': 'Node' }
-
-async function deploy(t: Test, files: Files, fileKeys: JsonObject = {}, more: Partial<Circumstances> = {}) {
-  const directory = createFolder(t, files)
-  const known = { token: 'shop', stored: {}, secrets: [], routerUrl: 'https://waiter.test', ...more }
-  const before = await planFolder(directory, known)
-  const source = openSource(await readProject(directory, '.'))
-  const { plan, notes, dataNote, exposures } = meetNeeds(source, before, { ...known, given: [fileKeys] })
-  return {
-    before,
-    plan,
-    dataNote,
-    said: [...notes, ...exposures.map(({ text }) => text)].join('\n'),
-    body: composeBody({ ...known, plan, fileKeys, user: 'ann' }),
-  }
-}
-
-/** Runs a command with stand-ins for the servers, which print a variable or their arguments. */
-function run(cmd: unknown, printed: string, env: Record<string, string> = {}): string {
-  const servers = ['node', 'python', 'gunicorn', 'bundle', 'php'].map(name => `${name}() { echo "$${printed}"; }; `)
-  return execFileSync('/bin/bash', ['--norc', '-c', servers.join('') + cmd], { env, encoding: 'utf8' }).trim()
-}
 
 t.test('a port that is written into the code of a Node server is moved, unless that could break it', async t => {
   const rows: readonly (readonly [code: string, isMoved: boolean, page?: string])[] = [
@@ -80,6 +37,7 @@ t.test('a port that is written into the code of a Node server is moved, unless t
   for (const [start, isMoved] of [
     ['node migrate.js && nodemon server.js', true],
     ['next start', false],
+    ['API=http://localhost:3000 node server.js', false],
     ['node server.js & next start', false],
     ['node server.js && next start', false],
   ] as const) {
@@ -88,6 +46,7 @@ t.test('a port that is written into the code of a Node server is moved, unless t
   }
   const files = node('express', 'app.listen(3000)')
   t.notMatch((await deploy(t, files, { 'fixed-port': 4000 })).body['cmd'], /move-port/)
+  t.notMatch((await deploy(t, files, { env: { API: 'http://localhost:3000/api' } })).body['cmd'], /move-port/)
   const { cmd } = (await deploy(t, files)).body
   const { plan } = await deploy(t, { ...files, 'waiter-app.yaml': { cmd } })
   t.match([plan.start, plan.files], [{ cmd }, { '.waiter/move-port.cjs': /3000/ }], 'a copied command gets the script')
@@ -143,44 +102,6 @@ t.test('an existing token gets the command and the keys of a new one', async t =
   t.strictSame(local.body, fresh.body)
 })
 
-t.test('an affinity that the owner has removed does not come back', async t => {
-  const { affinity: _, ...stored } = (await deploy(t, node('express-session'))).body
-  const { body, said } = await deploy(t, node('express-session'), {}, { stored })
-  t.equal(body['affinity'], undefined)
-  t.match(said, 'Write affinity: cookie')
-})
-
-t.test('a new token gets what its sessions need', async t => {
-  const login = { affinity: 'cookie', 'session-idle-secs': 1800 }
-  const page = { ...login, 'session-idle-secs': 300 }
-  const mcp = node('@modelcontextprotocol/sdk', 'new StreamableHTTPServerTransport({ sessionIdGenerator })')
-  const rows: readonly (readonly [Files, JsonObject, JsonObject])[] = [
-    [node('express-session'), {}, login],
-    [node('express-session'), { 'session-idle-secs': 5 }, { ...login, 'session-idle-secs': 5 }],
-    [node('express-session'), { affinity: 'header:room' }, { affinity: 'header:room' }],
-    [node('express-session'), { keep: ['db'] }, { 'keep-warm-secs': 1800 }],
-    [node('express-session'), { profile: 'web' }, {}],
-    [node('express-session connect-pg-simple'), {}, {}],
-    [node('socket.io @socket.io/redis-adapter'), {}, page],
-    [node('socket.io-client'), {}, {}],
-    [mcp, {}, { ...login, affinity: 'header:mcp-session-id' }],
-    [node('@modelcontextprotocol/sdk', 'serve({ sessionIdGenerator: undefined })'), {}, {}],
-    [flask('app.config["SECRET_KEY"] = os.urandom(24)'), {}, login],
-    [flask('# app.secret_key = os.urandom(24)', '# gradio'), {}, {}],
-    [flask('app.secret_key = os.environ.get("KEY") or os.urandom(24)'), {}, login],
-    [flask('app.secret_key = os.environ.get("KEY") or os.urandom(24)'), { env: { KEY: 'x' } }, {}],
-    [{ 'app.py': 'import streamlit' }, {}, page],
-    [{ Procfile: 'web: php -S $HOST:$PORT', 'index.php': '<?php session_start();' }, {}, login],
-    [{ Procfile: 'web: sh bin/catalina.sh run', 'webapps/ROOT/index.jsp': '' }, {}, login],
-    [{ Procfile: 'web: java -jar a.jar', 'pom.xml': 'spring-boot-starter-security' }, {}, login],
-  ]
-  for (const [files, keys, expected] of rows) {
-    const entries = Object.entries((await deploy(t, files, keys)).body)
-    const found = Object.fromEntries(entries.filter(([key]) => /affinity|session|warm/.test(key)))
-    t.strictSame(found, expected, JSON.stringify([files, keys]))
-  }
-})
-
 t.test('Auth.js trusts no host if any file may mail a link', async t => {
   const many = Object.fromEntries(Array.from({ length: 500 }, (_, index) => [`${index}.js`, '']))
   const rows: readonly (readonly [Files, boolean])[] = [
@@ -212,97 +133,6 @@ t.test('Gunicorn stays if Daphne would serve no pages', async t => {
       error => error.message,
     )
     t.match(said, /get_asgi_application/)
-  }
-})
-
-t.test('only a chosen affinity marks the token, and the mark stays', async t => {
-  const files = node('express-session')
-  const mark = { 'secrets-wait': 'new-instances', 'guessed-affinity': 'cookie' }
-  const { body } = await deploy(t, files, { metadata: { team: 'web' } })
-  t.strictSame(body['metadata'], { ...mark, team: 'web' })
-  t.strictSame((await deploy(t, files, { metadata: { a: 'b' } }, { stored: body })).body['metadata'], {
-    ...mark,
-    a: 'b',
-  })
-  t.strictSame((await deploy(t, files, {}, { stored: body })).body['metadata'], mark)
-  t.strictSame((await deploy(t, files, { affinity: 'cookie' })).body['metadata'], undefined)
-})
-
-const guessOf = ({ metadata }: JsonObject) => (metadata as JsonObject)['guessed-affinity']
-
-t.test('an affinity waits for evidence unless a session can begin without any', async t => {
-  const mcp = 'new StreamableHTTPServerTransport({ sessionIdGenerator })'
-  const rows: readonly (readonly [Files, string | undefined])[] = [
-    [node('express', 'const hook = { secret: randomUUID() }'), 'cookie'],
-    [{ Procfile: 'web: php -S $HOST:$PORT', 'index.php': '<?php session_start();' }, 'cookie'],
-    [node('@modelcontextprotocol/sdk', mcp), 'header:mcp-session-id'],
-    [{ 'app.py': 'import streamlit' }, undefined],
-    [flask('', 'gradio'), undefined],
-    [flask('', 'nicegui'), undefined],
-    [node('express-session socket.io @socket.io/redis-adapter'), undefined],
-  ]
-  for (const [files, guess] of rows) t.equal(guessOf((await deploy(t, files)).body), guess, JSON.stringify(files))
-})
-
-t.test('a guess ends when the owner writes affinity, or when the application needs it from the first page', async t => {
-  const files = node('express-session')
-  const { body: stored, plan } = await deploy(t, files)
-  const own = { affinity: 'cookie' }
-  const grown = await deploy(t, node('express-session socket.io'), {}, { stored })
-  const input = { token: 'shop', stored, flagKeys: own, user: 'ann', routerUrl: 'https://waiter.test' }
-  for (const body of [
-    grown.body,
-    (await deploy(t, files, own, { stored })).body,
-    composeBody({ ...input, plan: { ...plan, defaults: {} }, fileKeys: {} }),
-    composeImageBody({ ...input, image: 'shop', version: '2' }),
-  ])
-    t.strictSame([body['affinity'], body['metadata']], ['cookie', { 'secrets-wait': 'new-instances' }])
-  t.match(grown.said, 'With socket.io, affinity now binds every client')
-  const earlier = await deploy(t, files, {}, { stored: grown.body })
-  t.equal(guessOf(earlier.body), undefined, 'an affinity without the record counts as chosen by the owner')
-})
-
-t.test('rooms in memory get one instance, unless the owner has chosen a number', async t => {
-  const mcp = 'new StreamableHTTPServerTransport({ sessionIdGenerator })'
-  const rows: readonly (readonly [Files, JsonObject, maxInstances?: number])[] = [
-    [node('socket.io'), {}, 1],
-    [node('ws', 'new WebSocketServer({ server })'), {}, 1],
-    [node('ws', "new (require('ws').Server)({ server })"), {}, 1],
-    [flask('', 'Flask_SocketIO[x]>=5\r\n'), {}, 1],
-    [node('express-session @modelcontextprotocol/sdk', mcp), {}, 1],
-    [node('ws', 'new WebSocket(url)'), {}],
-    [node('socket.io @socket.io/redis-adapter'), {}],
-    [node('socket.io'), { 'max-instances': 4 }, 4],
-    [node('socket.io'), { 'min-instances': 2 }],
-    [node('socket.io'), { 'single-instance': false }],
-  ]
-  for (const [files, keys, expected] of rows) {
-    const { body } = await deploy(t, files, keys)
-    t.equal(body['max-instances'], expected, JSON.stringify([files, keys]))
-    t.strictSame((await deploy(t, files, keys, { stored: body })).body, body)
-  }
-  const raised = await deploy(t, node('socket.io'), {}, { stored: { ...EXISTING, 'max-instances': 3 } })
-  t.match(raised.body, { 'max-instances': 3, affinity: 'cookie' })
-  await t.rejects(deploy(t, node('socket.io'), { profile: 'web' }), /max-instances: 1/)
-})
-
-t.test('only streams raise the level', async t => {
-  t.strictSame((await deploy(t, node('express-session'))).body['concurrency-level'], 80)
-  t.strictSame((await deploy(t, node('express-session socket.io'))).body['concurrency-level'], 100)
-})
-
-t.test('a dashboard without a list of packages keeps its sessions after --init', async t => {
-  for (const [cmd, code] of [
-    ['shiny run app.py', 'from shiny import App'],
-    ['marimo run app.py', 'import marimo'],
-    ['voila a.ipynb', ''],
-    ['python app.py', 'import gradio as gr'],
-  ] as const) {
-    const settings = JSON.stringify({
-      build: 'python3 -m venv .venv',
-      cmd: `export PATH="$PWD/.venv/bin:$PATH"; ${cmd}`,
-    })
-    t.strictSame((await deploy(t, { 'app.py': code, 'waiter-app.yaml': settings })).body['affinity'], 'cookie', cmd)
   }
 })
 
@@ -500,12 +330,6 @@ t.test("a Procfile's Panel accepts WebSockets from the token's hosts", async t =
   t.equal(await originsOf('"*"'), '')
 })
 
-t.test("Bokeh's server gets affinity, but its library does not", async t => {
-  const files = { 'requirements.txt': 'bokeh', 'app.py': 'from bokeh.io import curdoc\ncurdoc().add_root(plot)' }
-  t.equal((await deploy(t, files)).body['affinity'], 'cookie')
-  t.equal((await deploy(t, { ...files, Procfile: 'web: python a.py' })).body['affinity'], undefined)
-})
-
 t.test('run_server needs an older Dash', async t => {
   const files = { 'app.py': 'app = Dash()\napp.run_server()' }
   t.match((await deploy(t, { ...files, 'requirements.txt': 'dash' })).said, 'dash<3')
@@ -565,90 +389,6 @@ t.test('a certain fault stops the deployment until it is mended or skipped, and 
     t.strictSame(skipped?.slice(1).join(''), name, JSON.stringify([files, keys, more]))
     if (name !== undefined) await t.resolves(deploy(t, files, keys, { ...more, skipChecks: [name] }))
   }
-})
-
-t.test('work outside of requests gets the keys that let it run', async t => {
-  const cron = node('node-cron', "require('node-cron').schedule('0 3 * * *', report)")
-  const tasks = { 'requirements.txt': 'fastapi', 'main.py': 'app = FastAPI()\ntasks.add_task(mail)' }
-  const rows: readonly (readonly [Files, JsonObject, string])[] = [
-    [cron, {}, 'true,1,,30'],
-    [cron, { 'always-on': false }, 'false,1,,30'],
-    [cron, { schedule: [] }, ',1,,30'],
-    [cron, { 'busy-check': '/busy' }, 'true,1,,30'],
-    [node('node-cron'), {}, ',,,30'],
-    [flask('BackgroundScheduler().start()', 'APScheduler'), {}, 'true,1,,30'],
-    [flask('BlockingScheduler().start()', 'APScheduler'), {}, ',,,30'],
-    [node('bullmq', "new Worker('mails', send)"), {}, 'true,,,30'],
-    [tasks, {}, ',,900,300'],
-    [tasks, { 'single-instance': true }, ',,900,30'],
-    [tasks, { 'busy-check': '/busy' }, ',,,30'],
-    [flask('Thread(target=mail).start()'), {}, ',,900,30'],
-  ]
-  for (const [files, keys, expected] of rows) {
-    const { body } = await deploy(t, files, keys)
-    const found = ['always-on', 'max-instances', 'keep-warm-secs', 'termination-grace-period-secs'].map(
-      key => body[key],
-    )
-    t.equal(found.join(), expected, JSON.stringify([files, keys]))
-  }
-  await t.rejects(deploy(t, cron, { 'run-as-user': '*' }), /always-on: false/)
-})
-
-t.test('the keys for work outside of requests go with that work, unless the owner has chosen them', async t => {
-  const [cron, plain] = [node('node-cron', "require('node-cron')"), node('express')]
-  const { body } = await deploy(t, cron)
-  t.strictSame((await deploy(t, cron, {}, { stored: body })).body, body)
-  const { plan } = await deploy(t, cron)
-  const threads = await deploy(t, flask('Thread(target=mail).start()'))
-  const rows: readonly (readonly [story: string, stored: JsonObject, Files, JsonObject, string])[] = [
-    ['the scheduler goes', body, plain, {}, ',,'],
-    ['the threads go', threads.body, flask(), {}, ',,'],
-    ['a schedule comes', body, cron, { schedule: [] }, ',1,'],
-    ['single-instance comes', { ...body, 'single-instance': true }, cron, {}, 'true,1,'],
-    ['an update', { ...body, 'always-on': false, 'max-instances': 3 }, cron, {}, 'false,3,'],
-    ['a flag', composeBody({ plan, flagKeys: { 'always-on': true } }), plain, {}, 'true,,'],
-  ]
-  for (const [story, stored, files, keys, expected] of rows) {
-    const next = (await deploy(t, files, keys, { stored })).body
-    t.equal([next['always-on'], next['max-instances'], next['keep-warm-secs']].join(), expected, story)
-  }
-})
-
-t.test('a scheduler counts only in a file that the server may load', async t => {
-  const [cron, jobs] = ["require('node-cron').schedule('0 3 * * *', report)", 'BackgroundScheduler().start()']
-  const beside = (code: string, scripts = {}): Files => ({
-    'package.json': {
-      scripts: { start: 'node server.js', jobs: 'node scripts/cron.js', ...scripts },
-      dependencies: { 'node-cron': '1' },
-    },
-    'server.js': code,
-    'scripts/cron.js': cron,
-  })
-  const rows: readonly (readonly [Files, boolean])[] = [
-    [beside(''), false],
-    [beside("require('./scripts/cron')"), true],
-    [beside("import './scripts/cron.js'"), true],
-    [beside("readdirSync('./scripts').forEach(load)"), true],
-    [beside('', { start: 'npm run jobs & node server.js' }), true],
-    [{ ...beside('', { start: 'sh ./run.sh' }), 'run.sh': 'node scripts/cron.js & node server.js' }, true],
-    [{ ...node('node-cron'), 'server/plugins/jobs.ts': cron }, true],
-    [{ ...node('bullmq', "new Queue('mails')"), 'worker.js': "new Worker('mails', send)" }, false],
-    [{ ...flask('', 'APScheduler'), 'clock.py': jobs }, false],
-    [{ ...flask('import clock', 'APScheduler'), 'clock.py': jobs }, true],
-    [{ ...flask('from lib import (\n  clock,\n)', 'APScheduler'), 'lib/clock.py': jobs }, true],
-    [{ ...DJANGO, 'requirements.txt': 'django\napscheduler', 'cart/apps.py': jobs }, true],
-  ]
-  for (const [files, runs] of rows)
-    t.equal((await deploy(t, files)).body['always-on'] === true, runs, JSON.stringify(files))
-})
-
-t.test("a Procfile's worker stops the deployment, and the printed line runs it beside the server", async t => {
-  const Procfile = 'web: echo served; wait\nworker: echo worked\nconsole: sh'
-  const { message } = await planFiles(t, { Procfile }).catch(error => error)
-  t.match(message, /Procfile's worker,.*always-on: true.*skip-checks: \[worker\]$/s)
-  const { start } = await planFiles(t, { Procfile: /web: .*/.exec(message)![0] })
-  t.strictSame(start, { cmd: '(echo worked; kill $$) & echo served; wait' })
-  await t.resolves(planFiles(t, { Procfile, 'waiter-app.yaml': 'skip-checks: [worker]' }))
 })
 
 t.test('an own build must not let pip take a private name from any index', async t => {

@@ -26,13 +26,17 @@ function findWrittenPort(application: Application): number | undefined {
   if (only === undefined || other !== undefined || end === undefined) return undefined
   const constant = new RegExp(String.raw`\b(?:const|let|var) ${argument}(?:: number)? *= *(\d+) *(?:;|//|\r?$)`, 'm')
   const port = Number(/^\d+$/.test(argument) ? argument : constant.exec(read(only.path))?.[1])
-  return port > 0 && !mayCall(application, port) ? port : undefined
+  return port > 0 && !matchAddress(port).test(start) && !mayCall(application, port) ? port : undefined
+}
+
+function matchAddress(port: number): RegExp {
+  return new RegExp(
+    String.raw`(?:localhost|127\.0\.0\.1)(?::(?:${port}\b|\$\{|["'])|["'],\s*port(?:: *${port}\b|\s*[,}]))`,
+  )
 }
 
 function mayCall({ paths, read, mayHave }: Application, port: number): boolean {
-  const address = new RegExp(
-    String.raw`(?:localhost|127\.0\.0\.1)(?::(?:${port}\b|\$\{|["'])|["'],\s*port(?:: *${port}\b|\s*[,}]))`,
-  )
+  const address = matchAddress(port)
   const hasAddress = (text: string): boolean => address.test(text.replaceAll(PRINTED, ''))
   const pages = paths.filter(path => PAGE.test(path)).slice(0, PAGES_READ_MAX)
   return mayHave(hasAddress) || pages.some(path => hasAddress(read(path)))
@@ -53,7 +57,8 @@ export const WRITTEN_PORT_NEED: Need = {
   when: (application, _, keys) => {
     const port = findWrittenPort(application)
     // An owner who has named another port knows that the written one is not the server's.
-    return port !== undefined && (keys['fixed-port'] ?? port) === port
+    if (port === undefined || (keys['fixed-port'] ?? port) !== port) return false
+    return !matchAddress(port).test(JSON.stringify(keys['env'] ?? {}))
   },
   edit: {
     name: 'a script that moves the port in the code to $PORT',
