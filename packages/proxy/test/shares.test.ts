@@ -13,6 +13,7 @@ const LIMITS = { connections: 640, files: 1_000, memory: 64_000 }
 interface Wish {
   readonly isForwarded?: boolean
   readonly bytes?: number
+  readonly isBodyless?: boolean
 }
 
 class Request implements HoldingRequest {
@@ -23,8 +24,8 @@ class Request implements HoldingRequest {
   isForwarded = false
   shortage: SharedResource | undefined
 
-  constructor(arrivedAtMs: number, bytes: number) {
-    this.head = { bodyKind: bytes > 0 ? 'length' : 'none' }
+  constructor(arrivedAtMs: number, { bytes = 0, isBodyless = bytes === 0 }: Wish) {
+    this.head = { bodyKind: isBodyless ? 'none' : 'length' }
     this.arrivedAtMs = arrivedAtMs
     this.heldBytes = bytes
   }
@@ -62,10 +63,11 @@ class Server {
     })
   }
 
-  async send(party: Party, count: number, { isForwarded = false, bytes = 0 }: Wish = {}): Promise<Request[]> {
+  async send(party: Party, count: number, wish: Wish = {}): Promise<Request[]> {
+    const { isForwarded = false, bytes = 0 } = wish
     const sent: Request[] = []
     while (sent.length < count) {
-      const request = new Request(this.#arrivals++, bytes)
+      const request = new Request(this.#arrivals++, wish)
       const client = { requests: [request] } as const
       const giveWay = (shortage: SharedResource): void => {
         request.shortage = shortage
@@ -132,6 +134,14 @@ t.test('uploads that fill the memory do not lock out the other requests of their
   const pages = await server.send(FLOOD, 50)
   await server.send(OTHER, 20, { bytes: 1_000 })
   t.equal(countOpen(pages), 50)
+})
+
+t.test('once heads fill the memory, further ones are refused without a count', async t => {
+  const server = new Server()
+  await server.send(FLOOD, 400, { bytes: 200, isBodyless: true })
+  const { counts } = server
+  const late = await server.send(FLOOD, 400, { bytes: 200, isBodyless: true })
+  t.strictSame([countOpen(late), server.counts], [0, counts])
 })
 
 t.test('refusals end when there is room again', async t => {
@@ -212,3 +222,38 @@ t.test('HTTP/2: waiting streams count towards the memory, and a refusal leaves t
   pairing.onExchange = exchange => pairing.forward(exchange)
   t.equal((await pairing.ask()).status, 200)
 })
+
+for (const [what, earlierPath, isPaused] of [
+  ['of one party reads a further request each time that it may go on', '/flood', true],
+  ['that two parties share is not paused', '/other', false],
+] as const) {
+  t.test(`HTTP/2: a connection ${what}`, async t => {
+    const pairing = await createPairing(t, 'h2', 'http')
+    const pauses: (() => void)[] = []
+    pairing.onExchange = exchange => {
+      claimByPath(exchange)
+      pairing.forward(exchange)
+    }
+    await pairing.ask({ path: earlierPath })
+    pairing.onExchange = exchange => {
+      claimByPath(exchange)
+      const readOn = exchange.pauseConnection?.()
+      if (readOn !== undefined) pauses.push(readOn)
+      pairing.forward(exchange)
+    }
+    // Node's client sends these requests in one write.
+    const answers = Array.from({ length: 5 }, () => pairing.ask({ path: '/flood' }))
+    await pairing.when(() => pairing.exchanges.length > 1)
+    const counts = [pairing.exchanges.length - 1]
+    for (const readOn of pauses) {
+      readOn()
+      counts.push(pairing.exchanges.length - 1)
+    }
+    t.strictSame(counts, isPaused ? [1, 2, 3, 4, 5, 5] : [5])
+    answers.push(pairing.ask({ path: '/flood' }))
+    t.strictSame(
+      (await Promise.all(answers)).map(({ status }) => status),
+      Array(6).fill(200),
+    )
+  })
+}

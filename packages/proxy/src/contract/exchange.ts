@@ -202,6 +202,11 @@ export interface Exchange {
    * its share of that, and the owner must answer the request at once.
    */
   claim?(claim: Claim): SharedResource | undefined
+  /**
+   * Leaves the further requests of an HTTP/2 connection unread, unless another party has used that connection. Call it after
+   * `claim`. The owner must soon call the result, which reads on.
+   */
+  pauseConnection?(): (() => void) | undefined
   /** Forwards the request to a backend. With a pooled connection, the headers are written in this event loop turn. */
   forward(target: ForwardTarget): void
   respond(response: OwnResponse): void

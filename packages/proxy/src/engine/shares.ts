@@ -10,8 +10,8 @@ const RESOURCES = ['connections', 'files', 'memory'] as const
 const MARGIN_PART = 1 / 64
 /** No party can be at its share while this part of every resource is free. */
 const ROOMY_PART = 1 / (HELD_PER_FREE_MAX + 1) + MARGIN_PART
-/** A refusal rests on a count that is at most this old. */
-const COUNT_AGE_MS_MAX = 100
+/** A refusal rests on a count that is at most this old. A count of many thousand requests takes milliseconds, so it lasts longer. */
+const COUNT_AGE_MS_MAX = { least: 100, perRequest: 0.05 }
 /** A request that holds less than this part of the average of its party's waiting requests stays, as it frees too little. */
 const SMALL_PART = 1 / 8
 const LOG_PAUSE_MS = 60_000
@@ -49,6 +49,12 @@ interface Holding extends Amounts {
   readonly waiting: Waiting[]
 }
 
+interface Shortage {
+  readonly resource: SharedResource
+  /** True if uploads hold most of the party's memory. They must not lock out the pages of their own service. */
+  readonly isOfUploads: boolean
+}
+
 /**
  * Keeps one party from using up a resource of the server. A party at its share (`exceedsShare`) gets refusals for new
  * requests. If others then need more, its newest waiting requests give way. A forwarded request is never ended.
@@ -61,8 +67,9 @@ export class Shares {
   /** How much more of each resource may be taken before the next count. */
   readonly #room: Amounts = { connections: 0, files: 0, memory: 0 }
   /** The parties that were at their share at the last count. */
-  readonly #shortages = new Map<Party, SharedResource>()
+  readonly #shortages = new Map<Party, Shortage>()
   #countedAtMs = Number.NEGATIVE_INFINITY
+  #countedRequests = 0
   #nextLogAtMs = Number.NEGATIVE_INFINITY
   #isCountDue = false
   #isCounting = false
@@ -92,8 +99,7 @@ export class Shares {
   #findShortage(request: HoldingRequest, party: Party): SharedResource | undefined {
     if (this.#shortages.has(party)) this.countIfStale()
     const shortage = this.#shortages.get(party)
-    // Uploads must not lock out the pages of their own service. If heads fill the memory, the newest give way.
-    return shortage === 'memory' && request.head.bodyKind === 'none' ? undefined : shortage
+    return shortage?.isOfUploads && !isUpload(request) ? undefined : shortage?.resource
   }
 
   /** Notes that more of a resource is held. Any count follows later, because the caller may be amid a read. */
@@ -110,7 +116,8 @@ export class Shares {
   }
 
   countIfStale(): void {
-    if (this.#options.clock.nowMs() - this.#countedAtMs >= COUNT_AGE_MS_MAX) this.count()
+    const ageMsMax = Math.max(COUNT_AGE_MS_MAX.least, COUNT_AGE_MS_MAX.perRequest * this.#countedRequests)
+    if (this.#options.clock.nowMs() - this.#countedAtMs >= ageMsMax) this.count()
   }
 
   /** Counts what each party holds, lets waiting requests give way, and decides whose new requests are refused. */
@@ -150,7 +157,9 @@ export class Shares {
       add(holding, amounts, 1)
       return holding
     }
+    this.#countedRequests = 0
     for (const { requests } of this.#options.clients) {
+      this.#countedRequests += requests.length
       const part = 1 / requests.length
       for (const request of requests) {
         const { isWaiting } = request
@@ -189,7 +198,8 @@ export class Shares {
     const spare = free - Math.min(limits[resource] * MARGIN_PART, free / 2)
     for (const [party, holding] of holdings) {
       if (this.#shortages.has(party) || !exceedsShare(holding[resource], spare)) continue
-      this.#shortages.set(party, resource)
+      const uploadBytes = holding.waiting.reduce((sum, held) => sum + (isUpload(held.request) ? held.memory : 0), 0)
+      this.#shortages.set(party, { resource, isOfUploads: resource === 'memory' && 2 * uploadBytes > holding.memory })
       if (this.#countedAtMs < this.#nextLogAtMs) continue
       this.#nextLogAtMs = this.#countedAtMs + LOG_PAUSE_MS
       log.warn(
@@ -198,6 +208,10 @@ export class Shares {
       )
     }
   }
+}
+
+function isUpload({ head }: HoldingRequest): boolean {
+  return head.bodyKind !== 'none'
 }
 
 function add(to: Amounts, amounts: Readonly<Amounts>, sign: 1 | -1): void {

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { ClientPeer } from '../client/connection-owner.ts'
+import type { Party } from '../contract/claim.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import {
   Http2Connection,
@@ -16,6 +17,9 @@ import { Http2ClientStream } from './http2-client-stream.ts'
 import { Http2Exchange, type Http2Peer } from './http2-exchange.ts'
 import { renderRefusalPage } from './own-fields.ts'
 
+/** A paused connection holds at most this much unprocessed input. That is enough for a thousand small requests. */
+const UNREAD_BYTES_MAX = 16 * 1024
+
 /** The server that receives a client's new streams and is notified when its connection closes. */
 export interface Http2ClientOwner {
   readonly context: EngineContext
@@ -31,6 +35,10 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
   readonly #connection: Http2Connection
   #isClosed = false
   #lastRequestTick: number
+  /** The id of the party of all requests so far. It is null once there has been a second one. */
+  #onlyParty: string | null | undefined
+  /** The input that follows a request at which the owner has paused the connection. */
+  #unread: Buffer | null = null
 
   /** @param clientSocket the socket of a connection that sent the HTTP/2 preface, or one that is known to use HTTP/2 */
   constructor(owner: Http2ClientOwner, clientSocket: ClientSocket | Socket) {
@@ -67,7 +75,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
   }
 
   get bufferedBytes(): number {
-    return this.#clientSocket.bufferedBytes + this.#connection.heldBytes
+    return this.#clientSocket.bufferedBytes + this.#connection.heldBytes + (this.#unread?.length ?? 0)
   }
 
   get streamCount(): number {
@@ -75,7 +83,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
   }
 
   get idleRank(): number | undefined {
-    if (this.requests.length > 0) return undefined
+    if (this.requests.length > 0 || this.#unread !== null) return undefined
     return this.streamCount > 0 ? Number.MAX_SAFE_INTEGER : this.#lastRequestTick
   }
 
@@ -111,15 +119,37 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     this.onGone()
   }
 
-  /** Processes the bytes that arrived before the connection was recognized as HTTP/2. */
+  /** Processes input, which includes the bytes that arrived before the connection was recognized as HTTP/2. */
   receive(bytes: Buffer, start: number, end: number): void {
-    this.#connection.receive(bytes, start, end)
+    const pos = this.#unread === null ? this.#connection.receive(bytes, start, end) : start
+    if (pos === end) return
+    this.#unread = Buffer.concat([this.#unread ?? Buffer.alloc(0), bytes.subarray(pos, end)])
+    this.#clientSocket.pause()
+  }
+
+  noteParty({ id }: Party): void {
+    this.#onlyParty = this.#onlyParty === undefined || this.#onlyParty === id ? id : null
+  }
+
+  /** On the connection of a load balancer, a pause would hold up the requests of other parties too. */
+  pause(): (() => void) | undefined {
+    if (this.#onlyParty === null) return undefined
+    this.#connection.interrupt(UNREAD_BYTES_MAX)
+    return () => this.#readOn()
+  }
+
+  #readOn(): void {
+    const unread = this.#unread
+    if (unread === null) return
+    const pos = this.#connection.receive(unread, 0, unread.length)
+    this.#unread = pos < unread.length ? unread.subarray(pos) : null
+    if (this.#unread === null) this.#clientSocket.resume()
   }
 
   // Callbacks from the socket.
 
   onBytes(bytes: Buffer, length: number): void {
-    this.#connection.receive(bytes, 0, length)
+    this.receive(bytes, 0, length)
   }
 
   /**
@@ -127,7 +157,9 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
    * not by half-closing the connection.
    */
   onEndOfInput(): void {
-    if (!this.#connection.isOver) this.#connection.transportClosed('connection closed')
+    this.#owner.context.departures.add(this.streamCount, () => {
+      if (!this.#connection.isOver) this.#connection.transportClosed('connection closed')
+    })
   }
 
   onDrain(): void {
@@ -137,9 +169,11 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
   onGone(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#connection.transportClosed('connection closed')
     this.#socket.destroy()
-    this.#owner.forget(this)
+    this.#owner.context.departures.add(this.streamCount, () => {
+      this.#connection.transportClosed('connection closed')
+      this.#owner.forget(this)
+    })
   }
 
   // Callbacks from the connection.

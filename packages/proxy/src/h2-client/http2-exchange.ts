@@ -1,4 +1,4 @@
-import type { Claim, SharedResource } from '../contract/claim.ts'
+import type { Claim, Party, SharedResource } from '../contract/claim.ts'
 import type { Exchange, ForwardTarget, OwnResponse, StreamWriter } from '../contract/exchange.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import type { HoldingRequest } from '../engine/shares.ts'
@@ -23,6 +23,8 @@ export interface Http2Peer {
   readonly isSecure: boolean
   readonly streamCount: number
   readonly socket: { readonly hasVanished: boolean } & Pick<Exchange, 'proof' | 'ends'>
+  noteParty(party: Party): void
+  pause(): (() => void) | undefined
 }
 
 /** The exchange of an HTTP/2 client: one stream. */
@@ -89,7 +91,12 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner, H
   claim(claim: Claim): SharedResource | undefined {
     const shortage = this.context.shares.judge(this, claim.party, this.#peer.streamCount > 1 ? 0 : 1)
     this.claimant = claim
+    this.#peer.noteParty(claim.party)
     return shortage
+  }
+
+  pauseConnection(): (() => void) | undefined {
+    return this.#peer.pause()
   }
 
   closeAfterResponse(): void {}

@@ -207,13 +207,19 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#timer.start()
   }
 
-  /** Processes received bytes. The caller may reuse the range after the call. */
-  receive(bytes: Buffer, start: number, end: number): void {
-    if (this.#isOver) return
-    this.#reader.push(bytes, start, end)
+  /** Processes received bytes up to the offset that it returns. The caller may reuse the range after the call. */
+  receive(bytes: Buffer, start: number, end: number): number {
+    if (this.#isOver) return end
+    const pos = this.#reader.push(bytes, start, end)
     if (this.outbound.unsentControlFrames.count > this.limits.unsentControlFramesMax) {
       this.fail(ErrorCode.ENHANCE_YOUR_CALM, 'the peer does not read our answers')
     }
+    return this.#isOver ? end : pos
+  }
+
+  /** Lets the current `receive` leave up to so many bytes unprocessed. */
+  interrupt(restBytesMax: number): void {
+    this.#reader.interrupt(restBytesMax)
   }
 
   /** Called when the transport has sent all buffered data. */

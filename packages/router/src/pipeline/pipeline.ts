@@ -436,14 +436,15 @@ export class Pipeline {
       endWait(shareError(shortage, runtime.id))
     }
     const shortage = exchange.claim?.({ party: runtime, giveWay })
-    if (shortage !== undefined) {
-      giveWay(shortage)
-      return
-    }
+    const readOn = exchange.pauseConnection?.()
+    if (shortage !== undefined) giveWay(shortage)
+    if (shortage !== undefined && readOn === undefined) return
     this.#turns.postpone(runtime, () => {
-      if (exchange.isFinished) return
-      endWait()
-      this.#start(runtime.isDisposed ? { ...parts, runtime: this.#options.table.open(descriptor.definition) } : parts)
+      if (!exchange.isFinished) {
+        endWait()
+        this.#start(runtime.isDisposed ? { ...parts, runtime: this.#options.table.open(descriptor.definition) } : parts)
+      }
+      readOn?.()
     })
   }
 

@@ -37,6 +37,8 @@ export class FrameReader {
   /** Octets left of the payload or the preface. */
   #remaining = 0
   #padding = 0
+  /** The current `push` ends before a frame if at most so many octets are left. */
+  #restBytesMax = 0
   #state: number
 
   constructor(handler: FrameHandler, options: { frameBytesMax: number; expectsPreface: boolean }) {
@@ -52,12 +54,23 @@ export class FrameReader {
     this.#stash = null
   }
 
-  push(bytes: Buffer, start: number, end: number): void {
+  /** Makes the current `push` end before the first frame from which at most so many octets are left. */
+  interrupt(restBytesMax: number): void {
+    this.#restBytesMax = restBytesMax
+  }
+
+  /** Returns the offset of the octets that must be pushed again. That is `end`, except after `interrupt`. */
+  push(bytes: Buffer, start: number, end: number): number {
     let pos = start
+    this.#restBytesMax = 0
     while (this.#state !== State.STOPPED) {
-      if (pos >= end && !this.#isPayloadComplete()) break
-      pos = this.#state === State.HEADER ? this.#readHeader(bytes, pos, end) : this.#readBody(bytes, pos, end)
+      if (this.#state === State.HEADER) {
+        if (end - pos <= this.#restBytesMax) return pos
+        pos = this.#readHeader(bytes, pos, end)
+      } else if (pos < end || this.#isPayloadComplete()) pos = this.#readBody(bytes, pos, end)
+      else break
     }
+    return end
   }
 
   /** Whether the whole payload has been read. An empty frame is complete as soon as its header is. */
