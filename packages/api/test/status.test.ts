@@ -12,6 +12,7 @@ import t, { type Test } from 'tap'
 import { detailsOfView } from '../../router/test/support/service-details.ts'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
 import { ITEMS_PER_SLICE } from '../src/send-json-list.ts'
+import { TokenInspector } from '../src/status/token-inspector.ts'
 
 const BASE = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'alice', 'permitted-user': '*' }
 const RUNNING = detailsOfView(exampleView('waiter-service-alone')).status
@@ -482,6 +483,32 @@ t.test('questions about single tokens and about all get their rows in any order'
   t.strictSame(await Promise.all([names('?name=one'), names('?name=two,absent')]), [['one'], ['two']])
   t.strictSame(await Promise.all([names('?name=one'), names('')]), [['one'], ['one', 'three', 'two']])
 })
+
+t.test(
+  'a limited overview computes no row that it leaves out, and still begins with those that need attention',
+  async t => {
+    const { write, withdraw, post, json, link, store } = await world(t)
+    link.readStatus = async () => ({ epoch: 'a', revision: 1, changed: [], removed: [], moreFollows: false })
+    for (const name of ['one', 'other', 'plain']) await post(`/token?token=${name}`, { ...BASE, version: '1' })
+    await post('/token?token=unpulled', { ...BASE, version: '1' })
+    const imaged = { ...JSON.parse((await store.get('tokens/one'))!.value), image: 'shop:1' }
+    await store.compareAndSet('tokens/pulled', 0, JSON.stringify(imaged))
+    const pulls = [{ token: 'unpulled', failed: true, text: 'No such image.' }]
+    await store.compareAndSet(`${STORE_PREFIXES.imagePulls}host`, 0, JSON.stringify({ until: 2 * Date.now(), pulls }))
+    await write('1')
+    await withdraw(await write('2'))
+    await eventually(async () => (await json({ path: '/tokens' })).length === 6 || undefined, 'all tokens')
+    const computed = t.capture(TokenInspector.prototype, 'standingOf', TokenInspector.prototype.standingOf)
+    const { services, total } = await eventually(async () => {
+      const answer = await json({ path: '/overview?limit=2' })
+      return answer.services[0].name === 'shop' ? answer : undefined
+    }, 'the withdrawal')
+    t.strictSame([...new Set(computed().map(({ args }) => args[0]))].sort(), ['one', 'other', 'shop', 'unpulled'])
+    const all = await json({ path: '/overview' })
+    t.strictSame([services, total], [all.services.slice(0, 2), 6])
+    t.match(services, [{ name: 'shop' }, { name: 'unpulled' }])
+  },
+)
 
 t.test('a long overview is streamed with the same rows, and asks each source once', async t => {
   const { post, call, json, link, store } = await world(t)

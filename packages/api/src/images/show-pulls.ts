@@ -6,7 +6,11 @@ import type { ApiParts } from '../api-context.ts'
 /** Puts the progress or failure of each token's pull before the reason for its state. */
 export async function addPullsToRows(parts: ApiParts, rows: readonly StatusRow[]): Promise<StatusRow[]> {
   const names = rows.map(({ name }) => name)
-  const pulls = await readPulls(parts, names)
+  return addPulls(rows, await readPulls(parts, names))
+}
+
+/** Does the same with the result of `readPulls`. */
+export function addPulls(rows: readonly StatusRow[], pulls: ReadonlyMap<string, PullNews>): StatusRow[] {
   return rows.map(row => {
     const news = pulls.get(row.name)
     // A service that has tried to start reports the failure itself.
@@ -32,7 +36,7 @@ export async function addPullToDeployment(
 const LOOKED_AT_MAX = 1_000
 
 /** Reads what the hosts report about pulls, by token. The store is not asked unless one of these tokens has an image. */
-async function readPulls(parts: ApiParts, tokens: readonly string[]): Promise<ReadonlyMap<string, PullNews>> {
+export async function readPulls(parts: ApiParts, tokens: readonly string[]): Promise<ReadonlyMap<string, PullNews>> {
   const { store, services, log } = parts.options
   const hasImage = (token: string): boolean => {
     const record = parts.tokens.find(token)?.record

@@ -15,8 +15,6 @@ import {
   writtenSchema,
 } from '../schemas/status.ts'
 import { ITEMS_PER_SLICE, sendJsonList } from '../send-json-list.ts'
-import { warnOfDisks } from '../status/disk-warnings.ts'
-import { noLeaderError } from '../status/no-leader.ts'
 import type { SharedReads } from '../status/shared-reads.ts'
 import { urlOfToken } from '../token-url.ts'
 import { addWakesToRows } from '../tokens/wake-warnings.ts'
@@ -44,21 +42,12 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'One row for each.', json: overviewSchema } },
     },
     async ({ call, query: { owner, name, limit, calls } }) => {
-      const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/status')])
+      const [overview, { selectRows }] = await Promise.all([parts.overview(), import('./select-rows.ts')])
       const names = name === undefined ? undefined : [...new Set(name.split(','))]
-      await overview.refresh(names)
-      const clockProblem = parts.options.findClockProblem?.()
-      if (!overview.isInformed) throw noLeaderError(undefined, clockProblem, await warnOfDisks(parts))
+      const { shown, total } = await selectRows(parts, call.env.requester, { owner, names, limit })
       const { rows } = overview
+      const clockProblem = parts.options.findClockProblem?.()
       const warnings = [...overview.warnings, ...warnOfOwnCertificates(parts)].concat(clockProblem ?? [])
-      const named = names?.flatMap(one => rows.get(one) ?? []) ?? [...rows.values()]
-      const isWanted = (row: StatusRow): boolean =>
-        owner === undefined
-          ? name !== undefined || overview.isOwn(call.env.requester, row)
-          : owner === '*' || owner === row.owner
-      const visible = named.filter(isWanted).map(row => overview.showTo(call.env.requester, row))
-      const wanted = (await addPullsToRows(parts, visible)).sort(compareRows)
-      const [shown, total] = [wanted.slice(0, limit), wanted.length]
       const shared: SharedReads | undefined = shown.length > ITEMS_PER_SLICE ? { rows } : undefined
       const complete = async (slice: readonly StatusRow[]) =>
         withUrls(call, parts, await addWakesToRows(parts, slice, shared), shared)

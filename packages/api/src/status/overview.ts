@@ -76,7 +76,7 @@ export class Overview {
   }
 
   /** Returns true if the requester is the row's owner or editor, or an administrator. */
-  isOwn(requester: string, { name, kind, owner }: StatusRow): boolean {
+  isOwn(requester: string, { name, kind, owner }: Pick<StatusRow, 'name' | 'kind' | 'owner'>): boolean {
     const known = kind === 'token' ? this.#parts.tokens.find(name) : undefined
     return isPermitted(
       'change-token',
