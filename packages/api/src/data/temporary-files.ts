@@ -32,7 +32,7 @@ import type { SharedReads } from '../status/shared-reads.ts'
 
 /** The overview must answer also while the store has no leader. */
 const READ_MS_MAX = 500
-const LOOK = { everyMs: 25, timesMax: 120, autoKeepTimesMax: 600 }
+const LOOK = { everyMs: 25, msMax: 3_000, autoKeepMsMax: 15_000 }
 
 /** Returns the notices of those rows whose files the requester may know of, by token. */
 export async function readNotices(
@@ -106,16 +106,17 @@ export async function lookForFiles(
   if (take !== undefined) await update(parts, tenant, stored => ({ ...stored, take }))
   const instances = skipsLook ? 0 : await countInstancesToAsk(parts, token)
   const id = randomUUID()
-  if (instances > 0) await update(parts, tenant, stored => ({ ...stored, look: { id, instances: {} } }))
-  for (let times = 1; ; times++) {
+  const asked = () => ({ id, instances: {}, untilMs: Date.now() + LOOK.autoKeepMsMax })
+  if (instances > 0) await update(parts, tenant, stored => ({ ...stored, look: asked() }))
+  for (const beganMs = performance.now(); ; ) {
     const entry = await parts.options.store.get(temporaryFilesKeyOf(tenant))
     const stored = JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord
     const [{ look }, places] = [stored, recentPlacesOf(stored, Date.now())]
     const seen = Object.values(look?.instances ?? {}).reduce((sum, count) => sum + count, 0)
     const unchecked = Math.max(0, instances - seen)
     // With `auto-keep` the answer decides what survives, and a busy host needs long for a large release.
-    const timesMax = record['auto-keep'] === true && seen === 0 ? LOOK.autoKeepTimesMax : LOOK.timesMax
-    if (unchecked === 0 || times >= timesMax)
+    const msMax = record['auto-keep'] === true && seen === 0 ? LOOK.autoKeepMsMax : LOOK.msMax
+    if (unchecked === 0 || performance.now() - beganMs >= msMax)
       return {
         notice: describeTemporaryFiles(token, places, record.keep) ?? null,
         unchecked,

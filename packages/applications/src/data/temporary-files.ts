@@ -64,7 +64,12 @@ export interface TemporaryFilesRecord extends Tenant {
   readonly places?: readonly NoticedPlace[]
   readonly aside?: readonly AsideNote[] | undefined
   /** The latest request that hosts look at running instances, and how many each host has looked at since. */
-  readonly look?: { readonly id: string; readonly instances: Readonly<Record<string, number>> }
+  readonly look?: {
+    readonly id: string
+    readonly instances: Readonly<Record<string, number>>
+    /** The wall-clock time until which a router waits for the hosts. */
+    readonly untilMs?: number
+  }
   /** The copies that the user has chosen for the next first copy. */
   readonly chosen?: readonly string[] | undefined
   readonly taken?: readonly TakenCopy[]

@@ -1,6 +1,7 @@
 import { mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { TemporaryFilesRecord } from '@waiter/applications'
+import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { Labeller } from '../../src/host/aside/labeller.ts'
 import { FileWatch } from '../../src/host/kept/file-watch.ts'
@@ -11,13 +12,13 @@ import { defineService, FakeReleases, makeDirectory, openHost } from '../support
 const HOUR_MS = 3_600_000
 
 /** Opens the watch of a Waiter that has just started, and finds instances of an earlier one. */
-async function begin(t: Test) {
+async function begin(t: Test, look?: TemporaryFilesRecord['look']) {
   const releases = new FakeReleases(t)
   const release = await releases.upload({ 'server.js': "writeFileSync('sitemap.xml', pages)" })
   const { runner, prepare } = openHost(t, releases)
   const code = (await prepare(release)).workingDirectory!
   const definition = defineService(release)
-  let record: TemporaryFilesRecord = { token: 'shop', user: 'ann' }
+  let record: TemporaryFilesRecord = { token: 'shop', user: 'ann', ...(look && { look }) }
   const notes = {
     tokenOf: () => 'shop',
     peekOwner: () => 'ann',
@@ -38,7 +39,7 @@ async function begin(t: Test) {
     return { sandbox, definition, record, running: { record, setup: { definition, sandbox }, workload: {} } as never }
   }
   const unpackedAtMs = host.directories.findCompletionMs(basename(code))!
-  return { watch, code, unpackedAtMs, describe, listPlaces: () => record.places ?? [] }
+  return { watch, code, unpackedAtMs, describe, listPlaces: () => record.places ?? [], readLook: () => record.look }
 }
 
 for (const isKnown of [true, false])
@@ -104,4 +105,12 @@ t.test('an unasked look at an adopted instance reports its HOME only after a wri
       settings: '',
     })
   t.strictSame([(await look(Date.now() + HOUR_MS)).length, (await look(Date.now() - HOUR_MS)).length], [0, 1])
+})
+
+t.test('a process that adopts instances answers the look that the earlier one has left open', async t => {
+  const { watch, describe, readLook } = await begin(t, { id: 'open', instances: {}, untilMs: Date.now() + HOUR_MS })
+  const adopted = [describe('a', 1, 2).running, describe('b', 1, 2).running]
+  for (const instance of adopted) watch.follow(instance)
+  t.equal(await eventually(() => Object.values(readLook()!.instances)[0], 'the answer'), 2)
+  for (const instance of adopted) watch.forget(instance)
 })

@@ -34,6 +34,8 @@ interface Memory {
   readonly stores: StoreSearch
   /** The last looks at ended instances, until their results are stored. */
   readonly finishing: Set<Promise<unknown>>
+  /** The id of the look that this process has taken over from an earlier one. */
+  resumedLook?: string
 }
 
 type Writer = Pick<ObservedInstance, 'record'> & {
@@ -82,6 +84,19 @@ export class FileWatch implements InstanceObserver {
       instance,
     )
     if (!this.#isPatrolling && isPatrolled(instance)) void this.#patrol()
+    if (instance.record.startedAtMs < this.#openedAtMs) this.#resumeLook(instance)
+  }
+
+  /** The process that had an adopted instance may have ended without answering a look, for which a deployment still waits. */
+  #resumeLook(instance: ObservedInstance): void {
+    const { host, notes } = this.#parts
+    const [tenant, memory] = [this.#tenantOf(instance), this.#memoryOf(instance)]
+    const look = tenant && notes.find(tenant)?.look
+    if (tenant === undefined || look === undefined || memory === undefined || memory.resumedLook === look.id) return
+    if (look.instances[host.hostId] || host.clock.wallMs() >= (look.untilMs ?? 0)) return
+    memory.resumedLook = look.id
+    // The other instances are adopted in this same turn.
+    queueMicrotask(() => void this.#answer(tenant, look.id).catch(error => this.#warn(error, tenant)))
   }
 
   /** Without its start, the files that an ended instance wrote then would seem to come from requests. */
@@ -188,7 +203,7 @@ export class FileWatch implements InstanceObserver {
     await notes.update(tenant, record => ({
       ...addPlaces(record, places, { host: host.hostId, nowMs: host.clock.wallMs() }),
       ...(record.look?.id === id && {
-        look: { id, instances: { ...record.look.instances, [host.hostId]: own.length } },
+        look: { ...record.look, instances: { ...record.look.instances, [host.hostId]: own.length } },
       }),
     }))
   }
