@@ -82,7 +82,7 @@ async function compareToken(
   target: WaiterApi | undefined,
 ): Promise<readonly Difference[]> {
   try {
-    const [stored, copy] = await Promise.all([source.readToken(token), target?.readToken(token)])
+    const [stored, copy] = await Promise.all([source, target].map(api => api?.readToken(token, { isOneOfMany: true })))
     // Skip a token that was deleted between listing the tokens and reading this one.
     return stored === undefined ? [] : findDifferences(move, token, stored.body, copy?.body)
   } catch (error) {

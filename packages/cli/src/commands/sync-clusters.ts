@@ -87,7 +87,7 @@ async function syncToken(
 
 async function readCopy(api: WaiterApi, name: string): Promise<Reading> {
   try {
-    const copy = await api.readToken(name, { isDeletedWanted: true })
+    const copy = await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true })
     return copy === undefined ? { kind: 'absent' } : { kind: 'copy', copy }
   } catch (error) {
     if (error instanceof WaiterError) return { kind: 'failed', message: error.message }

@@ -27,7 +27,8 @@ export async function backupTokens(context: CommandContext, file: string, option
     const known = objectOf(earlier, name)
     const copy =
       textOf(known, 'token-etag') === textOf(entry, 'etag') && textOf(entry, 'etag') !== '' ? known : undefined
-    const read = copy === undefined ? await api.readToken(name, { isDeletedWanted: true }) : undefined
+    const read =
+      copy === undefined ? await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true }) : undefined
     if (copy !== undefined) saved[name] = copy
     // A token that was deleted between listing and reading is skipped.
     else if (read !== undefined) saved[name] = { description: read.body, 'token-etag': read.etag }
@@ -54,7 +55,7 @@ export async function restoreTokens(context: CommandContext, file: string, optio
   return await forEach(context, Object.keys(saved), async name => {
     const body = objectOf(objectOf(saved as Json, name), 'description')
     if (Object.keys(body).length === 0) throw cliError('document', `${file}: ${name} has no description`)
-    const now = await api.readToken(name, { isDeletedWanted: true })
+    const now = await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true })
     const isNewer = now !== undefined && timeOf(now.body) >= timeOf(body)
     if (isNewer && options.force !== true) return 'kept'
     if (options.dryRun !== true) await api.writeToken(name, body, now?.etag ?? '', 'admin')
@@ -81,7 +82,7 @@ export async function cleanupTokens(context: CommandContext, options: CleanupOpt
     context,
     old.map(entry => textOf(entry, 'token')),
     async name => {
-      const now = await api.readToken(name, { isDeletedWanted: true })
+      const now = await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true })
       if (now === undefined || now.body['deleted'] !== true) return 'kept'
       if (options.dryRun !== true) await api.deleteToken(name, now.etag, { isHard: true })
       return 'forgotten'
@@ -103,7 +104,7 @@ export async function sanitizeTokens(context: CommandContext, options: SanitizeO
   const names = (await api.listTokens({ include: ['metadata'] })).map(entry => textOf(entry, 'token'))
   const chosen = names.filter(name => pattern.value.matches(name)).slice(0, options.limit)
   return await forEach(context, chosen, async name => {
-    const now = await api.readToken(name)
+    const now = await api.readToken(name, { isOneOfMany: true })
     if (now === undefined) return 'gone'
     if (options.dryRun !== true) await api.writeToken(name, now.body, now.etag, 'admin')
     return 'written again'

@@ -34,6 +34,8 @@ const RETRY: BackoffLimits = { firstMs: 200, maxMs: 120_000 }
 const TOTAL_TIMEOUT_MS = 3_700_000
 const OK = 200
 const SERVICE_UNAVAILABLE = 503
+/** An idle connection does not keep the command from ending. */
+const SHARED_AGENTS = { http: new HttpAgent({ keepAlive: true }), https: new HttpsAgent({ keepAlive: true }) }
 
 /**
  * Creates a client with bounded timeouts and retries. Writes and long waits are retried only if they were never sent.
@@ -63,7 +65,13 @@ export function createClient(options: ClientOptions): WaiterClient {
 async function sendWithRetries({ cluster, http, trace }: ClientOptions, request: ApiRequest): Promise<ApiAnswer> {
   for (let attempt = 0; ; attempt++) {
     const isLast = attempt >= http.retries
-    const outcome = await attemptOnce(cluster, http, request, trace)
+    // A new connection may reach another router.
+    const outcome = await attemptOnce(
+      cluster,
+      http,
+      attempt === 0 ? request : { ...request, isOneOfMany: false },
+      trace,
+    )
     // Do not retry a call with its own long timeout, because it has already waited when it fails.
     const isRepeatable = request.method === 'GET' && request.readTimeoutMs === undefined
     if (outcome.kind === 'answer') {
@@ -103,7 +111,7 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
   const options: RequestOptions = {
     method: request.method,
     headers: headersOf(cluster, request, cid),
-    agent: agentFor(cluster, http),
+    agent: agentFor(cluster, http, request),
     signal: AbortSignal.timeout(TOTAL_TIMEOUT_MS),
   }
   let wasSent = false
@@ -135,7 +143,7 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
       void readAnswer(incoming, request.download).then(answer => {
         resolve({ kind: 'answer', answer })
         // Stop sending the rest of an upload that the server has refused.
-        outgoing.destroy()
+        if (request.isOneOfMany !== true) outgoing.destroy()
       }, fail),
   )
   if (request.upload === undefined) outgoing.end(request.body)
@@ -143,8 +151,8 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
   return promise
 }
 
-function agentFor({ url, proxy }: Cluster, http: HttpSettings): RequestOptions['agent'] {
-  if (proxy === undefined) return false
+function agentFor({ url, proxy }: Cluster, http: HttpSettings, { isOneOfMany }: ApiRequest): RequestOptions['agent'] {
+  if (proxy === undefined) return isOneOfMany === true && SHARED_AGENTS[url.startsWith('http:') ? 'http' : 'https']
   if (url.startsWith('http:')) return new HttpAgent({ proxyEnv: { HTTP_PROXY: proxy.href } })
   // The timeout closes the connection if the proxy never opens the tunnel.
   return new HttpsAgent({ proxyEnv: { HTTPS_PROXY: proxy.href }, timeout: http.connectTimeoutMs })

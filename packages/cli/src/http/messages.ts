@@ -13,6 +13,8 @@ export interface ApiRequest {
   readonly download?: (piece: Buffer) => Promise<void>
   /** Overrides the configured read timeout. */
   readonly readTimeoutMs?: number
+  /** True for one of many reads in a row. These share their connections, whereas any other request opens its own. */
+  readonly isOneOfMany?: boolean
 }
 
 /** A fully read response. */

@@ -75,10 +75,14 @@ export class WaiterApi {
   /** @param wanted set `isDeletedWanted` to include a deleted token */
   async readToken(
     token: string,
-    wanted: { readonly isDeletedWanted?: boolean } = {},
+    wanted: { readonly isDeletedWanted?: boolean; readonly isOneOfMany?: boolean } = {},
   ): Promise<StoredToken | undefined> {
     const include = wanted.isDeletedWanted === true ? ['metadata', 'deleted'] : ['metadata']
-    const request: ApiRequest = { method: 'GET', path: `/token?${query({ token, include })}` }
+    const request: ApiRequest = {
+      method: 'GET',
+      path: `/token?${query({ token, include })}`,
+      isOneOfMany: wanted.isOneOfMany === true,
+    }
     const answer = await this.#client.send(request)
     if (isAbsent(answer)) return undefined
     return {
