@@ -16,10 +16,8 @@ const STEPS = {
     } else repairGlobalInstallation()
   },
   'pack:libraries'() {
-    install({ dev: true })
-    // The compiler runs briefly and allocates much. These flags save a third of its CPU time.
-    const flags = ['--no-opt', '--single-threaded-gc', '--min-semi-space-size=128', '--max-semi-space-size=128']
-    const args = [...flags, join(ROOT, 'scripts/package/pack-libraries.ts'), ...process.argv.slice(3)]
+    install({ dev: false })
+    const args = [join(ROOT, 'scripts/package/pack-libraries.ts'), ...process.argv.slice(3)]
     process.exitCode = spawnSync(pinnedNode(), args, { stdio: 'inherit' }).status ?? 1
   },
 }

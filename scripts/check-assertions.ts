@@ -1,7 +1,7 @@
 /** Rejects tap assertions that accept more than they seem to. It checks the given files, or all files that git knows. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
-import ts from 'typescript'
+import { type ESTree, parseSync, Visitor } from 'rolldown/utils'
 
 /** These take `'1'` for `1` and `null` for `undefined`. Each maps to its strict replacement. */
 const LOOSE = new Map([
@@ -24,40 +24,43 @@ function listSources(): string[] {
 
 function findProblems(file: string): string[] {
   const text = readFileSync(file, 'utf8')
-  const source = ts.createSourceFile(file, text, ts.ScriptTarget.Latest)
   const found: string[] = []
-  const report = (node: ts.Node, message: string) => {
-    found.push(`${file}:${source.getLineAndCharacterOfPosition(node.getStart(source)).line + 1}: ${message}`)
+  const report = ({ start }: { start: number }, message: string) => {
+    found.push(`${file}:${text.slice(0, start).split('\n').length}: ${message}`)
   }
-  const visit = (node: ts.Node) => {
-    if (ts.isCallExpression(node) && ts.isPropertyAccessExpression(node.expression)) {
-      const method = node.expression.name.text
-      const pattern = node.arguments[1]
-      if (pattern !== undefined && LOOSE.has(method)) {
-        report(node, `${method} compares loosely. Use ${LOOSE.get(method)}.`)
-      }
-      if (pattern !== undefined && TAKES_PATTERN.test(method)) {
-        for (const empty of findEmptyLiterals(pattern)) {
-          report(empty, `An empty pattern in ${method} matches any content. Check this value with strictSame.`)
-        }
-      }
-    }
-    ts.forEachChild(node, visit)
-  }
-  visit(source)
+  // A property whose promise is dropped cannot fail its test.
+  for (const { index } of text.matchAll(/(?<!(?:await|await t\.resolves\()\s*)\bfc\.assert\(/g))
+    report({ start: index }, 'This assertion is asynchronous. Await it.')
+  new Visitor({
+    CallExpression(call) {
+      const [{ callee }, pattern] = [call, call.arguments[1]]
+      if (pattern === undefined || callee.type !== 'MemberExpression' || callee.computed) return
+      const method = callee.property.name
+      if (LOOSE.has(method)) report(call, `${method} compares loosely. Use ${LOOSE.get(method)}.`)
+      if (!TAKES_PATTERN.test(method)) return
+      for (const empty of findEmptyLiterals(pattern))
+        report(empty, `An empty pattern in ${method} matches any content. Check this value with strictSame.`)
+    },
+  }).visit(parseSync(file, text).program)
   return found
 }
 
 /** Follows only the expressions that become part of the pattern, and so skips the arguments of calls. */
-function findEmptyLiterals(node: ts.Node): ts.Node[] {
-  if (ts.isArrayLiteralExpression(node) || ts.isObjectLiteralExpression(node)) {
-    const members: readonly ts.Node[] = ts.isArrayLiteralExpression(node) ? node.elements : node.properties
-    return members.length === 0 ? [node] : members.flatMap(findEmptyLiterals)
+function findEmptyLiterals(node: ESTree.Node | null): ESTree.Node[] {
+  switch (node?.type) {
+    case 'ArrayExpression':
+      return node.elements.length === 0 ? [node] : node.elements.flatMap(findEmptyLiterals)
+    case 'ObjectExpression':
+      return node.properties.length === 0 ? [node] : node.properties.flatMap(findEmptyLiterals)
+    case 'Property':
+      return findEmptyLiterals(node.value)
+    case 'ConditionalExpression':
+      return [node.consequent, node.alternate].flatMap(findEmptyLiterals)
+    case 'ParenthesizedExpression':
+    case 'TSAsExpression':
+    case 'TSSatisfiesExpression':
+      return findEmptyLiterals(node.expression)
+    default:
+      return []
   }
-  if (ts.isPropertyAssignment(node)) return findEmptyLiterals(node.initializer)
-  if (ts.isConditionalExpression(node)) return [node.whenTrue, node.whenFalse].flatMap(findEmptyLiterals)
-  if (ts.isParenthesizedExpression(node) || ts.isAsExpression(node) || ts.isSatisfiesExpression(node)) {
-    return findEmptyLiterals(node.expression)
-  }
-  return []
 }

@@ -9,4 +9,4 @@ if (!isInstalled()) {
   await requireFreePort(args)
   ensureInstalled({ dev: false })
 }
-await runInForeground(findProgram('server'), { stdin: 'ignore', isResident: true })
+await runInForeground(findProgram('server'), { isServer: true })

@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 60
     # The gate installs packages of Debian 12, and its tests create namespaces and cgroups.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6

@@ -41,7 +41,7 @@ export async function openViewers(url: string, tokens: readonly string[], viewer
       }
   }
   const followLog = async (token: string): Promise<void> => {
-    for (let next = ''; !stopping.signal.aborted; ) {
+    for (let next = ''; !stopping.signal.aborted;) {
       const { cursor } = (await (await ask(`/logs?token=${token}&lines=1000${next}`)).json()) as { cursor: string }
       next = `&wait=25&cursor=${encodeURIComponent(cursor)}`
     }

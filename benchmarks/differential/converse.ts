@@ -24,7 +24,7 @@ export async function converse(port: number, one: OddCase, quietMs: number): Pro
     clearTimeout(quiet)
     quiet = setTimeout(() => finish('open'), quietMs)
   }
-  socket.on('data', piece => {
+  socket.on('data', (piece: Buffer) => {
     received = Buffer.concat([received, piece])
     listen()
   })

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type StartedWaiter, type StartWaiterOptions, startWaiter } from '@waiter/testkit'
-import { RELEASES, ROOT, type Release, unpackPrograms } from '../../test/support/released.ts'
+import { RELEASES, type Release, ROOT, unpackPrograms } from '../../test/support/released.ts'
 
 const isRelease = (name: string): name is Release => RELEASES.some(release => release === name)
 

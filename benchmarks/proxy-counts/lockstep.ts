@@ -102,7 +102,7 @@ export class Lockstep {
     return http2
       .createServer()
       .on('session', session => this.#sockets.add(session))
-      .on('stream', (stream, fields) => {
+      .on('stream', (stream: http2.ServerHttp2Stream, fields) => {
         stream.on('error', () => undefined)
         this.#answer(fields[':path'], () => {
           stream.respond(RESPONSE_FIELDS)

@@ -170,7 +170,7 @@ class Connection {
     this.requestsLeft = options.requestsLeft
     this.#socket = connect({ host: '127.0.0.1', port, noDelay: true })
     this.#socket
-      .on('data', piece => this.#onData(piece))
+      .on('data', (piece: Buffer) => this.#onData(piece))
       .on('error', () => undefined)
       .on('close', () => this.#onClose())
   }

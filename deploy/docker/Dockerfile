@@ -1,6 +1,6 @@
 # docker build --tag waiter --file deploy/docker/Dockerfile .
-# Another base image must be a Debian with Node 24 and npm: --build-arg BASE_IMAGE=…
-ARG BASE_IMAGE=node:24.21.0-trixie-slim
+# Another base image must be a Debian with Node 26 and npm: --build-arg BASE_IMAGE=…
+ARG BASE_IMAGE=node:26.15.1-trixie-slim
 FROM $BASE_IMAGE AS build
 WORKDIR /source
 COPY . .

@@ -1,4 +1,3 @@
-// Runs on the machine's own Node (20 or newer), before anything is installed: plain JavaScript, no dependencies.
 import { createServer } from 'node:net'
 import { parseArgs } from 'node:util'
 

@@ -1,5 +1,3 @@
-// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
-//
 // To install from Git, npm clones the repository, runs `npm install` in the clone, runs `prepare`, and unpacks the result.
 // Before npm 12, the inner `npm install` inherits `-g`. It then replaces the target folder with a link to the clone, which npm
 // deletes in the end. This happens to every package that has workspaces or a `prepare` script.

@@ -1,4 +1,4 @@
-// Runs on the machine's own Node (20 or newer), before anything is installed: plain JavaScript, no dependencies.
+// The launchers run before anything is installed, so they are plain JavaScript without dependencies. An older Node must parse them.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -6,10 +6,14 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..')
-/** Type stripping without a flag, `listen({ reusePort })`, `using` and the pace of keep-alive probes need this. */
-const OLDEST_NODE = [24, 19]
-/** The built command runs on this, unless it starts Waiter itself. */
-const OLDEST_CLIENT_NODE = [22, 12]
+const OLDEST_NODE = 26
+
+if (Number.parseInt(process.versions.node, 10) < OLDEST_NODE) {
+  console.error(
+    `waiter: needs Node ${OLDEST_NODE} or newer, and this is ${process.versions.node}. Install it from https://nodejs.org, and run the same command again.`,
+  )
+  process.exit(1)
+}
 
 /** Is everything there that Waiter needs to run? */
 export function isInstalled() {
@@ -51,38 +55,15 @@ export function ensureInstalled({ dev }) {
   console.error('waiter: installed.')
 }
 
-/** Whether the Node that runs us can run the built command. */
-export function canRunClient() {
-  return isAtLeast(OLDEST_CLIENT_NODE)
-}
-
-function isAtLeast([oldestMajor, oldestMinor]) {
-  const [major, minor] = process.versions.node.split('.').map(Number)
-  return major > oldestMajor || (major === oldestMajor && minor >= oldestMinor)
-}
-
-/**
- * The Node that the project pins; else the one that runs us, when it is new enough.
- *
- * @param {{ isClient?: boolean }} options isClient: it is wanted for the built command
- */
-export function pinnedNode({ isClient = false } = {}) {
+/** The Node that the project pins. If npm has left it out, the one that runs us. */
+export function pinnedNode() {
   const name = `node-${process.platform}-${process.arch}`
   // npm may put the dependencies of an installed package beside it.
   const pinned = createRequire(import.meta.url)
     .resolve.paths(name)
     .map(folder => join(folder, name, 'bin', 'node'))
     .find(existsSync)
-  if (pinned !== undefined) return pinned
-  const oldest = isClient ? OLDEST_CLIENT_NODE : OLDEST_NODE
-  if (isAtLeast(oldest)) return process.execPath
-  const isPackaged = readJson(join(ROOT, 'package.json'))?.optionalDependencies?.[name] !== undefined
-  const problem = isPackaged
-    ? `npm did not install the optional package ${name}, which has that Node. ` +
-      'Repeat npm install with --include=optional while the registry is reachable, or install Node 24.'
-    : `no pinned Node is packaged for ${process.platform}-${process.arch}. Install Node 24 and run the same command again.`
-  console.error(`waiter: needs Node ${oldest.join('.')} or newer; this is ${process.versions.node} and ${problem}`)
-  process.exit(1)
+  return pinned ?? process.execPath
 }
 
 /** The environment of a child that shall find the pinned Node and the project's tools first. */
@@ -110,7 +91,7 @@ function missingPackages({ dev }) {
   const wanted = readJson(join(ROOT, 'package-lock.json'))?.packages ?? {}
   const present = readJson(join(ROOT, 'node_modules', '.package-lock.json'))?.packages ?? {}
   return Object.entries(wanted)
-    .filter(([path, entry]) => path.startsWith('node_modules/') && !entry.optional && (dev || !entry.dev))
+    .filter(([path, entry]) => path.includes('node_modules/') && !entry.optional && (dev || !entry.dev))
     .filter(([path, entry]) => present[path]?.version !== entry.version || !existsSync(join(ROOT, path)))
     .map(([path]) => path)
 }

@@ -1,4 +1,3 @@
-// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {

@@ -1,5 +1,3 @@
-// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
-
 const POINT = /^(not )?ok \d+(?: - (.*?))?(?: # (SKIP|TODO|time=\S+)(?: (.*))?)?$/
 const DIAGNOSTICS_START = /^(?: {4})* {2}---$/
 /** TAP indents the lines of a subtest by this much. */

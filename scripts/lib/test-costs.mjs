@@ -1,4 +1,3 @@
-// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ROOT } from './install.mjs'

@@ -1,4 +1,3 @@
-// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { ROOT } from './install.mjs'

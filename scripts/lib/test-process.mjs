@@ -1,4 +1,3 @@
-// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'

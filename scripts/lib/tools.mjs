@@ -1,5 +1,3 @@
-// Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
-
 /** The programs behind `npm run KIND -- NAME`, as `NAME: [file, purpose]`. */
 export const TOOLS = {
   bench: {

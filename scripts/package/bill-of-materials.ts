@@ -35,28 +35,13 @@ export function renderBillOfMaterials(manifest: Manifest, libraries: readonly Li
   return `${JSON.stringify(bill, null, 2)}\n`
 }
 
-function describeLibrary({ name, version, license, copied }: Library) {
-  const components = copied.map(copy => ({
-    type: 'library',
-    name: copy.name,
-    purl: packageUrl(copy.name),
-    ...licensedAs(copy.license),
-  }))
-  return {
-    type: 'library',
-    ...identify(name, version),
-    ...licensedAs(license),
-    ...(components.length > 0 && { components }),
-  }
+function describeLibrary({ name, version, license }: Library) {
+  return { type: 'library', ...identify(name, version), ...licensedAs(license) }
 }
 
 function identify(name: string, version: string) {
-  const purl = `${packageUrl(name)}@${version}`
+  const purl = `pkg:npm/${name.replace('@', '%40')}@${version}`
   return { 'bom-ref': purl, name, version, purl }
-}
-
-function packageUrl(name: string): string {
-  return `pkg:npm/${name.replace('@', '%40')}`
 }
 
 function licensedAs(expression: string) {

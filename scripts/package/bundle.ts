@@ -84,8 +84,6 @@ const { output } = await build({
   cwd: ROOT,
   input: { 'cli-main': 'packages/cli/src/main.ts', 'server-main': 'packages/server/src/main.ts' },
   platform: 'node',
-  // The command also runs on Node 22, which lacks `using`. It shares chunks with the server.
-  transform: { target: 'node22.12' },
   plugins: [fileUrls, embeddedTexts, unusedLibraries, plainHttp],
   treeshake: {
     moduleSideEffects: [

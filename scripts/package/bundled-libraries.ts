@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { ROOT, readJson } from './workspaces.ts'
+import { readJson } from './workspaces.ts'
 
 /** A library from the registry whose code is in `dist`. */
 export interface Library {
@@ -7,15 +7,9 @@ export interface Library {
   readonly version: string
   readonly license: string
   readonly folder: string
-  /** The libraries that it has copied into its own files. The copies may be of other versions than the installed ones. */
-  readonly copied: readonly Library[]
 }
 
 const LIBRARY_FOLDER = /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/
-/** The bundler cannot see these copies, because nothing imports them. */
-const COPIES: Readonly<Record<string, readonly string[]>> = {
-  'jsonpath-plus': ['@jsep-plugin/assignment', '@jsep-plugin/regex', 'jsep'],
-}
 
 /** Returns the libraries that these files belong to, sorted by name. */
 export function listLibraries(files: readonly string[]): Library[] {
@@ -31,6 +25,5 @@ export function listLibraries(files: readonly string[]): Library[] {
 
 function readLibrary(folder: string): Library {
   const { name, version, license } = readJson(join(folder, 'package.json'))
-  const copied = (COPIES[name] ?? []).map(copy => readLibrary(join(ROOT, 'node_modules', copy)))
-  return { name, version, license, folder, copied }
+  return { name, version, license, folder }
 }

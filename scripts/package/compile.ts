@@ -1,6 +1,6 @@
-import { cpSync, globSync, mkdirSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, posix, relative } from 'node:path'
-import ts from 'typescript'
+import { parseSync, transformSync, Visitor } from 'rolldown/utils'
 import { ROOT, type Workspace, writeJson } from './workspaces.ts'
 
 const PACKAGES = join(ROOT, 'packages')
@@ -12,29 +12,19 @@ const PACKAGES = join(ROOT, 'packages')
 export function compile(workspaces: readonly Workspace[], entries: readonly string[], outDir: string): void {
   rmSync(outDir, { recursive: true, force: true })
   const exported = new Map(workspaces.flatMap(listExports))
-  const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.base.json'), ts.sys.readFile)
-  const program = ts.createProgram(entries, {
-    ...ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT).options,
-    rootDir: PACKAGES,
-    outDir,
-    paths: Object.fromEntries([...exported].map(([specifier, file]) => [specifier, [file]])),
-    types: ['node'],
-    noCheck: true,
-    allowImportingTsExtensions: false,
-    composite: false,
-    isolatedDeclarations: false,
-    emitDeclarationOnly: false,
-    declaration: true,
-    sourceMap: true,
-    inlineSources: true,
-  })
-  const names = new Set(program.getSourceFiles().map(({ fileName }) => basename(fileName)))
-  const { diagnostics } = program.emit(undefined, undefined, undefined, false, {
-    after: [rewritePaths(exported, names)],
-    afterDeclarations: [rewritePaths(exported, names)],
-  })
-  const problems = [...program.getOptionsDiagnostics(), ...program.getSyntacticDiagnostics(), ...diagnostics]
-  if (problems.length > 0) throw new Error(ts.formatDiagnostics(problems, ts.createCompilerHost({})))
+  const files = new Set(entries)
+  for (const file of files) {
+    const { text, named } = rewritePaths(file, exported)
+    for (const other of named) files.add(other)
+    const options = { sourcemap: true, tsconfig: false, typescript: { onlyRemoveTypeImports: true, declaration: {} } }
+    const { code, map, declaration = '', errors } = transformSync(file, text, options)
+    if (errors.length > 0) throw new AggregateError(errors, `cannot compile ${file}`)
+    const target = join(outDir, relative(PACKAGES, toJavaScript(file)))
+    mkdirSync(dirname(target), { recursive: true })
+    writeFileSync(target, `${code}//# sourceMappingURL=${basename(target)}.map\n`)
+    writeFileSync(`${target}.map`, JSON.stringify({ ...map, sources: [basename(file)] }))
+    writeFileSync(target.replace(/js$/, 'd.ts'), declaration)
+  }
   for (const workspace of workspaces) copyOtherFiles(workspace, outDir)
 }
 
@@ -48,29 +38,25 @@ export function toJavaScript(path: string): string {
 }
 
 /**
- * Imports of workspaces become relative. Every string that names a compiled file gets the extension `.js`: this covers imports
- * and the programs of child processes.
+ * Imports of workspaces become relative. Every string that names a source file gets the extension `.js`: this covers imports
+ * and the programs of child processes. Returns the new text, and the files that it names.
  */
-function rewritePaths<Root extends ts.SourceFile | ts.Bundle>(
-  exported: ReadonlyMap<string, string>,
-  names: ReadonlySet<string>,
-): ts.TransformerFactory<Root> {
-  return context => root => {
-    if (!ts.isSourceFile(root)) return root
-    const rewrite = (node: ts.StringLiteral, parent: ts.Node): ts.Node => {
-      const file = takesModuleName(parent) ? exported.get(node.text) : undefined
-      const path = file === undefined ? node.text : relative(dirname(root.fileName), file)
-      return names.has(basename(path)) ? context.factory.createStringLiteral(toJavaScript(path), true) : node
-    }
-    const visit = <Node extends ts.Node>(parent: Node): Node =>
-      ts.visitEachChild(parent, node => (ts.isStringLiteral(node) ? rewrite(node, parent) : visit(node)), context)
-    return visit(root)
-  }
-}
-
-function takesModuleName(node: ts.Node): boolean {
-  if (ts.isCallExpression(node)) return node.expression.kind === ts.SyntaxKind.ImportKeyword
-  return ts.isImportDeclaration(node) || ts.isExportDeclaration(node) || ts.isLiteralTypeNode(node)
+function rewritePaths(file: string, exported: ReadonlyMap<string, string>): { text: string; named: string[] } {
+  const source = readFileSync(file, 'utf8')
+  const named: string[] = []
+  let [text, at] = ['', 0]
+  new Visitor({
+    Literal({ value, start, end }) {
+      if (typeof value !== 'string') return
+      const isImported = /(?:from |import\()$/.test(source.slice(Math.max(0, start - 7), start))
+      const other = (isImported ? exported.get(value) : undefined) ?? join(dirname(file), value)
+      if (!other.endsWith('.ts') || !existsSync(other)) return
+      named.push(other)
+      text += `${source.slice(at, start)}'./${toJavaScript(relative(dirname(file), other))}'`
+      at = end
+    },
+  }).visit(parseSync(file, source).program)
+  return { text: text + source.slice(at), named }
 }
 
 /** Files that the code may read at run time. */

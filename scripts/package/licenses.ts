@@ -6,17 +6,12 @@ const LEGAL_FILE = /^(?:licen[cs]e|notice|copying)/i
 
 /** Collects the licences and notices of these libraries. A bundle must carry them. */
 export function renderLicenses(libraries: readonly Library[]): string {
-  return libraries
-    .flatMap(library => [
-      renderLibrary(library, library.version),
-      ...library.copied.map(copy => renderLibrary(copy, `in ${library.name}`)),
-    ])
-    .join('\n\n')
+  return libraries.map(renderLibrary).join('\n\n')
 }
 
-function renderLibrary({ name, license, folder }: Library, edition: string): string {
+function renderLibrary({ name, version, license, folder }: Library): string {
   const texts = readdirSync(folder)
     .filter(file => LEGAL_FILE.test(file))
     .map(file => readFileSync(join(folder, file), 'utf8').trim())
-  return [`===== ${name} ${edition} (${license})`, ...texts].join('\n\n')
+  return [`===== ${name} ${version} (${license})`, ...texts].join('\n\n')
 }

@@ -30,14 +30,15 @@ function assemble(name: string): string {
     cpSync(join(compiled, part), join(target, 'dist', part), { recursive: true })
   for (const page of globSync('*.md', { cwd: folder })) cpSync(join(folder, page), join(target, page))
   cpSync(join(ROOT, 'LICENSE'), join(target, 'LICENSE'))
+  const { license, engines } = readJson(join(ROOT, 'package.json'))
   const toCompiled = (file: string): string => `./${join('dist', basename(folder), toJavaScript(file))}`
   writeJson(join(target, 'package.json'), {
     name,
     version,
     description,
-    license: readJson(join(ROOT, 'package.json')).license,
+    license,
     type: 'module',
-    engines: { node: '>=24' },
+    engines,
     exports: Object.fromEntries(Object.entries(exports).map(([path, file]) => [path, toCompiled(file)])),
     dependencies: externalDependencies(workspaces),
   })

@@ -9,5 +9,5 @@ npm-registry: ""
 image: localhost/waiter
 # Where the chart goes: "oci://HOST/PATH".
 chart-registry: ""
-# A Debian with Node 24 and npm. Empty means the one that deploy/docker/Dockerfile names.
+# A Debian with Node 26 and npm. Empty means the one that deploy/docker/Dockerfile names.
 base-image: ""

@@ -9,4 +9,4 @@ router:
   resources: { requests: { cpu: 150m } }
 config:
   # The cluster reaches no public registry.
-  scheduler-config: { kubernetes: { release-image: "registry.test/node:24" } }
+  scheduler-config: { kubernetes: { release-image: "registry.test/node:26" } }

@@ -20,6 +20,11 @@ export const CORRECTIONS: readonly Correction[] = [
     reason: 'Requests failed after 5 s while Kubernetes added a node.',
   },
   {
+    probe: 'the default configuration',
+    facts: /release-image/,
+    reason: 'Pods get the same Node as hosts.',
+  },
+  {
     probe: 'the OpenAPI document',
     facts: /knows-doubt/,
     reason: 'Without this option, a version in doubt was reported as starting.',

@@ -295,7 +295,7 @@ export class Owner {
     const firsts = this.#firsts.splice(0)
     const listLeft = () =>
       firsts.filter(write => oracle.missing.has(write) && (this.site.plan.isNew || oracle.keeps(write.place)))
-    for (const untilMs = Date.now() + FINDING.msMax; listLeft().length > 0 && Date.now() < untilMs; ) {
+    for (const untilMs = Date.now() + FINDING.msMax; listLeft().length > 0 && Date.now() < untilMs;) {
       await delay(FINDING.everyMs)
       await this.#check()
     }

@@ -200,7 +200,7 @@ async function outlastTheReserve(t: Test, kind: DiskKind): Promise<void> {
   disk.fill(filler)
   truncateSync(disk.locate(`${disk.path}/reserve`), 40_000)
   const written: string[] = []
-  for (let status = 200; status === 200 && written.length < 100; ) {
+  for (let status = 200; status === 200 && written.length < 100;) {
     disk.fill(filler)
     const token = `note-${written.length}`
     const write = { method: 'POST', path: `/token?token=${token}`, body: JSON.stringify(NOTE), isSentOnce: true }

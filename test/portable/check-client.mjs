@@ -1,5 +1,5 @@
 // `node test/portable/check-client.mjs PACKAGE`: tries the `waiter` command on this system and this Node, against a mock.
-// PACKAGE is the file from `npm pack`, or a folder with the built package. This needs only Node 22, npm and Git.
+// PACKAGE is the file from `npm pack`, or a folder with the built package. This needs only Node, npm and Git.
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, execSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'

@@ -63,7 +63,7 @@ export async function startMockWaiter() {
 /** Returns the mode of each entry of a tar archive with short names. */
 function listModes(archive) {
   const modes = {}
-  for (let at = 0; archive[at] > 0; ) {
+  for (let at = 0; archive[at] > 0;) {
     const read = (from, to) => archive.toString('utf8', at + from, at + to).split('\0')[0]
     modes[read(0, 100)] = Number.parseInt(read(100, 108), 8).toString(8)
     at += BLOCK_BYTES * (1 + Math.ceil(Number.parseInt(read(124, 136), 8) / BLOCK_BYTES))

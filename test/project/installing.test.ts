@@ -4,7 +4,7 @@
  */
 // Too long for CI, which has test/project/image.test.ts.
 import { execFileSync } from 'node:child_process'
-import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startGuard } from '@waiter/testkit'
@@ -37,7 +37,7 @@ t.test('the page has the commands that this test expects', async t => {
   t.strictSame([pack?.command, start?.command, WAYS.length], ['npm pack', 'waiter up', 5])
 })
 
-for (const major of [10, 11, 12]) {
+for (const major of [11, 12]) {
   t.test(`npm ${major}`, { timeout }, async t => {
     const home = join(scratch, `home-${major}`)
     /** What npm has asked for, and whether the global folder was Waiter's by then, or a link to its clone. */
@@ -92,14 +92,13 @@ for (const major of [10, 11, 12]) {
   })
 }
 
-/** Returns a folder with `npm` and `npx`. npm 12 needs a newer Node than the machine may have, so it gets the pinned one. */
+/** Returns a folder with `npm` and `npx`. */
 function installNpm(major: number): string {
   const prefix = join(scratch, `npm-${major}`)
   execFileSync('npm', ['install', '--loglevel=error', '--prefix', prefix, `npm@${major}`])
   const bin = join(prefix, 'bin')
   mkdirSync(bin)
   for (const name of ['npm', 'npx']) symlinkSync(`../node_modules/npm/bin/${name}-cli.js`, join(bin, name))
-  if (major >= 12) cpSync(process.execPath, join(bin, 'node'))
   return bin
 }
 

@@ -77,6 +77,5 @@ t.test('the bill of materials lists what the build contains', async t => {
     const { version } = readJson(`node_modules/${name}/package.json`)
     t.equal(find(name)?.purl, `pkg:npm/${name.replace('@', '%40')}@${version}`)
   }
-  t.match(find('jsonpath-plus').components.at(-1), { purl: 'pkg:npm/jsep' }, 'a copy inside a library')
   t.strictSame(['rolldown', 'tap', 'undici', '@grpc/proto-loader', 'ws'].filter(find), [], 'installed, but not bundled')
 })

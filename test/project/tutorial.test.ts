@@ -1,5 +1,5 @@
 /** Runs the README, the tutorial and the openings of the guides in one shell, and compares the output with the pages. */
-import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
@@ -30,11 +30,8 @@ const GUIDES = [
 const GUIDES_FOR_PLATFORMS = ['images', 'knative', 'kubernetes-objects', 'links']
 
 t.setTimeout(TEST_MS_MAX)
-// The README allows Node 20, so the Node that applications find on the PATH lacks `node:sqlite`.
-const home = t.testdir({ bin: { node: `#!/bin/sh\nexec "${process.execPath}" --no-experimental-sqlite "$@"\n` } })
-chmodSync(join(home, 'bin/node'), 0o755)
-const environment = { PATH: `${join(home, 'bin')}:${process.env.PATH}` }
-const waiter = await startWaiter({ viaNpm: true, hasDefaultNodes: true, environment })
+const home = t.testdir()
+const waiter = await startWaiter({ viaNpm: true, hasDefaultNodes: true })
 // The only differences from a user's terminal are the home directory and Waiter's port.
 writeFileSync(join(home, '.waiter.json'), JSON.stringify({ clusters: [{ name: 'local', url: waiter.url }] }))
 const shell = openPageShell(home, waiter.port, mask)

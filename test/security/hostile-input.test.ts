@@ -1,5 +1,5 @@
 import { connectRaw, type RawConnection, type RawResponse, type StartedWaiter, startWaiter } from '@waiter/testkit'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { helloService, postToken } from '../support/services.ts'
 
@@ -100,14 +100,14 @@ async function hammer(t: Test, seed: number, requests: fc.Arbitrary<string | Uin
   const client = new Client()
   const statuses = new Map<number, number>()
   await fc.assert(
-    fc.asyncProperty(requests, async bytes => {
+    fc.property(requests, async bytes => {
       const response = await client.ask(bytes)
       statuses.set(response.status, (statuses.get(response.status) ?? 0) + 1)
       if (response.status >= 500) throw new Error(`answered ${response.status}: ${response.text.slice(0, 300)}`)
       if (/\n\s+at |node:internal|\.ts:\d+/.test(response.text))
         throw new Error(`a stack: ${response.text.slice(0, 300)}`)
     }),
-    { seed, numRuns: CASES, interruptAfterTimeLimit: 120_000, markInterruptAsFailure: true },
+    { seed, numRuns: CASES, plugins: [fc.interruptAfterTimeLimit(120_000, { failOnInterrupt: true })] },
   )
   client.close()
   t.comment(`answers by status: ${JSON.stringify(Object.fromEntries([...statuses].sort()))}`)

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
+import { cpSync, existsSync, globSync, lstatSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { readJson, writeJson } from '../../scripts/package/workspaces.ts'
 
@@ -24,10 +24,14 @@ export function copyWithoutTools(target: string): void {
 }
 
 /** Lets a copy of the checkout use the installed libraries. Its workspaces remain its own. */
-export function borrowModules(target: string, folder = 'node_modules'): void {
-  mkdirSync(join(target, folder))
+export function borrowModules(target: string): void {
+  for (const folder of globSync('{,packages/*/}node_modules')) linkEntries(target, folder)
+}
+
+function linkEntries(target: string, folder: string): void {
+  mkdirSync(join(target, folder), { recursive: true })
   for (const path of readdirSync(folder).map(name => join(folder, name))) {
-    if (path.endsWith('/@waiter')) borrowModules(target, path)
+    if (path.endsWith('/@waiter')) linkEntries(target, path)
     else symlinkSync(lstatSync(path).isSymbolicLink() ? readlinkSync(path) : resolve(path), join(target, path))
   }
 }

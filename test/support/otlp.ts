@@ -44,7 +44,7 @@ function one(message: Buffer, path: readonly number[]): Buffer {
 function all(message: Buffer, [wanted, ...rest]: readonly number[]): Buffer[] {
   if (wanted === undefined) return [message]
   const found: Buffer[] = []
-  for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
+  for (const reader = new BinaryReader(message); reader.pos < reader.len;) {
     const [field, type] = reader.tag()
     const value = type === WireType.LengthDelimited ? reader.bytes() : reader.skip(type)
     if (field === wanted) found.push(...all(Buffer.from(value), rest))

@@ -1,19 +1,8 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import {
-  chmodSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs'
+import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync } from 'node:zlib'
 import { guestEnvironment, type StartWaiterOptions } from '@waiter/testkit'
@@ -42,8 +31,6 @@ export const hasTags = (release: Release): boolean => RELEASES.indexOf(release) 
 export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url))
 /** Git ignores this folder. It cannot be in `node_modules`, where Node does not strip types. */
 const PROGRAMS = join(ROOT, '.tap', 'released')
-/** No package depends on these, but since 0.6.0 the build reads their licences. If it fails, each command builds again. */
-const COPIED_LIBRARIES = ['@jsep-plugin/assignment', '@jsep-plugin/regex', 'jsep']
 
 /** Not a user of any machine: the ids of services do not depend on who runs the tests. */
 export const RECORDED_USER = 'recorded-user'
@@ -104,17 +91,11 @@ export interface ReleasedPrograms {
 
 /**
  * Unpacks and builds the programs of a release, unless an earlier test has. All tests share the folder, and so its
- * compile cache. The programs use the libraries that are installed here.
- *
- * @throws {Error} when an installed library is of another major version than the released programs ask for
+ * compile cache. The programs get the libraries and the Node that they have pinned, from the npm registry.
  */
 export function unpackPrograms(release: Release): ReleasedPrograms {
-  const inputs = [archiveOf(release, 'programs'), join(ROOT, 'package-lock.json')].map(file => readFileSync(file))
-  inputs.push(Buffer.from(COPIED_LIBRARIES.join()))
-  const path = join(
-    PROGRAMS,
-    `${release}-${createHash('sha256').update(Buffer.concat(inputs)).digest('hex').slice(0, 12)}`,
-  )
+  const hash = createHash('sha256').update(readFileSync(archiveOf(release, 'programs')))
+  const path = join(PROGRAMS, `${release}-${hash.digest('hex').slice(0, 12)}`)
   if (!existsSync(path)) installPrograms(release, path)
   // Since 0.3.0, the first command bundles the programs. Without the lock, all that start together would do that work.
   if (canDeploy(release) && !existsSync(join(path, 'dist/.fingerprint')))
@@ -130,7 +111,8 @@ function installPrograms(release: Release, path: string): void {
   mkdirSync(PROGRAMS, { recursive: true })
   const draft = unpack(release, 'programs', PROGRAMS)
   try {
-    linkLibraries(draft.path)
+    const options = ['--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-package-lock']
+    execFileSync('npm', ['install', '--prefix', draft.path, '--loglevel=error', ...options], { stdio: 'pipe' })
     renameSync(draft.path, path)
   } catch (error) {
     draft.remove()
@@ -188,45 +170,3 @@ function unpack(release: Release, name: 'programs' | 'data', parent: string): Un
   remove()
   throw new Error(`cannot unpack ${archiveOf(release, name)}: ${tar.error?.message ?? tar.stderr}`)
 }
-
-interface Manifest {
-  readonly name: string
-  readonly version: string
-  readonly dependencies?: Readonly<Record<string, string>>
-}
-
-const readManifest = (folder: string): Manifest => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-
-/** Packages of the release find each other, and everything else in the installed `node_modules`. */
-function linkLibraries(programs: string): void {
-  const installed = join(ROOT, 'node_modules')
-  const modules = join(programs, 'node_modules')
-  const packages = readdirSync(join(programs, 'packages')).map(name => join(programs, 'packages', name))
-  const manifests = packages.map(readManifest)
-  const own = new Set(manifests.map(({ name }) => name))
-  const link = (target: string, name: string): void => {
-    const path = join(modules, name)
-    mkdirSync(dirname(path), { recursive: true })
-    // A relative link survives the renaming of the folder.
-    symlinkSync(relative(dirname(path), target), path)
-  }
-  for (const [index, folder] of packages.entries()) link(folder, manifests[index]?.name ?? '')
-  const libraries = new Map(manifests.flatMap(({ dependencies = {} }) => Object.entries(dependencies)))
-  for (const [name, wanted] of libraries) {
-    if (own.has(name)) continue
-    const folder = [name, `released-${name.replace('/', '-')}`]
-      .map(each => join(installed, each))
-      .find(each => existsSync(each) && majorOf(readManifest(each).version) === majorOf(wanted))
-    if (folder === undefined) throw new Error(misfit(name, wanted))
-    link(folder, name)
-  }
-  for (const name of COPIED_LIBRARIES) link(join(installed, name), name)
-  // The pinned Node.
-  for (const name of readdirSync(installed)) if (name.startsWith('node-linux-')) link(join(installed, name), name)
-}
-
-const majorOf = (version: string): string => version.split('.')[version.startsWith('0.') ? 1 : 0] ?? ''
-
-const misfit = (name: string, wanted: string): string =>
-  `The released programs need ${name} ${wanted}, and another major version is installed. They can have one of their ` +
-  `own: "released-${name.replace('/', '-')}": "npm:${name}@${wanted}" in the root's devDependencies.`

@@ -98,7 +98,7 @@ export type ApiCall = Context<ApiEnvironment>
 
 /** Returns the values of each query parameter, in order. */
 export function queryOf(call: ApiCall): Map<string, string[]> {
-  return new Map(Object.entries(call.req.queries()))
+  return new Map(Object.entries(call.req.queries()).map(([name, values = []]) => [name, values]))
 }
 
 /** Returns the values of `include=a&include=b` as a set. */

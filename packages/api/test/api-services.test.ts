@@ -4,8 +4,8 @@ import type { ServiceView } from '@waiter/protocol'
 import { createSimpleEntitlements } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
-import { accessOf } from '../src/api-access.ts'
 import { exampleView, PASSWORD, ROUTER_ID, startTestRouter } from '../../router/test/support/started-router.ts'
+import { accessOf } from '../src/api-access.ts'
 
 const ID = 'waiter-service-hello-1'
 const json = { 'content-type': 'application/json', accept: 'application/json' }

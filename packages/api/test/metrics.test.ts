@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
-import { aggregateMetrics } from '../src/reports/aggregate.ts'
-import { keepMatching } from '../src/reports/keep-matching.ts'
 import { LogHistogram, QUANTILES } from '../../router/src/metrics/log-histogram.ts'
 import { Meter } from '../../router/src/metrics/meter.ts'
+import { aggregateMetrics } from '../src/reports/aggregate.ts'
+import { keepMatching } from '../src/reports/keep-matching.ts'
 
 t.test('quantiles of a histogram are at most an eighth above the real ones, and never below', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 2 ** 31 - 1 }), { minLength: 1, maxLength: 200 }), values => {
       const histogram = new LogHistogram()
       for (const value of values) histogram.record(value)
@@ -27,7 +27,7 @@ t.test('quantiles of a histogram are at most an eighth above the real ones, and 
 })
 
 t.test('a histogram counts the values below a power of two exactly', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(1_000_000)), fc.integer({ min: 0, max: 30 }), (values, exponent) => {
       const histogram = new LogHistogram()
       for (const value of values) histogram.record(value)

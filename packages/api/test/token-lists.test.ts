@@ -3,11 +3,11 @@ import { createServicesConfig, createSimpleEntitlements, parseTokenListingQuery 
 import { createMemoryStore } from '@waiter/store'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
-import { STREAM_PENDING_MAX } from '../src/tokens/json-stream.ts'
 import { TokenReplica } from '../../router/src/tokens/token-replica.ts'
 import { TOKEN_WATCHERS_MAX, TokenWatchers } from '../../router/src/tokens/token-watchers.ts'
 import { openDocuments } from '../../router/test/support/json-documents.ts'
 import { type StartedRouter, startTestRouter } from '../../router/test/support/started-router.ts'
+import { STREAM_PENDING_MAX } from '../src/tokens/json-stream.ts'
 
 const TOKEN = { cmd: 'serve', cpus: 1, mem: 256, version: '1', name: 'hello', 'run-as-user': 'alice' }
 const json = { 'content-type': 'application/json' }

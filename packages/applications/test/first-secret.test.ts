@@ -1,5 +1,5 @@
 import { addSecretsId } from '@waiter/applications'
-import { nextRollout, type RolloutRecord, tokenEtag, type TokenRecord } from '@waiter/services'
+import { nextRollout, type RolloutRecord, type TokenRecord, tokenEtag } from '@waiter/services'
 import t from 'tap'
 import { complete, config, record } from '../../services/test/fixtures.ts'
 

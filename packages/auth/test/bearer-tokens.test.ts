@@ -8,9 +8,6 @@ import {
   type TokenWish,
 } from '@waiter/testkit'
 import t, { type Test } from 'tap'
-import { unauthorized } from '../src/authenticator.ts'
-import { createIdentityFactory } from '../src/client/identity.ts'
-import { bearerTokenOf, BearerTokens } from '../src/web-token/bearer-tokens.ts'
 import { FakeExchange, headOf } from '../../router/test/support/fake-exchange.ts'
 import {
   HTTPS,
@@ -20,6 +17,9 @@ import {
   startWithProvider,
 } from '../../router/test/support/provider.ts'
 import type { StartedRouter } from '../../router/test/support/started-router.ts'
+import { unauthorized } from '../src/authenticator.ts'
+import { createIdentityFactory } from '../src/client/identity.ts'
+import { BearerTokens, bearerTokenOf } from '../src/web-token/bearer-tokens.ts'
 
 const HOST = 'waiter.example.com'
 const REFUSED_KEY = 'Basic realm="waiter", charset="UTF-8", Bearer realm="waiter", error="invalid_token"'

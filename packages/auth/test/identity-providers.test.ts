@@ -1,8 +1,8 @@
 import { createSigningKey, type SigningKey, type TestResponse } from '@waiter/testkit'
-import type { IdentityProviderSettings } from '../src/identity-provider.ts'
 import t, { type Test } from 'tap'
 import { logInAt } from '../../router/test/support/logins.ts'
 import { HTTPS, providerSettings, startProvider, startWithProvider } from '../../router/test/support/provider.ts'
+import type { IdentityProviderSettings } from '../src/identity-provider.ts'
 
 type Claims = Readonly<Record<string, unknown>>
 

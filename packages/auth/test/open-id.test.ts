@@ -1,5 +1,5 @@
 import { request, type TestIdentityProvider, type TestResponse } from '@waiter/testkit'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import {
   HTTPS,
@@ -343,7 +343,7 @@ t.test('hostile callbacks never give a 5xx', async t => {
     fc.constantFrom(challenge, `${CHALLENGE}${'0'.repeat(32)}=v1.a.b`),
     fc.stringMatching(/^[!-:<-~]{0,60}$/),
   )
-  const property = fc.asyncProperty(piece, piece, value, async (code, state, cookie) => {
+  const property = fc.property(piece, piece, value, async (code, state, cookie) => {
     const search = new URLSearchParams({ code, state }).toString()
     const { status } = await world.get('hello', `/oidc/v1/callback?${search}`, { cookie })
     return status === 400 || status === 401

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { crc32c } from '../src/index.ts'
 
@@ -14,7 +14,7 @@ function plainly(bytes: Uint8Array, start = 0): number {
 
 t.test('the checksum is CRC-32C, also in pieces', async t => {
   t.equal(crc32c(Buffer.from('123456789')), 0xe3069283)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 40 }),
       fc.uint8Array({ maxLength: 40 }),

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// `waiter`: runs on the machine's own Node (20 or newer) and hands over to the pinned one, if there is one. Plain JavaScript.
+// `waiter`: installs and builds what is missing, and runs the command.
 import { existsSync } from 'node:fs'
 import { runInForeground } from '../../../scripts/lib/foreground.mjs'
 import { requireFreePort } from '../../../scripts/lib/free-port.mjs'
@@ -16,6 +16,5 @@ if (!existsSync(program)) {
   console.error('waiter: this package was not built. Pack or install it again, without --ignore-scripts.')
   process.exit(1)
 }
-const isResident = ['up', 'supervise'].includes(args[0])
-// Only the build is translated for Node 22.
-await runInForeground(program, { stdin: 'inherit', isResident, isClient: program.endsWith('.js') })
+const isServer = /^(up|supervise|reload|setup|cluster join)\b/.test(args.join(' '))
+await runInForeground(program, { isServer })

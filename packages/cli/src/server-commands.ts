@@ -2,20 +2,14 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { cliError } from './errors.ts'
 import type { Io } from './io.ts'
-import { canRunWaiter } from './node-release.ts'
 import type { SetupOptions } from './setup/setup.ts'
 
-/** Refuses a command that runs Waiter itself, before it loads code that this system or this Node cannot run. */
-export function requireHost({ system }: Pick<Io, 'system'>, command: string, node = process.versions.node): void {
+/** Refuses a command that runs Waiter itself, before it loads code that this system cannot run. */
+export function requireHost({ system }: Pick<Io, 'system'>, command: string): void {
   if (!system.canHost)
     throw cliError(
       'notDone',
       `waiter ${command} needs Linux, so on ${system.name} use a Waiter on a Linux machine with: waiter login URL`,
-    )
-  if (!canRunWaiter(node))
-    throw cliError(
-      'notDone',
-      `waiter ${command} needs Node 24.19 or newer, and this is ${node}. Repeat npm install with --include=optional, which brings that Node, or install Node 24.`,
     )
 }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { Json } from '../src/http/waiter-api.ts'
 import { type Copy, decideSync, type Reading, type SyncStep } from '../src/syncer/decide-sync.ts'
@@ -105,7 +105,7 @@ t.test('a second sync has nothing to do', async () => {
     if (step?.kind === 'hard-delete') return ABSENT
     return step?.kind === 'write' ? { kind: 'copy', copy: { etag: 'E-new', body: step.body } } : now
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(reading, { minLength: 2, maxLength: 4 }), readings => {
       let state = new Map(readings.map((one, index) => [`cluster-${index}`, one]))
       // A deletion that all have heard of is forgotten in the next round.

@@ -1,5 +1,5 @@
 import { parseEnv } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { parseEnvFile } from '../src/secrets/env-file.ts'
 
@@ -46,5 +46,5 @@ t.test('a value means what it means to the pinned Node', async t => {
     fc.pre(!/^a[^#]*(?<!\s)#/.test(one))
     return parseEnvFile(line, '.env').variables[0]?.value === parseEnv(line)['V']
   })
-  t.doesNotThrow(() => fc.assert(agree, { seed: 1, numRuns: 2_000 }))
+  await t.resolves(fc.assert(agree, { seed: 1, numRuns: 2_000 }))
 })

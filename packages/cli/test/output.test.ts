@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { countOf, printable } from '@waiter/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { parse as parseYaml } from 'yaml'
 import { type LogRecord, readLogLine, renderLogRecord } from '../src/logs/log-line.ts'
@@ -42,7 +42,7 @@ t.test('applying the changes to the old document gives the new one', async t => 
   const key = fc.constantFrom('a', 'b', 'c', 'allowed-params', 'constructor')
   const map = (value: fc.Arbitrary<unknown>) => fc.dictionary(key, value, { maxKeys: 4, noNullPrototype: true })
   const document = map(fc.oneof(leaf, map(fc.oneof(leaf, map(leaf)))))
-  fc.assert(
+  await fc.assert(
     fc.property(document, document, (from, to) => {
       const changes = computeChanges(from, to)
       // tap's strictSame takes a key named `constructor` for the class of the object.

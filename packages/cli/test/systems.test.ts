@@ -3,8 +3,6 @@ import { chmodSync } from 'node:fs'
 import { join } from 'node:path'
 import { describeSystem } from '@waiter/base/system'
 import t, { type Test } from 'tap'
-import { chooseProxy } from '../src/http/choose-proxy.ts'
-import { requireHost } from '../src/server-commands.ts'
 import { writeFiles } from './support/folders.ts'
 import { mockApi } from './support/mock-api.ts'
 
@@ -24,22 +22,6 @@ t.test('a command that runs Waiter says in one sentence that it needs Linux', as
       const stderr = `waiter: waiter ${command} needs Linux, so on ${system.name} use a Waiter on a Linux machine with: waiter login URL\n`
       t.strictSame(await cli.runHere([...command.split(' '), ...args], { system }), { code: 1, stdout: '', stderr })
     }
-})
-
-t.test('on Linux, such a command needs Node 24.19', async t => {
-  for (const node of ['22.24.0', '24.18.1'])
-    t.throws(() => requireHost({ system: LINUX }, 'up', node), { message: /needs Node 24\.19 or newer/ }, node)
-  for (const node of ['24.19.0', '26.4.0']) t.doesNotThrow(() => requireHost({ system: LINUX }, 'up', node), node)
-})
-
-t.test('a Node that would bypass the proxy is refused', async t => {
-  const [url, proxy] = ['https://waiter.example', { HTTPS_PROXY: 'http://ann:password@proxy.example:3128' }]
-  for (const node of ['22.20.0', '23.11.0', '24.4.1']) {
-    const message = `Node ${node} cannot use the proxy proxy.example:3128. Install the latest Node 22 or 24, or add waiter.example to NO_PROXY.`
-    t.throws(() => chooseProxy(url, proxy, node), { message })
-    t.equal(chooseProxy(url, { ...proxy, NO_PROXY: 'waiter.example' }, node), undefined)
-  }
-  for (const node of ['22.21.0', '24.5.0', '25.0.0']) t.equal(chooseProxy(url, proxy, node)?.port, '3128', node)
 })
 
 t.test('chmod is advised only where files have modes', async t => {

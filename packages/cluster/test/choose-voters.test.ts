@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Candidate, chooseVoters } from '../src/decide/choose-voters.ts'
 
@@ -34,7 +34,7 @@ t.test('with voters on three hosts, no host has a majority and the choice is sta
     hostId: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
     rank: fc.constantFrom<Candidate['rank']>('voter', 'ready', 'other'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(candidate, { minLength: 1, maxLength: 12 }), rows => {
       const candidates = rows.map((row, index) => ({ ...row, id: index + 1 }))
       const voters = chooseVoters(candidates)

@@ -1,6 +1,6 @@
 import { silentLogger } from '@waiter/base'
 import t from 'tap'
-import { Leadership, type LeaderSession } from '../src/leading/leadership.ts'
+import { type LeaderSession, Leadership } from '../src/leading/leadership.ts'
 
 interface FakeSession extends LeaderSession {
   readonly term: number

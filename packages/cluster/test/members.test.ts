@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   countControlNodes,
@@ -40,7 +40,7 @@ t.test('computes the number of control nodes', async t => {
 
 t.test('member ids are never reused, by another node or by a node that lost its log', async t => {
   const start = fc.record({ nodes: fc.constantFrom(1, 3, 5), wiped: fc.nat(), isRetired: fc.boolean() })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(start, { minLength: 1, maxLength: 8 }), starts => {
       const owners = new Map<number, string>()
       const dead = new Set<number>()

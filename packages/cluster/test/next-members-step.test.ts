@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type ConfState, EMPTY_CONF } from 'raft-ts'
 import t from 'tap'
 import { nextMembersStep as next, votersAfter, type WantedMember } from '../src/decide/next-members-step.ts'
@@ -202,7 +202,7 @@ for (const [story, parts, want] of [
   t.test(`an unreachable voter: ${story}`, async t => t.equal(world(structuredClone(parts) as never), want))
 
 t.test('under any crashes and restarts, voters are replaced one at a time, by a reachable majority', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 3, max: 8 }),
       fc.array(fc.tuple(fc.integer({ min: 2, max: 8 }), fc.boolean(), fc.integer({ min: 0, max: 400_000 })), {

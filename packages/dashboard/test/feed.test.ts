@@ -1,7 +1,7 @@
 import { mock } from 'node:test'
 import { silentLogger, WaiterError } from '@waiter/base'
 import { compareRows, type Explanation, type StatusRow } from '@waiter/status'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import type { Output } from '../src/feed/channel.ts'
 import { Feed, STREAM_MESSAGES, UPDATE_MS, VIEWERS_MAX } from '../src/feed/feed.ts'
@@ -242,5 +242,5 @@ t.test('a selection equals a fresh sort after any changes', async t => {
       return wanted.length === selection.cells.length && wanted.every((one, at) => one === selection.cells[at]?.row)
     })
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  await t.resolves(fc.assert(property, { seed: 1 }))
 })

@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process'
-import { dirname } from 'node:path'
+import { join } from 'node:path'
 import type { ReleaseRecord } from '@waiter/releases'
 import { type PodBuildOrder, RELEASE_IMAGE, type ServiceDescription, SLIM_PYTHON_IMAGE } from '@waiter/services'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import { buildCopiesNode, chooseBuildImage } from '../src/kubernetes/spec/choose-image.ts'
+import { COPY_NODE_SCRIPT } from '../src/kubernetes/spec/download-script.ts'
 import { USE_COPIED_NODE } from '../src/kubernetes/spec/release-fields.ts'
 import { createReplicaSetSpec, type ReplicaSetSpecOptions } from '../src/kubernetes/spec/replica-set-spec.ts'
 import { readPodTrouble } from '../src/kubernetes/state/trouble.ts'
@@ -111,13 +112,16 @@ t.test('a build in a named image gets a copy of Node only with build-tools', asy
   t.strictSame([copies({ image }, {}), copies({})], [true, true])
 })
 
-t.test('the copy of Node is in the PATH only if it runs', async t => {
-  const pathWith = (bin: string): string => {
-    const script = `${USE_COPIED_NODE.replaceAll('/waiter/node/bin', bin)}printf %s "$PATH"`
-    return execFileSync('/bin/sh', ['-ec', script], { env: { PATH: '/bin' }, encoding: 'utf8' })
+t.test('the copy of Node has its own libatomic, and is in the PATH only if it runs', async t => {
+  const cwd = t.testdir()
+  const copy = join(cwd, 'node')
+  const use = (command: string): string => {
+    const script = USE_COPIED_NODE.replaceAll('/waiter/node', copy) + command
+    return execFileSync('/bin/sh', ['-ec', script], { env: { PATH: '/absent' }, encoding: 'utf8' })
   }
-  t.equal(pathWith(dirname(process.execPath)), `/bin:${dirname(process.execPath)}`)
-  t.equal(pathWith('/nonexistent'), '/bin')
+  t.equal(use('printf %s "$PATH$LD_LIBRARY_PATH"'), '/absent')
+  execFileSync(process.execPath, ['-e', COPY_NODE_SCRIPT], { cwd, stdio: 'ignore' })
+  t.match(use(`node -p "fs.readFileSync('/proc/self/maps', 'utf8')"`), `${copy}/lib/libatomic.so.1`)
 })
 
 t.test('a release that cannot or may not run is refused with the reason', async t => {

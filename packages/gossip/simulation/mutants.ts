@@ -1,4 +1,4 @@
-import { type Rules, RULES } from '../src/rules.ts'
+import { RULES, type Rules } from '../src/rules.ts'
 
 /** A bug planted on purpose, to prove that the checks see. */
 export interface Mutant {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { supersedes } from '../src/member.ts'
 import { claim, Driven } from './support/member.ts'
@@ -35,7 +35,7 @@ t.test('M2 the order and repetition of claims do not matter', async () => {
     const members = driven.gossip.members().map(({ id, state, incarnation }) => `${id} ${state} ${incarnation}`)
     return members.sort().join()
   }
-  fc.assert(
+  await fc.assert(
     fc.property(claims, fc.func(fc.integer()), (list, order) => {
       const others = [...list, ...list].sort((x, y) => order(x) - order(y))
       return viewAfter(list) === viewAfter(others)

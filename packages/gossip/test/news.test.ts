@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { BroadcastQueue } from '../src/broadcast-queue.ts'
 import {
@@ -129,7 +129,7 @@ t.test('W1 a packet round-trips through its ASCII encoding', async () => {
     fc.record({ kind: fc.constant('pingReq' as const), ...base, sequence: number, to, address: fc.constant('h:1') }),
     fc.record({ kind: fc.constant('gossip' as const), ...base }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(packet, packet => {
       const text = encodePacket(packet)
       // fast-check makes some records without a prototype. Their clones are plain objects.
@@ -164,7 +164,7 @@ t.test('W2 malformed packets are dropped', async t => {
     good.replace('"b"', '["b"]'),
   ]
   for (const text of bad) t.throws(() => parsePacket(text), MalformedMessage, text)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), text => {
       try {
         parsePacket(text)

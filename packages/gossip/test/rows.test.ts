@@ -1,5 +1,5 @@
 import { createPrng } from '@waiter/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { RowMap } from '../src/rows/row-map.ts'
 import type { RowDelta } from '../src/rows/row-types.ts'
@@ -42,7 +42,7 @@ const anyWrites = fc.array(
 )
 
 t.test('R2 R4 merging is associative, commutative and idempotent', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(anyWrites, anyWrites, fc.array(fc.nat(), { maxLength: 40 }), (first, second, order) => {
       const deltas = [...history(first, 1), ...history(second, 2)]
       if (deltas.length === 0) return true
@@ -61,7 +61,7 @@ t.test('R2 R4 merging is associative, commutative and idempotent', async () => {
 })
 
 t.test('R2 R4 a replica always equals a past state of the owner, under any schedule', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(anyWrites, anyWrites, fc.array(fc.nat(), { maxLength: 40 }), (first, second, order) => {
       const deltas = [...history(first, 1), ...history(second, 2)]
       const had = new Map<string, string>()
@@ -91,7 +91,7 @@ t.test('R2 R4 a replica always equals a past state of the owner, under any sched
 })
 
 t.test("R3 a member's own row is never overwritten, and continues above that of an earlier process", async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(anyWrites, anyWrites, fc.integer({ min: 1, max: 3 }), (mine, theirs, generation) => {
       const rows = rowsOf('a', 2)
       for (const [key, value] of mine) value === null ? rows.delete(key, 0) : rows.set(key, value, at(0))
@@ -165,7 +165,7 @@ t.test('R6 the owner deletes expired entries, and deletions are eventually forgo
 })
 
 t.test('R7 receiving an entry again never extends its lifetime', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(200), fc.nat(200)), { maxLength: 8 }), hops => {
       const owner = rowsOf('a')
       owner.set('k', '1', at(0, 100))

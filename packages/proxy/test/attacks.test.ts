@@ -141,7 +141,7 @@ function leave(peer: RawPeer, cut: Cut): void {
 async function writeAndLeave(peer: RawPeer, bytes: Buffer, prng: Prng, cut: Cut | null): Promise<void> {
   peer.socket.on('error', () => undefined)
   const end = cut === null ? bytes.length : prng.below(bytes.length + 1)
-  for (let from = 0; from < end; ) {
+  for (let from = 0; from < end;) {
     const to = Math.min(end, from + 1 + prng.below(60))
     if (!peer.socket.destroyed) peer.write(bytes.subarray(from, to))
     from = to

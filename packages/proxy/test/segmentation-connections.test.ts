@@ -38,7 +38,7 @@ function randomResponse(prng: Prng): string {
 
 function chunksOf(prng: Prng, payload: string): string {
   let text = ''
-  for (let rest = payload; rest !== ''; ) {
+  for (let rest = payload; rest !== '';) {
     const size = 1 + prng.below(rest.length)
     text += `${size.toString(16)}${pick(prng, ['', ';a=b'])}\r\n${rest.slice(0, size)}\r\n`
     rest = rest.slice(size)

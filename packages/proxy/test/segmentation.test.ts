@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { createPrng, type Prng, silentLogger } from '@waiter/base'
 import { VirtualClock } from '@waiter/testkit/clock'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { BodySink } from '../src/client/body-sink.ts'
 import { ClientConnection } from '../src/client/client-connection.ts'
@@ -162,7 +162,7 @@ function randomBody(prng: Prng): { fields: string[]; body: string; plain: string
   }
   let body = ''
   let plain = ''
-  for (let rest = payload; rest !== ''; ) {
+  for (let rest = payload; rest !== '';) {
     const size = 1 + prng.below(rest.length)
     const chunk = `\r\n${rest.slice(0, size)}\r\n`
     body += `${size.toString(16)}${pick(prng, ['', ';a=b', ';"q x"'])}${chunk}`
@@ -208,7 +208,7 @@ function split(bytes: Buffer, cuts: readonly number[]): Buffer[] {
 t.test('any segmentation of the same bytes is understood, forwarded and refused in the same way', async t => {
   let refused = 0
   let served = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), fc.array(fc.nat(3000), { maxLength: 12 }), (seed, cuts) => {
       const bytes = randomConversation(createPrng(seed))
       const whole = transcribe([bytes])
@@ -224,29 +224,28 @@ t.test('any segmentation of the same bytes is understood, forwarded and refused 
 })
 
 t.test('a forwarded request parses to the same request', async t => {
-  t.doesNotThrow(
-    () =>
-      fc.assert(
-        fc.property(fc.integer(), seed => {
-          const prng = createPrng(seed)
-          const { fields, body, payload } = randomBody(prng)
-          const decoder = new BodyDecoder(1000, 10)
-          const isChunked = fields[0]?.startsWith('Transfer') ?? false
-          decoder.reset(isChunked ? Framing.CHUNKED : Framing.LENGTH, payload.length)
-          const bytes = Buffer.from(`${body}surplus`, 'latin1')
-          const seen: string[] = []
-          let offset = 0
-          while (!decoder.isComplete) {
-            const end = Math.min(bytes.length, offset + 1 + prng.below(9))
-            offset = decoder.decode(bytes, offset, end, (chunk, from, to) =>
-              seen.push(chunk.toString('latin1', from, to)),
-            )
-            if (decoder.error !== '') return false
-          }
-          return seen.join('') === payload && bytes.toString('latin1', offset) === 'surplus'
-        }),
-        { seed: 7, numRuns: 2_000 },
-      ),
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.integer(), seed => {
+        const prng = createPrng(seed)
+        const { fields, body, payload } = randomBody(prng)
+        const decoder = new BodyDecoder(1000, 10)
+        const isChunked = fields[0]?.startsWith('Transfer') ?? false
+        decoder.reset(isChunked ? Framing.CHUNKED : Framing.LENGTH, payload.length)
+        const bytes = Buffer.from(`${body}surplus`, 'latin1')
+        const seen: string[] = []
+        let offset = 0
+        while (!decoder.isComplete) {
+          const end = Math.min(bytes.length, offset + 1 + prng.below(9))
+          offset = decoder.decode(bytes, offset, end, (chunk, from, to) =>
+            seen.push(chunk.toString('latin1', from, to)),
+          )
+          if (decoder.error !== '') return false
+        }
+        return seen.join('') === payload && bytes.toString('latin1', offset) === 'surplus'
+      }),
+      { seed: 7, numRuns: 2_000 },
+    ),
     'payloads agree with what was framed',
   )
 })

@@ -3,8 +3,7 @@ import type { LogIndex, NodeId } from '../src/types.ts'
 
 /** A client's request to a node. */
 export type ClientRequest =
-  | { readonly kind: 'read'; readonly key: string }
-  | { readonly kind: 'command'; readonly data: Uint8Array }
+  { readonly kind: 'read'; readonly key: string } | { readonly kind: 'command'; readonly data: Uint8Array }
 
 /** A node's reply. Many requests get none. */
 export type ClientReply =

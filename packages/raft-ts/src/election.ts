@@ -194,7 +194,7 @@ function electionResult({ electorates, rules, tracker }: Machine): VoteResult {
 /** Returns the membership changes after the commit index. A candidate has applied all earlier ones (rule E3). */
 function unappliedChanges({ log, settings }: Machine): readonly ConfChange[] {
   const changes: ConfChange[] = []
-  for (let from = log.committed + 1; from <= log.lastIndex(); ) {
+  for (let from = log.committed + 1; from <= log.lastIndex();) {
     const page = log.slice(from, log.lastIndex() + 1, settings.maxApplyBytes)
     if (page === undefined || page.length === 0) break
     for (const entry of page) if (entry.kind === 'confChange') changes.push(entry.change)

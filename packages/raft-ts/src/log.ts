@@ -214,7 +214,7 @@ export class RaftLog {
 
   /** Whether there is a membership change in `(after, through]`, as far as the log can be read. */
   hasConfChange(after: LogIndex, through: LogIndex): boolean {
-    for (let from = after + 1; from <= through; ) {
+    for (let from = after + 1; from <= through;) {
       const page = this.slice(from, through + 1, this.#maxApplyBytes)
       if (page === undefined || page.length === 0) return false
       if (page.some(entry => entry.kind === 'confChange')) return true

@@ -39,8 +39,7 @@ export type Entry = NormalEntry | ConfChangeEntry
 
 /** A proposed entry, which has no index or term yet. */
 export type ProposedEntry =
-  | { readonly kind: 'normal'; readonly data: Uint8Array }
-  | { readonly kind: 'confChange'; readonly change: ConfChange }
+  { readonly kind: 'normal'; readonly data: Uint8Array } | { readonly kind: 'confChange'; readonly change: ConfChange }
 
 /** The state that must be durable before the node sends a message that depends on it. */
 export interface HardState {

@@ -1,5 +1,5 @@
 import { createPrng, type Prng } from '@waiter/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { APPEND_THREAD, type Entry, encodeText, type Message, NO_DATA, RawNode } from '../src/index.ts'
 import { confOf, entriesOf, TestNode } from './support/cluster.ts'
@@ -161,7 +161,7 @@ class Jumble {
 
 t.test('D1 D2 the nodes agree at any speed of writing and applying', async t => {
   let writes = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 1e9 }), seed => {
       const jumble = new Jumble(seed)
       jumble.nodes[0]!.raw.campaign()

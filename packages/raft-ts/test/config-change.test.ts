@@ -1,5 +1,5 @@
 import type { Result } from '@waiter/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   applyConfChange,
@@ -104,7 +104,7 @@ const single = fc.record({
 })
 
 t.test('C6 every reachable configuration is sound, and joint changes equal simple ones step by step', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(single, { minLength: 1, maxLength: 4 }), { maxLength: 8 }), steps => {
       let conf = confOf([1])
       for (const changes of steps) {
@@ -130,7 +130,7 @@ t.test('C6 every reachable configuration is sound, and joint changes equal simpl
 })
 
 t.test('C2 one voter at a time keeps majorities overlapping', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 6 }), { minLength: 1 }), single, (ids, one) => {
       const conf = confOf(ids.sort((a, b) => a - b))
       const next = applyConfChange(conf, change([one]))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { Inflights, Progress } from '../src/index.ts'
 
@@ -18,7 +18,7 @@ t.test('P4 the in-flight window behaves like a plain list', async () => {
     fc.record({ kind: fc.constant('add' as const), bytes: fc.nat({ max: 20 }) }),
     fc.record({ kind: fc.constant('free' as const), ahead: fc.nat({ max: 5 }) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 60 }),
       fc.integer({ min: 1, max: 20 }),
@@ -106,7 +106,7 @@ t.test('P1 whatever happens, match stays below next', async () => {
     fc.nat({ max: 9 }),
     fc.nat({ max: 9 }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), steps => {
       const follower = progress(0, 1)
       for (const [kind, a, b] of steps) {

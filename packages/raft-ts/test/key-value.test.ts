@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   ByteReader,
@@ -247,7 +247,7 @@ t.test('K10 several writes take effect all together, or none of them', async t =
 })
 
 t.test('K8 a restored machine behaves like the original', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 30 }), fc.array(command, { maxLength: 30 }), (before, after) => {
       const limits = { maxSessions: 3, maxResultsPerSession: 3 }
       const original = new Applier({ limits })
@@ -264,7 +264,7 @@ t.test('K8 a restored machine behaves like the original', async () => {
 })
 
 t.test('K8 commands round-trip through their encoding', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(command, one => JSON.stringify(decodeCommand(encodeCommand(one))) === JSON.stringify(one)),
     SEED,
   )
@@ -318,7 +318,7 @@ t.test('K8 damaged bytes are noticed', async t => {
 })
 
 t.test('K8 numbers and strings round-trip', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.maxSafeNat(), fc.string())), list => {
       const writer = new ByteWriter(1)
       for (const [number, text] of list) writer.varint(number).text(text)
@@ -330,7 +330,7 @@ t.test('K8 numbers and strings round-trip', async () => {
 })
 
 t.test('K8 a snapshot is split into bounded chunks and reassembled', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 100 }),
       fc.integer({ min: 1, max: 30 }),

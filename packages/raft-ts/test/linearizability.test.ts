@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isLinearizable, type Operation } from '../simulation/linearizability.ts'
 
@@ -85,7 +85,7 @@ t.test('X4 the checker agrees with a brute-force search', async t => {
     action,
   })
   let accepted = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 6 }), list => {
       const history = list.map(({ length, ...rest }): Operation => ({ ...rest, return: rest.invoke + length }))
       const want = tryAllOrders(history)

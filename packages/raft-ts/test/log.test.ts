@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Entry, entriesBytes, entryBytes, limitEntries, MemoryStorage, NO_DATA, RaftLog } from '../src/index.ts'
 import { confOf, entriesOf } from './support/cluster.ts'
@@ -103,7 +103,7 @@ t.test('L3 a committed entry is never replaced', async t => {
 
 t.test('L1 any sequence of appends leaves what an array would hold', async () => {
   const step = fc.record({ at: fc.nat({ max: 12 }), count: fc.integer({ min: 1, max: 4 }), isStable: fc.boolean() })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), steps => {
       const storage = new MemoryStorage({ conf: confOf([1]) })
       const log = new RaftLog(storage, 1e9)
@@ -134,7 +134,7 @@ t.test('L1 any sequence of appends leaves what an array would hold', async () =>
 
 t.test('L4 the conflict hint is the last index whose term could match', async () => {
   const terms = fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 10 }).map(list => list.sort((a, b) => a - b))
-  fc.assert(
+  await fc.assert(
     fc.property(terms, fc.nat({ max: 10 }), fc.nat({ max: 6 }), (list, index, term) => {
       const log = logOf(...list)
       const from = Math.min(index, list.length)
@@ -204,7 +204,7 @@ t.test('F3 entry sizes follow the encoding of etcd', async t => {
 })
 
 t.test('F3 a slice across stable and unstable entries respects its size limit', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat({ max: 6 }), fc.nat({ max: 6 }), fc.nat({ max: 80 }), (stable, fresh, maxBytes) => {
       const all = Array.from({ length: stable + fresh }, (_, at) => entry(1, at + 1, 4))
       const log = new RaftLog(new MemoryStorage({ conf: confOf([1]), entries: all.slice(0, stable) }), 1e9)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   ALL_INDEXES,
@@ -58,7 +58,7 @@ for (const [story, voters, acked, want] of [
 }
 
 t.test('Q1 Q3 committed indexes match a naive count', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, acks, (voters, votersOutgoing, acked) => {
       const lookUp = (id: number) => acked[id]
       const want = [dumbCommitted(voters, acked), dumbCommitted(votersOutgoing, acked)] as const
@@ -72,14 +72,14 @@ t.test('Q1 Q3 committed indexes match a naive count', async () => {
 })
 
 t.test('Q2 vote results match a naive count', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(ids, votes, (voters, cast) => majorityVote(voters, asMap(cast)) === dumbVote(voters, cast)),
     SEED,
   )
 })
 
 t.test('Q3 a joint commit never exceeds either half, and never depends on outsiders', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, acks, (voters, votersOutgoing, acked) => {
       const members = [...voters, ...votersOutgoing]
       const within = (id: number) => (members.includes(id) ? acked[id] : undefined)
@@ -93,7 +93,7 @@ t.test('Q3 a joint commit never exceeds either half, and never depends on outsid
 })
 
 t.test('Q4 a joint vote needs both halves', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, votes, (voters, votersOutgoing, cast) => {
       const halves = [dumbVote(voters, cast), dumbVote(votersOutgoing, cast)]
       const want = halves.includes('lost') ? 'lost' : halves.includes('pending') ? 'pending' : 'won'
@@ -104,7 +104,7 @@ t.test('Q4 a joint vote needs both halves', async () => {
 })
 
 t.test('Q4 two quorums of a joint configuration always overlap', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, votes, (voters, votersOutgoing, cast) => {
       const opposite = Object.fromEntries(Object.entries(cast).map(([id, vote]) => [id, !vote]))
       const conf = { voters: voters.length === 0 ? [1] : voters, votersOutgoing }

@@ -60,7 +60,7 @@ async function makeMember(content: Buffer, hash: Buffer): Promise<Buffer> {
 /** Returns a function that reads each member, by the hash of its content. An archive of another form has none. */
 function listMembers(file: number): ReadonlyMap<string, () => Buffer | undefined> {
   const members = new Map<string, () => Buffer | undefined>()
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     const at = next
     const header = readExactly(file, at, HEADER_BYTES)
     const bytes = header?.subarray(0, SIZE_AT).equals(HEADER_START) ? header.readUInt32LE(SIZE_AT) : 0

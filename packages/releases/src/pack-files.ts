@@ -6,8 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { crc32, createGzip } from 'node:zlib'
 import { type System, THIS_SYSTEM } from '@waiter/base/system'
 import type { ReleaseId } from '@waiter/services/release-record'
-import { Header } from 'tar/header'
-import { Pax } from 'tar/pax'
+import { Header, Pax } from 'tar/core/raw'
 import { ARCHIVE_TOP, type ArchivePath, joinArchivePaths, toArchivePath } from './archive-path.ts'
 import { type ArchiveContent, type Entry, EntryRules, refuseEntry } from './entry-rules.ts'
 import { CUT, GZIP_LEVEL, gzipMembers, MEMBER_BYTES } from './gzip-members.ts'
@@ -154,7 +153,7 @@ export function* writeHeader({ path, kind, bytes, isExecutable, target }: Entry)
 function* readContent(directory: string, { path, bytes }: Entry): Generator<Uint8Array> {
   const file = openSync(join(directory, path), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, bytes - at))
       const count = readSync(file, piece, 0, piece.length, at)
       if (count === 0) throw refuseEntry(path, 'became shorter while it was packed. Try again')

@@ -1,6 +1,6 @@
 // Helpers for the uncompressed archives with which a container engine copies files.
 import { open } from 'node:fs/promises'
-import { Header } from 'tar/header'
+import { Header } from 'tar/core/raw'
 
 const BLOCK_BYTES = 512
 

@@ -1,8 +1,7 @@
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { formatBytes } from '@waiter/base'
-import { Parser } from 'tar/parse'
-import type { ReadEntry } from 'tar/read-entry'
+import { type EntryData, type ParseEvent, Parser } from 'tar/core/raw'
 import { type ArchiveContent, type Entry, type EntryKind, EntryRules, refuseEntry } from './entry-rules.ts'
 import { archiveTooLarge, invalidArchive } from './errors.ts'
 import type { ArchiveLimits } from './limits.ts'
@@ -18,12 +17,12 @@ const KINDS: Readonly<Record<string, EntryKind>> = {
   SymbolicLink: 'symlink',
   Link: 'hardlink',
 }
+const BLOCK_BYTES = 512
 const PIECE_BYTES = 64 * 1024
 /** The room for the headers and the padding of one entry, with a path and a link target of the greatest length. */
 const ENTRY_OVERHEAD_BYTES = 8 * 1024
 /** The room for the padding at the end of an archive, and for one extended header. */
 const SLACK_BYTES = 1024 * 1024
-const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
 
 /**
  * Reads a whole archive without writing anything, and returns the totals of its entries.
@@ -51,29 +50,15 @@ export async function* readParts(
   limits: ArchiveLimits,
   rules: EntryRules = new EntryRules(limits),
 ): AsyncGenerator<Entry | Buffer> {
-  // The parser calls its listeners during `write`. They only queue, so that no error is thrown through the parser.
-  const parts: (ReadEntry | Buffer | Error)[] = []
+  const parser = new Parser({ strict: true, maxMetaEntrySize: SLACK_BYTES })
   let isComplete = false
-  const parser = new Parser({ strict: true, brotli: false, zstd: false, maxMetaEntrySize: SLACK_BYTES })
-  parser.on('entry', (entry: ReadEntry) => {
-    parts.push(entry)
-    entry.on('data', piece => parts.push(piece))
-  })
-  parser.on('ignoredEntry', (entry: ReadEntry) => parts.push(entry))
-  parser.on('error', (error: Error) => parts.push(error))
-  parser.on('eof', () => {
-    isComplete = true
-  })
   let tarBytes = 0
-  let start = Buffer.alloc(0)
   for await (const piece of gunzip(limitBytes(archive, limits.bytesMax))) {
-    // The parser would decompress a second layer of gzip by itself, without any limit.
-    if (start.length < GZIP_MAGIC.length) start = Buffer.concat([start, piece]).subarray(0, GZIP_MAGIC.length)
-    if (start.equals(GZIP_MAGIC)) throw notAnArchive('it is compressed twice')
-    if (!isComplete) parser.write(piece)
-    for (const part of parts.splice(0)) {
-      if (part instanceof Error) throw notAnArchive(part.message, part)
-      yield Buffer.isBuffer(part) ? part : rules.admit(toEntry(part))
+    parser.push(piece)
+    for (let event = readEvent(parser); event !== undefined; event = readEvent(parser)) {
+      if (event.type === 'entry') yield rules.admit(toEntry(event.entry))
+      else if (event.type === 'body') yield Buffer.from(event.data.buffer, event.data.byteOffset, event.data.length)
+      else if (event.type === 'end') isComplete = true
     }
     tarBytes += piece.length
     const { entries, unpackedBytes } = rules.content
@@ -104,7 +89,17 @@ async function* gunzip(archive: Bytes): AsyncGenerator<Buffer> {
   }
 }
 
-function toEntry(entry: ReadEntry): Entry {
+function readEvent(parser: Parser): ParseEvent | undefined {
+  try {
+    return parser.next()
+  } catch (error) {
+    // The parser refuses an archive that begins with its end, but a release may have no files.
+    if (parser.offset === BLOCK_BYTES && !Object.hasOwn(error as Error, 'header')) return { type: 'end' }
+    throw notAnArchive((error as Error).message, error)
+  }
+}
+
+function toEntry(entry: EntryData): Entry {
   const kind = entry.ignore ? undefined : KINDS[entry.type]
   const path = String(entry.path)
   if (kind === undefined) throw refuseEntry(path, `is not a file, a directory or a link, but of type ${entry.type}`)

@@ -121,7 +121,7 @@ t.test('an entry that points outside the folder is refused by name, and nothing 
     [[{ path: 'a', type: 'CharacterDevice' }], /of type CharacterDevice/],
     [[{ path: 'a', type: 'FIFO' }], /of type FIFO/],
     [[{ path: 'a', type: 'SparseFile' }], /of type SparseFile/],
-    [[link('.', 'a')], /appears twice/],
+    [[link('.', 'a')], /the path \. for an entry that is not a directory/],
   ]
   for (const [entries, message] of rows) {
     const folder = join(root, 'release')
@@ -158,6 +158,10 @@ t.test('packing and checking refuse an archive beyond each limit, and accept one
     })
     await t.rejects(pack(folder, { ...exact, ...change }), { code: 'WTR_RELEASE_TOO_LARGE', message })
   }
+})
+
+t.test('an archive may have no entries', async t => {
+  t.strictSame(await checkArchive(inPieces(makeArchive([])), UPLOAD_LIMITS), { entries: 0, unpackedBytes: 0 })
 })
 
 t.test('bytes that are not one complete tar.gz archive are refused', async t => {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
-import { Header, type HeaderData } from 'tar/header'
+import { Header, type HeaderData } from 'tar/core/raw'
 
 /** An entry of a test archive. Nothing checks it, so it may break any rule. */
 export type RawEntry = HeaderData & { readonly path: string; readonly content?: string }

@@ -23,7 +23,7 @@ function createWorld(witnesses: readonly string[]) {
   })
   contact.onLeaderEvent('attached')
   const advance = async (ms: number, everyStep?: () => void): Promise<string | undefined> => {
-    for (const endMs = nowMs + ms; nowMs < endMs; ) {
+    for (const endMs = nowMs + ms; nowMs < endMs;) {
       nowMs += 500
       everyStep?.()
       if (timer === undefined || timer.atMs > nowMs) continue

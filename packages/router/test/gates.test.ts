@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { createSimpleEntitlements } from '@waiter/services'
 import type { TestResponse } from '@waiter/testkit'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { type StartedRouter, startTestRouter } from './support/started-router.ts'
 
@@ -379,7 +379,7 @@ t.test('rejects malicious request heads', async t => {
   )
   let worst = 0
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom('GET', 'POST', 'OPTIONS'),
       paths,
       fc.dictionary(names, text, { maxKeys: 5 }),

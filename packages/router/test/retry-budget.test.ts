@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { RetryBudget } from '../src/services/retry-budget.ts'
 
@@ -43,5 +43,5 @@ t.test('in any order of events, retries stay within the initial, refilled and ea
     }
     return retries <= FLOOR + requests / 4 + (nowMs / 1_000) * 2 + 1e-6
   }
-  t.doesNotThrow(() => fc.assert(fc.property(fc.array(event, { maxLength: 400 }), isBounded), { seed: 1 }))
+  await t.resolves(fc.assert(fc.property(fc.array(event, { maxLength: 400 }), isBounded), { seed: 1 }))
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { renderRequestError } from '../src/errors/error-response.ts'
 import { type SupportInfo, supportLinksFor } from '../src/errors/support-info.ts'
@@ -59,7 +59,7 @@ t.test('a field value cannot change the target of a link', async () => {
     link: { type: 'url', value: 'https://example.com/{a}?b={a}' },
     variables: { a: 'uri' },
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), uri => {
       const url = new URL(supportLinksFor([entry], undefined, { uri })[0]?.link.value ?? '')
       return url.host === 'example.com' && url.hash === '' && url.searchParams.size === 1

@@ -80,7 +80,7 @@ export class WorldRouters implements Door {
       return
     }
     // A whole round without a send ends where it began, so nobody loses a turn.
-    for (let idle = 0; idle < alive.length; ) {
+    for (let idle = 0; idle < alive.length;) {
       this.#turn = (this.#turn + 1) % alive.length
       idle = alive[this.#turn]!.router.assign(1) > 0 ? 0 : idle + 1
     }

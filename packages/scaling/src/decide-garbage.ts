@@ -5,8 +5,7 @@ const MS_PER_SECOND = 1000
  * Whether to keep or delete a service. After `keep`, the caller decides again at `untilMs` or when an input changes.
  */
 export type GarbageVerdict =
-  | { readonly kind: 'keep'; readonly untilMs: number }
-  | { readonly kind: 'collect'; readonly reason: string }
+  { readonly kind: 'keep'; readonly untilMs: number } | { readonly kind: 'collect'; readonly reason: string }
 
 /** How much a service is used, summed over all routers. */
 export interface ServiceUsage {

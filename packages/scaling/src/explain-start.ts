@@ -28,6 +28,7 @@ const PAGE_NOT_FOUND = 404
 const CRASH_SIGNAL = /^SIG(?:ILL|TRAP|ABRT|BUS|FPE|SEGV|SYS)$/
 
 const PORT_TAKEN = /EADDRINUSE|address (?:is )?already in use/i
+const OTHER_NODE = /\bNODE_MODULE_VERSION \d+/
 /** Matches transient startup errors, which suggest that a dependency was not ready yet. */
 const MAY_PASS = /ECONNREFUSED|connection refused|EAGAIN|temporarily unavailable|timed? ?out/i
 
@@ -166,6 +167,12 @@ function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition):
       advice:
         'Instances share the ports of their machine: listen on $PORT0 only, or ask for more with ports ($PORT1 and so on).',
       isCertain: false,
+    }
+  if (effective.release !== undefined && OTHER_NODE.test(output))
+    return {
+      text: `The command exited with code ${exitCode} because a native module was compiled for another version of Node.`,
+      advice: 'Compile it for the present Node: run waiter deploy --rebuild in the folder of the project.',
+      isCertain: true,
     }
   return {
     text: `The command exited with code ${exitCode}${durationOf(instance)}.`,

@@ -1,5 +1,5 @@
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Bound, boundOf, findBounds, findLastInstanceBounds, rankOf } from '../src/bounds/bound.ts'
 import type { BoundFacts } from '../src/bounds/bound-facts.ts'
@@ -200,7 +200,7 @@ t.test('R2 R3 a bound holds as far as the stronger ones allow, in whatever order
       countBelow('share', input) === within(narrow(belowShare))
     )
   })
-  t.doesNotThrow(() => fc.assert(cases, { seed: 1, numRuns: 1_000 }))
+  await t.resolves(fc.assert(cases, { seed: 1, numRuns: 1_000 }))
 })
 
 t.test('R4 the explanation names the bound that has changed the number', async t => {

@@ -1,6 +1,6 @@
 import { createPrng } from '@waiter/base'
 import { decideScale, type ScaleSnapshot, type ScaleSpec, waiterPolicy } from '@waiter/scaling'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SPEC, simulate } from './simulate.ts'
 
@@ -119,7 +119,7 @@ for (const [sentence, spec, facts, previous, seconds, expected] of [
 }
 
 t.test('W2 cutting a second into pieces gives the same target', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 300 }),
@@ -185,7 +185,7 @@ function anySituation(seed: number): { spec: ScaleSpec; snapshot: ScaleSnapshot;
 }
 
 t.test('W6 whatever happens, the result stays within its bounds', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.integer(), seed => {
         const { spec, snapshot, previous, seconds } = anySituation(seed)
@@ -202,7 +202,7 @@ t.test('W6 whatever happens, the result stays within its bounds', async t => {
 })
 
 t.test('W7 more outstanding requests never mean fewer instances', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 50 }), (seed, more) => {
         const { spec, snapshot, previous, seconds } = anySituation(seed)

@@ -340,6 +340,14 @@ for (const { story, flags = [], instance, service, text, advice, symptom, isCert
     t.equal(cause?.isCertain, isCertain)
   })
 
+t.test('D12 advises a new build if the Node of a release has changed', async t => {
+  const stderrTail = 'was compiled against a different Node.js version using\nNODE_MODULE_VERSION 137.'
+  const instance = facts([], { exitCode: 1, stderrTail })
+  const release = `sha256:${'0a'.repeat(32)}`
+  t.match(explainStart(instance, define({ release })), { text: /another version of Node/, advice: /--rebuild/ })
+  t.notMatch(explainStart(instance, define()), { advice: /--rebuild/ })
+})
+
 t.test('D12 gives no explanation without evidence', async t => {
   t.equal(explainStart(facts([], { message: 'It went away' }), define()), undefined)
 })

@@ -1,6 +1,6 @@
 /** What holds for any observations, however unlikely they are. */
 import { type Observation, ServiceLearner } from '@waiter/scaling'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { answered, NONE, seenOf } from './observations.ts'
 
@@ -48,9 +48,12 @@ const history = fc
   .map(([periods, settings]) => periods.flat().map(seen => ({ ...seen, ...settings })))
 
 /** A counterexample has hundreds of observations. The seed repeats it, so only the broken condition is shown. */
-function findViolation<Input>(property: fc.IProperty<Input>): string | undefined {
-  const { failed, errorInstance, numRuns } = fc.check(property, { ...RUNS, endOnFailure: true })
-  return failed ? `run ${numRuns}: ${errorInstance}` : undefined
+async function findViolation<Input>(property: fc.Property<Input>): Promise<string | undefined> {
+  try {
+    await fc.assert(property, { ...RUNS, endOnFailure: true })
+  } catch (error) {
+    return String((error as Error).cause ?? error)
+  }
 }
 
 t.test('H5 whatever is observed, no order is NaN, and each is at least 1', async t => {
@@ -65,7 +68,7 @@ t.test('H5 whatever is observed, no order is NaN, and each is at least 1', async
         if (!Number.isInteger(learner[name])) throw new Error(`${name} is ${learner[name]}`)
     }
   })
-  t.equal(findViolation(property), undefined)
+  t.equal(await findViolation(property), undefined)
 })
 
 t.test('H3 whatever is observed, each figure of a handover and of a finding is finite', async t => {
@@ -80,7 +83,7 @@ t.test('H3 whatever is observed, each figure of a handover and of a finding is f
       JSON.stringify([learner.learned, learner.experience, learner.finding], check)
     }
   })
-  t.equal(findViolation(property), undefined)
+  t.equal(await findViolation(property), undefined)
 })
 
 t.test('H6 H11 whatever was observed, all limits but a level end after the load has gone', async t => {
@@ -102,5 +105,5 @@ t.test('H6 H11 whatever was observed, all limits but a level end after the load 
     if (slots < NONE || isBound || learner.learned?.trouble || isLosingClients || learner.nextSeconds < NONE)
       throw new Error(`a limit outlasts 11 minutes: ${JSON.stringify({ slots, level, growthLimit, isLosingClients })}`)
   })
-  t.equal(findViolation(property), undefined)
+  t.equal(await findViolation(property), undefined)
 })

@@ -9,7 +9,7 @@ import {
   LINGERING_REQUEST_MS,
   type VictimCandidate,
 } from '@waiter/scaling'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 function act(facts: {
@@ -180,7 +180,7 @@ t.test('V4 with load balancing youngest, the oldest goes first', async t => {
 })
 
 t.test('V1 V6 never stops a busy instance, or too many instances', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.integer(), seed => {
         const prng = createPrng(seed)

@@ -9,7 +9,7 @@ import {
   type ScalingPolicy,
 } from '@waiter/scaling'
 import { simulate, WorkloadBuilder } from '@waiter/scaling/simulator'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { PolicyDriver } from './policy-driver.ts'
 import { SPEC } from './simulate.ts'
@@ -52,7 +52,7 @@ function always<Memory>(
 ): void {
   void t.test(`${title} (${policy.name})`, async t => {
     const property = fc.property(histories, loads, (history, load) => holds(replay(policy, history), load, history))
-    t.doesNotThrow(() => fc.assert(property, RUNS))
+    await t.resolves(fc.assert(property, RUNS))
   })
 }
 
@@ -153,7 +153,7 @@ void t.test('A5 without data, the last instance stays about as long as a cold st
     const share = afterOneRequest(startSeconds).hold(0, 10_000).changes[1]!.at / (16 * startSeconds + 10)
     return share >= 0.8 && share <= 1.2
   })
-  t.doesNotThrow(() => fc.assert(property, RUNS))
+  await t.resolves(fc.assert(property, RUNS))
 })
 
 function afterEqualPauses(startSeconds: number, pause: number) {
@@ -173,7 +173,7 @@ void t.test('A6 no instance idles through recurring long pauses', async t => {
     const pause = factor * (16 * startSeconds + 10)
     return afterEqualPauses(startSeconds, pause).hold(0, pause).changes[0]?.to === 0
   })
-  t.doesNotThrow(() => fc.assert(property, { ...RUNS, numRuns: Math.floor(RUNS.numRuns / 5) }))
+  await t.resolves(fc.assert(property, { ...RUNS, numRuns: Math.floor(RUNS.numRuns / 5) }))
 })
 
 void t.test('A6 an instance is ready before a recurring pause ends', async t => {
@@ -199,7 +199,7 @@ void t.test('A6 fewer than three similar pauses change nothing', async t => {
     twoPauses,
     (startSeconds, pauses) => courseAfter(startSeconds, pauses) === courseAfter(startSeconds, []),
   )
-  t.doesNotThrow(() => fc.assert(property, RUNS))
+  await t.resolves(fc.assert(property, RUNS))
   t.equal(courseAfter(2, [70, 300, 1_500, 75, 6_000]), courseAfter(2, []), 'nor do many that differ')
   t.match(courseAfter(2, [70, 75, 68]), /^\d\.\ds:0 \d\d\.\ds:1 \d\d\.\ds:0$/, 'the third makes a habit')
 })

@@ -40,7 +40,7 @@ export class PolicyDriver<Memory> {
   /** Changes the load and keeps it for `seconds`. Decides only when the policy asks for it, or every `every` seconds. */
   hold(outstanding: number, seconds: number, every = Number.POSITIVE_INFINITY): this {
     let { nextSeconds } = this.step(0, outstanding)
-    for (let left = seconds; left > 0; ) {
+    for (let left = seconds; left > 0;) {
       const step = Math.min(left, every, Math.max(0.001, nextSeconds))
       nextSeconds = this.step(step, outstanding).nextSeconds
       left -= step

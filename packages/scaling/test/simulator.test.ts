@@ -9,7 +9,7 @@ import {
   WorkloadBuilder,
 } from '@waiter/scaling/simulator'
 import { listSeeds } from '@waiter/testkit/simulation'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SPEC } from './simulate.ts'
 
@@ -97,7 +97,7 @@ void t.test('U3 every policy serves all requests, accounts for their work, and i
       )
     },
   )
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(property, { seed: listSeeds('scaling', 1)[0]!, numRuns: process.env.TEST_LONG ? 3_000 : 100 }),
   )
 })

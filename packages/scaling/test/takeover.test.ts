@@ -1,5 +1,5 @@
 import { computeSuccessorSize, DEFAULT_TAKEOVER, decideTakeover, type ScaleSpec } from '@waiter/scaling'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 const spec = (changes: Partial<ScaleSpec> = {}): ScaleSpec => ({
@@ -45,7 +45,7 @@ t.test('N1 the new version gets exactly enough instances for the load', async t 
     oldLevel: fc.integer({ min: 1, max: 50 }),
     newLevel: fc.integer({ min: 1, max: 50 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(input, ({ target, outstanding, oldLevel, newLevel }) => {
       const load = Math.max(outstanding, target * Math.min(oldLevel, newLevel))
       const size = computeSuccessorSize({

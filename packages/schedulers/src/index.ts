@@ -46,8 +46,8 @@ export type {
   PlatformStatus,
   Scheduler,
   SchedulerEvent,
-  ServiceRecord,
   ServiceInUse,
+  ServiceRecord,
   SilentHost,
 } from './scheduler.ts'
 export type { StandbyNote, StandbyRecord } from './standby.ts'

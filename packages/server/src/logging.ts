@@ -7,8 +7,7 @@ import { LogFile } from './log-file.ts'
 
 /** Where a process's log goes: to stderr (`--json`), or to a file that is rotated once. */
 export type LogTarget =
-  | { readonly kind: 'stderr' }
-  | { readonly kind: 'file'; readonly path: string; readonly bytesMax: number }
+  { readonly kind: 'stderr' } | { readonly kind: 'file'; readonly path: string; readonly bytesMax: number }
 
 const FILE_MODE = 0o666
 const STDERR = 2

@@ -1,5 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process'
-import { chmodSync, readFileSync, statSync, writeFileSync, rmSync } from 'node:fs'
+import { chmodSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { findDefaultDataDirectory } from '@waiter/base/node'
 import { waitForEvent } from '@waiter/testkit'

@@ -2,8 +2,8 @@ import { silentLogger } from '@waiter/base'
 import { createRecorder, eventually } from '@waiter/testkit'
 import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
-import { keepGossip } from '../src/router/keep-gossip.ts'
 import type { RouterStart } from '../src/process/messages.ts'
+import { keepGossip } from '../src/router/keep-gossip.ts'
 
 type Gossip = Parameters<typeof keepGossip>[1]
 type Member = Parameters<Gossip['join']>[0]

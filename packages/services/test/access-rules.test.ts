@@ -18,7 +18,7 @@ import {
   writeAuthCookie,
   writeConsent,
 } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isSameOrigin } from '../src/access/cors.ts'
 
@@ -194,7 +194,7 @@ t.test('L1 reads and validates the login cookie', async t => {
     ['alice', NOW, { 'expires-at': 9e9 }, 1],
   ]
   for (const row of rows) t.equal(readAuthCookie(row, NOW, 60), undefined, JSON.stringify(row)?.slice(0, 60))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything(), value => {
       const cookie = readAuthCookie(value, NOW, 60)
       return cookie === undefined || cookie.expiresAtMs > NOW
@@ -222,7 +222,7 @@ t.test('L2 cookies and principals', async t => {
     const entries = header.split(';').map(entry => /^([^=]*)=(.*)$/s.exec(entry))
     return entries.find(entry => entry?.[1]?.trim() === 'a')?.[2]?.trim()
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom('a', 'b', '=', ';', ' '), maxLength: 12 }), header => {
       t.equal(findCookie(header, 'a'), bySplitting(header), header)
     }),
@@ -248,7 +248,7 @@ t.test('L3 checks which services a consent covers', async t => {
   t.equal(isConsentGiven(token, { ...now, owner: 'mallory' }), false, 'somebody else owns it now')
   for (const content of [null, [], ['service', NOW], ['service', NOW, 1], ['token', NOW, 'a'], ['x', NOW, 'a', 'b']])
     t.equal(readConsent(content), undefined)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything(), value => {
       readConsent(value)
       return true

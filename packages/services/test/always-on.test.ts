@@ -1,11 +1,11 @@
 import {
-  type VersionLookup,
   isKillInForce,
   nextRollout,
   planAlwaysOnToken,
   planKeptService,
   type TokenRecord,
   tokenEtag,
+  type VersionLookup,
   validateServicesConfig,
   type WantedService,
 } from '@waiter/services'

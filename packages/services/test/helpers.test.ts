@@ -1,5 +1,5 @@
 import { compilePattern, formatIsoTime, parseIsoTime } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { canonicalJson, parseLimitedJson } from '../src/values/json.ts'
 
@@ -54,7 +54,7 @@ const sources = fc.letrec<{ node: string }>(tie => ({
 t.test('X1 patterns match like RegExp', async t => {
   const texts = fc.string({ unit: fc.constantFrom('a', 'b', '1', '.', '\n'), maxLength: 7 })
   let agreed = 0
-  fc.assert(
+  await fc.assert(
     fc.property(sources, texts, (source, text) => {
       const pattern = compilePattern(source)
       if (!pattern.ok) return true
@@ -108,7 +108,7 @@ t.test('X3 rejects unsupported pattern syntax', async t => {
 
 t.test('X4 times are formatted and parsed like Date', async t => {
   const times = fc.integer({ min: Date.parse('0000-01-01T00:00:00Z'), max: Date.parse('9999-12-31T23:59:59.999Z') })
-  fc.assert(
+  await fc.assert(
     fc.property(
       times,
       ms => formatIsoTime(ms) === new Date(ms).toISOString() && parseIsoTime(formatIsoTime(ms)) === ms,

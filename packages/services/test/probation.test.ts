@@ -7,7 +7,7 @@ import {
   Probation,
   type VersionVerdict,
 } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 const SECOND = 1_000
@@ -177,7 +177,7 @@ t.test('J5 a quiet site whose requests all fail needs fewer than ten of them', a
 
 t.test('J6 a version that behaves like its predecessor is kept', async t => {
   const habits = fc.record({ percent: fc.integer({ min: 0, max: 100 }), tookMs: fc.integer({ min: 0, max: 20_000 }) })
-  fc.assert(
+  await fc.assert(
     fc.property(habits, fc.boolean(), ({ percent, tookMs }, mayCompare) => {
       const same: Behaviour = (atMs, count) => ({ ...failing(percent)(atMs, count), tookMs })
       return play({ own: same, ...always(same), perSecond: 2, mayCompare }).result === 'keep'
@@ -198,7 +198,7 @@ t.test('J7 the reason includes the measured values', async t => {
 })
 
 t.test('J8 a latency lies within its bucket, and buckets are narrow', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.double({ min: 0, max: 1e7, noNaN: true }), latencyMs => {
       const { fromMs, toMs } = bucketBounds(latencyBucket(latencyMs))
       t.ok(fromMs <= latencyMs * 1.0001 && latencyMs < toMs * 1.0001, `${latencyMs} in [${fromMs}, ${toMs})`)

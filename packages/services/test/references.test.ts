@@ -8,10 +8,10 @@ import {
   type Withdrawal,
   type WithdrawalRecord,
 } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
-import { complete, config, record } from './fixtures.ts'
 import { ReferenceHistory } from '../src/versions/reference-history.ts'
+import { complete, config, record } from './fixtures.ts'
 
 const KEEP_MS = 300_000 + 15 * 60_000
 
@@ -167,7 +167,7 @@ t.test('S8 a stale service stays stale after further writes', async t => {
     cpus: fc.constantFrom(1, 2),
     owner: fc.constantFrom('alice', 'bob'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { minLength: 1, maxLength: 4 }), fc.integer({ min: 0, max: 1 }), (writes, extra) => {
       const all = versions({ version: '1' }, ...writes)
       const references = [

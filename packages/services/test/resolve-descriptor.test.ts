@@ -8,7 +8,7 @@ import {
   localAddress,
   tokenEtag,
 } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { hostToken } from '../src/tokens/host-token.ts'
 import { complete, config, record, refused, resolve, resolved, root } from './fixtures.ts'
@@ -359,7 +359,7 @@ t.test('R15 hostile headers never throw', async t => {
     fc.json(),
     fc.constantFrom('{"__proto__":{"x":1}}', '*', '', 'app', 'app,app', '[['),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(names, values), { maxLength: 12 }), fc.string(), (headers, host) => {
       const result = resolve({ headers: new Map(headers), host, tokens: { app } })
       return result.ok || (result.error.status >= 400 && result.error.message.length > 0)

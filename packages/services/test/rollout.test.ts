@@ -20,7 +20,7 @@ import {
   tokenEtag,
   type Withdrawal,
 } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { complete, config as defaultConfig, posted, record as tokenOf } from './fixtures.ts'
 
@@ -343,7 +343,7 @@ t.test('RO1 RO4 RO9 a good version can serve after any writes, whatever the leng
     }
     return true
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 20_261_226, numRuns: process.env.TEST_LONG ? 2_000 : 25 }))
+  await t.resolves(fc.assert(property, { seed: 20_261_226, numRuns: process.env.TEST_LONG ? 2_000 : 25 }))
 })
 
 t.test('RO20 a rollback skips the versions that have failed to start and have never served', async t => {

@@ -9,9 +9,9 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import t from 'tap'
-import { validateDescription } from '../src/description/validate-description.ts'
 import { chooseDeployedDefaults } from '../src/description/deployed-defaults.ts'
 import { validateOverrides } from '../src/description/overrides.ts'
+import { validateDescription } from '../src/description/validate-description.ts'
 import { validateServicesConfig } from '../src/validate-config.ts'
 import { complete, posted, record } from './fixtures.ts'
 

@@ -1,5 +1,5 @@
 import { computeServiceId, PARAMETERS, type ServiceDescription } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { complete } from './fixtures.ts'
 
@@ -46,15 +46,14 @@ t.test('I2 the order of keys and of allowed-params never matters', async t => {
               : item,
         ]),
     )
-  t.doesNotThrow(
-    () =>
-      fc.assert(
-        fc.property(descriptions, description => {
-          const mirrored = reversed(description) as ServiceDescription
-          return computeServiceId(description, prefix) === computeServiceId(mirrored, prefix)
-        }),
-        { seed: 22, numRuns: 1000 },
-      ),
+  await t.resolves(
+    fc.assert(
+      fc.property(descriptions, description => {
+        const mirrored = reversed(description) as ServiceDescription
+        return computeServiceId(description, prefix) === computeServiceId(mirrored, prefix)
+      }),
+      { seed: 22, numRuns: 1000 },
+    ),
     '1000 pairs agree',
   )
 })
@@ -77,16 +76,15 @@ t.test('I3 every parameter and the position of each character affect the id', as
 
 t.test('I3 different descriptions have different ids', async t => {
   const text = (value: unknown): string => JSON.stringify(value, Object.keys(flatKeys(value)).sort())
-  t.doesNotThrow(
-    () =>
-      fc.assert(
-        fc.property(descriptions, descriptions, (left, right) => {
-          const areEqual =
-            text(withSets(left)) === text(withSets(right)) || JSON.stringify(left) === JSON.stringify(right)
-          return areEqual || computeServiceId(left, prefix) !== computeServiceId(right, prefix)
-        }),
-        { seed: 23, numRuns: 1000 },
-      ),
+  await t.resolves(
+    fc.assert(
+      fc.property(descriptions, descriptions, (left, right) => {
+        const areEqual =
+          text(withSets(left)) === text(withSets(right)) || JSON.stringify(left) === JSON.stringify(right)
+        return areEqual || computeServiceId(left, prefix) !== computeServiceId(right, prefix)
+      }),
+      { seed: 23, numRuns: 1000 },
+    ),
     '1000 pairs differ',
   )
 })

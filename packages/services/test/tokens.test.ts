@@ -16,7 +16,7 @@ import {
   tokenEtag,
   tokenVersion,
 } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { chooseTokenName } from '../src/tokens/token-name.ts'
 import type { TokenDeleteInput } from '../src/writes/token-delete.ts'
@@ -578,7 +578,7 @@ t.test('W13 hostile bodies never throw and never touch a prototype', async t => 
   const updateModes = fc.constantFrom(undefined, 'admin')
   const existings = fc.constantFrom(undefined, owned, record({ ...complete, deleted: true }))
   let accepted = 0
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, updateModes, existings, (body, updateMode, existing) => {
       const parsed = parseTokenBody(JSON.stringify(body))
       if (!parsed.ok) return parsed.error.status === 400

@@ -1,5 +1,5 @@
 import { bucketOf, bucketOfCount, isForNewest, readSplitCookie, splitCookieName } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SPLIT_BUCKETS } from '../src/keys/checks/traffic-split.ts'
 import { complete, posted, postRefused } from './fixtures.ts'
@@ -56,7 +56,7 @@ t.test('TS2 any run of requests without a sticky key is split close to the reque
     from: fc.integer({ min: 0, max: 2 ** 32 }),
     count: fc.integer({ min: 1, max: 2_000 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(input, ({ percent, from, count }) => {
       let newest = 0
       for (let index = 0; index < count; index++) if (isForNewest(bucketOfCount(from + index), { percent })) newest += 1
@@ -76,7 +76,7 @@ t.test('TS3 a key always gets the same version, and raising the percentage moves
     low: fc.integer({ min: 0, max: 10_000 }),
     more: fc.integer({ min: 0, max: 10_000 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(input, ({ token, key, low, more }) => {
       const bucket = bucketOf(token, key)
       t.equal(bucketOf(token, key), bucket)

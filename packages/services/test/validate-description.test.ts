@@ -1,5 +1,5 @@
 import { createServicesConfig, PARAMETERS } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { validateDescription } from '../src/description/validate-description.ts'
 import { complete, config } from './fixtures.ts'
@@ -148,17 +148,16 @@ t.test('P9 validation is idempotent and normalises sets and maps', async t => {
 
 t.test('P4 validation never throws, whatever the JSON', async t => {
   const names = fc.constantFrom(...PARAMETERS.map(rule => rule.name as string), '__proto__', 'constructor', 'x')
-  t.doesNotThrow(
-    () =>
-      fc.assert(
-        fc.property(fc.array(fc.tuple(names, fc.jsonValue())), entries => {
-          const input: Record<string, unknown> = Object.fromEntries(entries)
-          const result = validateDescription(input, { config, missingRequiredAllowed: true })
-          if (result.ok) return Object.getPrototypeOf(result.value) === Object.prototype
-          return result.error.problems.length > 0 && result.error.friendlyMessage.length < 20_000
-        }),
-        { seed: 21, numRuns: 1000 },
-      ),
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(fc.tuple(names, fc.jsonValue())), entries => {
+        const input: Record<string, unknown> = Object.fromEntries(entries)
+        const result = validateDescription(input, { config, missingRequiredAllowed: true })
+        if (result.ok) return Object.getPrototypeOf(result.value) === Object.prototype
+        return result.error.problems.length > 0 && result.error.friendlyMessage.length < 20_000
+      }),
+      { seed: 21, numRuns: 1000 },
+    ),
     '1000 descriptions judged',
   )
 })

@@ -28,7 +28,7 @@ import {
   versionUrls,
   warnOfTags,
 } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { complete, config, post, posted, refused, resolve, resolved } from './fixtures.ts'
 
@@ -438,7 +438,7 @@ t.test('whatever is written and tagged, an address leads to its own version or t
       }
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 94, numRuns: 100 }))
+  await t.resolves(fc.assert(property, { seed: 94, numRuns: 100 }))
 })
 
 t.test('a version that relies on the login is refused once the token is public', async t => {

@@ -1,5 +1,5 @@
 import { chooseVersion, formerVersions, renderTokenHistory, type TokenRecord, tokenEtag } from '@waiter/services'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { ChooseVersionInput, VersionState } from '../src/versions/choose-version.ts'
 import { complete, config, record, resolved } from './fixtures.ts'
@@ -65,7 +65,7 @@ t.test('F7 the choice matches a simple model of the rules', async t => {
     if (newest.isHealthy && (!isHeldBack || other === undefined)) return newest.index
     return other?.index ?? newest.index
   }
-  fc.assert(
+  await fc.assert(
     fc.property(input, given => {
       const choice = chooseVersion(given)
       t.equal(choice.index, plainly(given))

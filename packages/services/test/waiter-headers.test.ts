@@ -1,8 +1,8 @@
 import { computeRequestTimeouts, isCacheableSelection, isDescriptionHeader, renderGrpcTimeout } from '@waiter/services'
 import t from 'tap'
+import { readHeaderParameters } from '../src/request/header-parameters.ts'
 import { parseGrpcTimeout } from '../src/request/request-timeouts.ts'
 import { splitWaiterHeaders } from '../src/request/waiter-headers.ts'
-import { readHeaderParameters } from '../src/request/header-parameters.ts'
 
 const waiterOf = (headers: Record<string, string>): ReadonlyMap<string, string> =>
   splitWaiterHeaders(Object.entries(headers).flat()).waiter

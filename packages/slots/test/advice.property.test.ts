@@ -1,14 +1,14 @@
 import { createPrng, type Prng } from '@waiter/base'
 import { LOAD_BALANCING, type LoadBalancing } from '@waiter/services'
 import {
-  type EjectionReport,
   DEFAULT_EJECTION,
+  type EjectionReport,
   type InstanceSlotState,
   type ReleaseStatus,
   ReservationMachine,
   type Slot,
 } from '@waiter/slots'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 const INSTANCES = 7
@@ -136,7 +136,7 @@ for (const loadBalancing of LOAD_BALANCING) {
     async t => {
       let advisedAway = 0
       let overruled = 0
-      fc.assert(
+      await fc.assert(
         fc.property(fc.integer(), seed => {
           const world = new World(seed, loadBalancing)
           for (let step = 0; step < 200; step++) {

@@ -1,8 +1,8 @@
 import { createPrng } from '@waiter/base'
 import {
-  type EjectionReport,
   type AssignedInstance,
   DEFAULT_EJECTION,
+  type EjectionReport,
   ReservationMachine,
   type Slot,
 } from '@waiter/slots'

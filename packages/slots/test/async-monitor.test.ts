@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   ASYNC_CHECK_INTERVAL_MS_MIN,
@@ -94,8 +94,8 @@ t.test('AS1 AS2 every sequence of responses ends in time, after a bounded number
     requestTimeoutMs: fc.integer({ min: 1, max: ASYNC_SLOT_MS_MAX }),
     checkIntervalMs: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
   })
-  fc.assert(
-    fc.property(times, fc.infiniteStream(check), (given, checks) => {
+  await fc.assert(
+    fc.property(times, fc.iterator(check, { minLength: Infinity }), (given, checks) => {
       const monitor = new AsyncMonitor(given, START_MS)
       let nowMs = monitor.firstCheckAtMs
       let lastMs = START_MS

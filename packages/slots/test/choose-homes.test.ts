@@ -1,5 +1,5 @@
 import { chooseHomes, EVERYBODY_MAX, type HashedRouter, HOMES, hashText } from '@waiter/slots'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 function routers(count: number): HashedRouter[] {
@@ -37,7 +37,7 @@ t.test('H2 the order of routers does not matter, and removing one does not affec
         throw new Error(`${homes} became ${later} without ${gone?.routerId}`)
     },
   )
-  t.doesNotThrow(() => fc.assert(property, { seed: 31, numRuns: 500 }))
+  await t.resolves(fc.assert(property, { seed: 31, numRuns: 500 }))
 })
 
 t.test('H2 services are spread evenly', async t => {

@@ -1,5 +1,5 @@
 import { dealPermits } from '@waiter/slots'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 const NOW = 100_000
@@ -51,7 +51,7 @@ t.test('G5 the permits never exceed the limit, and a permit in use is not dealt 
       (!hasRisen || taken <= limit)
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 
 for (let routers = 1; routers <= 12; routers++)

@@ -1,6 +1,6 @@
 import { createPrng } from '@waiter/base'
 import { type DistributeRouter, distribute, type Shares } from '@waiter/slots'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 const EMPTY: Shares = new Map()
@@ -184,7 +184,7 @@ t.test('D7 a router is spread over all instances that have room', async t => {
 })
 
 t.test('D1 D2 D3 D5 for any demand, each slot is assigned once and the guarantees hold', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.integer(), seed => {
         const prng = createPrng(seed)

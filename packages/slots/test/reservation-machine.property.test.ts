@@ -9,7 +9,7 @@ import {
   ReservationMachine,
   type Slot,
 } from '@waiter/slots'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { DumbReservations } from './dumb-reservations.ts'
 
@@ -168,7 +168,7 @@ for (const loadBalancing of ['oldest', 'youngest', 'least-loaded'] as const) {
   t.test(`C1 Q2 B5 with ${loadBalancing}, the machine does what a scan of everything would do`, async t => {
     let grants = 0
     let timeouts = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), seed => {
         const twins = new Twins(seed, loadBalancing)
         for (let step = 0; step < 150; step++) {
@@ -271,7 +271,7 @@ class World {
 for (const loadBalancing of LOAD_BALANCING) {
   t.test(`Q6 with ${loadBalancing}, callbacks that call back lose nobody and break no limit`, async t => {
     let answered = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), seed => {
         const world = new World(seed, loadBalancing)
         for (let step = 0; step < 200; step++) {

@@ -1,6 +1,6 @@
 import { createPrng, type Prng } from '@waiter/base'
 import { ExpectedRouters, type LedgerInstance, type RouterAssignment, type Shares, SlotLedger } from '@waiter/slots'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 
 /** A router of the model: works from the last assignment it got, and uses slots at random. */
@@ -271,7 +271,7 @@ t.test(
     let releases = 0
     let adopted = 0
     let left = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), seed => {
         const cluster = new Cluster(seed)
         for (let step = 0; step < 400; step++) {
@@ -295,7 +295,7 @@ t.test(
 t.test(
   'L3 L4 when everything is delivered and done, all slots are leased and all removed instances released',
   async t => {
-    t.doesNotThrow(() =>
+    await t.resolves(
       fc.assert(
         fc.property(fc.integer(), seed => {
           const cluster = new Cluster(seed)
@@ -323,7 +323,7 @@ t.test(
 
 t.test('L5 L17 while routers are absent, the others keep their slots, and get all slots of a new instance', async t => {
   let absences = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), seed => {
       const cluster = new Cluster(seed)
       for (let step = 0; step < 200; step++) cluster.step()
@@ -358,7 +358,7 @@ t.test('L5 L17 while routers are absent, the others keep their slots, and get al
 })
 
 t.test('L3 sends no assignments while demand is constant', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.integer(), seed => {
         const cluster = new Cluster(seed)
@@ -375,7 +375,7 @@ t.test('L3 sends no assignments while demand is constant', async t => {
 
 t.test('D5 a skipped rebalance would have moved no slots', async t => {
   let quiet = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), seed => {
       const cluster = new Cluster(seed)
       for (let step = 0; step < 200; step++) cluster.step()

@@ -95,7 +95,7 @@ export async function findUsedDictionaries(entries: readonly Versioned[]): Promi
  */
 export function* writeBlocks(entries: readonly Versioned[], used?: UsedDictionaries): Generator<Buffer> {
   let packer: TextPacker | undefined
-  for (let next = 0; next < entries.length; ) {
+  for (let next = 0; next < entries.length;) {
     const head: BlockHead = { entries: [], values: [] }
     let packed = ''
     for (let chars = 0; next < entries.length && chars < BLOCK_CHARS; next++) {

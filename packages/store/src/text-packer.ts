@@ -78,7 +78,7 @@ export class TextPacker {
     const bytes = this.#bytes
     let to = WINDOW_BYTES
     let done = DICTIONARY_BYTES
-    for (let at = done; at < end; ) {
+    for (let at = done; at < end;) {
       const hash = this.#hash(at)
       let from = this.#inText[hash]!
       this.#inText[hash] = at

@@ -1,5 +1,5 @@
-import t, { type Test } from 'tap'
 import { type ContractCase, type ContractSubject, keyValueStoreContract } from '@waiter/testkit/store-contract'
+import t, { type Test } from 'tap'
 import { createMemoryStore, type KeyValueStore } from '../src/index.ts'
 
 const watchQueueChangesMax = 16

@@ -1,5 +1,5 @@
-import t from 'tap'
 import { keyValueStoreContract } from '@waiter/testkit/store-contract'
+import t from 'tap'
 import type { KeyValueStore, RaftStore } from '../src/index.ts'
 import { RaftGroup, type RaftGroupOptions } from './support/raft-group.ts'
 

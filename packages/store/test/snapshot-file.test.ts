@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { frameSnapshot, renderSnapshotEntry, SnapshotReader } from '../src/port.ts'
 import { encode, encodeSnapshotFile, parseSnapshotFile } from './support/snapshot-lines.ts'
@@ -15,7 +15,7 @@ const contents = fc.uniqueArray(entry, { selector: ({ key }) => key, maxLength: 
 const refused = { code: 'WTR_SNAPSHOT_CORRUPT', message: /^The snapshot cannot be used: / }
 
 t.test('a written snapshot can be read', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(contents, entries => {
       const file = encodeSnapshotFile({ header, entries })
       for (const pieceBytes of [file.length, 1, 7])
@@ -27,7 +27,7 @@ t.test('a written snapshot can be read', async t => {
 
 t.test('no damage goes unnoticed', async t => {
   const damage = fc.record({ at: fc.nat(), flip: fc.integer({ min: 1, max: 255 }), cut: fc.nat() })
-  fc.assert(
+  await fc.assert(
     fc.property(contents, damage, (entries, { at, flip, cut }) => {
       const whole = encodeSnapshotFile({ header, entries })
       const flipped = Buffer.from(whole)

@@ -7,7 +7,7 @@ import { pushImage } from './registry.ts'
 import { IMAGES } from './test-images.ts'
 
 /** `values.yaml` names it as `release-image`. */
-const NODE_IMAGE = `${REGISTRY}/node:24`
+const NODE_IMAGE = `${REGISTRY}/node:26`
 
 /** Waiter's own image is a minimal Debian with Node and npm. */
 export async function pushNodeImage(): Promise<string> {

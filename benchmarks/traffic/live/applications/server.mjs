@@ -76,7 +76,7 @@ function fail(response) {
 /** Computes for this much CPU time, however long the machine needs for that. */
 function compute(seconds) {
   const before = process.cpuUsage()
-  for (let used = 0; used < seconds * 1e6; ) {
+  for (let used = 0; used < seconds * 1e6;) {
     const { user, system } = process.cpuUsage(before)
     used = user + system
   }

@@ -91,7 +91,7 @@ function encode(tag: number, ...parts: readonly Buffer[]): Buffer {
 /** Splits bytes into their elements. OpenSSL has parsed the certificate before, so they are well formed. */
 function decode(bytes: Buffer): readonly Element[] {
   const elements: Element[] = []
-  for (let at = 0; at + 2 <= bytes.length; ) {
+  for (let at = 0; at + 2 <= bytes.length;) {
     const first = bytes.readUInt8(at + 1)
     const digits = first < LONG_LENGTH ? 0 : first - LONG_LENGTH
     const start = at + 2 + digits

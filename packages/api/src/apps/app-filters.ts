@@ -90,7 +90,7 @@ function textsOf(
 /** Returns the value at a dotted path as text, or an empty list if it is missing. Variable names may contain dots. */
 function readPath(value: unknown, path: string): readonly string[] {
   let current: unknown = value
-  for (let rest = path; ; ) {
+  for (let rest = path; ;) {
     if (typeof current !== 'object' || current === null) return []
     if (Object.hasOwn(current, rest)) {
       current = (current as Record<string, unknown>)[rest]

@@ -128,7 +128,7 @@ async function stream(
   }
   writer.onDrain = () => wake()
   try {
-    for (let offset = from; offset < to && !isClosed; ) {
+    for (let offset = from; offset < to && !isClosed;) {
       const { content } = await readPiece(link, place, offset, Math.min(PIECE_BYTES, to - offset))
       if (content.length === 0) break
       offset += content.length

@@ -1,13 +1,13 @@
 import type { StreamWriter } from '@waiter/proxy'
 import { nextRequestId } from '@waiter/router'
 import { z } from 'zod'
-import type { InstanceNews, InstanceWatch, WatchedInstance } from '../operations/instance-watch.ts'
 import { type ApiCall, type ApiParts, baseUrlOf, mayLookInside, mayManage, queryOf, takenOver } from '../api-context.ts'
-import { type AppFilters, parseAppFilters } from './app-filters.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, integer } from '../contract/query.ts'
-import { renderInstance } from './render-app.ts'
+import type { InstanceNews, InstanceWatch, WatchedInstance } from '../operations/instance-watch.ts'
 import { instanceSchema } from '../schemas/service.ts'
+import { type AppFilters, parseAppFilters } from './app-filters.ts'
+import { renderInstance } from './render-app.ts'
 import { visibleDescription } from './visible-description.ts'
 
 /** A watch ends after this long without events, and clients reopen it. */

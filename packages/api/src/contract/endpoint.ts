@@ -3,8 +3,8 @@ import { invalidJson, type JsonLimits, type PermissionName, parseLimitedJson, ty
 import type { Hono } from 'hono'
 import type { z } from 'zod'
 import { type ApiCall, type ApiEnvironment, queryOf } from '../api-context.ts'
-import { badRequest, parseQuery, type QueryOf, type QueryShape } from './query.ts'
 import { decodeBody } from './decode-body.ts'
+import { badRequest, parseQuery, type QueryOf, type QueryShape } from './query.ts'
 
 /** One possible response of an endpoint. */
 export interface AnswerSpec {

@@ -132,7 +132,7 @@ async function pack(call: ApiCall, parts: ApiParts, { host, id }: AsideRow) {
   const source = (await openHosts(parts)).diskOf(host)
   const transfer = await source.packAside(id, call.req.queries('path') ?? [])
   async function* read(): AsyncGenerator<Buffer> {
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const piece = Buffer.from(await source.readAside(transfer, offset), 'base64')
       if (piece.length === 0) return
       offset += piece.length

@@ -108,7 +108,7 @@ export async function lookForFiles(
   const id = randomUUID()
   const asked = () => ({ id, instances: {}, untilMs: Date.now() + LOOK.autoKeepMsMax })
   if (instances > 0) await update(parts, tenant, stored => ({ ...stored, look: asked() }))
-  for (const beganMs = performance.now(); ; ) {
+  for (const beganMs = performance.now(); ;) {
     const entry = await parts.options.store.get(temporaryFilesKeyOf(tenant))
     const stored = JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord
     const [{ look }, places] = [stored, recentPlacesOf(stored, Date.now())]

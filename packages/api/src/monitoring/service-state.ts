@@ -1,9 +1,9 @@
 import type { ServiceView } from '@waiter/protocol'
 import { type ServiceRuntime, startFacts, visibleDetails } from '@waiter/router'
 import { renderInstance } from '../apps/render-app.ts'
-import { countsOf, isoOrNull, scaleStateOf } from './state-sections.ts'
 import { visibleDescription } from '../apps/visible-description.ts'
 import type { SectionRequest } from './section-request.ts'
+import { countsOf, isoOrNull, scaleStateOf } from './state-sections.ts'
 
 type Json = Record<string, unknown>
 

@@ -36,7 +36,7 @@ export class SpoolFile {
   /** @throws WaiterError WTR_NO_SPACE if the write fails */
   async write(bytes: Uint8Array): Promise<void> {
     try {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const { bytesWritten } = await this.#file.write(bytes, at, bytes.length - at, this.#bytes)
         at += bytesWritten
         this.#bytes += bytesWritten
@@ -48,7 +48,7 @@ export class SpoolFile {
 
   /** Reads the whole file from the start. Each chunk is a separate buffer. */
   async *read(): AsyncGenerator<Buffer> {
-    for (let at = 0; at < this.#bytes; ) {
+    for (let at = 0; at < this.#bytes;) {
       const piece = Buffer.allocUnsafeSlow(Math.min(PIECE_BYTES, this.#bytes - at))
       const { bytesRead } = await this.#file.read(piece, 0, piece.length, at)
       if (bytesRead === 0) throw new Error('a spool file is shorter than what was written')

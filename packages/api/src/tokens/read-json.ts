@@ -1,7 +1,7 @@
 import type { Exchange } from '@waiter/proxy'
 import { type JsonLimits, type JsonObject, parseTokenBody } from '@waiter/services'
-import { tokenFailure } from '../writers/token-service.ts'
 import { decodeBody } from '../contract/decode-body.ts'
+import { tokenFailure } from '../writers/token-service.ts'
 
 /** The maximum number of UTF-8 bytes per character. */
 const BYTES_PER_CHARACTER_MAX = 4

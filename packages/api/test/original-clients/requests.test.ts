@@ -6,8 +6,8 @@ import { json, text } from 'node:stream/consumers'
 import type { ServiceSummary } from '@waiter/protocol'
 import { eventually, type TestResponse } from '@waiter/testkit'
 import t from 'tap'
-import { renderConsent } from '../../src/users/pages.ts'
 import { exampleView, ROUTER_ID, startTestRouter } from '../../../router/test/support/started-router.ts'
+import { renderConsent } from '../../src/users/pages.ts'
 import { APP, as, postToken, TWO_USERS } from './support.ts'
 
 const router = await startTestRouter(t, { ...TWO_USERS, messages: { 'bad-startup-command': 'Wrong cmd' } })

@@ -126,7 +126,7 @@ function planCalls(nextTime: NextTime, token: ScheduledToken, before: EntryRecor
 function findLatest(nextTime: NextTime, afterMs: Millis, nowMs: Millis): Millis | undefined {
   let latestMs = nextTime(afterMs)
   if (latestMs > nowMs) return undefined
-  for (let limitMs = nowMs; limitMs - latestMs >= MINUTE_MS; ) {
+  for (let limitMs = nowMs; limitMs - latestMs >= MINUTE_MS;) {
     const middleMs = (latestMs + limitMs) / 2
     const foundMs = nextTime(middleMs)
     if (foundMs <= nowMs) latestMs = foundMs

@@ -7,8 +7,8 @@ import {
   type SecretSealer,
   type SecretsRecord,
   type SecretsRef,
-  tokenError,
   type TokenError,
+  tokenError,
 } from '@waiter/services'
 import { contextOf } from './sealed-secrets.ts'
 

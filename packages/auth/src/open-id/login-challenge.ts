@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { findCookie } from '@waiter/services'
-import type { RequestError } from '../request-error.ts'
-import { localPath } from '../http/own-targets.ts'
 import { SAME_SITE, type SameSite } from '../auth-cookies.ts'
+import { localPath } from '../http/own-targets.ts'
+import type { RequestError } from '../request-error.ts'
 import { createSealedBox, type SealedBox } from '../sealed-box.ts'
 import type { OpenIdMode } from './open-id-mode.ts'
 
@@ -35,8 +35,7 @@ export interface LoginChallenge {
 }
 
 export type ChallengeOutcome =
-  | { readonly ok: true; readonly value: LoginChallenge }
-  | { readonly ok: false; readonly error: RequestError }
+  { readonly ok: true; readonly value: LoginChallenge } | { readonly ok: false; readonly error: RequestError }
 
 /**
  * Tracks pending logins without state on the router. The `state` parameter, which passes through the identity provider,

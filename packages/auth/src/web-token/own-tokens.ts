@@ -1,6 +1,6 @@
+import { BoundedMap } from '@waiter/base'
 import type { JWTPayload } from 'jose'
 import { decodeJwt } from 'jose/jwt/decode'
-import { BoundedMap } from '@waiter/base'
 import { bearerTokenOf } from './bearer-tokens.ts'
 import type { KeySet } from './key-set.ts'
 import type { VerifyToken } from './verify-token.ts'

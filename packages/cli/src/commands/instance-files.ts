@@ -105,7 +105,7 @@ interface Following {
 async function follow(parts: Following): Promise<void> {
   const { context, api, instance } = parts
   let failures = 0
-  for (let isEnded = instance.isEnded; ; ) {
+  for (let isEnded = instance.isEnded; ;) {
     try {
       // Note whether the instance has ended before reading its files, so that one more read follows its end and its
       // final output is not missed.

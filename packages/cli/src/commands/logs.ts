@@ -112,7 +112,7 @@ function readFilters({ instance, since, until, file, json, follow }: LogsOptions
 async function* readPages(api: WaiterApi, query: LogQuery, first: Json, follows: boolean): AsyncIterable<Json> {
   yield first
   let failures = 0
-  for (let page = first; page.more === true || follows; ) {
+  for (let page = first; page.more === true || follows;) {
     try {
       const next = await api.readLog({ ...query, cursor: textOf(page, 'cursor'), wait: page.more ? '0' : WAIT_SECS })
       if (next === undefined) throw cliError('notFound', GONE)

@@ -1,6 +1,6 @@
-import { type Json, type WaiterApi, objectOf, textOf } from '../http/waiter-api.ts'
 import type { JsonObject } from '@waiter/documents'
 import { findKey } from '@waiter/services'
+import { type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { ignoreWaiterError } from './retry.ts'
 
 /** Reads `/settings`. If the cluster does not answer, they are empty, and the write reports why. */

@@ -1,14 +1,14 @@
 // The values that the steps of a deployment pass on.
 
-import type { CommonFacts, FolderCode, ImageCode, TaggedCode } from './keys/rule.ts'
-import { type Composed, composeToken } from './keys/compose-token.ts'
-import type { FormatOptions } from '../context.ts'
-import type { GitCommit } from '@waiter/services'
 import type { JsonObject } from '@waiter/documents'
-import type { ReadProject } from './folder/read-project.ts'
-import type { Report } from './report.ts'
-import type { StoredToken } from '../http/waiter-api.ts'
+import type { GitCommit } from '@waiter/services'
 import type { TagEntry } from '@waiter/status'
+import type { FormatOptions } from '../context.ts'
+import type { StoredToken } from '../http/waiter-api.ts'
+import type { ReadProject } from './folder/read-project.ts'
+import { type Composed, composeToken } from './keys/compose-token.ts'
+import type { CommonFacts, FolderCode, ImageCode, TaggedCode } from './keys/rule.ts'
+import type { Report } from './report.ts'
 import type { Target } from './target.ts'
 
 export interface WaitFlags {

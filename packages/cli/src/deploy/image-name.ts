@@ -1,5 +1,5 @@
-import { cliError } from '../errors.ts'
 import { deriveTokenName } from '@waiter/buildpack'
+import { cliError } from '../errors.ts'
 
 /** The parts of an image's reference from which `waiter deploy` names a token and a version. */
 export interface ImageName {

@@ -1,6 +1,6 @@
-import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
-import { type Plan, RELEASE_CMD } from '@waiter/buildpack'
 import { WaiterError } from '@waiter/base'
+import { type Plan, RELEASE_CMD } from '@waiter/buildpack'
+import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { exitCodeOf } from '../errors.ts'
 
 /** The output of `--json`. Each step adds its fields, so that a failure reports how far the command came. */

@@ -1,6 +1,6 @@
-import { type BackoffLimits, WaiterError, computeRetryMs } from '@waiter/base'
-import { mayPass } from '../status/status-api.ts'
 import { setTimeout as wait } from 'node:timers/promises'
+import { type BackoffLimits, computeRetryMs, WaiterError } from '@waiter/base'
+import { mayPass } from '../status/status-api.ts'
 
 const ATTEMPTS_MAX = 5
 const PAUSES: BackoffLimits = { firstMs: 500, maxMs: 4_000 }

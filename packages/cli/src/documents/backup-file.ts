@@ -64,7 +64,7 @@ export async function checkBackup(path: string): Promise<Backup> {
   }
   const header = reader.finish()
   const archives = new Map<ReleaseId, FilePart>()
-  for (let at = bytes; ; ) {
+  for (let at = bytes; ;) {
     const text = Buffer.concat(await readPart({ path, start: at, bytes: ARCHIVE_LINE_BYTES_MAX }).toArray())
     if (text.length === 0) return { header, snapshot: { path, start: 0, bytes }, records, archives }
     const [line, id = '', size] = ARCHIVE_LINE.exec(text.toString('latin1')) ?? []

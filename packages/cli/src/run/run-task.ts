@@ -151,7 +151,7 @@ async function startTask(io: Io, put: () => ReturnType<TaskClient['start']>): Pr
 async function passOutput(io: Io, task: TaskClient, start: () => Promise<void>): Promise<TaskPage> {
   let hasBegun = false
   let said: string | null = null
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const page = await task.read(from)
     if (page.waiting && page.waiting !== said) io.err(`waiter: Waiting. ${page.waiting}`)
     said = page.waiting

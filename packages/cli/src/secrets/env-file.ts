@@ -17,7 +17,7 @@ const QUOTED_LINES = /^(["'`])((?:\\.|(?!\1)[^\\])*)\1[ \t]*(?:#[^\n]*)?(?=\n|$)
 
 /**
  * Parses a `.env` file. Values mean what they mean to `node --env-file`. Node's parser is not used: it silently
- * joins or cuts entries, and in early releases of Node 22 it takes a comment for a part of the value.
+ * joins or cuts entries.
  *
  * @param source the name of the file, for messages
  * @throws WaiterError if a line is no assignment, a value would be cut short, or there is no variable

@@ -1,4 +1,4 @@
-import { findOwnerAt, temporaryFilesKeyOf, type TemporaryFilesRecord, type Tenant } from '@waiter/applications'
+import { findOwnerAt, type TemporaryFilesRecord, type Tenant, temporaryFilesKeyOf } from '@waiter/applications'
 import { type Logger, recordBusy, updateRecord } from '@waiter/base'
 import {
   CONFIG_TOKEN_VARIABLE,

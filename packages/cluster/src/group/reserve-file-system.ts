@@ -19,7 +19,7 @@ export const reserveFileSystem: FileSystem = {
       )
     return {
       append: async bytes => {
-        for (let at = 0; at < bytes.length; ) at += await write(bytes, at)
+        for (let at = 0; at < bytes.length;) at += await write(bytes, at)
       },
       truncate: bytes => handle.truncate(bytes),
       sync: () => handle.datasync(),

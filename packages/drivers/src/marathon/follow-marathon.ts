@@ -54,7 +54,7 @@ async function runSession(options: FollowOptions, session: AbortController, onLi
   await apps.refreshAll()
   signal.throwIfAborted()
   onListed()
-  for (const endMs = clock.nowMs() + SESSION_MS; clock.nowMs() < endMs; ) {
+  for (const endMs = clock.nowMs() + SESSION_MS; clock.nowMs() < endMs;) {
     await sleep(clock, QUEUE_EVERY_MS, signal)
     signal.throwIfAborted()
     await apps.explainShortages()

@@ -35,7 +35,7 @@ export interface MasterLinkOptions {
 export async function staySubscribed(options: MasterLinkOptions): Promise<void> {
   const { masters, store, reachability, clock, signal, log } = options
   let isLockedOut = false
-  for (let turn = 0, failures = 0; !signal.aborted; ) {
+  for (let turn = 0, failures = 0; !signal.aborted;) {
     // Mesos hands the framework to whoever subscribes last, so first confirm that this node still leads: rewriting the
     // framework id throws on a deposed leader, because only the leader can write to the store.
     await store.saveFrameworkId(store.frameworkId)

@@ -68,7 +68,7 @@ export class SandboxFiles {
     const end = range.offset + range.length
     const pieces: Buffer[] = []
     // Read in a loop, because an agent returns at most 16 memory pages of data per call.
-    for (let { offset } = range; ; ) {
+    for (let { offset } = range; ;) {
       const call = { type: 'READ_FILE', read_file: { path: locate(sandbox, path), offset, length: end - offset } }
       const { size = 0, data = '' } = (await this.#ask(sandbox, path, call, signal)).read_file ?? {}
       const piece = Buffer.from(data, 'base64')

@@ -3,10 +3,10 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
+import type { UserIdentity } from './accounts.ts'
 import { CGROUP_PREFIX, Cgroup } from './cgroup.ts'
 import { type CgroupPlace, readCgroupFacts } from './cgroup-place.ts'
 import { findCpuPlace, findFolder, listFolders, ServiceCgroups } from './cpu/service-cgroups.ts'
-import type { UserIdentity } from './accounts.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
 

@@ -102,7 +102,7 @@ async function collapse(file: number, bytes: number): Promise<boolean> {
 
 async function copy(source: number, target: FileHandle, from: number, to: number): Promise<void> {
   const chunk = Buffer.allocUnsafe(COPY_CHUNK_BYTES)
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const bytes = readSync(source, chunk, 0, Math.min(chunk.length, to - at), at)
     if (bytes === 0) break
     await target.appendFile(chunk.subarray(0, bytes))

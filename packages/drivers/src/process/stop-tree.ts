@@ -1,7 +1,7 @@
 import type { Clock, Logger } from '@waiter/base'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import { isAlive, type ProcessEntry } from './process-table.ts'
-import { processKey, type ProcessTree } from './process-tree.ts'
+import { type ProcessTree, processKey } from './process-tree.ts'
 
 /**
  * The delay between signalling an instance's processes and first checking whether they have exited. Most have by then.

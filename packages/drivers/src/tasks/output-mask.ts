@@ -56,7 +56,7 @@ export class OutputMask {
 
   #release(end: number): Buffer {
     const parts: Buffer[] = []
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       const isHidden = this.#hidden[at] === 1
       const change = this.#hidden.indexOf(isHidden ? 0 : 1, at)
       const next = change < 0 ? end : Math.min(change, end)

@@ -6,9 +6,9 @@ import {
   startFakeCluster,
 } from '@waiter/testkit/kubernetes'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
-import type { KubernetesOptions } from '../../src/kubernetes/open-kubernetes.ts'
 import type { Fence, InstanceRecord, KillResult } from '../../../schedulers/src/scheduler.ts'
-import { openScheduler, type OpenScheduler } from './open-scheduler.ts'
+import type { KubernetesOptions } from '../../src/kubernetes/open-kubernetes.ts'
+import { type OpenScheduler, openScheduler } from './open-scheduler.ts'
 
 export const PODS = '/api/v1/namespaces/default/pods'
 export const SETS = '/apis/apps/v1/namespaces/default/replicasets'

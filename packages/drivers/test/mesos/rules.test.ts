@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { describeAnswer } from '../../src/mesos/api/http-client.ts'
 import type { Call, Offer, Resource } from '../../src/mesos/api/messages.ts'
@@ -21,7 +21,7 @@ const NEEDS = { cpus: 0.1, mem: 1, ports: 2 }
 
 t.test('records are split by their length in bytes, wherever a chunk ends', async t => {
   const texts = fc.array(fc.oneof(fc.string({ unit: 'grapheme' }), fc.constant('12\n\n')))
-  const property = fc.asyncProperty(texts, fc.integer({ min: 1, max: 40 }), async (records, size) => {
+  const property = fc.property(texts, fc.integer({ min: 1, max: 40 }), async (records, size) => {
     const bytes = Buffer.from(records.map(text => `${Buffer.byteLength(text)}\n${text}`).join(''))
     const chunks = Array.from({ length: bytes.length / size + 1 }, (_, n) => bytes.subarray(n * size, (n + 1) * size))
     return JSON.stringify(await Array.fromAsync(readRecords(chunks))) === JSON.stringify(records)

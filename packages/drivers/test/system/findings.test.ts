@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
-import t from 'tap'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
+import t from 'tap'
 import { chooseInspectionDelayMs } from '../../src/process/inspect-start.ts'
 import { findListeningPorts, parseListeners } from '../../src/process/listening-ports.ts'
 import { nodeCommand } from '../support/commands.ts'

@@ -1,5 +1,5 @@
-import t from 'tap'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
+import t from 'tap'
 import { nodeCommand } from '../support/commands.ts'
 import { FENCE, openScheduler } from '../support/open.ts'
 

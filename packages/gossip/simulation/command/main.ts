@@ -7,9 +7,9 @@ import {
   runRepeatably,
   searchMutants,
 } from '@waiter/testkit/simulation'
-import { measure, type Measurement } from '../measure.ts'
-import { type Mutant, MUTANTS } from '../mutants.ts'
-import { simulate, type SimulationResult } from '../simulation.ts'
+import { type Measurement, measure } from '../measure.ts'
+import { MUTANTS, type Mutant } from '../mutants.ts'
+import { type SimulationResult, simulate } from '../simulation.ts'
 
 const USAGE = `Simulates gossip groups of 3, 10 and 50 members under faults, one life per seed, and measures them.
 

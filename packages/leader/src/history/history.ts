@@ -156,7 +156,7 @@ export class History {
       // On a full disk a merge would fail, too, but expired files make room.
       if (!isWritten) return void (await this.#fileWork.add(() => this.#store.prune(true)))
       // Each merge takes a turn of its own, so that questions and new intervals need not wait for all of them.
-      for (let isDue = true; isDue && !signal.aborted; ) isDue = await this.#fileWork.add(() => this.#store.tidy())
+      for (let isDue = true; isDue && !signal.aborted;) isDue = await this.#fileWork.add(() => this.#store.tidy())
     } catch (error) {
       this.#noteFailure(error)
     }

@@ -132,7 +132,7 @@ export function writeRow(row: Row, out: ByteWriter): void {
 
 export function readRows(bytes: Uint8Array): Row[] {
   const rows: Row[] = []
-  for (const input = new ByteReader(bytes); !input.isAtEnd; ) {
+  for (const input = new ByteReader(bytes); !input.isAtEnd;) {
     const row = emptyRow(input.number() * INTERVAL_MS)
     const mask = input.number()
     row.cpuWaitMs = Math.floor(mask / MASK_END)

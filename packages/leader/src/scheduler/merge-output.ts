@@ -31,7 +31,7 @@ export function mergeOutput(answers: readonly OutputAnswer[], query: OutputQuery
 function take(queues: readonly Queue[], direction: 1 | -1, { linesMax, charsMax }: OutputQuery): OutputChunk[] {
   const rank = ({ rest }: Queue): number => direction * (rest.at(-1)?.timeMs ?? Number.MAX_SAFE_INTEGER)
   const taken: OutputChunk[] = []
-  for (let lines = 0, chars = 0; lines < linesMax && chars < charsMax; ) {
+  for (let lines = 0, chars = 0; lines < linesMax && chars < charsMax;) {
     const [next] = queues.filter(({ rest }) => rest.length > 0).sort((a, b) => rank(a) - rank(b))
     const chunk = next?.rest.pop()
     if (chunk === undefined) break

@@ -196,7 +196,7 @@ export class ReviewQueue<Service> {
     const overdue = firstOf(this.#overdue, count).reverse()
     const dormant = firstOf(this.#dormant, count).reverse()
     const queues = { urgent, touched, overdue, dormant }
-    for (let left = Math.min(count, urgent.length + touched.length + overdue.length + dormant.length); left > 0; ) {
+    for (let left = Math.min(count, urgent.length + touched.length + overdue.length + dormant.length); left > 0;) {
       const service = queues[ROTA[this.#rotaAt]!].pop()
       this.#rotaAt = (this.#rotaAt + 1) % ROTA.length
       if (service === undefined) continue

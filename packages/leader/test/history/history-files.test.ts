@@ -76,7 +76,7 @@ t.test('the wait for a core is stored in bits of the mask that earlier releases 
     writeRow({ ...createRow(), cpuWaitMs }, out)
     t.strictSame(readRows(out.bytes), [Object.assign(createRow(), { cpuWaitMs })])
     const numbers: number[] = []
-    for (const input = new ByteReader(out.bytes); !input.isAtEnd; ) numbers.push(input.number())
+    for (const input = new ByteReader(out.bytes); !input.isAtEnd;) numbers.push(input.number())
     // The second number is the mask, of which those releases test 17 bits.
     return numbers.with(1, Number(numbers[1]) & (2 ** 17 - 1))
   })

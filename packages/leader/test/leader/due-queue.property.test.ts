@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { DueQueue } from '../../src/state/due-queue.ts'
 
@@ -16,33 +16,32 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 )
 
 t.test('a due queue behaves like a plain map', async t => {
-  t.doesNotThrow(
-    () =>
-      fc.assert(
-        fc.property(fc.array(step, { maxLength: 300 }), steps => {
-          const queue = new DueQueue<number>()
-          const map = new Map<number, number>()
-          for (const step of steps) {
-            if (step.kind === 'set') {
-              queue.set(step.key, step.at)
-              if (step.at === Number.POSITIVE_INFINITY) map.delete(step.key)
-              else map.set(step.key, step.at)
-            } else if (step.kind === 'delete') {
-              queue.delete(step.key)
-              map.delete(step.key)
-            } else {
-              const due = [...map].filter(([, at]) => at <= step.now).sort((a, b) => a[1] - b[1])
-              const taken = queue.takeDue(step.now)
-              if (taken.some((key, index) => map.get(key) !== due[index]?.[1])) return false
-              if (taken.length !== due.length || new Set(taken).size !== taken.length) return false
-              for (const [key] of due) map.delete(key)
-            }
-            if (queue.nextAt !== Math.min(Number.POSITIVE_INFINITY, ...map.values())) return false
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 300 }), steps => {
+        const queue = new DueQueue<number>()
+        const map = new Map<number, number>()
+        for (const step of steps) {
+          if (step.kind === 'set') {
+            queue.set(step.key, step.at)
+            if (step.at === Number.POSITIVE_INFINITY) map.delete(step.key)
+            else map.set(step.key, step.at)
+          } else if (step.kind === 'delete') {
+            queue.delete(step.key)
+            map.delete(step.key)
+          } else {
+            const due = [...map].filter(([, at]) => at <= step.now).sort((a, b) => a[1] - b[1])
+            const taken = queue.takeDue(step.now)
+            if (taken.some((key, index) => map.get(key) !== due[index]?.[1])) return false
+            if (taken.length !== due.length || new Set(taken).size !== taken.length) return false
+            for (const [key] of due) map.delete(key)
           }
-          return true
-        }),
-        { seed: 20_261_123, numRuns: 2_000 },
-      ),
+          if (queue.nextAt !== Math.min(Number.POSITIVE_INFINITY, ...map.values())) return false
+        }
+        return true
+      }),
+      { seed: 20_261_123, numRuns: 2_000 },
+    ),
     '2,000 runs',
   )
 })

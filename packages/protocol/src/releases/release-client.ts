@@ -6,8 +6,8 @@ import {
   type CopyReleaseResponse,
   type FindReleasesResponse,
   type ListHeldResponse,
-  type RenewReleaseResponse,
   ReleaseServiceClient,
+  type RenewReleaseResponse,
 } from '../generated/waiter/v1/releases.ts'
 import { callUnary, fromServiceError } from '../rpc/call-unary.ts'
 import { channelOptions } from '../rpc/channel-options.ts'

@@ -132,7 +132,7 @@ export function pushTargetLines(
 
 function parseLines(text: string): HeaderField[] {
   const fields: HeaderField[] = []
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     const end = text.indexOf('\r\n', start)
     fields.push(parseLine(text, start, end))
     start = end + 2

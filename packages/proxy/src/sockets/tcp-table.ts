@@ -43,7 +43,7 @@ export async function readTcpTable(name: 'tcp' | 'tcp6'): Promise<Unacknowledged
   const file = await open(`/proc/net/${name}`)
   try {
     let rest = ''
-    for (let total = 0; total < TABLE_BYTES_MAX; ) {
+    for (let total = 0; total < TABLE_BYTES_MAX;) {
       const { bytesRead } = await file.read(buffer, 0, READ_BYTES, null)
       if (bytesRead === 0) break
       total += bytesRead

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type FrameHandler, FrameReader } from '../../src/h2/frames/frame-reader.ts'
 import type { FrameFault, FrameHeader } from '../../src/h2/frames/frame-rules.ts'
@@ -75,7 +75,7 @@ const emptyFrame = fc.constantFrom(
 )
 
 t.test('any segmentation of the same bytes yields the same frames', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(
         fc.array(fc.oneof(dataFrame, otherFrame, emptyFrame), { maxLength: 12 }),
@@ -138,7 +138,7 @@ t.test('a frame with a stream fault is skipped in any segmentation', async t => 
 })
 
 t.test('arbitrary bytes yield frames or one protocol error, never an exception', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.array(fc.nat(400), { maxLength: 5 }), (octets, cuts) => {
         const whole = read(Buffer.from(octets), [])

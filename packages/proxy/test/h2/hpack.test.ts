@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { HeaderField } from '../../src/h2/header-field.ts'
 import { HpackEncoder } from '../../src/h2/hpack/encoder.ts'
@@ -34,7 +34,7 @@ t.test('integers of RFC 7541 appendix C.1', async t => {
 })
 
 t.test('integers round-trip with every prefix length', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 28 }), fc.integer({ min: 4, max: 8 }), (value, bits) => {
         const out = Buffer.alloc(8)
@@ -203,7 +203,7 @@ t.test('the Huffman code is complete and canonical', async t => {
 })
 
 t.test('Huffman coding round-trips any octets', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), octets => {
         const text = Buffer.from(octets).toString('latin1')
@@ -246,7 +246,7 @@ t.test('malformed blocks are refused', async t => {
 })
 
 t.test('any bytes either decode or fail, and never throw', async t => {
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), octets => {
         const decoder = newDecoder()
@@ -328,7 +328,7 @@ t.test("the decoder reads the encoder's output in any state of the tables", asyn
     { weight: 8, arbitrary: fc.array(fieldArbitrary, { maxLength: 12 }) },
     { weight: 1, arbitrary: fc.constantFrom(0, 64, 200, 1000, 4096, 100_000) },
   )
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), steps => {
         const encoder = new HpackEncoder(4096)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { Http2Stream } from '../../src/h2/index.ts'
 import { Recorder, Rig } from './support/rig.ts'
@@ -82,7 +82,7 @@ class PausingRecorder extends Recorder {
 function carry(from: Rig, to: Rig, cuts: readonly number[], turn: { index: number }): boolean {
   from.turn()
   const bytes = from.io.take()
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = Math.max(1, cuts[turn.index++ % cuts.length]!)
     to.push(bytes.subarray(at, Math.min(bytes.length, at + length)))
     at += length
@@ -143,7 +143,7 @@ function runPlans(plans: readonly Plan[], cuts: readonly number[], limits: objec
   }
   for (let index = 0; index < plans.length; index++) openNext(index)
   const turn = { index: 0 }
-  for (let idle = 0; idle < 2; ) {
+  for (let idle = 0; idle < 2;) {
     const hasMoved = [carry(client, server, cuts, turn), carry(server, client, cuts, turn)].includes(true)
     const hasResumed = [...heardByServer.values(), ...heardByClient].filter(it => it.stream?.isPaused)
     for (const it of hasResumed) it.stream!.resume()
@@ -181,7 +181,7 @@ t.test('our client and server interoperate for any bodies, pauses, resets and se
     connectionWindowBytes: 90_000,
     outputBytesMax: 60_000,
   }
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(
         fc.array(planArbitrary, { minLength: 1, maxLength: 8 }),

@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { Http2Stream } from '../../src/h2/index.ts'
 import { StreamTable } from '../../src/h2/stream-table.ts'
 
 t.test('a stream table behaves like a Map under random insertions and deletions', async t => {
   const step = fc.tuple(fc.boolean(), fc.oneof(fc.nat(40), fc.nat(5000)))
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), steps => {
         const table = new StreamTable()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { WaitingBudget } from '../../src/engine/waiting-budget.ts'
 import { DEFAULT_HTTP2_LIMITS, ErrorCode, type Http2Stream } from '../../src/h2/index.ts'
@@ -181,7 +181,7 @@ t.test('streams with a slot always progress, whatever the other streams of the c
       if (!channel.budget.take(budgetBytes) || channel.budget.take(1)) throw new Error('the budget is not whole again')
     },
   )
-  t.doesNotThrow(() => fc.assert(property, { seed: 17, numRuns: process.env.TEST_LONG ? 3_000 : 100 }))
+  await t.resolves(fc.assert(property, { seed: 17, numRuns: process.env.TEST_LONG ? 3_000 : 100 }))
   t.ok(narrowedRuns > 50, `${narrowedRuns} runs ended with narrow windows`)
 })
 

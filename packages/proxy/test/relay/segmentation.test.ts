@@ -44,7 +44,7 @@ async function writePieces(peer: RawPeer, bytes: Buffer, cuts: Cuts): Promise<vo
 
 function chunked(prng: Prng, payload: string, trailers: string): string {
   let text = ''
-  for (let rest = payload; rest !== ''; ) {
+  for (let rest = payload; rest !== '';) {
     const size = 1 + prng.below(rest.length)
     text += `${size.toString(16)}${pick(prng, ['', ';a=b'])}\r\n${rest.slice(0, size)}\r\n`
     rest = rest.slice(size)
@@ -240,7 +240,7 @@ function readStreams(bytes: Buffer): Map<number, { text: string; hasEnded: boole
 
 function dataFrames(prng: Prng, streamId: number, payload: string, isLast: boolean): Buffer {
   const frames: Buffer[] = []
-  for (let rest = payload; rest !== ''; ) {
+  for (let rest = payload; rest !== '';) {
     const size = 1 + prng.below(rest.length)
     const padding = prng.below(3) === 0 ? prng.below(20) : -1
     const piece = Buffer.from(rest.slice(0, size))

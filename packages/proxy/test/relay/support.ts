@@ -234,7 +234,7 @@ function createBackend(
 export async function standsStill(position: () => number): Promise<void> {
   const TURNS = 300
   let before = 0
-  for (let turns = 0; turns < TURNS; ) {
+  for (let turns = 0; turns < TURNS;) {
     await new Promise(resolve => setImmediate(resolve))
     const now = position()
     turns = now > 0 && now === before ? turns + 1 : 0

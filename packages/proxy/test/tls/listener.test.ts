@@ -99,7 +99,7 @@ t.test('long bodies pass both ways, with back-pressure', async t => {
   upstream.write(body)
   let mostBytes = 0
   // Until nothing moves any more: the slow reader has stopped the backend.
-  for (let stillFor = 0, last = -1; stillFor < 100; ) {
+  for (let stillFor = 0, last = -1; stillFor < 100;) {
     await new Promise(resolve => setImmediate(resolve))
     mostBytes = Math.max(mostBytes, harness.proxy.stats().bufferedBytes)
     stillFor = upstream.socket.writableLength === last ? stillFor + 1 : 0

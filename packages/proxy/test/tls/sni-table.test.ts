@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { normalizeServerName, SniTable } from '../../src/tls/sni-table.ts'
 
@@ -43,7 +43,7 @@ t.test('the names that a certificate may have', async t => {
 t.test('a name is found among any other names; a wildcard covers one label', async t => {
   const label = fc.stringMatching(/^[a-z0-9]{1,8}$/)
   const name = fc.array(label, { minLength: 2, maxLength: 4 }).map(labels => labels.join('.'))
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(fc.uniqueArray(name, { minLength: 1, maxLength: 20 }), label, (names, first) => {
         const entries = names.map(one => ({ names: [one, `*.${one}`], value: one }))

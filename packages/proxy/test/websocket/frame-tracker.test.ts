@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { CloseCode, renderCloseFrame } from '../../src/websocket/close-frame.ts'
 import { FrameTracker } from '../../src/websocket/frame-tracker.ts'
@@ -24,7 +24,7 @@ t.test('frame boundaries are detected exactly, in any segmentation', async t => 
     }),
     { minLength: 1, maxLength: 6 },
   )
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(frames, fc.array(fc.integer({ min: 1, max: 5_000 }), { minLength: 1 }), (given, cuts) => {
         const parts = given.map(({ opcode, length: size, isMasked }) => frame(opcode, size, isMasked))

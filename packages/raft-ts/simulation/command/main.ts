@@ -5,7 +5,7 @@ import { MUTANTS } from '../mutants/index.ts'
 import type { Mutant } from '../mutants/mutant.ts'
 import { FAULT_KINDS, type FaultKind } from '../profile.ts'
 import { shrink } from '../shrink.ts'
-import { simulate, type SimulationResult } from '../simulation.ts'
+import { type SimulationResult, simulate } from '../simulation.ts'
 import type { SeedJob } from './jobs.ts'
 import { WorkerPool } from './pool.ts'
 

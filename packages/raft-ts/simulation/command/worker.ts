@@ -1,7 +1,7 @@
 import { parentPort } from 'node:worker_threads'
 import { runRepeatably } from '@waiter/testkit/simulation'
 import { MUTANTS } from '../mutants/index.ts'
-import { simulate, type SimulationResult } from '../simulation.ts'
+import { type SimulationResult, simulate } from '../simulation.ts'
 import type { SeedJob, SeedReport } from './jobs.ts'
 
 /** Every so many seeds one is run twice, to prove that equal seeds give equal runs. */

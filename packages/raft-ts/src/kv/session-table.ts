@@ -19,9 +19,7 @@ interface Session {
 
 /** The result of deduplicating a command: apply it, return the cached result, or refuse it. */
 export type Admission =
-  | { readonly kind: 'apply' }
-  | RememberedResult
-  | { readonly kind: 'refused'; readonly reason: SessionFault }
+  { readonly kind: 'apply' } | RememberedResult | { readonly kind: 'refused'; readonly reason: SessionFault }
 
 /** Why a session refuses a command; nothing was changed. */
 export type SessionFault =

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Entry, MalformedBytes, type Message, NO_DATA } from '../../src/index.ts'
 import { decodeMessages, encodeMessages } from '../../src/node/index.ts'
@@ -86,7 +86,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
 )
 
 t.test('messages of every type round-trip', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), messages => {
       // fast-check makes some records without a prototype. Their clones are plain objects.
       t.strictSame(decodeMessages(encodeMessages(messages)), structuredClone(messages))
@@ -96,7 +96,7 @@ t.test('messages of every type round-trip', async t => {
 })
 
 t.test('truncated or modified bytes are rejected or decode to another message, without a crash', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(message, fc.nat(), fc.integer({ min: 0, max: 255 }), (original, position, value) => {
       const bytes = encodeMessages([original])
       const at = position % bytes.length

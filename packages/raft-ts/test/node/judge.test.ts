@@ -1,8 +1,8 @@
 import t from 'tap'
-import { encodeCommand, KeyValueMachine, type WriteCommand } from '../../src/index.ts'
 import type { ClientOperation } from '../../simulation/chaos/client.ts'
 import { type Dump, type Evidence, judge } from '../../simulation/chaos/judge.ts'
 import type { LedgerLine } from '../../simulation/chaos/ledger.ts'
+import { encodeCommand, KeyValueMachine, type WriteCommand } from '../../src/index.ts'
 
 /* A run that went well, made by hand; each test spoils one thing. Index 1 is the common beginning. */
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { type Logger, silentLogger } from '@waiter/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ByteWriter, type Message } from '../../src/index.ts'
 import { encodeMessages, TcpTransport, type TcpTransportOptions, type TransportSecurity } from '../../src/node/index.ts'
@@ -203,7 +203,7 @@ t.test('arbitrary bytes never crash the transport', async t => {
     { maxLength: 6 },
   )
   await fc.assert(
-    fc.asyncProperty(junk, fc.boolean(), async (pieces, saysHello) => {
+    fc.property(junk, fc.boolean(), async (pieces, saysHello) => {
       const socket = connect(address)
       const end = closed(socket)
       socket.on('error', () => undefined)

@@ -203,7 +203,7 @@ export class ScriptRunner {
           .split('\n')
           .map(line => `  ${line}`),
       )
-    for (let isMoving = true; isMoving; ) {
+    for (let isMoving = true; isMoving;) {
       isMoving = false
       for (const id of ids) {
         const node = this.#nodes.get(id)!

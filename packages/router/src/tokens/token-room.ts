@@ -71,7 +71,7 @@ export function fitDeletedToken({ record, others, limit }: TokenFit): string {
 /** Serializes a token, and drops its oldest versions if it would exceed `bytesMax`. */
 export function renderToken(record: TokenRecord, bytesMax: number): string {
   let text = JSON.stringify(record)
-  for (let versions = countVersions(record); versions > 1 && Buffer.byteLength(text) > bytesMax; ) {
+  for (let versions = countVersions(record); versions > 1 && Buffer.byteLength(text) > bytesMax;) {
     versions -= 1
     text = JSON.stringify({ ...truncateHistory(record, versions), 'version-tags': record['version-tags'] })
   }

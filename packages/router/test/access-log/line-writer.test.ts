@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { LineWriter, ready } from '../../src/access-log/line-writer.ts'
 
@@ -20,7 +20,7 @@ const readBack = (line: string): unknown => (JSON.parse(line) as { v: unknown })
 const wireText = fc.uint8Array({ maxLength: 300 }).map(bytes => Buffer.from(bytes).toString('latin1'))
 
 t.test('decodes any network bytes as UTF-8, and writes them as one ASCII line', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(wireText, value => {
       const line = lineOf(writer => writer.wire(value))
       return ASCII_LINE.test(line) && readBack(line) === Buffer.from(value, 'latin1').toString('utf8')
@@ -31,7 +31,7 @@ t.test('decodes any network bytes as UTF-8, and writes them as one ASCII line', 
 })
 
 t.test('any internal text survives a round trip', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 300 }), value => {
       const line = lineOf(writer => writer.text(value))
       return ASCII_LINE.test(line) && readBack(line) === value.toWellFormed()
@@ -42,7 +42,7 @@ t.test('any internal text survives a round trip', async t => {
 })
 
 t.test('whole numbers of any size', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat({ max: Number.MAX_SAFE_INTEGER }), value => readBack(lineOf(line => line.int(value))) === value),
     { seed: 1 },
   )

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { createSealedBox } from '../../../auth/src/sealed-box.ts'
 import { LOCATION_CHARS_MAX } from '../../src/async/async-location.ts'
@@ -60,7 +60,7 @@ t.test('rejects a ticket with any character changed', async () => {
   const url = tickets.urlOf('status', ticket)
   const start = url.indexOf('/r-1/') + '/r-1/'.length
   const end = url.indexOf('/async/', start)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: start, max: end - 1 }), fc.constantFrom(...'AZaz09-_.'), (at, char) => {
       const changed = url.slice(0, at) + char + url.slice(at + 1)
       const opened = read(changed)

@@ -9,8 +9,8 @@ import {
   type WithdrawalRecord,
 } from '@waiter/services'
 import { DEFAULT_EJECTION } from '@waiter/slots'
-import { ServiceTable } from '../../src/services/service-table.ts'
 import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
+import { ServiceTable } from '../../src/services/service-table.ts'
 import { VersionChooser } from '../../src/versions/version-chooser.ts'
 
 /** A chooser of versions with everything around it in the test's hands. */

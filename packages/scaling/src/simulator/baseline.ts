@@ -18,7 +18,7 @@ export function computeBaseline(workload: Workload, slots: number, startSeconds:
     const ends = starts.map((start, index) => start + durations[index]!).sort()
     // For each instance: when it last became needed or idle.
     const changedAt: number[] = []
-    for (let started = 0, ended = 0; ended < ends.length; ) {
+    for (let started = 0, ended = 0; ended < ends.length;) {
       const isArrival = started < starts.length && (started === ended || starts[started]! < ends[ended]!)
       const instance = (started - ended - (isArrival ? 0 : 1)) / slots
       const now = isArrival ? starts[started++]! : ends[ended++]!

@@ -22,10 +22,10 @@ import type { StandbyNote } from '../standby.ts'
 import type { PlatformBuilds, TaskRunner } from '../tasks.ts'
 import { joinUsage, type ServiceUsage } from '../usage.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
+import { joinBuilds, joinTasks } from './composite-tasks.ts'
 import { CompositeView } from './composite-view.ts'
 import { type Platform, PlatformLink } from './platform-link.ts'
 import { readPlatformOutput } from './platform-output.ts'
-import { joinBuilds, joinTasks } from './composite-tasks.ts'
 
 export type { HealthySince } from './platform-link.ts'
 

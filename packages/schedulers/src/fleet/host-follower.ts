@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, type Logger, type Millis, sleep, type ServiceId } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, type Millis, type ServiceId, sleep } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import type { Scheduler, SchedulerEvent, SilentHost } from '../scheduler.ts'
 import { SchedulerMirror } from '../scheduler-mirror.ts'

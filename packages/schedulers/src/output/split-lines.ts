@@ -11,7 +11,7 @@ export interface Lines {
 
 /** Splits output at line feeds. An unfinished last line is included only if `isComplete`. */
 export function* splitLines(bytes: Buffer, from: number, isComplete: boolean): Iterable<Lines> {
-  for (let start = from; start < bytes.length; ) {
+  for (let start = from; start < bytes.length;) {
     const feed = bytes.subarray(start, start + CHUNK_BYTES_MAX).lastIndexOf(LINE_FEED)
     const isLong = bytes.length - start > CHUNK_BYTES_MAX
     if (feed < 0 && !isLong && !isComplete) return

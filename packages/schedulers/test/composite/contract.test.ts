@@ -1,8 +1,8 @@
-import t from 'tap'
 import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
-import { schedulerClock } from '../../src/clock.ts'
+import t from 'tap'
 import { SCRIPTS } from '../../../drivers/test/support/scripts.ts'
+import { schedulerClock } from '../../src/clock.ts'
 import { openComposite } from './open-composite.ts'
 
 function createMachine(): MemoryMachine {

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { WarpClock } from '@waiter/testkit/clock'
-import t, { type Test } from 'tap'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
+import t, { type Test } from 'tap'
 import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 import { MemoryHost } from '../support/memory-host.ts'
 

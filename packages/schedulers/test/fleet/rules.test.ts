@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { chooseHosts, type HostLoad } from '../../src/fleet/choose-hosts.ts'
 import { judgeContact } from '../../src/fleet/host-contact.ts'
@@ -52,7 +52,7 @@ t.test('every instance is placed, and evenly if capacity allows', async test => 
     requestedMemMb: fc.nat(4096),
     isAvoided: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(load, { minLength: 1, maxLength: 6 }), fc.nat(40), (loads, count) => {
       const chosen = chooseHosts(
         loads.map((changes, index) => host(`h${index}`, changes)),

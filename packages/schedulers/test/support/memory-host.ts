@@ -2,9 +2,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { MemoryMachine, type MemoryOrder, MemoryScheduler } from '@waiter/testkit/memory-scheduler'
+import { type SchedulerErrorCode, schedulerError } from '../../src/errors.ts'
 import type { FleetHost } from '../../src/fleet/host-follower.ts'
 import type { Scheduler, SchedulerEvent } from '../../src/scheduler.ts'
-import { type SchedulerErrorCode, schedulerError } from '../../src/errors.ts'
 
 /** A service is moved to another host after so many failures: more of them show nothing new. */
 const FAILURES_MAX = 2

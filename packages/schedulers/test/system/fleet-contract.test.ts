@@ -1,13 +1,13 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import t from 'tap'
 import { createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
+import t from 'tap'
 import { createProcessScheduler, type ProcessScheduler } from '../../../drivers/src/process/process-scheduler.ts'
-import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 import { COMMANDS } from '../../../drivers/test/support/behaviours.ts'
 import { processesBelow } from '../../../drivers/test/support/open.ts'
 import { portRange } from '../../../drivers/test/support/ports.ts'
+import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 
 /** A cluster of one host. Several, by gRPC: packages/cluster/test/system/remote-contract.test.ts. */
 async function open(dataDir: string): Promise<{ fleet: FleetScheduler; scheduler: ProcessScheduler }> {

@@ -26,14 +26,13 @@ export interface RouterAddresses {
 }
 
 /**
- * Flags that are specific to Node 24; other versions may reject them. Without `--no-separate-gc-phases`, V8's young
- * generation grows by about 30 MiB during old-generation marking. Without `--no-async-context-frame`, Node switches the
- * async context, which Waiter does not use, on every read.
+ * Flags that another version of Node may reject. Without `--no-async-context-frame`, Node switches the async context,
+ * which Waiter does not use, on every read.
  *
  * Hundreds of functions become hot with the same request. Without `--no-maglev-destroy-on-background`, the compiler's
  * working memory for them piles up, and malloc keeps those 20 MiB afterwards.
  */
-const NODE_24_FLAGS = ['--no-separate-gc-phases', '--no-async-context-frame', '--no-maglev-destroy-on-background']
+const NODE_26_FLAGS = ['--no-async-context-frame', '--no-maglev-destroy-on-background']
 
 /**
  * The V8 flags for a router's memory. Nearly everything that a request allocates is garbage when it ends.
@@ -53,7 +52,7 @@ export const ENGINE_FLAGS: readonly string[] = [
   // Lets a router free the buffers of a large upload as it goes, and its young garbage while it is idle.
   '--expose-gc',
   '--single-threaded-gc',
-  ...(process.versions.node.startsWith('24.') ? NODE_24_FLAGS : []),
+  ...(process.versions.node.startsWith('26.') ? NODE_26_FLAGS : []),
 ]
 
 export interface RouterWorkersOptions {

@@ -2,6 +2,7 @@ import { flushCompileCache } from 'node:module'
 import { type Logger, WaiterError } from '@waiter/base'
 import { createLogger } from '../logging.ts'
 import { openChannel } from './channel.ts'
+import { adaptHeapGrowth } from './heap-growth.ts'
 import type {
   ChildAddresses,
   ChildNews,
@@ -10,7 +11,6 @@ import type {
   StartMessage,
   StopMessage,
 } from './messages.ts'
-import { adaptHeapGrowth } from './heap-growth.ts'
 import { releaseMemoryWhenIdle } from './release-memory.ts'
 
 /** The running router or control node inside a child process. It is started once and stopped once. */

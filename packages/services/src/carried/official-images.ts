@@ -1,5 +1,5 @@
 // The images from Docker Hub whose content Waiter knows.
-export const RELEASE_IMAGE = 'node:24.21.0-trixie-slim'
+export const RELEASE_IMAGE = 'node:26.15.1-trixie-slim'
 export const SLIM_PYTHON_IMAGE = 'python:3.13-slim-trixie'
 export const DEFAULT_PYTHON = '3.13'
 /** The Pythons that have an image on Debian trixie. A project gets the first one that fits its range. */

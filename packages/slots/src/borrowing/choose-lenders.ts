@@ -1,6 +1,6 @@
 import type { RouterId } from '@waiter/base'
-import { LENDERS_MAX } from './borrow-types.ts'
 import { hashText, preferenceOf } from '../rendezvous.ts'
+import { LENDERS_MAX } from './borrow-types.ts'
 
 const NOBODY: readonly RouterId[] = []
 

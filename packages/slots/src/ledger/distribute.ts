@@ -1,7 +1,7 @@
 import type { InstanceId, RouterId } from '@waiter/base'
+import { hashText, preferenceOf } from '../rendezvous.ts'
 import { computeQuotas } from './compute-quotas.ts'
 import type { DealRouter } from './deal-out.ts'
-import { hashText, preferenceOf } from '../rendezvous.ts'
 import { copyOf, NOTHING, type Shares } from './shares.ts'
 
 export interface DistributeRouter {

@@ -1,7 +1,7 @@
 import type { QueuedRequest } from './queued-request.ts'
 import { RequestList } from './request-list.ts'
-import { RouteTurns } from './route-turns.ts'
 import { findLightest, findOverdue, isForeignFirst, listRivals } from './rivals.ts'
+import { RouteTurns } from './route-turns.ts'
 import type { TurnOrder } from './turn-order.ts'
 
 /** The limit on this router's waiting requests that compete with those of other routers for one slot. */

@@ -131,7 +131,8 @@ const HTTP2_INTERNAL_ERROR = 2
 /** Ends the connection (or the HTTP/2 stream) in the middle of the body, after what was written so far. */
 function breakOff({ request, response }: Visit): void {
   if (!response.headersSent) response.flushHeaders()
-  if (request.httpVersionMajor === 1) response.socket?.destroySoon()
+  // Node passes chunks on to the socket only after the present tick.
+  if (request.httpVersionMajor === 1) setImmediate(() => response.socket?.destroySoon())
   else (response as unknown as { stream: { close(code: number): void } }).stream.close(HTTP2_INTERNAL_ERROR)
 }
 

@@ -29,7 +29,7 @@ export async function followTask(
   how: { until?: string; user?: string } = {},
 ): Promise<Seen> {
   const seen = { stdout: '', stderr: '', skipped: 0 }
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const { state, output, next, skipped } = await tasks.read(task, { ...how, from, waitMs: 5_000 })
     for (const { stream, base64 } of output) seen[stream] += Buffer.from(base64, 'base64').toString('latin1')
     seen.skipped += skipped

@@ -27,7 +27,7 @@ async function oneWinner(store: KeyValueStore): Promise<undefined> {
 
 async function counter(store: KeyValueStore): Promise<undefined> {
   const increment = async (): Promise<void> => {
-    for (let current = await store.get('count'); ; ) {
+    for (let current = await store.get('count'); ;) {
       const next = String(Number(current?.value ?? 0) + 1)
       const outcome = await store.compareAndSet('count', current?.version ?? 0, next)
       if (outcome.kind === 'written') return

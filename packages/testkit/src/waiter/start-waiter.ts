@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -194,7 +194,10 @@ function spawnWaiter(
   args: readonly string[],
   { viaNpm = false, programs = ROOT, environment = {}, wrapper = [] }: StartWaiterOptions = {},
 ): Life {
-  const start = viaNpm ? ['npm', 'start', '--'] : [process.execPath, join(programs, 'scripts', 'start.mjs')]
+  // Another release has pinned another Node.
+  const pinned = join(programs, 'node_modules/.bin/node')
+  const node = programs !== ROOT && existsSync(pinned) ? realpathSync(pinned) : process.execPath
+  const start = viaNpm ? ['npm', 'start', '--'] : [node, join(programs, 'scripts', 'start.mjs')]
   const [command, ...words] = [...wrapper, ...start]
   const child = spawn(command as string, [...words, ...args], {
     cwd: programs,
@@ -346,7 +349,7 @@ function signalGroup({ child }: Life, signal: NodeJS.Signals): void {
 function findOwn(launcherPid: number, program: string): ListedProcess[] {
   const all = listProcesses()
   const family = new Set([launcherPid])
-  for (let size = 0; size !== family.size; ) {
+  for (let size = 0; size !== family.size;) {
     size = family.size
     for (const { pid, parentPid } of all) if (family.has(parentPid)) family.add(pid)
   }

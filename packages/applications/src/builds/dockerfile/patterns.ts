@@ -16,7 +16,7 @@ function replace(value: string, replacesAll: boolean, written: string, spend: (c
   const [pattern = ''] = written.split('/', 1)
   const replacement = written.slice(pattern.length + 1)
   let result = ''
-  for (let at = 0; at < value.length; ) {
+  for (let at = 0; at < value.length;) {
     const end = findEnds(value, at, pattern, spend).at(-1) ?? at
     if (end === at) result += value[at++]
     else if (!replacesAll) return result + replacement + value.slice(end)

@@ -1,14 +1,14 @@
-import { type ArchiveFacts, type PackOptions, UPLOAD_LIMITS, packFiles } from '@waiter/releases'
-import { type FileHandle, open, unlink } from 'node:fs/promises'
-import { Readable, Writable } from 'node:stream'
-import { THIS_SYSTEM } from '@waiter/base/system'
-import type { WaiterApi } from '../../http/waiter-api.ts'
-import { WaiterError, formatBytes } from '@waiter/base'
-import { cliError } from '../../errors.ts'
-import { join } from 'node:path'
 import { randomUUID } from 'node:crypto'
-import { refusal } from '../../http/problems.ts'
+import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Readable, Writable } from 'node:stream'
+import { formatBytes, WaiterError } from '@waiter/base'
+import { THIS_SYSTEM } from '@waiter/base/system'
+import { type ArchiveFacts, type PackOptions, packFiles, UPLOAD_LIMITS } from '@waiter/releases'
+import { cliError } from '../../errors.ts'
+import { refusal } from '../../http/problems.ts'
+import type { WaiterApi } from '../../http/waiter-api.ts'
 import { unreadableFolder } from '../folder/read-project.ts'
 import { withRetries } from '../retry.ts'
 
@@ -52,7 +52,7 @@ function refuseTemporaryFile(error: Error): never {
 }
 
 async function* readPieces(file: FileHandle): AsyncGenerator<Uint8Array> {
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(PIECE_BYTES), 0, PIECE_BYTES, position)
     if (bytesRead === 0) return
     position += bytesRead

@@ -1,5 +1,5 @@
-import { APP_FILE, EXIT_NO_HASHES, INSTALL_SCRIPT, type Plan, WITHOUT_HASHES } from '@waiter/buildpack'
 import { WaiterError } from '@waiter/base'
+import { APP_FILE, EXIT_NO_HASHES, INSTALL_SCRIPT, type Plan, WITHOUT_HASHES } from '@waiter/buildpack'
 import { renderYaml } from '@waiter/documents'
 
 /** The exit code of a shell that has not found a program. */

@@ -1,12 +1,12 @@
-import type { FolderDeployment } from '../deployment.ts'
-import { KEPT_HOME, liesIn, listAutomaticPaths } from '@waiter/services/data'
-import { WaiterError, nameSome, quoteWord } from '@waiter/base'
-import { ask, isUnknownCall } from '../../status/status-api.ts'
-import { basename, join } from 'node:path'
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { keepOf } from '../keys/kept-paths.ts'
 import { lstat } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { nameSome, quoteWord, WaiterError } from '@waiter/base'
+import { KEPT_HOME, liesIn, listAutomaticPaths } from '@waiter/services/data'
+import { ask, isUnknownCall } from '../../status/status-api.ts'
+import type { FolderDeployment } from '../deployment.ts'
+import { keepOf } from '../keys/kept-paths.ts'
 
 const SHOWN_MAX = 10
 /** These files only make Git keep a directory. */

@@ -1,14 +1,14 @@
 // Without its `.htaccess`, Apache serves what an application stores in a directory. Git often ignores such directories.
 
-import { APACHE_LAUNCHER, DENIES, type Plan } from '@waiter/buildpack'
-import { type ArchivePath, joinArchivePaths, listWithParents, toArchivePath } from '@waiter/releases'
-import { type ChosenFiles, type IgnoredEntry, NEVER_UPLOADED } from './choose-files.ts'
-import { DOTLESS_FOLDER } from '@waiter/services'
 import { type Dirent, readdirSync } from 'node:fs'
-import type { ReadProject } from './read-project.ts'
 import { join } from 'node:path'
 import { quoteWord } from '@waiter/base'
+import { APACHE_LAUNCHER, DENIES, type Plan } from '@waiter/buildpack'
+import { type ArchivePath, joinArchivePaths, listWithParents, toArchivePath } from '@waiter/releases'
+import { DOTLESS_FOLDER } from '@waiter/services'
+import { type ChosenFiles, type IgnoredEntry, NEVER_UPLOADED } from './choose-files.ts'
 import { readRules } from './ignore-rules.ts'
+import type { ReadProject } from './read-project.ts'
 
 const ACCESS_FILE = '.htaccess'
 const DIRECTORIES_MAX = 20_000

@@ -1,6 +1,6 @@
-import { GIT_FLAGS, GIT_MS_MAX } from './git-commit.ts'
-import { type System, THIS_SYSTEM } from '@waiter/base/system'
 import { spawnSync } from 'node:child_process'
+import { type System, THIS_SYSTEM } from '@waiter/base/system'
+import { GIT_FLAGS, GIT_MS_MAX } from './git-commit.ts'
 
 const OUTPUT_BYTES_MAX = 256 * 1024 * 1024
 

@@ -225,7 +225,7 @@ function readRulesAbove(
 /** Lists the directories from the top of the folder's repository down to its parent. */
 function listDirectoriesAbove(folder: string): readonly string[] {
   const above: string[] = []
-  for (let directory = folder; !existsSync(join(directory, '.git')); ) {
+  for (let directory = folder; !existsSync(join(directory, '.git'));) {
     if (dirname(directory) === directory) return []
     directory = dirname(directory)
     above.unshift(directory)

@@ -1,5 +1,5 @@
-import { COMMIT_ID, type GitCommit, SUBJECT_CHARS_MAX } from '@waiter/services'
 import { execFile } from 'node:child_process'
+import { COMMIT_ID, type GitCommit, SUBJECT_CHARS_MAX } from '@waiter/services'
 
 export const GIT_MS_MAX = 10_000
 /** These keep Git from writing to the repository, and from running programs that its settings name. */

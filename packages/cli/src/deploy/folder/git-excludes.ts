@@ -1,6 +1,6 @@
-import { type ArchivePath, toArchivePath } from '@waiter/releases'
-import { type Computer, askGit } from './ask-git.ts'
 import { join, resolve } from 'node:path'
+import { type ArchivePath, toArchivePath } from '@waiter/releases'
+import { askGit, type Computer } from './ask-git.ts'
 import { readRules } from './ignore-rules.ts'
 
 /**

@@ -1,9 +1,9 @@
 // The file systems of Windows, and some others, store no run bits, and Git checks a link out there as a small file.
 
-import { type ArchivePath, type LostModes, toArchivePath } from '@waiter/releases'
-import { type Computer, type FileSystemLacks, askGit } from './ask-git.ts'
 import { closeSync, lstatSync, openSync, readFileSync, readSync } from 'node:fs'
 import { join } from 'node:path'
+import { type ArchivePath, type LostModes, toArchivePath } from '@waiter/releases'
+import { askGit, type Computer, type FileSystemLacks } from './ask-git.ts'
 
 const GIT_PROGRAM = '100755'
 const GIT_LINK = '120000'

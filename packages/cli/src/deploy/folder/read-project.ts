@@ -1,24 +1,24 @@
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { basename, join, resolve } from 'node:path'
+import { WaiterError } from '@waiter/base'
+import type { System } from '@waiter/base/system'
 import {
   APP_FILES,
   type AppFile,
+  checkNames,
   DOCKERFILES,
   type Folder,
-  type Project,
-  checkNames,
   needsInstall,
+  type Project,
   parseAppFile,
 } from '@waiter/buildpack'
-import { type ChosenFiles, chooseFiles } from './choose-files.ts'
-import { type Computer, WITHOUT_SETTINGS } from './ask-git.ts'
-import { DockerIgnore } from './docker-ignore.ts'
-import { type DocumentFile, type JsonObject, type JsonValue, isMap } from '@waiter/documents'
-import type { System } from '@waiter/base/system'
-import { WaiterError } from '@waiter/base'
-import { basename, join, resolve } from 'node:path'
-import { cliError } from '../../errors.ts'
-import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { type DocumentFile, isMap, type JsonObject, type JsonValue } from '@waiter/documents'
 import { parseJsonText } from '../../documents/json-text.ts'
 import { readTextFile } from '../../documents/read-text.ts'
+import { cliError } from '../../errors.ts'
+import { type Computer, WITHOUT_SETTINGS } from './ask-git.ts'
+import { type ChosenFiles, chooseFiles } from './choose-files.ts'
+import { DockerIgnore } from './docker-ignore.ts'
 
 export interface ReadProject extends Project {
   readonly system: System

@@ -1,6 +1,6 @@
-import type { ReadProject } from './read-project.ts'
-import { join, posix } from 'node:path'
 import { readFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import type { ReadProject } from './read-project.ts'
 
 /** Finds the files that a command line executes, or gives to a shell. Other interpreters accept any line ends. */
 const SCRIPTS = /(?:^|[;&|]|\b(?:exec|sh|bash) )(?=\s*([\w./-]+))/g

@@ -107,7 +107,7 @@ async function followStep(output: StepOutput, pinging: Promise<unknown>): Promis
   const ended = Promise.allSettled([pinging]).then(() => true)
   let wasRunning = false
   let last: StepReport | undefined
-  for (let hasEnded = false; !hasEnded; ) {
+  for (let hasEnded = false; !hasEnded;) {
     hasEnded = await Promise.race([ended, wait(READ_EVERY_MS, false)])
     last = await output.tryToRead()
     wasRunning ||= last?.state === 'running'

@@ -1,11 +1,11 @@
-import type { JsonObject } from '@waiter/documents'
-import type { Target } from '../target.ts'
-import { type TemporaryFilesNotice, overlaps } from '@waiter/services/data'
-import { WaiterError, quoteWord } from '@waiter/base'
-import { ask, isUnknownCall } from '../../status/status-api.ts'
 import { describeTemporaryFiles } from '@waiter/applications'
-import { ignoreWaiterError } from '../retry.ts'
+import { quoteWord, WaiterError } from '@waiter/base'
+import type { JsonObject } from '@waiter/documents'
+import { overlaps, type TemporaryFilesNotice } from '@waiter/services/data'
+import { ask, isUnknownCall } from '../../status/status-api.ts'
 import { keepOf } from '../keys/kept-paths.ts'
+import { ignoreWaiterError } from '../retry.ts'
+import type { Target } from '../target.ts'
 
 /**
  * Names the files that a new version would leave behind. A cluster that cannot tell does not hold the deployment up.

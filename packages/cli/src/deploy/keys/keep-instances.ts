@@ -1,10 +1,10 @@
 // A default must not take instances from a token that has been running. Its owner knows whether it can do with one.
 
-import { APP_FILE } from '@waiter/buildpack'
-import type { CommonFacts, Facts, Ruling } from './rule.ts'
-import { type JsonObject, isNewToken } from '@waiter/documents'
-import { cliError } from '../../errors.ts'
 import { quoteWord } from '@waiter/base'
+import { APP_FILE } from '@waiter/buildpack'
+import { isNewToken, type JsonObject } from '@waiter/documents'
+import { cliError } from '../../errors.ts'
+import type { CommonFacts, Facts, Ruling } from './rule.ts'
 
 /** The keys that limit a token to one instance, with a value that lifts the limit. */
 const LIMITS = [

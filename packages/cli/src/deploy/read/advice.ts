@@ -1,7 +1,7 @@
-import { type Plan, adviseAhead, adviseKeep, openApplication } from '@waiter/buildpack'
-import type { ReadProject } from '../folder/read-project.ts'
+import { adviseAhead, adviseKeep, openApplication, type Plan } from '@waiter/buildpack'
 import { isMap } from '@waiter/documents'
 import { openSource } from '../folder/open-source.ts'
+import type { ReadProject } from '../folder/read-project.ts'
 
 /** Returns the advice that a new token would get, without asking a cluster. @param cmd the planned or advised command */
 export function adviseNewToken(token: string, project: ReadProject, cmd: string): readonly string[] {

@@ -1,11 +1,11 @@
+import { REBUILT_AT } from '@waiter/applications'
+import type { Plan } from '@waiter/buildpack'
+import type { JsonObject } from '@waiter/documents'
+import { parseAssignment } from '../../documents/flag-values.ts'
+import { cliError } from '../../errors.ts'
+import type { Io } from '../../io.ts'
 import type { DeployOptions } from '../deployment.ts'
 import { FIXED_PORT } from '../keys/fixed-port.ts'
-import type { Io } from '../../io.ts'
-import type { JsonObject } from '@waiter/documents'
-import type { Plan } from '@waiter/buildpack'
-import { REBUILT_AT } from '@waiter/applications'
-import { cliError } from '../../errors.ts'
-import { parseAssignment } from '../../documents/flag-values.ts'
 
 /**
  * Converts the flags to keys of a token. Like those of `waiter update`, they stay in later deployments.

@@ -69,7 +69,7 @@ export class EngineWatch {
 
   async #run(): Promise<void> {
     const { context, signal } = this.#options
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       const connection = new AbortController()
       const error = await this.#follow(AbortSignal.any([signal, connection.signal])).catch((cause: Error) => cause)
       connection.abort()

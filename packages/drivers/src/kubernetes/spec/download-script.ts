@@ -72,12 +72,14 @@ if (!fs.existsSync('ready')) main().then(() => fs.writeFileSync('ready', ''), er
 
 /**
  * Follows `DOWNLOAD_SCRIPT`, and copies the init container's Node and npm into the directory `node`. A failure is only
- * printed, because the other image may have its own Node.
+ * printed, because the other image may have its own Node. Node needs libatomic, which slim images lack.
  */
 export const COPY_NODE_SCRIPT: string = `
 if (!fs.existsSync('ready')) try {
   fs.rmSync('node', { recursive: true, force: true })
   fs.cpSync(process.execPath, 'node/bin/node')
+  const [atomic] = /\\/\\S*libatomic\\.so\\S*/.exec(fs.readFileSync('/proc/self/maps', 'utf8')) ?? []
+  if (atomic) fs.cpSync(atomic, 'node/lib/libatomic.so.1')
   const npm = 'lib/node_modules/npm'
   fs.cpSync(require('node:path').resolve(process.execPath, '../..', npm), 'node/' + npm, { recursive: true })
   for (const name of ['npm', 'npx']) fs.symlinkSync('../' + npm + '/bin/' + name + '-cli.js', 'node/bin/' + name)

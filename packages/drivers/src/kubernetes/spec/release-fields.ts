@@ -12,9 +12,10 @@ export const LINKS_CONTAINER = 'waiter-links'
 export const RELEASE_MOUNT_PATH = '/waiter'
 /** The directory in which the command of a service with a release starts. */
 export const RELEASE_DIRECTORY: string = `${RELEASE_MOUNT_PATH}/release`
-const COPIED_BIN = `${RELEASE_MOUNT_PATH}/node/bin`
+const COPIED_NODE = `${RELEASE_MOUNT_PATH}/node`
+const WITH_LIBRARY = `LD_LIBRARY_PATH="\${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}${COPIED_NODE}/lib"`
 /** The copy comes last, so an image with its own Node keeps using that. It is left out if it cannot run, as on Alpine. */
-export const USE_COPIED_NODE: string = `${COPIED_BIN}/node -v >/dev/null 2>&1 && export PATH="$PATH:${COPIED_BIN}"; `
+export const USE_COPIED_NODE: string = `${WITH_LIBRARY} ${COPIED_NODE}/bin/node -v >/dev/null 2>&1 && export PATH="$PATH:${COPIED_NODE}/bin" ${WITH_LIBRARY}; `
 export const RELEASE_MOUNT: object = { name: RELEASE_CONTAINER, mountPath: RELEASE_MOUNT_PATH }
 export const RELEASE_VOLUME: object = { name: RELEASE_CONTAINER, emptyDir: {} }
 /**

@@ -9,8 +9,7 @@ export const POD_START_MS_MAX: number = 10 * 60_000
 const OUTPUT_CHARS_MAX = 500
 
 export type StartVerdict =
-  | { readonly kind: 'wait'; readonly why: string | undefined }
-  | { readonly kind: 'fail'; readonly why: string }
+  { readonly kind: 'wait'; readonly why: string | undefined } | { readonly kind: 'fail'; readonly why: string }
 
 /**
  * Decides about a pod whose keeper has not answered yet.

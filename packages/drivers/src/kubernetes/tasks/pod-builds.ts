@@ -108,7 +108,7 @@ export class PodBuilds implements PlatformBuilds {
       secrets: order.secrets && secrets,
     }
     progress.start(task.place)
-    for (let from = 0, starts = 0; ; ) {
+    for (let from = 0, starts = 0; ;) {
       const report = await tasks.read(task, { from, waitMs: READ_WAIT_MS, user: order.owner })
       const reason = report.next > BUILD_OUTPUT_BYTES_MAX ? describeFlood() : signal.reason
       if (reason instanceof WaiterError && !reason.retryable) await tasks.stop(task, 'the build was cancelled')

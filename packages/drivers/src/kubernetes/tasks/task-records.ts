@@ -116,7 +116,7 @@ export class PodTaskRecords {
   sealOutput(id: string, { start, output }: TaskLogCopy): string {
     const sizes = output.map(({ base64 }) => Buffer.byteLength(base64, 'base64'))
     let first = output.length
-    for (let bytes = 0; first > 0 && bytes < POD_OUTPUT_BYTES_KEPT; ) bytes += sizes[--first]! + PIECE_BYTES
+    for (let bytes = 0; first > 0 && bytes < POD_OUTPUT_BYTES_KEPT;) bytes += sizes[--first]! + PIECE_BYTES
     const tail = { start: sizes.slice(0, first).reduce((sum, size) => sum + size, start), output: output.slice(first) }
     return this.#options.sealer.seal(JSON.stringify(tail), this.#prefix + id)
   }

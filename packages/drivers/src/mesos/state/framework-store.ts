@@ -124,7 +124,7 @@ export class FrameworkStore {
     return this.#lock.run(name, async () => {
       // After a version conflict, retry with the current version. A conflict usually means that our own earlier attempt
       // was written although it reported an error.
-      for (let isWritten = false; !isWritten; ) {
+      for (let isWritten = false; !isWritten;) {
         const outcome = await this.#retry(attempt)
         isWritten = outcome.kind === 'written'
         const current = outcome.kind === 'written' ? { value, version: outcome.version } : outcome.current

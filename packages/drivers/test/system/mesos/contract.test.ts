@@ -1,8 +1,8 @@
 import { FakeMesos } from '@waiter/testkit/mesos'
 import { createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
-import { COMMANDS } from '../../support/behaviours.ts'
 import { openForContract } from '../../mesos/open-scheduler.ts'
+import { COMMANDS } from '../../support/behaviours.ts'
 
 const cases = schedulerContract({
   open: async () => {

@@ -19,7 +19,7 @@ async function runLife(t: Test, rig: Rig, arrange: (crash: () => void) => void):
     leader = lead()
   })
   const step = async (count: number, order: () => Promise<unknown>): Promise<string[]> => {
-    for (let acting: unknown; acting !== leader; ) {
+    for (let acting: unknown; acting !== leader;) {
       acting = leader
       let isDone = false
       const ordering = order()

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { healthyCommand } from '../../support/commands.ts'
 import { FENCE } from '../../mesos/open-scheduler.ts'
 import { define, startRig, until } from '../../mesos/rig.ts'
+import { healthyCommand } from '../../support/commands.ts'
 
 const STUBBORN = { 'max-instances': 1, cmd: healthyCommand('0.0.0.0', 'process.on("SIGTERM",()=>{})') }
 

@@ -1,8 +1,8 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { on, once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { GossipNodeOptions, GossipNodeStatus } from '../../../src/node/index.ts'
 import type { Member } from '../../../src/index.ts'
+import type { GossipNodeOptions, GossipNodeStatus } from '../../../src/node/index.ts'
 
 const main = fileURLToPath(new URL('./member-main.ts', import.meta.url))
 

@@ -83,7 +83,7 @@ export class BuildTasks {
   /** Passes the output on, and returns the task's last state. */
   async #follow(id: string, { onOutput }: BuildCommand, onFlood: () => void): Promise<TaskState> {
     const decoder = new StringDecoder()
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const { state, output, next } = await this.#keepers.read(id, { from, waitMs: TASK_WAIT_MS_MAX })
       const text = output.map(({ base64 }) => decoder.write(Buffer.from(base64, 'base64'))).join('')
       if (next > BUILD_OUTPUT_BYTES_MAX) onFlood()

@@ -61,7 +61,7 @@ export class HpackDecoder {
     let listBytes = 0
     let cookies = 0
     let isFull = false
-    for (let pos = this.#readSizeUpdates(bytes, start, end); pos !== end; ) {
+    for (let pos = this.#readSizeUpdates(bytes, start, end); pos !== end;) {
       if (pos < 0) return null
       const octet = bytes[pos]!
       // Most fields are one octet: an index that fits into its prefix.

@@ -112,7 +112,7 @@ function awaitVerdict(socket: Socket, ready: string, limits: TcpTransportLimits)
     clearTimeout(timer)
     fail('the connection was closed.')
   })
-  socket.on('data', chunk => {
+  socket.on('data', (chunk: Buffer) => {
     try {
       reader.push(chunk, ({ type, payload }) => {
         if (type === FRAME.accepted) resolve()

@@ -168,7 +168,7 @@ export class TcpTransport implements Transport {
     socket.on('close', () => this.#inbound.delete(socket))
     // Close the connection if the peer does not identify itself in time with its first frame (the hello).
     socket.setTimeout(this.#limits.connectTimeoutMs, () => take === undefined && socket.destroy())
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       try {
         reader.push(chunk, frame => {
           if (take !== undefined) {

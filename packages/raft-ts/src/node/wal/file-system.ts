@@ -27,8 +27,7 @@ export interface FileSystem {
 
 /** The acquired lock, or its current holder if that is known. */
 export type LockOutcome =
-  | { readonly kind: 'locked'; release(): void }
-  | { readonly kind: 'held'; readonly by: string | undefined }
+  { readonly kind: 'locked'; release(): void } | { readonly kind: 'held'; readonly by: string | undefined }
 
 /** A file open for appending. */
 export interface AppendFile {

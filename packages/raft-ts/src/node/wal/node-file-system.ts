@@ -33,7 +33,7 @@ export async function openForAppending(path: string, mode: keyof typeof FLAGS): 
   const handle = await open(path, FLAGS[mode], FILE_MODE)
   return {
     append: async bytes => {
-      for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten
+      for (let at = 0; at < bytes.length;) at += (await handle.write(bytes, at)).bytesWritten
     },
     truncate: bytes => handle.truncate(bytes),
     // fdatasync is enough, because it also flushes the file length.

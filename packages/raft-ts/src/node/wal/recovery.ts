@@ -9,7 +9,7 @@ import {
   MalformedBytes,
   NONE,
 } from '../../index.ts'
-import { logCorrupt, logTooShort, logTooNew } from '../errors.ts'
+import { logCorrupt, logTooNew, logTooShort } from '../errors.ts'
 import type { SnapshotId } from '../log-storage.ts'
 import type { FileSystem } from './file-system.ts'
 import {

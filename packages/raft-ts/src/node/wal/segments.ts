@@ -81,7 +81,7 @@ export class Segments {
     assert(source !== undefined, `${path} was read and is gone: does another process use this directory?`)
     const copy = await fileSystem.open(`${path}.tmp`, 'create')
     try {
-      for (let at = 0; at < this.#bytes; ) {
+      for (let at = 0; at < this.#bytes;) {
         const piece = await source.read(at, Math.min(COPY_BYTES, this.#bytes - at))
         assert(piece.length > 0, `${path} has become shorter: does another process use this directory?`)
         await copy.append(piece)

@@ -1,4 +1,7 @@
 import { createPrng, type Prng } from '@waiter/base'
+import type { ClientOperation } from '../../../simulation/chaos/client.ts'
+import { judge, type Verdict } from '../../../simulation/chaos/judge.ts'
+import { LedgeredMap, type LedgerLine } from '../../../simulation/chaos/ledger.ts'
 import {
   type Applied,
   encodeCommand,
@@ -6,9 +9,6 @@ import {
   type NodeId,
   type WriteCommand,
 } from '../../../src/index.ts'
-import type { ClientOperation } from '../../../simulation/chaos/client.ts'
-import { judge, type Verdict } from '../../../simulation/chaos/judge.ts'
-import { LedgeredMap, type LedgerLine } from '../../../simulation/chaos/ledger.ts'
 import { openWal, RaftNode, RaftNodeError, type Ticker } from '../../../src/node/index.ts'
 import { FaultDisk, type Loss } from './fault-disk.ts'
 import { MemoryNetwork } from './memory-network.ts'

@@ -22,8 +22,7 @@ type Request =
   | { readonly watchInTerm: Term }
   | { readonly id: number; readonly term: Term; readonly order: (machine: SimMachine) => unknown }
 type Response =
-  | { readonly event: SchedulerEvent }
-  | { readonly id: number; readonly value?: unknown; readonly error?: unknown }
+  { readonly event: SchedulerEvent } | { readonly id: number; readonly value?: unknown; readonly error?: unknown }
 
 /** Serves a host's scheduler to leaders on the simulated network. */
 export function serveMachine(world: TokenWorld, machine: SimMachine): void {

@@ -3,8 +3,8 @@ import {
   type RolloutRecord,
   type SecretsRecord,
   type SecretsRef,
-  secretsRefOf,
   STORE_PREFIXES,
+  secretsRefOf,
   type TokenRecord,
   writesOf,
 } from '@waiter/services'

@@ -1,5 +1,5 @@
-import type { ServiceDefinition } from '../../model/description.ts'
 import { type PrivateIdentity, privateIdentityOf } from '../../description/private-service.ts'
+import type { ServiceDefinition } from '../../model/description.ts'
 import { DATA_PROBLEMS, type DataProblem } from './data-problems.ts'
 import type { DataRecord } from './data-record.ts'
 

@@ -36,7 +36,7 @@ function survey(volume: string, directory: string): { isChanged: boolean; keptLi
   const unpackedMs = lstatSync(join(volume, 'ready')).mtimeMs
   const keptLinks: string[] = []
   let isChanged = false
-  for (const pending = ['.']; pending.length > 0; ) {
+  for (const pending = ['.']; pending.length > 0;) {
     const path = pending.pop()!
     const stats = lstatSync(join(directory, path))
     isChanged ||= stats.mtimeMs > unpackedMs
