@@ -1,9 +1,11 @@
-import { readFile } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { isIPv4, type Socket } from 'node:net'
 
 /** The kernel may skip a row while others come and go. */
 const ATTEMPTS = 3
 const IPV6_GROUPS = 8
+/** The kernel returns about one page for each read. */
+const READ_BYTES = 16 * 1024
 
 type Ends = Partial<Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>>
 
@@ -15,8 +17,8 @@ export async function findAccount(socket: Ends): Promise<number | undefined> {
   // A closed socket has the inode 0, and appears to be root's.
   const row = new RegExp(`: ${ends}(?: \\S+){4} +(\\d+) +\\d+ [1-9]`, 'i')
   for (let attempt = 0; attempt < ATTEMPTS; attempt++)
-    for (const read of TABLES) {
-      const uid = row.exec(await read())?.[1]
+    for (const search of TABLES) {
+      const uid = await search(row)
       if (uid !== undefined) return Number(uid)
     }
   return undefined
@@ -43,18 +45,40 @@ function expandIPv6(address: string): string {
 }
 
 /** Reading a table is costly, so all connections that arrive during one reading share the next. */
-function shareReadings(path: string): () => Promise<string> {
+function shareReadings(path: string): (row: RegExp) => Promise<string | undefined> {
   let running: Promise<unknown> = Promise.resolve()
-  let next: Promise<string> | undefined
-  return () => {
-    next ??= running.then(() => {
-      next = undefined
-      const reading = readFile(path, 'latin1').catch(() => '')
-      running = reading.then(() => undefined)
-      return reading
-    })
-    return next
+  let next: { readonly rows: RegExp[]; readonly found: Promise<Map<RegExp, string>> } | undefined
+  return async row => {
+    if (next === undefined) {
+      const rows: RegExp[] = []
+      const found = running.then(() => {
+        next = undefined
+        return findRows(path, rows).catch(() => new Map<RegExp, string>())
+      })
+      next = { rows, found }
+      running = found
+    }
+    next.rows.push(row)
+    return (await next.found).get(row)
   }
+}
+
+/** Returns the first group of each pattern that matches. The kernel renders the table as it is read, so this stops early. */
+async function findRows(path: string, rows: readonly RegExp[]): Promise<Map<RegExp, string>> {
+  const found = new Map<RegExp, string>()
+  const buffer = Buffer.allocUnsafe(READ_BYTES)
+  await using file = await open(path)
+  for (let rest = ''; found.size < rows.length;) {
+    const { bytesRead } = await file.read(buffer, 0, READ_BYTES, null)
+    if (bytesRead === 0) break
+    const text = rest + buffer.toString('latin1', 0, bytesRead)
+    for (const row of rows) {
+      const uid = row.exec(text)?.[1]
+      if (uid !== undefined) found.set(row, uid)
+    }
+    rest = text.slice(text.lastIndexOf('\n') + 1)
+  }
+  return found
 }
 
 const TABLES = ['/proc/net/tcp', '/proc/net/tcp6'].map(shareReadings)
