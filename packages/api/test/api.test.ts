@@ -326,7 +326,9 @@ t.test('services', async t => {
 
 t.test('the state endpoints', async t => {
   const { json: get, link, call } = await startTestRouter(t)
+  const viewed = t.capture(link, 'viewServices', link.viewServices)
   const index = await get({ path: '/state' })
+  t.match(viewed(), [{ args: [/./] }], 'the index does not fetch all services')
   t.strictSame(keys(index), ['details', 'router-id', 'routers'])
   t.strictSame(index.routers, { [ROUTER_ID]: 'http://127.0.0.1:9091' })
   for (const [name, url] of Object.entries(index.details)) {

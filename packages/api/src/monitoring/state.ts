@@ -10,6 +10,8 @@ import { createSections, type Watches } from './state-sections.ts'
 
 /** A service id consists of a prefix, an optional name and an MD5 hash. */
 const SERVICE_ID = /^[a-z0-9-]{1,129}[0-9a-f]{32}$/
+/** The leader's view of an id that no service has lists only the routers. */
+const NO_SERVICE = 'none'
 
 /** `/state`: exposes the internal state of this router and the leader, for debugging. */
 export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: Watches): void {
@@ -33,7 +35,7 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
     async ({ call }) => {
       const view = await parts
         .leader()
-        ?.viewServices('')
+        ?.viewServices(NO_SERVICE)
         .catch(() => undefined)
       const base = `${baseUrlOf(call)}/state`
       return call.json({
