@@ -37,8 +37,7 @@ export class LogPoller {
   poll(query: OutputQuery): Promise<MergedOutput> {
     const key = JSON.stringify(query)
     const isFirst = this.#pending.size === 0
-    const poll = this.#pending.get(key) ?? { query, ...Promise.withResolvers<MergedOutput>() }
-    this.#pending.set(key, poll)
+    const poll = this.#pending.getOrInsertComputed(key, () => ({ query, ...Promise.withResolvers<MergedOutput>() }))
     if (isFirst) void this.#runRound()
     return poll.promise
   }

@@ -50,8 +50,10 @@ async function listWrites(parts: ApiParts, token: string): Promise<DeploymentMar
 }
 
 function share(parts: ApiParts, query: HistoryQuery, revision: string): Promise<UsageHistory> {
-  const shared = sharedByRouter.get(parts) ?? new BoundedMap<string, Promise<UsageHistory>>(SHARED_MAX)
-  sharedByRouter.set(parts, shared)
+  const shared = sharedByRouter.getOrInsertComputed(
+    parts,
+    () => new BoundedMap<string, Promise<UsageHistory>>(SHARED_MAX),
+  )
   const key = JSON.stringify({ ...query, user: undefined }) + revision
   const known = shared.get(key)
   if (known !== undefined) return known

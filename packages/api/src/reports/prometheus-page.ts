@@ -51,11 +51,7 @@ export class Page {
   }
 
   #linesOf(name: MetricName): string[] {
-    let family = this.#families.get(name)
-    if (family === undefined) {
-      family = { head: headOf(name), lines: [] }
-      this.#families.set(name, family)
-    }
+    const family = this.#families.getOrInsertComputed(name, () => ({ head: headOf(name), lines: [] }))
     return family.lines
   }
 }

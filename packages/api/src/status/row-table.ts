@@ -172,8 +172,9 @@ export class RowTable {
 
   #resolve(token: string, record: TokenRecord): readonly TokenVersion[] {
     const key = this.#parts.rollouts.find(token, record) ?? record
-    const versions = this.#resolved.get(key) ?? this.#inspector.versionsOf(token, record, record.owner)
-    this.#resolved.set(key, versions)
+    const versions = this.#resolved.getOrInsertComputed(key, () =>
+      this.#inspector.versionsOf(token, record, record.owner),
+    )
     return versions
   }
 }

@@ -151,8 +151,7 @@ export class RowSpreader {
   }
 
   #knownOf(peer: MemberId): Map<MemberId, RowPosition> {
-    const known = this.#knownBy.get(peer) ?? new Map<MemberId, RowPosition>()
-    this.#knownBy.set(peer, known)
+    const known = this.#knownBy.getOrInsertComputed(peer, () => new Map<MemberId, RowPosition>())
     return known
   }
 }

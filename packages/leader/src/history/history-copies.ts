@@ -55,8 +55,7 @@ export class HistoryCopies {
   }
 
   #request(hostId: string): Promise<void> {
-    const exchange = this.#exchanges.get(hostId) ?? { isDue: false, failures: 0 }
-    this.#exchanges.set(hostId, exchange)
+    const exchange = this.#exchanges.getOrInsertComputed(hostId, () => ({ isDue: false, failures: 0 }))
     exchange.isDue = true
     exchange.running ??= this.#run(hostId, exchange).finally(() => {
       exchange.running = undefined

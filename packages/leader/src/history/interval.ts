@@ -24,11 +24,7 @@ export class Interval implements Coverage {
   }
 
   rowOf(service: ManagedService): Row {
-    let row = this.rows.get(service)
-    if (row === undefined) {
-      row = emptyRow(this.fromMs)
-      this.rows.set(service, row)
-    }
+    const row = this.rows.getOrInsertComputed(service, () => emptyRow(this.fromMs))
     return row
   }
 

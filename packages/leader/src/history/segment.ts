@@ -38,8 +38,7 @@ export class SegmentBuilder {
 
   /** Returns the writer to which the rows of a series are appended. */
   rowsOf(labelJson: string): ByteWriter {
-    const rows = this.#rowsByLabel.get(labelJson) ?? new ByteWriter()
-    this.#rowsByLabel.set(labelJson, rows)
+    const rows = this.#rowsByLabel.getOrInsertComputed(labelJson, () => new ByteWriter())
     return rows
   }
 

@@ -84,8 +84,7 @@ export class Summary {
   }
 
   add({ label, rows, sinceMs }: OwnSeries, keys: ReadonlySet<string>): void {
-    const spans = this.#spansByService.get(label.serviceId) ?? []
-    this.#spansByService.set(label.serviceId, spans)
+    const spans = this.#spansByService.getOrInsertComputed(label.serviceId, () => [])
     for (const row of rows) {
       const step = this.#steps[this.#indexOf(row.atMs)]
       if (step !== undefined) addRow(step.row, row)

@@ -87,8 +87,11 @@ export class CallFinder {
 
   async #ask(account: ShareAccount, suspects: readonly ManagedService[]): Promise<void> {
     const { service } = account
-    const calls = this.#calls.get(account) ?? { confirmedAtMs: new Map(), nextQueryMs: 0, selfCalls: 0 }
-    this.#calls.set(account, calls)
+    const calls = this.#calls.getOrInsertComputed(account, () => ({
+      confirmedAtMs: new Map(),
+      nextQueryMs: 0,
+      selfCalls: 0,
+    }))
     calls.nextQueryMs = Number.POSITIVE_INFINITY
     const waitedMs = this.#state.clock.nowMs() - (account.waitingSinceMs ?? Number.POSITIVE_INFINITY)
     const isStuck = account.callers.length > 0 && waitedMs >= STUCK_CALL_MS

@@ -57,8 +57,7 @@ export class FairShares {
    * @param firm the instances beyond this number get only the room that no other service wants
    */
   grant(service: ManagedService, wanted: number, isReplacing = false, firm: number = Number.POSITIVE_INFINITY): Grant {
-    const account = this.#accounts.get(service) ?? new ShareAccount(service)
-    this.#accounts.set(service, account)
+    const account = this.#accounts.getOrInsertComputed(service, () => new ShareAccount(service))
     for (const other of this.#surging) {
       other.reviewSurge()
       this.#usage.set(other, this.#usage.countOf(other))

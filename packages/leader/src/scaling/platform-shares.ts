@@ -80,8 +80,10 @@ export class PlatformShares {
   #join(service: ManagedService, name: string): void {
     const { settings, clock } = this.#state
     const roundMsMax = settings.drainTimeoutMs + ROUND_MS_AFTER_DRAIN
-    const place = this.#places.get(name) ?? new FullPlatform(settings.capacity?.quotas ?? new Map(), roundMsMax)
-    this.#places.set(name, place)
+    const place = this.#places.getOrInsertComputed(
+      name,
+      () => new FullPlatform(settings.capacity?.quotas ?? new Map(), roundMsMax),
+    )
     if (!place.has(service)) place.add(service, this.#describe(service, name, clock.nowMs()), clock.nowMs())
   }
 

@@ -99,8 +99,7 @@ export class StayKeeper {
   }
 
   #staysOf(service: ManagedService): ServiceStays {
-    const stays = this.#services.get(service) ?? new ServiceStays(this.#state, service)
-    this.#services.set(service, stays)
+    const stays = this.#services.getOrInsertComputed(service, () => new ServiceStays(this.#state, service))
     return stays
   }
 }

@@ -101,8 +101,7 @@ export class StepRuns {
       this.#silentSinceMs.delete(token)
       return changes
     } catch (error) {
-      const sinceMs = this.#silentSinceMs.get(token) ?? clock.nowMs()
-      this.#silentSinceMs.set(token, sinceMs)
+      const sinceMs = this.#silentSinceMs.getOrInsertComputed(token, () => clock.nowMs())
       if (run.state === 'unreachable' || clock.nowMs() < sinceMs + SILENT_MS) throw error
       return { state: 'unreachable' }
     }

@@ -20,8 +20,7 @@ export class AccountGate {
 
   /** Returns an error unless the request comes from an account that may manage Waiter. */
   refuse({ ends = {} }: Pick<Exchange, 'ends'>): Promise<RequestError | undefined> {
-    const verdict = this.#verdicts.get(ends) ?? this.#judge(ends)
-    this.#verdicts.set(ends, verdict)
+    const verdict = this.#verdicts.getOrInsertComputed(ends, () => this.#judge(ends))
     return verdict
   }
 

@@ -270,9 +270,7 @@ export class SlotExchange {
   // -- lending ------------------------------------------------------------------------------------------------------
 
   #sendGrant(borrowerId: RouterId, grant: SlotGrant): void {
-    const grants = this.#grants.get(borrowerId)
-    if (grants === undefined) this.#grants.set(borrowerId, [grant])
-    else grants.push(grant)
+    this.#grants.getOrInsertComputed(borrowerId, () => []).push(grant)
     this.#scheduleFlush()
   }
 

@@ -144,8 +144,7 @@ export class NoWakeRequests {
   }
 
   #logPartOf(descriptor: Descriptor, outcome: Outcome): ServiceLogPart | undefined {
-    const parts = this.#logParts.get(descriptor) ?? {}
-    this.#logParts.set(descriptor, parts)
+    const parts = this.#logParts.getOrInsertComputed(descriptor, () => ({}))
     parts[outcome] ??= this.#options.accessLog?.servicePart(descriptor, outcome)
     return parts[outcome]
   }

@@ -100,8 +100,7 @@ export class StartingPages {
 
   /** Without this, the leader would see a pause in the load. It would learn from that, and might stop a new instance. */
   #countUntilReload(runtime: ServiceRuntime): void {
-    const awaited = this.#awaited.get(runtime) ?? new Set()
-    this.#awaited.set(runtime, awaited)
+    const awaited = this.#awaited.getOrInsertComputed(runtime, () => new Set())
     const end = (): void => {
       if (awaited.delete(end)) runtime.finish()
     }

@@ -37,8 +37,10 @@ export class AddressedStreams {
   }
 
   add(stream: AddressedStream): void {
-    const streams = this.#byToken.get(tokenOf(stream)) ?? new Map<AddressedStream, Ending | undefined>()
-    this.#byToken.set(tokenOf(stream), streams)
+    const streams = this.#byToken.getOrInsertComputed(
+      tokenOf(stream),
+      () => new Map<AddressedStream, Ending | undefined>(),
+    )
     // The token may have changed while the request waited for its response.
     streams.set(stream, this.#plan(stream, this.#options.findChange(stream.descriptor)))
   }

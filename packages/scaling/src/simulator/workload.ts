@@ -28,11 +28,7 @@ export class WorkloadBuilder {
   /** Adds one request. @throws {RangeError} if the workload has too many requests, like all methods that add some */
   add(service: string, start: number, duration: number): void {
     this.#checkRoom(1)
-    let requests = this.#services.get(service)
-    if (requests === undefined) {
-      requests = { starts: [], durations: [] }
-      this.#services.set(service, requests)
-    }
+    const requests = this.#services.getOrInsertComputed(service, () => ({ starts: [], durations: [] }))
     requests.starts.push(start)
     requests.durations.push(duration)
     this.#requests += 1

@@ -436,10 +436,6 @@ function describe({ link }: QueuedRequest, standing: Standing | undefined, nowMs
 }
 
 function newsFor(news: Map<RouterId, BorrowerNews>, lenderId: RouterId): BorrowerNews {
-  let found = news.get(lenderId)
-  if (found === undefined) {
-    found = { needs: [], returns: [] }
-    news.set(lenderId, found)
-  }
+  const found = news.getOrInsertComputed(lenderId, () => ({ needs: [], returns: [] }))
   return found
 }

@@ -32,9 +32,7 @@ export class Advice {
   replace(reports: readonly EjectionReport[]): void {
     const byInstance = new Map<InstanceId, EjectionReport[]>()
     for (const report of reports) {
-      const list = byInstance.get(report.instanceId)
-      if (list === undefined) byInstance.set(report.instanceId, [report])
-      else list.push(report)
+      byInstance.getOrInsertComputed(report.instanceId, () => []).push(report)
     }
     this.#reports = byInstance.size === 0 ? NO_ENTRIES : byInstance
   }

@@ -170,8 +170,7 @@ class Renderer {
     if (value === undefined || Object.hasOwn(this.#dockerfile.args, name)) return [`ARG ${name}`]
     const written = scope.protect(value).replaceAll(`${scope.escapeChar}'`, "'")
     if (!LINE_BREAK.test(value)) return [`ARG ${name}="${written}"`]
-    const carrier = this.#carriers.get(value) ?? `WAITER_VALUE_${this.#carriers.size}`
-    this.#carriers.set(value, carrier)
+    const carrier = this.#carriers.getOrInsertComputed(value, () => `WAITER_VALUE_${this.#carriers.size}`)
     return [`ARG ${carrier}`, `ARG ${name}="$${carrier}"`]
   }
 

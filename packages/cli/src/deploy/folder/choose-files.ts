@@ -189,9 +189,7 @@ class Walk {
 
   #track(file: ArchivePath): void {
     for (const path of listWithParents(file).map(one => one.normalize())) {
-      const below = this.#tracked.get(path)
-      if (below === undefined) this.#tracked.set(path, [file])
-      else below.push(file)
+      this.#tracked.getOrInsertComputed(path, () => []).push(file)
     }
   }
 }

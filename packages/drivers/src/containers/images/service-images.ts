@@ -78,8 +78,9 @@ export class ServiceImages {
     const { serviceId } = use
     const failure = this.#failures.get(serviceId)
     if (failure !== undefined && this.#options.clock.nowMs() < failure.untilMs) return Promise.reject(failure.error)
-    const job = this.#jobs.get(serviceId) ?? this.#run(use).finally(() => this.#jobs.delete(serviceId))
-    this.#jobs.set(serviceId, job)
+    const job = this.#jobs.getOrInsertComputed(serviceId, () =>
+      this.#run(use).finally(() => this.#jobs.delete(serviceId)),
+    )
     return job
   }
 

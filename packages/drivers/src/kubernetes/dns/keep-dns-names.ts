@@ -34,8 +34,7 @@ export async function keepDnsNames(options: DnsNamesOptions): Promise<void> {
   const wantedByNamespace = new Map<string, Set<string>>()
   const running = new Map<string, { readonly names: NamespaceNames; readonly end: AbortController }>()
   const wantedIn = (namespace: string): Set<string> => {
-    const wanted = wantedByNamespace.get(namespace) ?? new Set()
-    wantedByNamespace.set(namespace, wanted)
+    const wanted = wantedByNamespace.getOrInsertComputed(namespace, () => new Set())
     return wanted
   }
 

@@ -398,8 +398,7 @@ export class ObjectReconciler {
   }
 
   #memoOf(token: string): Memo {
-    const memo = this.#memos.get(token) ?? {}
-    this.#memos.set(token, memo)
+    const memo = this.#memos.getOrInsertComputed(token, () => ({}))
     return memo
   }
 

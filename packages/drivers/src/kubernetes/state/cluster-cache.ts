@@ -316,8 +316,7 @@ export class ClusterCache {
   }
 
   #serviceFor(id: ServiceId): KubeService {
-    const service = this.services.get(id) ?? createService(id)
-    this.services.set(id, service)
+    const service = this.services.getOrInsertComputed(id, () => createService(id))
     return service
   }
 

@@ -249,9 +249,7 @@ function nameOfInbound({ from, carries }: Pick<Hello, 'from' | 'carries'>): stri
 export function groupByReceiver(messages: readonly Message[]): Map<NodeId, Message[]> {
   const groups = new Map<NodeId, Message[]>()
   for (const message of messages) {
-    const group = groups.get(message.to)
-    if (group === undefined) groups.set(message.to, [message])
-    else group.push(message)
+    groups.getOrInsertComputed(message.to, () => []).push(message)
   }
   return groups
 }

@@ -67,8 +67,7 @@ export class ReplicaSetController {
       this.#adopt(object as Pod)
       return
     }
-    const pods = this.#podsByOwner.get(owner.uid) ?? new Map<string, Pod>()
-    this.#podsByOwner.set(owner.uid, pods)
+    const pods = this.#podsByOwner.getOrInsertComputed(owner.uid, () => new Map<string, Pod>())
     if (type === 'DELETED') pods.delete(uid)
     else pods.set(uid, object as Pod)
     if (pods.size === 0) this.#podsByOwner.delete(owner.uid)
@@ -166,8 +165,7 @@ export class ReplicaSetController {
   }
 
   #expectedOf(uid: string): Set<string> {
-    const expected = this.#expected.get(uid) ?? new Set<string>()
-    this.#expected.set(uid, expected)
+    const expected = this.#expected.getOrInsertComputed(uid, () => new Set<string>())
     return expected
   }
 

@@ -27,8 +27,7 @@ export function toResources(amounts: Amounts, allocatedTo: string): readonly Res
       resources.push({ ...common, type: 'SCALAR', scalar: { value: amount / 1000 } })
       continue
     }
-    const range = rangesByRole.get(role) ?? []
-    rangesByRole.set(role, range)
+    const range = rangesByRole.getOrInsertComputed(role, () => [])
     const last = range.at(-1)
     if (last === undefined) resources.push({ ...common, type: 'RANGES', ranges: { range } })
     if (last?.end === Number(port) - 1) last.end += 1
