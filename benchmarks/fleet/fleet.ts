@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { setPriority } from 'node:os'
 import { join } from 'node:path'
-import { listProcesses, request, waitForLine, within } from '@waiter/testkit'
+import { findNode, listProcesses, request, waitForLine, within } from '@waiter/testkit'
 import { parse } from 'yaml'
 import { EXAMPLES } from './balancer.ts'
 import { INSTANCE_PORTS, MACHINES, type Machines, ROUTER_PORT } from './machines.ts'
@@ -115,7 +115,18 @@ export class Fleet {
   async #start(group: Map<string, ChildProcess>, machine: string, name: string, flags: string[]): Promise<void> {
     const address = this.#machines.address(machine)
     const words = [
-      ...[process.execPath, this.#program, 'up', '--json', '--nodes', '1', '--workers', '1', '--name', name],
+      ...[
+        findNode(join(this.#program, '../..')),
+        this.#program,
+        'up',
+        '--json',
+        '--nodes',
+        '1',
+        '--workers',
+        '1',
+        '--name',
+        name,
+      ],
       ...['--host', address, '--advertise', address, '--data-dir', join(this.#directory, name)],
       ...['--config', join(this.#directory, 'waiter.yaml'), ...flags],
     ]

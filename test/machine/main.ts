@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { borrowModules } from '../support/checkout-copy.ts'
+import { findNode } from '@waiter/testkit'
 import { COMMITS, LATEST_RELEASE } from '../support/released.ts'
 
 const BOOTS = 3
@@ -26,9 +26,10 @@ const work = mkdtempSync(join(tmpdir(), 'waiter-machine-'))
 const root = join(work, 'root')
 const run = (program: string, ...args: string[]) => execFileSync(program, args, { stdio: ['ignore', 2, 2] })
 
-/** Builds a checkout, and copies what its package would have. */
+/** Builds a checkout, and copies what its package would have, with its Node. */
 function install(checkout: string, name: string): void {
-  run(process.execPath, join(checkout, 'scripts/package/bundle.ts'))
+  run(findNode(checkout), join(checkout, 'scripts/package/bundle.ts'))
+  cpSync(findNode(checkout), join(root, 'srv', name, 'node'))
   for (const part of ['package.json', 'LICENSE', 'deploy', 'dist'])
     cpSync(join(checkout, part), join(root, 'srv', name, part), { recursive: true })
 }
@@ -38,7 +39,7 @@ function createDisk(): void {
   const released = join(work, 'released')
   mkdirSync(released)
   run('sh', '-ec', 'git archive "$0" | tar -x -C "$1"', COMMITS[LATEST_RELEASE], released)
-  borrowModules(released)
+  run('npm', 'install', '--prefix', released, '--no-save', '--omit=dev', '--ignore-scripts')
   install(released, 'old')
   install('.', 'new')
   cpSync(process.execPath, join(root, 'usr/local/bin/node'), { dereference: true })

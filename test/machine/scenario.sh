@@ -10,7 +10,7 @@ check() {
   exec systemctl poweroff
 }
 within() { for _ in $(seq 80); do "$@" && return; sleep 0.5; done; false; }
-setup() { node "/srv/$1/dist/cli-main.js" setup "${@:2}" --yes; }
+setup() { "/srv/$1/node" "/srv/$1/dist/cli-main.js" setup "${@:2}" --yes; }
 admin() { /opt/waiter/current/bin/waiter --config /etc/waiter/admin.json "$@"; }
 visit() { curl -fsS -m 30 -H 'host: www.example.com' "http://127.0.0.1${1:-/}"; }
 cgroup() { echo "/sys/fs/cgroup$(cut -d: -f3 "/proc/$(visit)/cgroup")"; }

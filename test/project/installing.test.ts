@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { startGuard } from '@waiter/testkit'
 import t from 'tap'
 import { readJson } from '../../scripts/package/workspaces.ts'
-import { borrowModules, copyWithoutTools } from '../support/checkout-copy.ts'
+import { copyWithoutTools } from '../support/checkout-copy.ts'
 import { readExamples } from '../support/console-examples.ts'
 import { serveExample } from '../support/installed-package.ts'
 import { startLocalRegistry } from '../support/local-registry.ts'
@@ -107,7 +107,6 @@ function packLatestRelease(): string {
   if (!existsSync(source)) {
     mkdirSync(source)
     execFileSync('bash', ['-o', 'pipefail', '-c', 'git archive "$0" | tar -xC "$1"', COMMITS[LATEST_RELEASE], source])
-    borrowModules(source)
     execFileSync('npm', ['pack'], { cwd: source })
   }
   return join(source, `waiter-${LATEST_RELEASE}.tgz`)

@@ -16,5 +16,6 @@ if (!existsSync(program)) {
   console.error('waiter: this package was not built. Pack or install it again, without --ignore-scripts.')
   process.exit(1)
 }
-const isServer = /^(up|supervise|reload|setup|cluster join)\b/.test(args.join(' '))
+// Options may precede the command. Another command that has such a word only starts a little later.
+const isServer = args.some(word => /^(up|supervise|reload|setup|join)$/.test(word))
 await runInForeground(program, { isServer })

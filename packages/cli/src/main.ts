@@ -5,11 +5,6 @@ import { createProcessIo } from './io.ts'
 import { ownHome } from './own-user.ts'
 import { RESIDENT_COMMANDS } from './server-commands.ts'
 
-// Exit when the IPC channel closes, which means that the parent process was killed. The channel itself must not keep
-// this process alive.
-process.on('disconnect', () => process.exit(1))
-process.channel?.unref()
-
 const io = createProcessIo(ownHome())
 Object.assign(process.env, io.system.ownVariables)
 const args = process.argv.slice(2)

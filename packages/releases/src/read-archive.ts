@@ -60,6 +60,9 @@ export async function* readParts(
       else if (event.type === 'body') yield Buffer.from(event.data.buffer, event.data.byteOffset, event.data.length)
       else if (event.type === 'end') isComplete = true
     }
+    // The parser stops at the first empty block, but the tar of a pod may read on unless a second one follows.
+    const [from, to] = [0, BLOCK_BYTES].map(bytes => Math.max(0, parser.offset + bytes - tarBytes))
+    if (isComplete && piece.subarray(from, to).some(byte => byte !== 0)) throw notAnArchive('it goes on after its end')
     tarBytes += piece.length
     const { entries, unpackedBytes } = rules.content
     if (tarBytes > unpackedBytes + entries * ENTRY_OVERHEAD_BYTES + 2 * SLACK_BYTES) {

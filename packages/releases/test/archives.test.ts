@@ -176,6 +176,8 @@ t.test('bytes that are not one complete tar.gz archive are refused', async t => 
     gzipSync(gzipSync(tar)),
     gzipSync(Buffer.concat([tar, Buffer.alloc(3 * 2 ** 20)])),
     makeArchive(repeated),
+    gzipSync(Buffer.concat([tar.subarray(0, -512), tar])),
+    gzipSync(Buffer.concat([Buffer.alloc(512), tar])),
   ])
     await t.rejects(checkArchive(inPieces(bytes), UPLOAD_LIMITS), { message: /not a valid tar.gz archive/ })
 })

@@ -98,8 +98,6 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
     log,
     predecessor,
   })
-  // Exit immediately if the parent is killed. The next start adopts the running instances.
-  process.on('disconnect', () => process.exit(1))
   stopOnSignal(async () => {
     if (!options.isJson) process.stdout.write('\nStopping Waiter and what it started (Ctrl-C again: at once) …\n')
     cluster ??= await finishStart(starting)

@@ -33,6 +33,7 @@ export { guestEnvironment, isOpenToAll } from './waiter/guests.ts'
 export { makeZombie, type Zombie } from './waiter/make-zombie.ts'
 export { isRunning, type ListedProcess, listProcesses, residentBytes } from './waiter/processes.ts'
 export {
+  findNode,
   type ReadyLine,
   runWaiter,
   type StartedWaiter,

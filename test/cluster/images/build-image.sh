@@ -14,13 +14,14 @@ mount -t tmpfs -o mode=755 tmpfs "$work"
 export TMPDIR=$work
 
 codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
-system=$folder/$codename.tar
+packages=passwd,libatomic1
+system=$folder/$codename-$packages.tar
 if [ ! -e "$system" ]; then
   mirror=$(apt-get indextargets --format '$(REPO_URI)' "Release: $codename" 'Identifier: Packages' | sed -n 1p)
   [ -n "$mirror" ] || { echo "apt knows no source of $codename. Run apt-get update." >&2; exit 1; }
   apt-config dump | { grep -E '^Acquire::(Check-|https?::Proxy)' || true; } >"$work/apt.conf"
   echo 'Acquire::Languages "none"; Acquire::Retries "3";' >>"$work/apt.conf"
-  mmdebstrap --quiet --mode=root --variant=apt --include=passwd,libatomic1 --aptopt="$work/apt.conf" --format=tar \
+  mmdebstrap --quiet --mode=root --variant=apt --include="$packages" --aptopt="$work/apt.conf" --format=tar \
     --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
     --dpkgopt='path-exclude=/usr/share/man/*' "$codename" "$system.new" "deb $mirror $codename main"
   mv "$system.new" "$system"

@@ -1,8 +1,9 @@
 import { cpSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { findNode } from '@waiter/testkit'
 import { run } from '../../support/namespaces/commands.ts'
 import { createLayer } from '../../support/namespaces/layers.ts'
-import { COMMITS, LATEST_RELEASE, type Release, ROOT } from '../../support/released.ts'
+import { COMMITS, LATEST_RELEASE, type Release, ROOT, unpackPrograms } from '../../support/released.ts'
 import { pushFolder, pushImage } from './registry.ts'
 import { IMAGES } from './test-images.ts'
 
@@ -25,7 +26,7 @@ export function buildWaiterImage(): Promise<void> {
 
 /** Builds only the stand-in for the Dockerfile's base image, and returns the name by which Buildah finds it. */
 export async function buildBaseImage(): Promise<string> {
-  await buildImage(ROOT, join(CACHE, 'base'), 'base')
+  await buildImage(ROOT, join(CACHE, 'base'), process.execPath, 'base')
   return `dir:${join(CACHE, 'base')}`
 }
 
@@ -35,13 +36,18 @@ export async function buildReleasedImage(release: Release = LATEST_RELEASE): Pro
   mkdirSync(sourceOf(release), { recursive: true })
   const unpack = 'git archive "$0" | tar --extract --directory "$1"'
   await run('bash', ['-o', 'pipefail', '-c', unpack, COMMITS[release], sourceOf(release)], { cwd: ROOT })
-  await buildImage(sourceOf(release), imageOf(release))
+  await buildImage(sourceOf(release), imageOf(release), findNode(unpackPrograms(release).path))
 }
 
 /** The build downloads packages, so it runs outside the cluster. */
-async function buildImage(source: string, image: string, ...only: [] | ['base']): Promise<void> {
+async function buildImage(
+  source: string,
+  image: string,
+  node = process.execPath,
+  ...only: [] | ['base']
+): Promise<void> {
   const script = join(import.meta.dirname, 'build-image.sh')
-  await run('bash', [script, process.execPath, CACHE, image, ...only], { cwd: source, timeoutMs: BUILD_MS_MAX })
+  await run('bash', [script, node, CACHE, image, ...only], { cwd: source, timeoutMs: BUILD_MS_MAX })
 }
 
 /** Pushes the image of a release. Its tag is the version. */

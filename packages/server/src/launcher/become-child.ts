@@ -14,5 +14,5 @@ export function takeChildFlags(roles: StartOptions['roles']): void {
       ? ENGINE_FLAGS.filter(flag => !execArgv.includes(flag))
       : controlEngineFlags([...execArgv, env['NODE_OPTIONS'] ?? ''])
   if (missing.length === 0 || process.connected) return
-  process.execve?.(execPath, [execPath, ...execArgv, ...missing, ...argv.slice(1)], { ...MALLOC_SETTINGS, ...env })
+  process.execve!(execPath, [execPath, ...execArgv, ...missing, ...argv.slice(1)], { ...MALLOC_SETTINGS, ...env })
 }

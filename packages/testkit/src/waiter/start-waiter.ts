@@ -190,14 +190,17 @@ interface Life {
   output(): string
 }
 
+/** Returns the Node that a checkout or a release has pinned. */
+export function findNode(programs: string): string {
+  const pinned = join(programs, 'node_modules/.bin/node')
+  return programs !== ROOT && existsSync(pinned) ? realpathSync(pinned) : process.execPath
+}
+
 function spawnWaiter(
   args: readonly string[],
   { viaNpm = false, programs = ROOT, environment = {}, wrapper = [] }: StartWaiterOptions = {},
 ): Life {
-  // Another release has pinned another Node.
-  const pinned = join(programs, 'node_modules/.bin/node')
-  const node = programs !== ROOT && existsSync(pinned) ? realpathSync(pinned) : process.execPath
-  const start = viaNpm ? ['npm', 'start', '--'] : [node, join(programs, 'scripts', 'start.mjs')]
+  const start = viaNpm ? ['npm', 'start', '--'] : [findNode(programs), join(programs, 'scripts', 'start.mjs')]
   const [command, ...words] = [...wrapper, ...start]
   const child = spawn(command as string, [...words, ...args], {
     cwd: programs,
