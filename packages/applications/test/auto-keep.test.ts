@@ -106,6 +106,11 @@ const ROWS: readonly (readonly [string, Partial<AutoKeepInput>, string])[] = [
   ['a list that may be incomplete', seen([...FULL.keep.slice(1), 'a.db'], []), 'a.db: limits'],
   ['a silent host', { ...at('a.db'), isComplete: false }, 'a.db: silent-host'],
   ['too many paths', { ...at('a.db'), ...FULL }, 'a.db: limits'],
+  [
+    'a plugin beyond the limit',
+    { places: [{ path: 'plugins/a', files: ['plugins/a/a.php'], when: 'serving' }], ...FULL },
+    'plugins/a: limits',
+  ],
   ['a name that keep refuses', at('a%.db'), 'a%.db: limits'],
 ]
 
@@ -119,6 +124,19 @@ t.test('a deployment keeps what it can keep without harm, and stops only for dat
     })
     const kept = added.map(({ path, copies }) => [path, ...copies.map(({ id }) => id)].join(' '))
     t.equal([...kept, ...blocked.map(({ path, obstacle }) => `${path}: ${obstacle}`)].join(', '), expected, name)
+  }
+})
+
+t.test('places that were noticed earlier do not hide a new one', async t => {
+  const see = (record: TemporaryFilesRecord, prefix: string, count: number, nowMs: number) =>
+    addPlaces(
+      record,
+      Array.from({ length: count }, (_, at) => ({ path: `${prefix}${at}`, files: [`${prefix}${at}/a`] })),
+      { host: 'a', nowMs },
+    )
+  for (const earlier of [5, 100]) {
+    const { places = [] } = see(see({ token: 't', user: 'u' }, 'old', earlier, 1), 'new', 21, 2)
+    t.equal(places.filter(({ path }) => path?.startsWith('new')).length, 21)
   }
 })
 

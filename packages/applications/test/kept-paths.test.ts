@@ -143,7 +143,7 @@ t.test('a record changes at most once a day for a place, and has a limit', async
   t.equal(addPlaces(first, seen, { host: 'a', nowMs: DAY_MS - 1 }), first)
   t.equal(addPlaces(first, seen, { host: 'b', nowMs: 1 }).places?.length, 2)
   const many = Array.from({ length: 99 }, (_, at) => ({ path: `p${at}`, files: [] }))
-  t.match(addPlaces(first, many, { host: 'a', nowMs: 31 * DAY_MS }).places, { length: 20, 0: { path: 'p0' } })
+  t.match(addPlaces(first, many, { host: 'a', nowMs: 31 * DAY_MS }).places, { length: 60, 0: { path: 'p0' } })
 })
 
 t.test("the files of a stranger's service that names a token are not those of the token's owner", async t => {

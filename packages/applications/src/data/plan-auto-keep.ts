@@ -15,6 +15,7 @@ import { EXAMPLES_MAX, mergeTraits } from './temporary-files.ts'
 import {
   isAmongUploads,
   isDatabaseName,
+  isInstalledCode,
   isStoreName,
   mustStayInRelease,
   placeBesideCode,
@@ -63,15 +64,19 @@ export interface AutoKeepPlan {
 /** Keeps each path that can be kept. Another path blocks the deployment only if it clearly has data. */
 export function planAutoKeep(input: AutoKeepInput): AutoKeepPlan {
   const all = findPaths(input)
-  const clear = all.filter(isClearlyData)
+  const clear = all.filter(mustBeKept)
   const added: FoundPath[] = []
   const blocked: BlockedPath[] = []
   for (const found of new Set(input.keep.length + all.length > KEPT_PATHS_MAX ? clear : [...clear, ...all])) {
     const obstacle = findObstacle(found, added, input)
     if (obstacle === undefined) added.push(found)
-    else if (isClearlyData(found)) blocked.push({ ...found, obstacle })
+    else if (mustBeKept(found)) blocked.push({ ...found, obstacle })
   }
   return { added, blocked }
+}
+
+function mustBeKept(place: WrittenPlace): boolean {
+  return isClearlyData(place) || (place.when === 'serving' && place.files.some(isInstalledCode))
 }
 
 /** Returns true if a place has a store. Where no host has told how its files are written, their names decide. */
@@ -87,8 +92,9 @@ function findObstacle(
 ): KeepObstacle | undefined {
   const { path, copies } = found
   if (conflict !== undefined) return 'setting'
-  // Hosts report no more places than that, so a full list may be incomplete.
-  if (!isKeepable(path) || Math.max(keep.length + added.length, places.length) >= KEPT_PATHS_MAX) return 'limits'
+  // Hosts report only so many places, so a long list may be incomplete.
+  const withData = places.filter(({ files }) => !files.every(isDerived))
+  if (!isKeepable(path) || Math.max(keep.length + added.length, withData.length) >= KEPT_PATHS_MAX) return 'limits'
   if (copies.length === 0) return isComplete ? undefined : 'silent-host'
   if ([...taken, ...dropped].some(one => liesIn(path, one))) return 'kept-before'
   // The data directory is on one host, which cannot fetch the copies of another.

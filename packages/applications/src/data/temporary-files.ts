@@ -17,6 +17,8 @@ import { splitAroundKept } from './written-files.ts'
 const DAY_MS = 86_400_000
 /** A place is forgotten when no instance has written to it for this long. */
 const PLACE_KEPT_MS = 30 * DAY_MS
+/** A record also has places that have been kept since. Beside them, it must show that more places are left than `keep` takes. */
+const PLACES_MAX = 3 * KEPT_PATHS_MAX
 export const EXAMPLES_MAX = 3
 const FILES_SHOWN_MAX = 5
 const FILE_CHARS_MAX = 120
@@ -123,9 +125,11 @@ export function addPlaces(
   if (news.length === 0) return record
   const added = news.map(place => ({ ...place, ...showPlace(place), host, 'seen-at': nowMs }))
   const others = known.filter(place => !news.some(one => isSame(place, one)))
-  // Files that are no data must not take the room of those that are.
-  const all = [...others, ...added].sort((a, b) => Number(mayHaveData(b)) - Number(mayHaveData(a)))
-  return { ...record, places: all.slice(0, KEPT_PATHS_MAX) }
+  // Files that are no data must not take the room of those that are, nor places that no host sees any more.
+  const all = [...others, ...added]
+  const ranked = all.toSorted((a, b) => +mayHaveData(b) - +mayHaveData(a) || b['seen-at'] - a['seen-at'])
+  const kept = new Set(ranked.slice(0, PLACES_MAX))
+  return { ...record, places: all.filter(place => kept.has(place)).sort((a, b) => +mayHaveData(b) - +mayHaveData(a)) }
 }
 
 /** A write of a serving instance still counts, whatever later starts write there. */

@@ -60,7 +60,7 @@ function explainObstacle({ path, copies, obstacle }: BlockedPath, { token, confl
     )
   const texts: Record<KeepObstacle, string> = {
     setting: `Waiter cannot keep them while the token has ${conflict}. Remove that setting.`,
-    limits: `keep takes at most ${KEPT_PATHS_MAX} paths, with short and plain names, and ${path} does not fit. List the directories with data under keep in ${APP_FILE}.`,
+    limits: `keep takes at most ${KEPT_PATHS_MAX} paths, with short and plain names, and these do not fit. List the directories that contain them under keep in ${APP_FILE}.`,
     copies: `The data is in several directories. Choose the copy of ${path} to keep (the newest may be empty):${choices.join('')}`,
     'kept-before': `The data directory has an earlier copy of ${path}. To go on with that copy:\n  ${command}\nTo list the other copies and bring one back:\n  waiter data recover ${quoteWord(token)}`,
     'silent-host': 'A host that may have the files has not answered. Wait until it is back.',

@@ -5,7 +5,7 @@ const TEMPORARY: ReadonlySet<string> = new Set(['.cache', 'cache', 'caches', '.t
 /** Directories that tools and frameworks fill by themselves, and can fill again. */
 const TOOLS: ReadonlySet<string> = new Set([
   ...['node_modules', '.npm', '.pnpm-store', 'pnpm', '.yarn', '.bun', '.node-gyp', 'configstore', 'nextjs-nodejs'],
-  ...['.next', '.nuxt', '.svelte-kit', '.astro', '.vite', '.turbo', '.parcel-cache', '.git'],
+  ...['.next', '.nuxt', '.svelte-kit', '.astro', '.vite', '.turbo', '.parcel-cache', '.egg', '.git'],
   ...['__pycache__', '.venv', 'venv', 'site-packages', 'staticfiles', '.matplotlib', '.gunicorn', '.streamlit'],
   ...['.cargo', '.rustup', '.gradle', '.m2', '.bundle', '.gem', '.dotnet', '.java', '.pki', 'telemetry'],
   ...['diskcache', '.keras', '.ipython', '.jupyter', '.conda', '.deno', '.composer', '.nuget', '.nv', '.fontconfig'],
