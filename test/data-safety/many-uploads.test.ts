@@ -7,9 +7,12 @@ import { createCommandLine } from '../../packages/cli/test/support/command-line.
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 import { long } from '../support/long-tests.ts'
 import { createHosts } from '../support/several-hosts.ts'
+import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { webAppSource } from '../support/web-app.ts'
 
 const REQUESTS_MAX = 10_000
+
+t.setTimeout(TEST_MS_MAX)
 
 /** `/fill/N` writes N uploads, which appear at once. `/` tells the version, and whether the server runs on real files. */
 const renderServer = (version: string) => `const fs = require('fs')

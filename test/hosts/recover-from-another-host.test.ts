@@ -8,11 +8,12 @@ import { createHosts } from '../support/several-hosts.ts'
 import { TEST_MS_MAX } from '../support/time-limit.ts'
 import { webAppSource } from '../support/web-app.ts'
 
-/** Each host's instance writes to a directory of its own. */
+/** Each host's instance writes to a directory of its own. `/stored` reads them through the directory of the first release. */
 const SERVER = `const fs = require('fs'), own = 'photos-' + process.env.HOST.split('.').pop()
-${webAppSource('/', '/add')}(({ url }, response) => {
-  if (url === '/add') fs.mkdirSync(own, { recursive: true }), fs.writeFileSync(own + '/a.jpg', own, { flag: 'a' })
-  const read = name => (fs.existsSync(name + '/a.jpg') ? [name] : [])
+${webAppSource('/', '/add', '/stored')}(({ url }, response) => {
+  if (url === '/add') fs.mkdirSync(own, { recursive: true }), fs.writeFileSync(own + '/a.jpg', __dirname)
+  const top = url === '/stored' ? fs.readFileSync(own + '/a.jpg') : '.'
+  const read = name => (fs.existsSync(top + '/' + name + '/a.jpg') ? [name] : [])
   setTimeout(() => response.end(url === '/add' ? own : ['photos-10', 'photos-11'].flatMap(read).join()), 100)
 }).listen(process.env.PORT)`
 
@@ -60,4 +61,5 @@ t.test('files of another host come back at a path that the token does not keep y
     t.equal(recovered.code, 0, recovered.stderr)
   }
   t.equal(await get('blog', '/'), 'photos-10,photos-11')
+  t.equal(await get('blog', '/stored'), 'photos-10,photos-11', 'a stored path leads to them')
 })

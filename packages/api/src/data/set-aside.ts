@@ -91,7 +91,7 @@ export async function orderRecovery(call: ApiCall, parts: ApiParts, token: strin
     await target.receiveAside(transfer, offset, piece.toString('base64'))
     offset += piece.length
   }
-  await target.orderRecovery({ transfer, token, owner, place: entry.place })
+  await target.orderRecovery({ transfer, token, owner, place: entry.place, release: entry.release ?? undefined })
   parts.options.log.info({ token, id, user: call.env.requester }, 'a user brings back files that were set aside')
   return transfer
 }

@@ -2,7 +2,7 @@ import { open, readdir, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { findDiskShortage, md5 } from '@waiter/base'
 import { readChangeMs } from '@waiter/drivers/process-parts'
-import type { PrivateIdentity } from '@waiter/services'
+import { type PrivateIdentity, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
 import type { RecoveryOrder, RecoveryState } from '@waiter/services/data'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import { RecordFolder } from './aside-records.ts'
@@ -63,6 +63,13 @@ export class Recoveries {
     if (found === undefined) return undefined
     const ageMs = this.#host.clock.wallMs() - found.changedAtMs
     return ageMs < (isUnderWay(found) ? BEGUN_MS_MAX : WAIT_MS_MAX) ? found : undefined
+  }
+
+  /** Returns the order that the next instance of a service must carry out. */
+  findDue({ core }: ServiceDefinition): Recovery | undefined {
+    const identity = privateIdentityOf(core)
+    const order = identity && this.find(identity)
+    return order?.outcome === undefined ? order : undefined
   }
 
   save(recovery: Omit<Recovery, 'changedAtMs'>): void {

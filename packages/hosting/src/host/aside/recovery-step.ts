@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { PendingStart, StartAdditions, StartStep } from '@waiter/drivers/process-parts'
 import { parseJson, removeTreeNow } from '@waiter/drivers/process-parts'
-import { privateIdentityOf, type ServiceDefinition } from '@waiter/services'
+import type { ServiceDefinition } from '@waiter/services'
 import { KEPT_HOME, type RecoveryState } from '@waiter/services/data'
 import { flushTree } from '../kept/flush-tree.ts'
 import type { Claim } from '../releases/claims.ts'
@@ -40,10 +40,10 @@ export class RecoveryStep implements StartStep {
 
   async prepare(start: PendingStart): Promise<StartAdditions> {
     const { definition, isInstance } = start
-    if (!isInstance || this.#findDue(definition) === undefined) return {}
+    if (!isInstance || this.#recoveries.findDue(definition) === undefined) return {}
     await this.#attempts.run(definition.id, 'bring files back', signal =>
       this.#host.directories.claims.hold(`kept-${tenantOf(definition)}`, signal, async claim => {
-        const order = this.#findDue(definition)
+        const order = this.#recoveries.findDue(definition)
         if (order === undefined) return
         this.#recoveries.save({ ...order, hasBegun: true })
         const outcome = await this.#carryOut(order, start, claim, signal)
@@ -53,12 +53,6 @@ export class RecoveryStep implements StartStep {
       }),
     )
     return {}
-  }
-
-  #findDue({ core }: ServiceDefinition): Recovery | undefined {
-    const identity = privateIdentityOf(core)
-    const order = identity && this.#recoveries.find(identity)
-    return order?.outcome === undefined ? order : undefined
   }
 
   async #carryOut(

@@ -3,13 +3,15 @@ import { noteTaken } from '@waiter/applications'
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { PendingStart, StartAdditions, StartStep, StoredInstance } from '@waiter/drivers/process-parts'
 import { hasDot } from '@waiter/drivers/process-parts'
+import type { ReleaseId } from '@waiter/releases'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import { AWAITS_DIRECTORY_FIELD, isAutomatic, KEPT_HOME, nameKept, usesFixedDirectory } from '@waiter/services/data'
+import { Recoveries } from '../aside/recoveries.ts'
 import type { Claim } from '../releases/claims.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
 import { describeHostTrouble, type ReleaseHost } from '../releases/release-host.ts'
-import { nameTenant, tenantOf } from '../releases/release-place.ts'
+import { nameReleaseDirectory, nameTenant, tenantOf } from '../releases/release-place.ts'
 import type { FileNotes } from './file-notes.ts'
 import { listRunning } from './find-copies.ts'
 import { requireRoomForCopies } from './first-copy-room.ts'
@@ -44,6 +46,7 @@ export class KeepStep implements StartStep {
   readonly #dataDir: string
   readonly #notes: FileNotes
   readonly #attempts: FetchAttempts
+  readonly #recoveries: Recoveries
   /** These go on while the host stops, because its instances end only then. */
   readonly #rescues: FetchAttempts
   /** The last decision about each fixed directory, while it is under way. Each waits for the one before. */
@@ -55,6 +58,7 @@ export class KeepStep implements StartStep {
     this.#dataDir = dataDir
     this.#notes = notes
     this.#attempts = new FetchAttempts(host)
+    this.#recoveries = new Recoveries(host)
     this.#rescues = new FetchAttempts({ ...host, signal: new AbortController().signal })
   }
 
@@ -164,7 +168,7 @@ export class KeepStep implements StartStep {
     const { tenant, paths, dataDirectory } = keeping
     const { directories, log } = this.#host
     const unfilled = paths.filter(path => !isFilled(dataDirectory, path))
-    const writes = await findUnlinkedWrites(directories, keeping)
+    const writes = await findUnlinkedWrites(directories, keeping, await this.#recallRecovered(keeping))
     const due = [...unfilled, ...planRescues(directories, keeping), ...planLinks(directories, keeping, [], writes)]
     const isInterrupted = hasUnfinishedWork(dataDirectory) || listUnrescued(directories.aside, keeping).length > 0
     const needsMove = findNestedMove(dataDirectory, listRegrouped(keeping)) !== undefined
@@ -195,6 +199,17 @@ export class KeepStep implements StartStep {
     const prefix = `${nameTenant(tenant.token, tenant.user)}-`
     for (const { name } of await directories.aside.records.all())
       if (name?.startsWith(prefix) && directories.findMarker(name) === undefined) directories.signposts.put(name)
+  }
+
+  /** Files that come back from another host may name their release's directory there. Returns the name of that. */
+  async #recallRecovered({ definition, isAlone }: Keeping): Promise<string | undefined> {
+    const { directories, findRecord } = this.#host
+    const order = isAlone ? this.#recoveries.findDue(definition) : undefined
+    if (order?.place !== 'code' || order.release === undefined) return undefined
+    const release = order.release as ReleaseId
+    const name = nameReleaseDirectory(tenantOf(definition), release, (await findRecord(release))?.build)
+    if (directories.findMarker(name) === undefined) directories.signposts.put(name)
+    return name
   }
 
   /** A full disk must not prevent a start for this. */

@@ -59,10 +59,15 @@ export function planRescues(
 /** A kept path, with the names of the release directories through which its files may have stored paths. */
 type WrittenIn = Pick<Fill, 'path' | 'writtenIn'>
 
-/** Finds the earlier releases in which the application wrote at a kept path while the token did not keep it. */
+/**
+ * Finds the earlier releases in which the application wrote at a kept path while the token did not keep it.
+ *
+ * @param recovered the name of one whose files are about to come back, and so count as written there
+ */
 export async function findUnlinkedWrites(
   directories: ReleaseDirectories,
   keeping: Keeping,
+  recovered?: string,
 ): Promise<readonly WrittenIn[]> {
   const { tenant, paths, dataDirectory, isAlone } = keeping
   const found: WrittenIn[] = []
@@ -72,7 +77,7 @@ export async function findUnlinkedWrites(
     for (const path of listBesideCode(paths)) {
       const isWritten = ({ changedAtMs }: ListedFile): boolean => changedAtMs > sinceMs
       const files = isLinked(release, dataDirectory, path) ? [] : await listFiles(release, path, isWritten)
-      if (files.some(isWritten)) found.push({ path, writtenIn: [name] })
+      if (name === recovered || files.some(isWritten)) found.push({ path, writtenIn: [name] })
     }
   }
   return found

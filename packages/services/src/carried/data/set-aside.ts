@@ -71,6 +71,8 @@ export interface RecoveryOrder {
   readonly token: string
   readonly owner: string
   readonly place: 'code' | 'home'
+  /** The release beside which the files were written, perhaps on another host. They may name its directory. */
+  readonly release?: string | undefined
 }
 
 export type RecoveryState =
