@@ -200,7 +200,9 @@ export class RolloutRecords {
    */
   #isNew(name: string, token: TokenRecord | undefined): boolean {
     const isRecent = (token?.['last-update-time'] ?? 0) >= this.#startedAtWallMs
-    return isRecent && this.#witnessed.has(name) && writesOf(token).length === 1
+    // An amendment takes the place of the first write, whose code has then served.
+    const isFirstWrite = writesOf(token).length === 1 && token?.['version-tags']?.amended === undefined
+    return isRecent && this.#witnessed.has(name) && isFirstWrite
   }
 
   /** Handles a record that somebody else has stored or removed, which the restore of a snapshot does. */
