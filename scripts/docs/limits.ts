@@ -381,7 +381,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['trace of `waiter simulate`', `${bytes(TRACE_BYTES_MAX)}, ${TRACE_DAYS_MAX} days`, 'it is refused', FIXED],
       ['requests in one `waiter simulate`', count(REQUESTS_MAX), 'it is refused', FIXED],
       ['answer that the `waiter` command reads', bytes(CLI_ANSWER_BYTES_MAX), 'the command fails', FIXED],
-      ['file that the `waiter` command reads', bytes(FILE_BYTES_MAX), 'nothing is changed', FIXED],
+      ['file that the command reads, except a backup', bytes(FILE_BYTES_MAX), 'nothing is changed', FIXED],
     ],
   },
   {

@@ -103,6 +103,8 @@ t.test('backup, clean-up and restore', async t => {
   const restored = await run('restore-tokens', 'all.json', west.url)
   t.match(restored, { code: 0, stdout: /here: kept\nkept: kept\nlost: restored\n/ })
   t.strictSame(await read(west, 'lost'), before, 'as it was')
+  // A backup of many tokens is larger than other files may be.
+  writeFileSync(file, ' '.repeat(5 * 2 ** 20), { flag: 'a' })
   t.match(await run('restore-tokens', 'all.json', west.url, '--force'), { code: 0, stdout: /kept: restored/ })
   t.equal((await read(west, 'kept')).body.version, '1')
   writeFileSync(file, '{"x1": 7}')

@@ -1,3 +1,4 @@
+import { constants } from 'node:buffer'
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { printable, WaiterError } from '@waiter/base'
@@ -10,6 +11,9 @@ import { type AsMeOptions, describeOwnersService } from '../lookup/owners-servic
 import { renderData } from '../output/format.ts'
 import { saveFile } from '../output/save-file.ts'
 
+/** A backup is written as one string, so the command can read every one that it has written. */
+const BACKUP_BYTES_MAX = constants.MAX_STRING_LENGTH
+
 export interface BackupOptions {
   readonly dryRun?: boolean
   /** Keep tokens that are in the file but no longer in the cluster. */
@@ -20,7 +24,7 @@ export interface BackupOptions {
 export async function backupTokens(context: CommandContext, file: string, options: BackupOptions): Promise<number> {
   const api = onlyCluster(context)
   const path = resolve(context.io.workingDirectory, file)
-  const earlier: Json = existsSync(path) ? await readDocument(context.io, file, 'json') : {}
+  const earlier: Json = existsSync(path) ? await readDocument(context.io, file, 'json', BACKUP_BYTES_MAX) : {}
   const saved: Record<string, Json> = {}
   for (const entry of await api.listTokens({ include: ['deleted', 'metadata'] })) {
     const name = textOf(entry, 'token')
@@ -51,7 +55,7 @@ export interface RestoreOptions {
  */
 export async function restoreTokens(context: CommandContext, file: string, options: RestoreOptions): Promise<number> {
   const api = onlyCluster(context)
-  const saved = await readDocument(context.io, file, 'json')
+  const saved = await readDocument(context.io, file, 'json', BACKUP_BYTES_MAX)
   return await forEach(context, Object.keys(saved), async name => {
     const body = objectOf(objectOf(saved as Json, name), 'description')
     if (Object.keys(body).length === 0) throw cliError('document', `${file}: ${name} has no description`)

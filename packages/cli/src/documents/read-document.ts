@@ -13,8 +13,13 @@ export type DocumentFormat = 'json' | 'yaml'
  *
  * @throws WaiterError that names the file but does not quote its content
  */
-export async function readDocument(io: Io, file: string, format: DocumentFormat): Promise<JsonObject> {
-  return await parseMap({ name: nameOf(file), text: await readText(io, file) }, format)
+export async function readDocument(
+  io: Io,
+  file: string,
+  format: DocumentFormat,
+  bytesMax?: number,
+): Promise<JsonObject> {
+  return await parseMap({ name: nameOf(file), text: await readText(io, file, bytesMax) }, format)
 }
 
 /** Parses a single map from text that has already been read. */

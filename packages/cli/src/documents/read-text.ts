@@ -7,10 +7,10 @@ import type { Io } from '../io.ts'
 export const FILE_BYTES_MAX: number = 4 * 1024 * 1024
 
 /** Reads a user's file as text. `-` means standard input. */
-export async function readText(io: Io, name: string): Promise<string> {
+export async function readText(io: Io, name: string, bytesMax: number = FILE_BYTES_MAX): Promise<string> {
   try {
-    if (name === '-') return decodeText(await io.readStdin(FILE_BYTES_MAX))
-    return readTextFile(resolve(io.workingDirectory, name), FILE_BYTES_MAX)
+    if (name === '-') return decodeText(await io.readStdin(bytesMax))
+    return readTextFile(resolve(io.workingDirectory, name), bytesMax)
   } catch (error) {
     throw cliError('document', `cannot read ${nameOf(name)}: ${(error as Error).message}`, error)
   }
