@@ -15,6 +15,7 @@ export const TOOLS = {
     headline: ['benchmarks/headline/main.ts', 'whether a figure of the README has become worse than its baseline'],
     history: ['benchmarks/history/main.ts', 'what the statistics of 500 busy services cost the leader'],
     hosts: ['benchmarks/hosts/main.ts', 'three hosts in network namespaces are cut off, killed and healed'],
+    interfaces: ['benchmarks/interfaces/main.ts', 'every command, API route and dashboard page at three sizes'],
     knative: ['benchmarks/knative/main.ts', 'Waiter beside Knative Serving on one real cluster'],
     leader: ['benchmarks/leader/main.ts', 'one leader with 10,000 services and 100 routers'],
     links: ['benchmarks/links/main.ts', 'the CPU time of a call through a link, and the cost of idle links'],
