@@ -8,10 +8,12 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { basename, join } from 'node:path'
+import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { type PendingStart, runStartSteps } from '../../../drivers/src/process/start-steps.ts'
 import { openScheduler } from '../../../drivers/test/support/open.ts'
@@ -64,10 +66,18 @@ async function begin(t: Test, dataName = 'data') {
     const definition = define(release, keys)
     const data = { appliesTo: () => true, prepare: async () => ({ dataDirectory }) }
     const steps = [runner.startStep, data, step]
-    return await runStartSteps(
+    const additions = await runStartSteps(
       steps.filter(step => step.appliesTo(definition)),
       { definition, identity, ...kind },
     )
+    // The times of files lag by a tick of the kernel. A write in that tick would look like a file of the release.
+    const [readyMs, clockFile] = [Date.now() + 1, join(dataDir, 'clock')]
+    const readFileClock = () => {
+      writeFileSync(clockFile, 'x')
+      return statSync(clockFile).ctimeMs
+    }
+    await eventually(() => readFileClock() > readyMs || undefined, 'the next tick', { everyMs: 1 })
+    return additions
   }
   const start = async (...args: Parameters<typeof prepare>) => (await prepare(...args)).workingDirectory!
   const removeReleases = async (): Promise<void> => {
