@@ -1,4 +1,4 @@
-/** What the benchmark runs. It adds every other `GET` of the OpenAPI document by itself. */
+/** This file lists the commands, calls and pages to time. The benchmark adds every other `GET` of the OpenAPI document. */
 
 /** The requests that each page of the dashboard makes when it opens. */
 export const PAGES: Readonly<Record<string, readonly string[]>> = {

@@ -48,77 +48,79 @@ const arbitraryRouters = fc
   )
 
 t.test('D1 D5 D8 each new slot is assigned once, no router loses any, and the neediest router comes first', async t => {
-  await fc.assert(
-    fc.property(
-      arbitraryRouters,
-      fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 4 }),
-      (routers, sizes) => {
-        const instances = sizes.map((slots, at) => ({ instanceId: `new${at}`, slots }))
-        const dealt = dealOut(instances, routers)
-        const totals = new Map(routers.map(one => [one.routerId, one.targetTotal]))
-        for (const { instanceId, slots } of instances) {
-          let given = 0
-          for (const target of dealt.values()) given += target.get(instanceId) ?? 0
-          if (given !== slots) throw new Error(`${given} of ${slots} slots of ${instanceId} were dealt`)
-        }
-        for (const [{ routerId, target: before, targetTotal }, target] of dealt) {
-          for (const [instanceId, slots] of before)
-            if (target.get(instanceId) !== slots) throw new Error(`${routerId} lost some of ${instanceId}`)
-          let total = 0
-          for (const slots of target.values()) total += slots
-          if (total <= targetTotal) throw new Error(`${routerId} got nothing, and is named`)
-          totals.set(routerId, total)
-        }
-        const isEmpty = routers.some(one => one.lastingDemand > 0 && totals.get(one.routerId) === 0)
-        const isLacking = routers.some(one => totals.get(one.routerId)! < one.lastingDemand)
-        for (const { routerId, targetTotal, lastingDemand } of routers) {
-          const total = totals.get(routerId)!
-          const isGiven = total > targetTotal
-          if (isGiven && isLacking && total > lastingDemand) throw new Error(`${routerId} has more than it asked for`)
-          if (isGiven && isEmpty && total > 1) throw new Error(`${routerId} has several, and others have none`)
-        }
-        const reversed = dealOut(instances, [...routers].reverse())
-        if (reversed.size !== dealt.size) throw new Error('the order of routers matters')
-        for (const [one, target] of reversed) {
-          const same = dealt.get(one)
-          if (same === undefined || [...target].some(([id, slots]) => same.get(id) !== slots))
-            throw new Error('the order of routers matters')
-        }
-      },
+  await t.resolves(
+    fc.assert(
+      fc.property(
+        arbitraryRouters,
+        fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 4 }),
+        (routers, sizes) => {
+          const instances = sizes.map((slots, at) => ({ instanceId: `new${at}`, slots }))
+          const dealt = dealOut(instances, routers)
+          const totals = new Map(routers.map(one => [one.routerId, one.targetTotal]))
+          for (const { instanceId, slots } of instances) {
+            let given = 0
+            for (const target of dealt.values()) given += target.get(instanceId) ?? 0
+            if (given !== slots) throw new Error(`${given} of ${slots} slots of ${instanceId} were dealt`)
+          }
+          for (const [{ routerId, target: before, targetTotal }, target] of dealt) {
+            for (const [instanceId, slots] of before)
+              if (target.get(instanceId) !== slots) throw new Error(`${routerId} lost some of ${instanceId}`)
+            let total = 0
+            for (const slots of target.values()) total += slots
+            if (total <= targetTotal) throw new Error(`${routerId} got nothing, and is named`)
+            totals.set(routerId, total)
+          }
+          const isEmpty = routers.some(one => one.lastingDemand > 0 && totals.get(one.routerId) === 0)
+          const isLacking = routers.some(one => totals.get(one.routerId)! < one.lastingDemand)
+          for (const { routerId, targetTotal, lastingDemand } of routers) {
+            const total = totals.get(routerId)!
+            const isGiven = total > targetTotal
+            if (isGiven && isLacking && total > lastingDemand) throw new Error(`${routerId} has more than it asked for`)
+            if (isGiven && isEmpty && total > 1) throw new Error(`${routerId} has several, and others have none`)
+          }
+          const reversed = dealOut(instances, [...routers].reverse())
+          if (reversed.size !== dealt.size) throw new Error('the order of routers matters')
+          for (const [one, target] of reversed) {
+            const same = dealt.get(one)
+            if (same === undefined || [...target].some(([id, slots]) => same.get(id) !== slots))
+              throw new Error('the order of routers matters')
+          }
+        },
+      ),
+      { seed: 26, numRuns: 2_000 },
     ),
-    { seed: 26, numRuns: 2_000 },
   )
-  t.pass('the property holds')
 })
 
 t.test('D2 D3 the next full distribution restores the guarantees, and moves slots only to follow demand', async t => {
-  await fc.assert(
-    fc.property(arbitraryRouters, fc.integer({ min: 1, max: 4 }), (routers, slots) => {
-      const dealt = dealOut([{ instanceId: 'new', slots }], routers)
-      const old = routers.reduce((sum, { targetTotal }) => sum + targetTotal, 0)
-      const shares = distribute({
-        instances: [
-          { instanceId: 'old', slots: old },
-          { instanceId: 'new', slots },
-        ],
-        routers: routers.map(one => ({
-          routerId: one.routerId,
-          demand: one.lastingDemand,
-          isStarved: one.isStarved,
-          inUse: EMPTY,
-          current: dealt.get(one) ?? one.target,
-        })),
-        turn: 0,
-      })
-      const total = (id: string): number => [...(shares.get(id) ?? [])].reduce((sum, [, count]) => sum + count, 0)
-      const demanded = routers.reduce((sum, { lastingDemand }) => sum + lastingDemand, 0)
-      const claimants = routers.filter(({ lastingDemand }) => lastingDemand > 0)
-      for (const { routerId, lastingDemand } of claimants) {
-        if (demanded <= old + slots && total(routerId) < lastingDemand) throw new Error(`${routerId} lacks some`)
-        if (old + slots >= claimants.length && total(routerId) === 0) throw new Error(`${routerId} has none`)
-      }
-    }),
-    { seed: 27, numRuns: 1_000 },
+  await t.resolves(
+    fc.assert(
+      fc.property(arbitraryRouters, fc.integer({ min: 1, max: 4 }), (routers, slots) => {
+        const dealt = dealOut([{ instanceId: 'new', slots }], routers)
+        const old = routers.reduce((sum, { targetTotal }) => sum + targetTotal, 0)
+        const shares = distribute({
+          instances: [
+            { instanceId: 'old', slots: old },
+            { instanceId: 'new', slots },
+          ],
+          routers: routers.map(one => ({
+            routerId: one.routerId,
+            demand: one.lastingDemand,
+            isStarved: one.isStarved,
+            inUse: EMPTY,
+            current: dealt.get(one) ?? one.target,
+          })),
+          turn: 0,
+        })
+        const total = (id: string): number => [...(shares.get(id) ?? [])].reduce((sum, [, count]) => sum + count, 0)
+        const demanded = routers.reduce((sum, { lastingDemand }) => sum + lastingDemand, 0)
+        const claimants = routers.filter(({ lastingDemand }) => lastingDemand > 0)
+        for (const { routerId, lastingDemand } of claimants) {
+          if (demanded <= old + slots && total(routerId) < lastingDemand) throw new Error(`${routerId} lacks some`)
+          if (old + slots >= claimants.length && total(routerId) === 0) throw new Error(`${routerId} has none`)
+        }
+      }),
+      { seed: 27, numRuns: 1_000 },
+    ),
   )
-  t.pass('the property holds')
 })
