@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { System } from '@waiter/base/system'
 import type { TerminalSize } from '@waiter/services'
@@ -47,7 +48,9 @@ export function attach(task: TaskClient, hasTerminal: boolean, system: System): 
     for (const signal of PASSED_SIGNALS) process.off(signal, onSignal)
     process.stdout.off('resize', onResize)
     if (hasTerminal) process.stdin.setRawMode(false)
-    process.stdin.destroy()
+    // Only a pipe or a terminal keeps the process alive. Destroying the stream of a file would close descriptor 0, and
+    // libuv aborts the process when it closes whatever has got that number next.
+    if (process.stdin instanceof Socket) process.stdin.destroy()
   }
 }
 
@@ -71,7 +74,7 @@ async function passInput(task: TaskClient): Promise<void> {
     while ((await task.send({ stdin })) < at) await pause(INPUT_RETRY_MS, undefined, { signal: task.ended })
   }
   try {
-    for await (const chunk of process.stdin as AsyncIterable<Buffer>)
+    for await (const chunk of process.stdin.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>)
       for (let from = 0; from < chunk.length; from += PIECE_BYTES)
         await deliver(chunk.subarray(from, from + PIECE_BYTES), false)
   } finally {
