@@ -100,6 +100,21 @@ t.test('a version from before the path was kept has its own files after the next
   t.equal(show(await visit(one, UNKEPT)), 'logo:1 old:1 photo:p setup:1')
 })
 
+t.test("a version from before the path was kept does not use the view of its release's tag", async t => {
+  const { one, two, visit } = await begin(t)
+  run(await visit(one, UNKEPT), 'echo p >public/photo')
+  await visit(two)
+  const env = { ...defineService(one).core.env, WAITER_PRIVATE_OWNER: 'ann', WAITER_PINNED_VERSION: '0123456789' }
+  await visit(one, { env })
+  run(await visit(two), 'echo q >public/later')
+  const restored = await visit(one, UNKEPT)
+  t.equal(
+    run(restored, 'echo r >public/last; echo public/*'),
+    'public/last public/later public/logo public/old public/photo public/setup\n',
+  )
+  t.equal(show(await visit(two)), 'last:r later:q logo:2 new:2 photo:p setup:2')
+})
+
 t.test(
   "a path that the owner keeps hides later releases, and a new data directory gets the release's files",
   async t => {

@@ -21,6 +21,13 @@ const DIRECTORIES_MAX = 10_000
 
 type Cause = 'start' | 'poll' | 'collect'
 
+/** A service, with the kept paths that may have views. */
+interface Viewer {
+  readonly definition: ServiceDefinition
+  readonly dataDirectory: string
+  readonly paths: readonly string[]
+}
+
 /** The folders that decide about the views of a release directory, and their times before the last update. */
 interface Watch {
   readonly folders: readonly string[]
@@ -40,15 +47,19 @@ export class PinnedViews {
   /** Brings the views of a pinned service up to date before it starts. */
   async update(definition: ServiceDefinition, dataDirectory: string | undefined): Promise<void> {
     const name = this.#host.directories.findUsedBy(tenantOf(definition), definition.id)
-    if (name !== undefined && dataDirectory !== undefined) await this.#update(name, definition, dataDirectory, 'start')
+    if (name !== undefined && dataDirectory !== undefined)
+      await this.#update(name, describePinned(definition, dataDirectory), 'start')
   }
 
-  /** Takes the files that pinned services have left in their views, as in a crash. */
-  async collect(definition: ServiceDefinition, dataDirectory: string): Promise<void> {
-    const { directories } = this.#host
+  /**
+   * Takes the files that pinned services have left in their views, as in a crash. The release whose files the kept paths
+   * have gets its plain links back.
+   */
+  async collect(viewer: Viewer): Promise<void> {
+    const [{ directories }, { definition }] = [this.#host, viewer]
     for (const name of directories.listOf(tenantOf(definition)))
       if (lookBelow(directories.pathOf(name), VIEWS_FOLDER) !== undefined)
-        await this.#update(name, definition, dataDirectory, 'collect').catch(error => this.#warn(error, definition))
+        await this.#update(name, viewer, 'collect').catch(error => this.#warn(error, definition))
   }
 
   /** Updates the views while an instance runs, and once more after its end. */
@@ -56,12 +67,13 @@ export class PinnedViews {
     const { clock, directories, signal } = this.#host
     const name = directories.findUsedBy(tenantOf(definition), definition.id)
     if (name === undefined || dataDirectory === undefined || this.#running.has(id)) return
-    if (this.#listPaths(name, definition).length === 0) return
+    const viewer = describePinned(definition, dataDirectory)
+    if (this.#listPaths(name, viewer).length === 0) return
     this.#running.add(id)
     const poll = async (): Promise<void> => {
       const isLast = !this.#running.has(id)
       if (signal.aborted) return
-      const isDone = await this.#update(name, definition, dataDirectory, isLast ? 'collect' : 'poll').then(
+      const isDone = await this.#update(name, viewer, isLast ? 'collect' : 'poll').then(
         () => true,
         error => this.#warn(error, definition),
       )
@@ -74,12 +86,13 @@ export class PinnedViews {
     this.#running.delete(id)
   }
 
-  #listPaths(name: string, { effective }: ServiceDefinition): readonly string[] {
+  #listPaths(name: string, { paths }: Viewer): readonly string[] {
     const release = this.#host.directories.pathOf(name)
-    return listBesideCode(listAutomaticPaths(effective)).filter(path => listDisplaced(release, path).includes(path))
+    return paths.filter(path => listDisplaced(release, path).includes(path))
   }
 
-  async #update(name: string, definition: ServiceDefinition, dataDirectory: string, cause: Cause): Promise<void> {
+  async #update(name: string, viewer: Viewer, cause: Cause): Promise<void> {
+    const { definition, dataDirectory } = viewer
     const { directories, findIdentity, signal } = this.#host
     const isPinned = cause !== 'collect'
     const key = `${name} ${isPinned}`
@@ -87,7 +100,7 @@ export class PinnedViews {
     const times = readTimes(known?.folders ?? [])
     if (cause !== 'start' && times === known?.times) return
     const shipment = locateShipment(directories, name)
-    const paths = this.#listPaths(name, definition)
+    const paths = this.#listPaths(name, viewer)
     if (paths.length === 0) return
     const identity = await findIdentity(definition.effective['run-as-user'])
     const keeping = { ...describeKeeping(definition), identity, dataDirectory, release: undefined, isAlone: false }
@@ -108,6 +121,10 @@ export class PinnedViews {
     if (!this.#host.signal.aborted)
       this.#host.log.warn({ err, serviceId: id }, 'cannot share the kept paths with a pinned service')
   }
+}
+
+function describePinned(definition: ServiceDefinition, dataDirectory: string): Viewer {
+  return { definition, dataDirectory, paths: listBesideCode(listAutomaticPaths(definition.effective)) }
 }
 
 /** A time within the last tick of the file system's clock may hide a further change, so it equals no other. */

@@ -12,7 +12,7 @@ import type { FileNotes } from './file-notes.ts'
 import { listRunning } from './find-copies.ts'
 import { KeepWork } from './keep-work.ts'
 import { describeKeeping } from './keeping.ts'
-import { isFilled, isLinked } from './kept-layout.ts'
+import { hasView, isFilled, isLinked } from './kept-layout.ts'
 import { PinnedViews } from './pinned-views.ts'
 import { listBesideCode } from './plan-links.ts'
 import { locateShipment, nameShipment, readShipped, type Shipment } from './shipped-state.ts'
@@ -93,7 +93,7 @@ export class ReleaseFilesStep implements StartStep {
         this.#remove(definition.id, definition)
         throw error
       })
-      await this.#views.collect(definition, version.dataDirectory)
+      await this.#views.collect(version)
     }
     // A task must not take the files from an instance, and the owner of a full disk needs one to make room.
     else if (isDue(version) && (await listRunning(this.#dataDir, directories, tenant)).length === 0)
@@ -130,7 +130,7 @@ export class ReleaseFilesStep implements StartStep {
     if (site !== undefined) await this.#review(nameTenant(token, user), site, {})
   }
 
-  /** A version from before a path was kept reaches that path too, if its release directory has got the link. */
+  /** A version from before a path was kept reaches that path too, if its release directory has got a link or a view. */
   #describe(definition: ServiceDefinition, ownDirectory?: string): Version | undefined {
     const { directories } = this.#host
     const { id, effective } = definition
@@ -145,7 +145,9 @@ export class ReleaseFilesStep implements StartStep {
     const name = directories.findUsedBy(tenant, id) ?? directories.find(tenant, effective.release!)
     if (name === undefined) return undefined
     const shipment = locateShipment(directories, name)
-    const paths = [...automatic, ...later.filter(path => isLinked(shipment.directory, dataDirectory, path))]
+    const isReached = (path: string): boolean =>
+      isLinked(shipment.directory, dataDirectory, path) || hasView(shipment.directory, path)
+    const paths = [...automatic, ...later.filter(isReached)]
     return paths.length === 0 ? undefined : { definition, dataDirectory, shipment, paths }
   }
 
