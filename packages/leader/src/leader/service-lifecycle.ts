@@ -197,7 +197,7 @@ export class ServiceLifecycle implements ServiceCommands {
   /** Starts the rollout of a token's new version (see `SuccessionController`). */
   succeed(request: SuccessionRequest, session?: RouterSession): void {
     const { rollouts } = this.#versions
-    // Routers of earlier releases repeat old requests to each new leader, so check every request against the tokens.
+    // A router's copy of the tokens may lag behind the leader's, or be ahead of it.
     if (!this.#isListed || !rollouts.isNewest(request.sourceTokens)) {
       rollouts.postpone(request.definition.id, request.sourceTokens, () => this.succeed(request, session))
       return

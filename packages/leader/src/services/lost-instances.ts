@@ -26,7 +26,7 @@ interface Lost {
 
 /**
  * Decides what happens to the instances of one service whose host or node is lost. The leader withdraws them from the
- * assignments, so the rules hold for every load-balancing policy, for borrowed slots and for routers of earlier releases.
+ * assignments, so the rules hold for every load-balancing policy, and for borrowed slots.
  */
 export class LostInstances {
   #lost: ReadonlyMap<InstanceId, Lost> = NO_ENTRIES

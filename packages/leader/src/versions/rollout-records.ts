@@ -43,7 +43,7 @@ interface Records<Stored> {
 
 /**
  * Computes the rollout records on the leader, and keeps the store equal to them. The leader acts on a record at once,
- * and writes it in the background. It also writes `withdrawals/` for the routers of earlier releases.
+ * and writes it in the background. It also writes `withdrawals/` for the API.
  */
 export class RolloutRecords {
   readonly #state: LeaderState

@@ -83,7 +83,7 @@ export function nextRollout(input: RolloutInput): RolloutStep {
   return { record, actions }
 }
 
-/** Returns the record's withdrawals in the format of `withdrawals/`, which routers of earlier releases read. */
+/** Returns the record's withdrawals in the format of `withdrawals/`, which the API reads. */
 export function projectWithdrawals(record: RolloutRecord | undefined): WithdrawalRecord | undefined {
   const withdrawals = record?.withdrawn.map(({ key: _key, write: _write, ...withdrawal }) => withdrawal) ?? []
   return withdrawals.length === 0 ? undefined : { withdrawals }
