@@ -241,6 +241,22 @@ t.test('a path through the fixed directory leads to files that a process outside
   t.equal(run(await start(one, keys), 'cat code wiki/db wiki/shipped var/db/rows'), '1absb')
 })
 
+t.test('a written file in a fixed directory still counts as written when its release keeps a further path', async t => {
+  const { one, start, dataDirectory } = await begin(t)
+  const listWritten = async () =>
+    (await listFixed(dataDirectory, Number.MAX_SAFE_INTEGER))
+      .filter(file => file.isNewerThanCode)
+      .map(file => file.path)
+  const fixed = await start(one, FIXED)
+  run(fixed, 'printf a >other')
+  await start(one, { ...FIXED, keep: ['up', 'more'] })
+  t.strictSame(await listWritten(), ['other'])
+  const release = await start(one, FIXED, { isReleaseStep: true })
+  run(release, 'touch -d tomorrow code')
+  await start(one, { ...FIXED, keep: ['up', 'more', 'last'] })
+  t.notOk((await listWritten()).includes('code'), 'a file of a release that was unpacked later is no data')
+})
+
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {
   const { one, two, start, readAside, dataDirectory } = await begin(t)
   const fixed = await start(one, { ...FIXED, version: 'first' })

@@ -20,9 +20,10 @@ export function readCodeFiles(folder: string): CodeFiles {
   return new Map(Object.entries(Object(look(file) && parseJson(readFileSync(file, 'utf8')))))
 }
 
-/** Copies a release to `to`, and writes the list of its files into `folder`. */
-export function copyCode(release: string, to: string, leftOut: readonly string[], folder: string): void {
+/** Copies a release to `to`, and writes the list of its files into `folder`. Returns the latest time of a copied file. */
+export function copyCode(release: string, to: string, leftOut: readonly string[], folder: string): number {
   const files = new Map<string, string>()
+  let newestMs = 0
   const visit = (path: string): void => {
     const [source, target] = [join(release, path), join(to, path)]
     const stats = look(source)
@@ -32,10 +33,12 @@ export function copyCode(release: string, to: string, leftOut: readonly string[]
     if (stats.isFile()) utimesSync(target, stats.atime, Math.floor(stats.mtimeMs / SECOND_MS))
     const copied = look(target)
     if (copied !== undefined) files.set(path, stampOf(target, copied))
+    if (copied?.isFile()) newestMs = Math.max(newestMs, copied.mtimeMs)
     if (stats.isDirectory()) for (const name of readdirSync(source)) visit(join(path, name))
   }
   visit('')
   writeFileSync(locateCodeFiles(folder), JSON.stringify(Object.fromEntries(files)))
+  return newestMs
 }
 
 /** Removes the files of the code that are unchanged, and its directories that become empty. */

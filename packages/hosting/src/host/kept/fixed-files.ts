@@ -45,18 +45,28 @@ export function draftCode(release: string, dataDirectory: string, code: FixedCod
     [release],
     leftOut.map(path => join(release, path)),
   )
-  copyCode(release, join(draft, NEW_CODE), leftOut, draft)
-  writeFileSync(join(draft, CODE_FILE), JSON.stringify(code))
+  draftState(dataDirectory, code, copyCode(release, join(draft, NEW_CODE), leftOut, draft))
 }
 
 /** Drafts a change of the kept paths that leaves the code in place. */
 export function draftPaths(dataDirectory: string, code: FixedCode): void {
-  const file = join(makeEmpty(join(dataDirectory, DRAFT)), CODE_FILE)
+  makeEmpty(join(dataDirectory, DRAFT))
   const dropsPath = readFixedCode(dataDirectory)?.paths.some(path => !code.paths.includes(path))
-  writeFileSync(file, JSON.stringify(dropsPath ? { ...code, isPartial: true } : code))
-  // This time tells when the code has arrived.
-  const { atime, mtime } = statSync(join(dataDirectory, KEPT_FOLDER, CODE_FILE))
-  utimesSync(file, atime, mtime)
+  draftState(dataDirectory, dropsPath ? { ...code, isPartial: true } : code, 0)
+}
+
+/**
+ * The time of the state's file tells when the code has arrived, and a look takes all later files for written ones. Those stay
+ * as long as the release does, so the time must stay too.
+ *
+ * @param newestMs the latest time of a file of the code. It is later if the host has unpacked the release again.
+ */
+function draftState(dataDirectory: string, code: FixedCode, newestMs: number): void {
+  const file = join(dataDirectory, DRAFT, CODE_FILE)
+  writeFileSync(file, JSON.stringify(code))
+  if (readFixedCode(dataDirectory)?.release !== code.release) return
+  const { atime, mtimeMs } = statSync(join(dataDirectory, KEPT_FOLDER, CODE_FILE))
+  utimesSync(file, atime, new Date(Math.max(mtimeMs, newestMs)))
 }
 
 function requireMovable(dataDirectory: string, path: string): void {
