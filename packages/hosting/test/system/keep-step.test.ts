@@ -252,9 +252,10 @@ t.test('a written file in a fixed directory still counts as written when its rel
   await start(one, { ...FIXED, keep: ['up', 'more'] })
   t.strictSame(await listWritten(), ['other'])
   const release = await start(one, FIXED, { isReleaseStep: true })
-  run(release, 'touch -d tomorrow code')
+  run(dataDirectory, 'touch -d "2 hours ago" .kept/%%code')
+  run(release, 'touch -d "1 hour ago" code')
   await start(one, { ...FIXED, keep: ['up', 'more', 'last'] })
-  t.notOk((await listWritten()).includes('code'), 'a file of a release that was unpacked later is no data')
+  t.strictSame(await listWritten(), ['other'], 'a file of a release that was unpacked later is no data')
 })
 
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {

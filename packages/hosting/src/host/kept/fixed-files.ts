@@ -66,7 +66,7 @@ function draftState(dataDirectory: string, code: FixedCode, newestMs: number): v
   writeFileSync(file, JSON.stringify(code))
   if (readFixedCode(dataDirectory)?.release !== code.release) return
   const { atime, mtimeMs } = statSync(join(dataDirectory, KEPT_FOLDER, CODE_FILE))
-  utimesSync(file, atime, new Date(Math.max(mtimeMs, newestMs)))
+  utimesSync(file, atime, new Date(Math.max(mtimeMs, Math.min(newestMs, Date.now()))))
 }
 
 function requireMovable(dataDirectory: string, path: string): void {
