@@ -14,6 +14,7 @@ export {
   readRebuiltAt,
 } from './builds/plan-build.ts'
 export {
+  aimChoice,
   type ChoiceOutcome,
   type Copy,
   chooseCopy,

@@ -73,6 +73,21 @@ export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecisi
   return { kind: 'wait', problem: { code: 'data-unavailable', message, advice } }
 }
 
+/**
+ * Returns the words that apply to one of several new paths. If another host has data at one of them, `none` answers that
+ * question. It must not also empty a path that Waiter chose, and whose data are all on this host.
+ *
+ * @param contested the new paths at which another host has data
+ */
+export function aimChoice(
+  chosen: readonly string[],
+  path: string,
+  { contested, automatic }: { readonly contested: readonly string[]; readonly automatic: readonly string[] },
+): readonly string[] {
+  const isSpared = contested.length > 0 && !contested.includes(path) && automatic.includes(path)
+  return isSpared ? chosen.map(word => (word === NO_COPY ? ALL_COPIES : word)) : chosen
+}
+
 /** The later copy wins, but what a tag or a trial writes does not make a copy later. */
 function rank({ changedAt, servedAt = changedAt }: Copy): string {
   return servedAt < changedAt ? servedAt : changedAt

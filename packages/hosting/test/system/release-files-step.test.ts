@@ -174,6 +174,15 @@ t.test('instances of one version share a replaced link until the last one ends',
   t.equal(run(dataDirectory, 'cat .kept/a.txt/a.txt'), 'saved')
 })
 
+t.test("giving up another host's copy of one path leaves this host's files of another", async t => {
+  const { one, two, store, visit } = await begin(t)
+  run(await visit(one, UNKEPT), 'echo p >public/photo; mkdir db; echo mine >db/rows')
+  const places = [{ host: 'host-b', path: 'db', files: ['db/rows'], when: 'serving', 'seen-at': Date.now() }] as const
+  store.record = { ...store.record, places, chosen: ['none'] }
+  const cwd = await visit(two, automatic('public', 'db'))
+  t.strictSame([show(cwd), run(cwd, 'ls db/')], ['logo:2 new:2 photo:p setup:2', ''])
+})
+
 t.test('copies with equal files of the application need no choice, whatever their releases have', async t => {
   const { one, two, visit } = await begin(t)
   const [first, second] = [await visit(one, UNKEPT), await visit(two, UNKEPT)]

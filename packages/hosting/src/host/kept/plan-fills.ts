@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { basename, join } from 'node:path'
-import { ALL_COPIES, chooseCopy, mayHoldServedData, type TakenCopy } from '@waiter/applications'
+import { ALL_COPIES, aimChoice, chooseCopy, mayHoldServedData, type TakenCopy } from '@waiter/applications'
 import type { ListedFile } from '@waiter/drivers/process-parts'
 import { hashFiles, UPLOAD_LIMITS } from '@waiter/releases'
 import { dataUnavailable } from '@waiter/schedulers'
@@ -53,18 +53,21 @@ export async function planFills(
   if (paths.length === 0) return []
   const immovable = names.filter(name => isElsewhere(dataDirectory, name.replaceAll('%', '/')))
   requireNoOverlap(join(dataDirectory, KEPT_FOLDER), immovable, tenant.token, paths)
-  const { places = [], chosen = [], since = 0 } = (await sources.notes.read(tenant)) ?? {}
+  const { places = [], chosen: words = [], since = 0 } = (await sources.notes.read(tenant)) ?? {}
   const { directories } = sources
+  const listElsewhere = (path: string) =>
+    places.filter(one => one.host !== sources.host.hostId && one.path !== null && liesIn(one.path, path))
+  const contested = paths.filter(path => listElsewhere(path).some(mayHoldServedData))
+  const automatic = listAutomaticPaths(keeping.definition.effective)
   const orders: Fill[] = []
   for (const path of paths) {
+    const chosen = aimChoice(words, path, { contested, automatic })
     const inner = listInnerPaths(dataDirectory, path)
     if (inner.length > 0 && !keeping.isAlone)
       throw dataUnavailable(DATA_PROBLEMS.nestedInUse(tenant.token, inner[0]!, path))
     // Old copies of what is already kept must not force a choice.
     const counts = (file: string): boolean => !inner.some(one => liesIn(file.replace(/-(?:wal|shm|journal)$/, ''), one))
-    const elsewhere = places.filter(
-      one => one.host !== sources.host.hostId && one.path !== null && liesIn(one.path, path) && counts(one.path),
-    )
+    const elsewhere = listElsewhere(path).filter(one => counts(one.path!))
     const rivals = elsewhere.filter(one => !chosen.includes(ALL_COPIES) || mayHoldServedData(one))
     const otherHosts = [...new Set(rivals.map(({ host }) => host))]
     const find = async (isEnough?: (file: ListedFile) => boolean): Promise<readonly FoundCopy[]> => [
@@ -102,7 +105,7 @@ export async function planFills(
       servedAt: one.servedAt,
     }))
     const writtenIn = [from && basename(from), ...left.map(({ name }) => name)].filter(name => name !== undefined)
-    const follows = path !== KEPT_HOME && listAutomaticPaths(keeping.definition.effective).includes(path)
+    const follows = path !== KEPT_HOME && automatic.includes(path)
     const origin = follows
       ? await findOrigin(sources.host, keeping, path, findLeft(copy) ? undefined : copy)
       : undefined
