@@ -336,7 +336,7 @@ t.test(
 
 t.test('a choice among copies ends the pause after a slow attempt', async t => {
   const { one, start, host, dataDir } = await begin(t)
-  const record = { places: [{ host: 'another', path: 'up' }], chosen: [] as string[] }
+  const record = { places: [{ host: 'another', path: 'up', files: ['up/a'] }], chosen: [] as string[] }
   let nowMs = 0
   const clock = { nowMs: () => nowMs, schedule: () => () => undefined }
   const read = async () => {
