@@ -258,6 +258,19 @@ t.test('a written file in a fixed directory still counts as written when its rel
   t.strictSame(await listWritten(), ['other'], 'a file of a release that was unpacked later is no data')
 })
 
+t.test(
+  'a file that a task has unpacked into a fixed directory counts as written, although its time is old',
+  async t => {
+    const { one, start, dataDirectory } = await begin(t)
+    run(await start(one, FIXED), 'mkdir photos; touch -d 2020-01-01 photos/a; chmod 600 code')
+    const files = await listFixed(dataDirectory, Number.MAX_SAFE_INTEGER)
+    t.strictSame(
+      files.filter(file => file.isNewerThanCode).map(file => file.path),
+      ['photos/a'],
+    )
+  },
+)
+
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {
   const { one, two, start, readAside, dataDirectory } = await begin(t)
   const fixed = await start(one, { ...FIXED, version: 'first' })

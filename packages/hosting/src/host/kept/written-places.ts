@@ -54,7 +54,10 @@ export async function listCode(
   const options = sampleSince(sinceMs)
   // Code that a virtual environment names still runs from the release directory.
   const inRelease = compareWithCode(await searchFiles(root, sampleSince(Math.min(sinceMs, arrivedAtMs))), arrivedAtMs)
-  const inFixed = fixedIn === undefined ? [] : await listFixed(fixedIn, record.startedAtMs, options)
+  const inFixed =
+    fixedIn === undefined
+      ? []
+      : await listFixed(fixedIn, record.startedAtMs, options, new Set(inRelease.map(({ path }) => path)))
   const { written = [], others = [] } = Object.groupBy(
     [
       ...inRelease.map(file => ({ ...file, at: [root, file.path] as const })),
