@@ -74,17 +74,14 @@ export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecisi
 }
 
 /**
- * Returns the words that apply to one of several new paths. If another host has data at one of them, `none` answers that
+ * Returns the words that apply to one of a token's paths. If another host has files at any of them, `none` answers that
  * question. It must not also empty a path that Waiter chose, and whose data are all on this host.
- *
- * @param contested the new paths at which another host has data
  */
 export function aimChoice(
   chosen: readonly string[],
-  path: string,
-  { contested, automatic }: { readonly contested: readonly string[]; readonly automatic: readonly string[] },
+  { hasOtherHosts, isContested, isAutomatic }: Record<'hasOtherHosts' | 'isContested' | 'isAutomatic', boolean>,
 ): readonly string[] {
-  const isSpared = contested.length > 0 && !contested.includes(path) && automatic.includes(path)
+  const isSpared = hasOtherHosts && isAutomatic && !isContested
   return isSpared ? chosen.map(word => (word === NO_COPY ? ALL_COPIES : word)) : chosen
 }
 
@@ -102,7 +99,9 @@ function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): Da
     ...otherHosts.map(host => `one on the host ${host}, which Waiter cannot fetch`),
   ]
   const caution =
-    copies.length > 1 ? 'The choice also applies to the other new paths, whose newest copy may be empty. ' : ''
+    copies.length > 1
+      ? 'The choice also applies to the other new paths, whose newest copy may be empty. '
+      : `With ${NO_COPY}, the other new paths that you have named begin without their files too. `
   const words = copies.length === 0 ? NO_COPY : `COPY, where COPY is one of these names, ${NEWEST_COPY} or ${NO_COPY}`
   return {
     code: 'data-unavailable',

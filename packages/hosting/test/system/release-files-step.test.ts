@@ -174,7 +174,22 @@ t.test('instances of one version share a replaced link until the last one ends',
   t.equal(run(dataDirectory, 'cat .kept/a.txt/a.txt'), 'saved')
 })
 
-t.test("giving up another host's copy of one path leaves this host's files of another", async t => {
+for (const { name, when, isRetry } of [
+  { name: 'in the same start', when: 'serving', isRetry: false },
+  { name: 'after a start that has filled only the first', when: 'serving', isRetry: true },
+  { name: 'also if only a start has written there', when: 'start', isRetry: false },
+] as const)
+  t.test(`giving up another host's copy of one path leaves this host's files of another, ${name}`, async t => {
+    const { one, two, store, visit } = await begin(t)
+    run(await visit(one, UNKEPT), 'echo p >public/photo')
+    const places = [{ host: 'host-b', path: 'db', files: ['db/rows'], when, 'seen-at': Date.now() }]
+    const choose = () => Object.assign(store, { record: { ...store.record, places, chosen: ['none'] } })
+    choose()
+    if (isRetry) await visit(two, automatic('db')).then(choose)
+    t.match(show(await visit(two, automatic('public', 'db'))), 'photo:p')
+  })
+
+t.test("giving up another host's copy of a path gives up this host's too", async t => {
   const { one, two, store, visit } = await begin(t)
   run(await visit(one, UNKEPT), 'echo p >public/photo; mkdir db; echo mine >db/rows')
   const places = [{ host: 'host-b', path: 'db', files: ['db/rows'], when: 'serving', 'seen-at': Date.now() }] as const

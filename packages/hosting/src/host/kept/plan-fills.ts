@@ -57,11 +57,13 @@ export async function planFills(
   const { directories } = sources
   const listElsewhere = (path: string) =>
     places.filter(one => one.host !== sources.host.hostId && one.path !== null && liesIn(one.path, path))
-  const contested = paths.filter(path => listElsewhere(path).some(mayHoldServedData))
+  // The filled paths count too, because a crash or a full disk may have ended an earlier attempt halfway.
+  const hasOtherHosts = keeping.paths.some(path => listElsewhere(path).length > 0)
   const automatic = listAutomaticPaths(keeping.definition.effective)
   const orders: Fill[] = []
   for (const path of paths) {
-    const chosen = aimChoice(words, path, { contested, automatic })
+    const isContested = listElsewhere(path).some(mayHoldServedData)
+    const chosen = aimChoice(words, { hasOtherHosts, isContested, isAutomatic: automatic.includes(path) })
     const inner = listInnerPaths(dataDirectory, path)
     if (inner.length > 0 && !keeping.isAlone)
       throw dataUnavailable(DATA_PROBLEMS.nestedInUse(tenant.token, inner[0]!, path))
