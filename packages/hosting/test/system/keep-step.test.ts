@@ -271,6 +271,18 @@ t.test(
   },
 )
 
+t.test('the list of a fixed directory names the paths to keep, although no instance has had a look', async t => {
+  const { two, start, list } = await begin(t)
+  run(
+    await start(two, FIXED),
+    'mkdir photos; echo p >photos/a.png; echo restored >wiki/shipped; touch -d 2020-01-01 */*',
+  )
+  t.strictSame(
+    (await list()).flatMap(({ content }) => content.keep),
+    ['photos', 'wiki'],
+  )
+})
+
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {
   const { one, two, start, readAside, dataDirectory } = await begin(t)
   const fixed = await start(one, { ...FIXED, version: 'first' })

@@ -38,6 +38,8 @@ export interface Survey {
   readonly written: readonly WrittenFile[]
   /** The files of the release and of Waiter. */
   readonly others: readonly string[]
+  /** Whether `others` has the code that was around the written files. */
+  readonly knowsCode: boolean
   readonly isComplete: boolean
 }
 
@@ -86,7 +88,8 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
     written.push({ ...file, digest: origin.place === 'code' && isData(file) ? await hash(at, stats.size) : undefined })
     return undefined
   })
-  return { written, others, isComplete: isReadable && !hasGaps && left >= 0 }
+  const knowsCode = origin.own !== undefined || (scope.isCode !== undefined && others.some(path => !isWaiterFile(path)))
+  return { written, others, knowsCode, isComplete: isReadable && !hasGaps && left >= 0 }
 }
 
 /** Links and directories alone are not worth an entry. */
@@ -107,7 +110,7 @@ export function knownPathOf(path: string): string {
   return path.replace(DISPLACED, (_, name: string) => name.replaceAll('%', '/'))
 }
 
-export function summarize({ written, others, isComplete }: Survey, { place, own }: Origin): AsideContent {
+export function summarize({ written, others, knowsCode, isComplete }: Survey, { place }: Origin): AsideContent {
   const pathsOf = (kind: WrittenFile['kind']): string[] =>
     written.flatMap(file => (file.kind === kind ? knownPathOf(file.path) : [])).sort()
   const [databases, data, scratch] = [pathsOf('database'), pathsOf('data'), pathsOf('scratch')]
@@ -124,7 +127,7 @@ export function summarize({ written, others, isComplete }: Survey, { place, own 
     hasData: !isComplete || written.some(isData),
     changedAtMs: Math.floor(written.reduce((latest, { changedAtMs }) => Math.max(latest, changedAtMs), 0)),
     examples: examples.map(path => (place === 'home' ? `~/${path}` : path).slice(0, EXAMPLE_CHARS_MAX)),
-    keep: place === 'home' ? [KEPT_HOME] : suggestKeptPaths({ databases, data, code: own && others }),
+    keep: place === 'home' ? [KEPT_HOME] : suggestKeptPaths({ databases, data, code: knowsCode ? others : undefined }),
   }
 }
 

@@ -76,7 +76,7 @@ export async function fetchLeftCopy(
       !taken.has(one.replace(/-(wal|shm|journal)$/, '')) && (one === '' || isFree(one.replace(/\/?[^/]*$/, '')))
     const all = await survey(release, { place: 'code' }, scope)
     const written = all.written.filter(one => (one.kind === 'directory' || shipped.has(one.path)) && isFree(one.path))
-    if (written.length > 0) await copyFiles(release, { written, others: [], isComplete: true }, to)
+    if (written.length > 0) await copyFiles(release, { written, others: [], knowsCode: false, isComplete: true }, to)
   }
   await copyFiles(directory, found, to)
   return to
