@@ -9,17 +9,12 @@ import {
 import { readServerRules } from '../compare/server-rules.ts'
 import { type CommandContext, type FormatOptions, formatOf, print, restrictTo } from '../context.ts'
 import { cliError, ERRORS, EXIT } from '../errors.ts'
+import { readMany } from '../http/read-many.ts'
 import { type Json, textOf, type WaiterApi } from '../http/waiter-api.ts'
 
 export interface CompareOptions extends FormatOptions {
   readonly user?: string
 }
-
-/**
- * The most tokens that `waiter compare` reads at once. The limit protects the server being migrated from, which is
- * still serving production traffic.
- */
-const READS_AT_ONCE = 8
 
 interface ComparedToken {
   readonly token: string
@@ -64,9 +59,7 @@ async function createReport(source: WaiterApi, target: WaiterApi, user: string |
     const found = await compareToken(move, token, source, copied.has(token) ? target : undefined)
     return { token, owner: textOf(entry, 'owner'), differences: found.concat(clashes.get(token) ?? []) }
   }
-  const tokens: ComparedToken[] = []
-  for (let at = 0; at < moving.length; at += READS_AT_ONCE)
-    tokens.push(...(await Promise.all(moving.slice(at, at + READS_AT_ONCE).map(compareEntry))))
+  const tokens = await readMany(moving, compareEntry)
   return {
     compared: moving.length,
     tokens: tokens.filter(({ differences }) => differences.length > 0),

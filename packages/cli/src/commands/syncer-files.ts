@@ -6,6 +6,7 @@ import { compilePattern } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { readDocument } from '../documents/read-document.ts'
 import { cliError, EXIT } from '../errors.ts'
+import { readMany } from '../http/read-many.ts'
 import { isJson, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { type AsMeOptions, describeOwnersService } from '../lookup/owners-service.ts'
 import { renderData } from '../output/format.ts'
@@ -25,18 +26,16 @@ export async function backupTokens(context: CommandContext, file: string, option
   const api = onlyCluster(context)
   const path = resolve(context.io.workingDirectory, file)
   const earlier: Json = existsSync(path) ? await readDocument(context.io, file, 'json', BACKUP_BYTES_MAX) : {}
-  const saved: Record<string, Json> = {}
-  for (const entry of await api.listTokens({ include: ['deleted', 'metadata'] })) {
-    const name = textOf(entry, 'token')
+  const entries = await api.listTokens({ include: ['deleted', 'metadata'] })
+  const copies = await readMany(entries, async (entry): Promise<[name: string, copy: Json][]> => {
+    const [name, etag] = [textOf(entry, 'token'), textOf(entry, 'etag')]
     const known = objectOf(earlier, name)
-    const copy =
-      textOf(known, 'token-etag') === textOf(entry, 'etag') && textOf(entry, 'etag') !== '' ? known : undefined
-    const read =
-      copy === undefined ? await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true }) : undefined
-    if (copy !== undefined) saved[name] = copy
+    if (etag !== '' && textOf(known, 'token-etag') === etag) return [[name, known]]
+    const read = await api.readToken(name, { isDeletedWanted: true, isOneOfMany: true })
     // A token that was deleted between listing and reading is skipped.
-    else if (read !== undefined) saved[name] = { description: read.body, 'token-etag': read.etag }
-  }
+    return read === undefined ? [] : [[name, { description: read.body, 'token-etag': read.etag }]]
+  })
+  const saved = Object.fromEntries(copies.flat())
   const text = await renderData(options.accrete === true ? { ...earlier, ...saved } : saved, 'json')
   if (options.dryRun !== true) saveFile(path, `${text}\n`, file)
   context.io.out(printable(`${Object.keys(saved).length} tokens of ${api.cluster.url} saved to ${file}.`))
