@@ -20,10 +20,13 @@ export class LoggedExchange implements Exchange {
     this.#inner = inner
     this.#log = log
     this.#about = about
-    inner.onClientGone = () => {
-      this.#record(undefined)
-      this.onClientGone?.()
-    }
+    // V8 would allocate an arrow function here in the old generation, where it would keep the finished request in memory.
+    inner.onClientGone = this.#onInnerGone.bind(this)
+  }
+
+  #onInnerGone(): void {
+    this.#record(undefined)
+    this.onClientGone?.()
   }
 
   get head(): RequestHead {
