@@ -46,7 +46,8 @@ interface Waiting extends Readonly<Amounts> {
 }
 
 interface Holding extends Amounts {
-  readonly waiting: Waiting[]
+  /** The part of `memory` that requests with a body hold. */
+  uploadBytes: number
 }
 
 interface Shortage {
@@ -146,36 +147,42 @@ export class Shares {
     }
   }
 
-  /** Subtracts from `free` all that is held. Idle connections count as free, because they are closed when needed. */
+  /**
+   * Subtracts from `free` all that is held. Idle connections count as free, because they are closed when needed. All
+   * other requests wait for a count, so it creates no object for each request.
+   */
   #listHoldings(free: Amounts): ReadonlyMap<Party, Holding> {
     const holdings = new Map<Party, Holding>()
-    const charge = (party: Party | undefined, amounts: Readonly<Amounts>): Holding | undefined => {
-      add(free, amounts, -1)
-      if (party === undefined) return undefined
-      const holding = holdings.get(party) ?? { connections: 0, files: 0, memory: 0, waiting: [] }
-      holdings.set(party, holding)
-      add(holding, amounts, 1)
-      return holding
-    }
+    const ofNobody = createHolding()
+    const holdingOf = (party: Party | undefined): Holding =>
+      party === undefined ? ofNobody : holdings.getOrInsertComputed(party, createHolding)
     this.#countedRequests = 0
     for (const { requests } of this.#options.clients) {
       this.#countedRequests += requests.length
-      const part = 1 / requests.length
-      for (const request of requests) {
-        const { isWaiting } = request
-        const held = { request, connections: part, files: part, memory: isWaiting ? request.heldBytes : 0 }
-        const holding = charge(request.claimant?.party, held)
-        if (isWaiting) holding?.waiting.push(held)
-      }
+      chargeRequests(requests, holdingOf)
     }
-    for (const party of this.#options.listBackendParties()) charge(party, { connections: 0, files: 1, memory: 0 })
+    for (const party of this.#options.listBackendParties()) holdingOf(party).files += 1
+    for (const holding of [ofNobody, ...holdings.values()]) add(free, holding, -1)
     return holdings
+  }
+
+  #listWaiting(party: Party): Waiting[] {
+    const waiting: Waiting[] = []
+    for (const { requests } of this.#options.clients) {
+      const part = 1 / requests.length
+      for (const request of requests)
+        if (request.isWaiting && request.claimant?.party === party)
+          waiting.push({ request, connections: part, files: part, memory: request.heldBytes })
+    }
+    return waiting
   }
 
   /** Ends waiting requests, each time one of the largest party that has any, until none of those exceeds its share. */
   #makeRoom(resource: SharedResource, holdings: ReadonlyMap<Party, Holding>, free: Amounts): void {
     const isOver = (holding: Holding): boolean => exceedsShare(holding[resource], free[resource])
-    let rivals = [...holdings.values()].filter(isOver).map(holding => ({ holding, line: lineUp(holding, resource) }))
+    let rivals = [...holdings]
+      .filter(([, holding]) => isOver(holding))
+      .map(([party, holding]) => ({ holding, line: lineUp(this.#listWaiting(party), resource) }))
     for (;;) {
       rivals = rivals.filter(({ holding, line }) => line.length > 0 && isOver(holding))
       if (rivals.length === 0) return
@@ -189,6 +196,7 @@ export class Shares {
       request.claimant?.giveWay(resource)
       if (!request.isFinished) continue
       add(holding, newest, -1)
+      if (isUpload(request)) holding.uploadBytes -= newest.memory
       add(free, newest, 1)
     }
   }
@@ -198,8 +206,8 @@ export class Shares {
     const spare = free - Math.min(limits[resource] * MARGIN_PART, free / 2)
     for (const [party, holding] of holdings) {
       if (this.#shortages.has(party) || !exceedsShare(holding[resource], spare)) continue
-      const uploadBytes = holding.waiting.reduce((sum, held) => sum + (isUpload(held.request) ? held.memory : 0), 0)
-      this.#shortages.set(party, { resource, isOfUploads: resource === 'memory' && 2 * uploadBytes > holding.memory })
+      const isOfUploads = resource === 'memory' && 2 * holding.uploadBytes > holding.memory
+      this.#shortages.set(party, { resource, isOfUploads })
       if (this.#countedAtMs < this.#nextLogAtMs) continue
       this.#nextLogAtMs = this.#countedAtMs + LOG_PAUSE_MS
       log.warn(
@@ -207,6 +215,24 @@ export class Shares {
         'a shared resource is short; refusing requests of the party that holds most of it',
       )
     }
+  }
+}
+
+function createHolding(): Holding {
+  return { connections: 0, files: 0, memory: 0, uploadBytes: 0 }
+}
+
+/** Charges the requests of one connection, which each hold an equal part of it. */
+function chargeRequests(requests: readonly HoldingRequest[], holdingOf: (party: Party | undefined) => Holding): void {
+  const part = 1 / requests.length
+  for (const request of requests) {
+    const holding = holdingOf(request.claimant?.party)
+    holding.connections += part
+    holding.files += part
+    if (!request.isWaiting) continue
+    const { heldBytes } = request
+    holding.memory += heldBytes
+    if (isUpload(request)) holding.uploadBytes += heldBytes
   }
 }
 
@@ -221,7 +247,7 @@ function add(to: Amounts, amounts: Readonly<Amounts>, sign: 1 | -1): void {
 }
 
 /** Returns the waiting requests whose end would help, the newest last. */
-function lineUp({ waiting }: Holding, resource: SharedResource): Waiting[] {
+function lineUp(waiting: readonly Waiting[], resource: SharedResource): Waiting[] {
   const average = waiting.reduce((sum, held) => sum + held[resource], 0) / waiting.length
   return waiting
     .filter(held => held[resource] >= average * SMALL_PART)
