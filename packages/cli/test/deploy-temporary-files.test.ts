@@ -58,3 +58,12 @@ t.test('the command names the present copy, unless there may be several', async 
     t.equal((await nameTemporaryFiles(target as never, {}))?.command, `waiter data keep shop data${flag}`)
   }
 })
+
+t.test('files that may lie on another host than the data directory are fetched instead of chosen', async t => {
+  const copy = { id: 'a1', host: 'a', state: 'in-place', place: 'code', keep: ['data'] }
+  const notice = { places: [{ path: 'data', files: ['data/a'] }] }
+  const entries = [copy, { ...copy, id: 'b2', host: 'b', keep: [] }]
+  const api = { call: async () => ({ notice, entries, problems: [] }) }
+  const target = { api, token: 'shop', tell: () => undefined, stored: { version: '1' } }
+  t.equal((await nameTemporaryFiles(target as never, {}))?.command, 'waiter data recover shop a1')
+})

@@ -45,8 +45,8 @@ export async function warnOfFiles(
   // A host can still copy the files of a process that has stopped, but not those of a container.
   const when = stored['image'] === undefined ? 'run this right after the deployment' : 'press Ctrl-C now and run'
   if (notice.command === null) return notice
-  const copies = stored['image'] === undefined ? await findPresentCopies({ api, token }, notice) : []
-  const command = [notice.command, ...copies.map(id => `--from ${quoteWord(id)}`)].join(' ')
+  const command =
+    stored['image'] === undefined ? await nameCopies({ api, token }, notice.command, notice) : notice.command
   tell(`To keep them, ${when}: ${command}`)
   return { ...notice, command }
 }
@@ -55,15 +55,20 @@ export async function warnOfFiles(
  * Names the directories that have the files now, because the new version may write to the same paths at its start. If
  * there are several copies already, the choice stays with the user.
  */
-async function findPresentCopies(
+async function nameCopies(
   { api, token }: Pick<Target, 'api' | 'token'>,
+  command: string,
   { places }: TemporaryFilesNotice,
-): Promise<readonly string[]> {
+): Promise<string> {
   const list = await ask(api, 'GET /set-aside', { token }).catch(ignoreWaiterError)
-  if (list === undefined || list.problems.length > 0) return []
+  if (list === undefined || list.problems.length > 0) return command
   const isMeant = (kept: string): boolean => places.some(({ path }) => path !== null && overlaps(path, kept))
   const copies = list.entries.filter(
     one => one.state === 'in-place' && !one['of-pinned-service'] && one.keep.some(isMeant),
   )
-  return copies.filter(copy => !copies.some(other => other !== copy && other.place === copy.place)).map(({ id }) => id)
+  const named = copies.filter(copy => !copies.some(other => other !== copy && other.place === copy.place))
+  // The data directory may be on another host than the files. `data keep` would then start no instance.
+  if (named.length > 0 && new Set(list.entries.map(({ host }) => host)).size > 1)
+    return named.map(({ id }) => `waiter data recover ${quoteWord(token)} ${quoteWord(id)}`).join(' && ')
+  return [command, ...named.map(({ id }) => `--from ${quoteWord(id)}`)].join(' ')
 }
