@@ -1,19 +1,37 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import { Departures, ENDED_PER_TURN } from '../src/engine/departures.ts'
+import { Chores, WEIGHT_PER_TURN, WEIGHTS } from '../src/engine/chores.ts'
 import { TurnScheduler } from '../src/h2/index.ts'
+import { createHarness } from './support/harness.ts'
+import { until } from './support/until.ts'
 
 t.test('connections with many streams end in turns, and the others at once', async t => {
   const tasks: (() => void)[] = []
-  const departures = new Departures(new TurnScheduler(task => void tasks.push(task)))
+  const chores = new Chores(new TurnScheduler(task => void tasks.push(task)))
   const ended: string[] = []
   const endTurn = (): string => {
     for (const task of tasks.splice(0)) task()
     return ended.splice(0).join('')
   }
-  for (const name of 'abcde') departures.add(ENDED_PER_TURN / 2, () => ended.push(name))
-  departures.add(0, () => ended.push('-'))
+  for (const name of 'abcde') chores.add(WEIGHT_PER_TURN / 2, () => ended.push(name))
+  chores.add(0, () => ended.push('-'))
   t.equal(ended.splice(0).join(''), 'ab-')
   t.strictSame([endTurn(), endTurn(), endTurn(), tasks.length], ['cd', 'e', '', 0])
-  departures.add(10 * ENDED_PER_TURN, () => ended.push('f'))
+  chores.add(10 * WEIGHT_PER_TURN, () => ended.push('f'))
   t.strictSame(ended, ['f'])
+})
+
+t.test('idle HTTP/1 clients that go at once are closed over several turns', async t => {
+  const harness = await createHarness(t)
+  const perTurn = WEIGHT_PER_TURN / WEIGHTS.connection
+  const clients = await Promise.all(Array.from({ length: 5 * perTurn }, () => harness.client()))
+  const countOpen = (): number => harness.proxy.stats().clientConnections
+  await until(() => countOpen() === clients.length)
+  for (const { socket } of clients) socket.destroy()
+  let closedMax = 0
+  for (let open = clients.length; open > 0; open = countOpen()) {
+    await nextTurn()
+    closedMax = Math.max(closedMax, open - countOpen())
+  }
+  t.ok(closedMax <= 2 * perTurn, `${closedMax} were closed in one turn`)
 })

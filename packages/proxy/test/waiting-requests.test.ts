@@ -211,3 +211,19 @@ t.test('the limit of streams can be raised, is counted when it is reached, and a
   pairing.forward(pairing.exchanges[600]!)
   t.equal((await last).status, 200)
 })
+
+t.test(
+  'bodies that are due at once are read ahead in turns, and one whose client has gone takes no memory',
+  async t => {
+    const harness = await createHarness(t)
+    const queued = []
+    for (let count = 0; count < 4; count++) queued.push(await queue(harness, post(MIB)))
+    const countLarge = (): number => queued.filter(([, exchange]) => exchange.heldBytes >= MIB).length
+    await standsStill(() => harness.proxy.stats().bufferedBytes)
+    harness.clock.advanceSync(200)
+    t.equal(countLarge(), 1)
+    queued.find(([, exchange]) => exchange.heldBytes < MIB)[1].abort()
+    await readAll(harness)
+    t.equal(countLarge(), 3)
+  },
+)

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Greet } from '../contract/greeting.ts'
+import { WEIGHTS } from '../engine/chores.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { renderRefusal } from '../engine/own-response.ts'
 import { type HeadScanner, Scan } from '../h1/head-scanner.ts'
@@ -504,7 +505,15 @@ export class ClientConnection implements SocketListener {
     return discarded === 'done'
   }
 
+  /** Only an idle connection may wait for its turn. For a request or a tunnel, the moment of the FIN has a meaning. */
   onEndOfInput(): void {
+    const isIdle = this.#side === null && !this.#isLingering
+    if (isIdle) this.context.chores.add(WEIGHTS.connection, () => this.#endInput())
+    else this.#endInput()
+  }
+
+  #endInput(): void {
+    if (this.#isClosed) return
     this.#hasHalfClosed = true
     // The client has sent FIN, so no more of the body can arrive. Shorten the body's idle timeout: from now on, its
     // timer only serves to check whether the remaining input has been read.

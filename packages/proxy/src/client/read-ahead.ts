@@ -1,3 +1,4 @@
+import { WEIGHTS } from '../engine/chores.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import type { BudgetWaiter } from '../engine/waiting-budget.ts'
 import { Framing } from '../h1/body-decoder.ts'
@@ -22,6 +23,7 @@ export class ReadAhead implements BudgetWaiter {
   readonly #socket: Flow
   /** Delays the start by a tick, so that a body is not copied while its request only waits for a connection. */
   readonly #delay: WheelTimer
+  #state: 'delayed' | 'begun' | 'released' = 'delayed'
   #reservedBytes = 0
   /** The memory of the input buffer that the reservation pays for. */
   #memory: Buffer | null = null
@@ -31,8 +33,20 @@ export class ReadAhead implements BudgetWaiter {
     this.#body = body
     this.#input = input
     this.#socket = socket
-    this.#delay = new WheelTimer(context.wheel, () => this.updateFlow())
+    this.#delay = new WheelTimer(context.wheel, () => this.#awaitTurn())
     this.#delay.arm(0)
+  }
+
+  /** All the bodies that have arrived within a tick are due at once. */
+  #awaitTurn(): void {
+    const { chores, limits } = this.#context
+    const { framing, remaining } = this.#body.decoder
+    const bytes = Math.min(framing === Framing.LENGTH ? remaining : this.#input.length, limits.waitingBodyBytesMax)
+    chores.add(bytes * WEIGHTS.bodyByte, () => {
+      if (this.#state === 'released') return
+      this.#state = 'begun'
+      this.updateFlow()
+    })
   }
 
   /** Whether the request has stopped waiting, and the input buffer has given up the reserved memory. */
@@ -55,6 +69,7 @@ export class ReadAhead implements BudgetWaiter {
 
   /** Returns the memory to the budget. */
   release(): void {
+    this.#state = 'released'
     this.#delay.release()
     this.#context.waitingBudget.stopWaiting(this)
     this.#context.waitingBudget.release(this.#reservedBytes)
@@ -69,7 +84,7 @@ export class ReadAhead implements BudgetWaiter {
 
   /** Returns how much more memory is needed to read on, or 0 if none is needed or the body is too large. */
   #findWantedBytes(): number {
-    if (!this.#body.isWaiting || this.#delay.isArmed || !this.#isFull()) return 0
+    if (!this.#body.isWaiting || this.#state !== 'begun' || !this.#isFull()) return 0
     const { limits, waitingBudget } = this.#context
     const { framing, remaining } = this.#body.decoder
     const bytesMax = Math.min(limits.waitingBodyBytesMax, waitingBudget.bytesMax)

@@ -1,40 +1,43 @@
 import type { TurnScheduler } from '../h2/index.ts'
 
-/** About so many streams of clients that have gone are ended in one turn of the event loop. */
-export const ENDED_PER_TURN = 256
+/** The chores of one turn of the event loop have about this weight together. */
+export const WEIGHT_PER_TURN = 256
+/** The end of an HTTP/1 connection takes several system calls, and a body needs fresh memory. */
+export const WEIGHTS = { stream: 1, connection: 8, bodyByte: 1 / 1_024 } as const
 
-interface Departure {
-  readonly streamCount: number
-  end(): void
+interface Chore {
+  readonly weight: number
+  run(): void
 }
 
 /**
- * Spreads the end of many HTTP/2 connections over turns of the event loop. A client that dies may leave tens of thousands
- * of streams, and all other requests would wait while those end. A connection waits here at most twice.
+ * Spreads work for which no client waits over turns of the event loop. A client that dies may leave thousands of connections
+ * or streams to end, and hundreds of bodies may be due to be read ahead. All other requests would wait for that.
+ * A connection has at most two chores for its end, and one for each request.
  */
-export class Departures {
+export class Chores {
   readonly #turns: Pick<TurnScheduler, 'add'>
-  readonly #waiting: Departure[] = []
-  #ended = 0
+  readonly #waiting: Chore[] = []
+  #done = 0
 
   constructor(turns: Pick<TurnScheduler, 'add'>) {
     this.#turns = turns
   }
 
-  /** Calls `end` now, or in a later turn if this one has had its share. */
-  add(streamCount: number, end: () => void): void {
-    if (streamCount > 0 && this.#ended >= ENDED_PER_TURN) this.#waiting.push({ streamCount, end })
-    else this.#run({ streamCount, end })
+  /** Calls `run` now, or in a later turn if this one has had its share. */
+  add(weight: number, run: () => void): void {
+    if (weight > 0 && this.#done >= WEIGHT_PER_TURN) this.#waiting.push({ weight, run })
+    else this.#run({ weight, run })
   }
 
   flush(): void {
-    this.#ended = 0
-    while (this.#ended < ENDED_PER_TURN && this.#waiting.length > 0) this.#run(this.#waiting.shift()!)
+    this.#done = 0
+    while (this.#done < WEIGHT_PER_TURN && this.#waiting.length > 0) this.#run(this.#waiting.shift()!)
   }
 
-  #run({ streamCount, end }: Departure): void {
-    if (this.#ended === 0 && streamCount > 0) this.#turns.add(this)
-    this.#ended += streamCount
-    end()
+  #run({ weight, run }: Chore): void {
+    if (this.#done === 0 && weight > 0) this.#turns.add(this)
+    this.#done += weight
+    run()
   }
 }

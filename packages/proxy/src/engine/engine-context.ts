@@ -13,8 +13,8 @@ import type { Clock } from '../time/clock.ts'
 import { type TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
 import type { Http2UpstreamPool } from '../upstream/http2-pool.ts'
 import type { UpstreamPool } from '../upstream/upstream-pool.ts'
+import { Chores } from './chores.ts'
 import type { ClientRoom } from './client-room.ts'
-import { Departures } from './departures.ts'
 import type { Shares } from './shares.ts'
 import { WaitingBudget } from './waiting-budget.ts'
 
@@ -56,7 +56,7 @@ export class EngineContext {
   readonly upstreamTls: UpstreamTls
   /** Lets each HTTP/2 connection send its output of one event loop turn in one write. */
   readonly turns: TurnScheduler = new TurnScheduler()
-  readonly departures: Departures = new Departures(this.turns)
+  readonly chores: Chores = new Chores(this.turns)
   readonly http2Clock: Http2Clock
   readonly http2ClientLimits: Http2Limits
   readonly http2UpstreamLimits: Http2Limits

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import type { ClientPeer } from '../client/connection-owner.ts'
 import type { Party } from '../contract/claim.ts'
+import { WEIGHTS } from '../engine/chores.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import {
   Http2Connection,
@@ -157,7 +158,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
    * not by half-closing the connection.
    */
   onEndOfInput(): void {
-    this.#owner.context.departures.add(this.streamCount, () => {
+    this.#owner.context.chores.add(this.streamCount * WEIGHTS.stream, () => {
       if (!this.#connection.isOver) this.#connection.transportClosed('connection closed')
     })
   }
@@ -170,7 +171,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     if (this.#isClosed) return
     this.#isClosed = true
     this.#socket.destroy()
-    this.#owner.context.departures.add(this.streamCount, () => {
+    this.#owner.context.chores.add(this.streamCount * WEIGHTS.stream, () => {
       this.#connection.transportClosed('connection closed')
       this.#owner.forget(this)
     })
