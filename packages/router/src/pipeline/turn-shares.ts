@@ -1,7 +1,13 @@
 import type { Clock } from '@waiter/base'
 
-/** While it has neighbours, a service begins about this many requests in one turn of the event loop. */
+/** While it has neighbours, a service begins at most about this many requests in one turn of the event loop. */
 export const REQUESTS_PER_TURN = 32
+/**
+ * Beginning postponed requests may take this long in each turn, because a request costs far more until V8 has
+ * compiled the code. Their writes and responses take several times as long again. If other work makes the turns long, they get
+ * a part of each turn instead, so that it cannot starve them.
+ */
+const BACKLOG_TIME = { leastMs: 0.1, partOfTurn: 1 / 32 }
 /** A service has the router to itself once no other has had a request for this long. */
 const ALONE_MS = 60_000
 
@@ -17,7 +23,7 @@ interface Share {
  * which limits their number.
  */
 export class TurnShares {
-  readonly #clock: Pick<Clock, 'soon'>
+  readonly #clock: Pick<Clock, 'soon' | 'nowMs'>
   /** The services of the current turn, while it is watched. */
   readonly #shares = new Map<object, Share>()
   #lastService: object | undefined
@@ -25,8 +31,9 @@ export class TurnShares {
   /** Watching a turn costs a callback, so only the turn of every 32nd request is watched, and those with a backlog. */
   #unwatched = 0
   #isWatching = false
+  #watchedSinceMs = 0
 
-  constructor(clock: Pick<Clock, 'soon'>) {
+  constructor(clock: Pick<Clock, 'soon' | 'nowMs'>) {
     this.#clock = clock
   }
 
@@ -54,19 +61,25 @@ export class TurnShares {
   #watch(): void {
     this.#isWatching = true
     this.#unwatched = 0
+    this.#watchedSinceMs = this.#clock.nowMs()
     this.#clock.soon(this.#endTurn.bind(this))
   }
 
   #endTurn(): void {
     this.#isWatching = false
-    const due: (() => void)[] = []
-    for (const [service, share] of this.#shares) {
-      const next = share.postponed.splice(0, REQUESTS_PER_TURN)
-      if (next.length === 0) this.#shares.delete(service)
-      share.begun = next.length
-      due.push(...next)
-    }
-    if (due.length > 0) this.#watch()
-    for (const begin of due) begin()
+    for (const [service, { postponed }] of this.#shares) if (postponed.length === 0) this.#shares.delete(service)
+    if (this.#shares.size === 0) return
+    const turnMs = this.#clock.nowMs() - this.#watchedSinceMs
+    const eachMs = Math.max(BACKLOG_TIME.leastMs, turnMs * BACKLOG_TIME.partOfTurn) / this.#shares.size
+    this.#watch()
+    for (const share of [...this.#shares.values()]) this.#beginPostponed(share, this.#clock.nowMs() + eachMs)
+  }
+
+  #beginPostponed(share: Share, untilMs: number): void {
+    share.begun = 0
+    do {
+      share.begun += 1
+      share.postponed.shift()!()
+    } while (share.postponed.length > 0 && share.begun < REQUESTS_PER_TURN && this.#clock.nowMs() < untilMs)
   }
 }
