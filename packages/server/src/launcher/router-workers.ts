@@ -42,8 +42,9 @@ const NODE_26_FLAGS = ['--no-async-context-frame', '--no-maglev-destroy-on-backg
  *   collections. Without it, pauses take 0.4 ms.
  * - The young generation has a fixed size. V8 would start with 1 MiB, collect it fifty times a second, and grow it
  *   under load until the process takes 100 MiB more.
- * - GC helper threads cost more than they save when little survives: 4 to 8 % of a small request. Pauses take the same
- *   time without them, and a router shares its machine with many processes anyway.
+ * - The young generation has no helper threads. They cost more than they save when little survives: 4 to 8 % of a small
+ *   request. A full collection needs them. V8 collects no young garbage while it marks, and then copies most of that in one
+ *   pause. On a busy router, that pause takes up to 75 ms without helpers, and about 10 ms with them.
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
@@ -51,7 +52,8 @@ export const ENGINE_FLAGS: readonly string[] = [
   '--max-semi-space-size=8',
   // Lets a router free the buffers of a large upload as it goes, and its young garbage while it is idle.
   '--expose-gc',
-  '--single-threaded-gc',
+  '--no-parallel-scavenge',
+  '--no-concurrent-array-buffer-sweeping',
   ...(process.versions.node.startsWith('26.') ? NODE_26_FLAGS : []),
 ]
 

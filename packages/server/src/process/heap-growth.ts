@@ -13,6 +13,18 @@ export function chooseHeapGrowth(heapBytes: number, busyShare: number): number {
 }
 
 /**
+ * Limits the garbage of a router that has started. V8 would let its heap grow to three times what it needs. As a flag of
+ * the start, the limit would slow down the loading of many tokens.
+ */
+export function limitHeapGrowth(): void {
+  if (!process.execArgv.some(flag => flag.startsWith('--heap-growing-percent'))) setGrowth(CALM_GROWTH_PERCENT)
+}
+
+function setGrowth(percent: number): void {
+  process.getBuiltinModule('node:v8').setFlagsFromString(`--heap-growing-percent=${percent}`)
+}
+
+/**
  * Collects a large heap sooner while the process has time for it. Otherwise a control process with many tokens, which is
  * never idle and never busy, would fill as much memory again with garbage. Another `--heap-growing-percent`, or none, stays.
  */
@@ -24,7 +36,7 @@ export function adaptHeapGrowth(): void {
     const { utilization } = performance.eventLoopUtilization(before)
     before = performance.eventLoopUtilization()
     const chosen = chooseHeapGrowth(process.memoryUsage().heapUsed, utilization)
-    if (chosen !== percent) process.getBuiltinModule('node:v8').setFlagsFromString(`--heap-growing-percent=${chosen}`)
+    if (chosen !== percent) setGrowth(chosen)
     percent = chosen
   }, CHECK_EVERY_MS).unref()
 }

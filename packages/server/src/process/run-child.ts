@@ -2,7 +2,7 @@ import { flushCompileCache } from 'node:module'
 import { type Logger, WaiterError } from '@waiter/base'
 import { createLogger } from '../logging.ts'
 import { openChannel } from './channel.ts'
-import { adaptHeapGrowth } from './heap-growth.ts'
+import { adaptHeapGrowth, limitHeapGrowth } from './heap-growth.ts'
 import type {
   ChildAddresses,
   ChildNews,
@@ -101,7 +101,8 @@ export function runChild<Start extends StartMessage>(
       started => {
         role = started
         releaseMemoryWhenIdle()
-        adaptHeapGrowth()
+        if (kind === 'start-router') limitHeapGrowth()
+        else adaptHeapGrowth()
         const { address, secureAddress, publicAddress, raftAddress, peerAddress, sinceMs, routerId } = started
         send({ kind: 'ready', address, secureAddress, publicAddress, raftAddress, peerAddress, sinceMs, routerId })
       },
