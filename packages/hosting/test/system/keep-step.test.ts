@@ -283,6 +283,15 @@ t.test('the list of a fixed directory names the paths to keep, although no insta
   )
 })
 
+t.test('the list of a fixed directory whose times are lost names no code to keep', async t => {
+  const { two, start, list } = await begin(t)
+  run(await start(two, FIXED), 'touch -d 2020-01-01 code wiki/shipped; mkfifo pipe')
+  t.strictSame(
+    (await list()).flatMap(({ content }) => content.keep),
+    [],
+  )
+})
+
 t.test('only a process that runs alone changes the code of a fixed directory', async t => {
   const { one, two, start, readAside, dataDirectory } = await begin(t)
   const fixed = await start(one, { ...FIXED, version: 'first' })

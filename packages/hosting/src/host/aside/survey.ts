@@ -54,6 +54,7 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
   const written: WrittenFile[] = []
   const others: string[] = []
   let [left, hasGaps] = [ENTRIES_MAX, false]
+  let knowsCode = origin.own !== undefined
   const unhashed = { ...HASHED_MAX }
   let leftOwn: ReadonlySet<string> | undefined
   const isLeftOwn = (path: string, { mtimeMs }: Stats): boolean => {
@@ -82,13 +83,16 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
       return names.length < DEPTH_MAX ? 'enter' : undefined
     }
     const bytes = Math.min(stats.size, Math.max(1, stats.blocks) * BLOCK_BYTES)
-    if (isLeftOwn(path, stats) || !(await isWritten(entry, stats, origin, scope))) return void others.push(path)
+    if (isLeftOwn(path, stats) || !(await isWritten(entry, stats, origin, scope))) {
+      // After a copy without the times, only links are still recognised as code.
+      knowsCode ||= stats.isFile() && scope.isCode?.(path, at, stats) === true
+      return void others.push(path)
+    }
     const changedAtMs = Math.min(stats.mtimeMs, stats.ctimeMs)
     const file = { path, bytes, changedAtMs, kind: await judge(entry, stats, origin) }
     written.push({ ...file, digest: origin.place === 'code' && isData(file) ? await hash(at, stats.size) : undefined })
     return undefined
   })
-  const knowsCode = origin.own !== undefined || (scope.isCode !== undefined && others.some(path => !isWaiterFile(path)))
   return { written, others, knowsCode, isComplete: isReadable && !hasGaps && left >= 0 }
 }
 
