@@ -66,4 +66,6 @@ t.test('files that may lie on another host than the data directory are fetched i
   const api = { call: async () => ({ notice, entries, problems: [] }) }
   const target = { api, token: 'shop', tell: () => undefined, stored: { version: '1' } }
   t.equal((await nameTemporaryFiles(target as never, {}))?.command, 'waiter data recover shop a1')
+  entries.push({ ...copy, id: 'c3', place: 'home' }, { ...copy, id: 'd4', place: 'home' })
+  t.equal((await nameTemporaryFiles(target as never, {}))?.command, 'waiter data recover shop', 'the user must choose')
 })

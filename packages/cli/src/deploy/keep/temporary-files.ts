@@ -68,7 +68,9 @@ async function nameCopies(
   )
   const named = copies.filter(copy => !copies.some(other => other !== copy && other.place === copy.place))
   // The data directory may be on another host than the files. `data keep` would then start no instance.
-  if (named.length > 0 && new Set(list.entries.map(({ host }) => host)).size > 1)
-    return named.map(({ id }) => `waiter data recover ${quoteWord(token)} ${quoteWord(id)}`).join(' && ')
+  if (named.length > 0 && new Set(list.entries.map(({ host }) => host)).size > 1) {
+    const recover = `waiter data recover ${quoteWord(token)}`
+    return named.length < copies.length ? recover : named.map(({ id }) => `${recover} ${quoteWord(id)}`).join(' && ')
+  }
   return [command, ...named.map(({ id }) => `--from ${quoteWord(id)}`)].join(' ')
 }
