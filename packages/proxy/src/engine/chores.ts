@@ -3,7 +3,11 @@ import type { TurnScheduler } from '../h2/index.ts'
 /** The chores of one turn of the event loop have about this weight together. */
 export const WEIGHT_PER_TURN = 256
 /** The end of an HTTP/1 connection takes several system calls, and a body needs fresh memory. */
-export const WEIGHTS = { stream: 1, connection: 8, bodyByte: 1 / 1_024 } as const
+export const WEIGHTS: Readonly<Record<'stream' | 'connection' | 'bodyByte', number>> = {
+  stream: 1,
+  connection: 8,
+  bodyByte: 1 / 1_024,
+}
 
 interface Chore {
   readonly weight: number

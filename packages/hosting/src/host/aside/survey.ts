@@ -66,6 +66,11 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
     unhashed.bytes -= bytes
     return unhashed.files-- > 0 && unhashed.bytes >= 0 ? await hashFile(at, bytes) : undefined
   }
+  const addOther = (path: string, at: string, stats: Stats): undefined => {
+    others.push(path)
+    // After a copy without the times, only links are still recognised as code.
+    knowsCode ||= stats.isFile() && scope.isCode?.(path, at, stats) === true
+  }
   const isReadable = await walkTree(directory, async entry => {
     const { names, kind, at } = entry
     const path = names.join('/')
@@ -83,11 +88,7 @@ export async function survey(directory: string, origin: Origin, scope: Scope = {
       return names.length < DEPTH_MAX ? 'enter' : undefined
     }
     const bytes = Math.min(stats.size, Math.max(1, stats.blocks) * BLOCK_BYTES)
-    if (isLeftOwn(path, stats) || !(await isWritten(entry, stats, origin, scope))) {
-      // After a copy without the times, only links are still recognised as code.
-      knowsCode ||= stats.isFile() && scope.isCode?.(path, at, stats) === true
-      return void others.push(path)
-    }
+    if (isLeftOwn(path, stats) || !(await isWritten(entry, stats, origin, scope))) return addOther(path, at, stats)
     const changedAtMs = Math.min(stats.mtimeMs, stats.ctimeMs)
     const file = { path, bytes, changedAtMs, kind: await judge(entry, stats, origin) }
     written.push({ ...file, digest: origin.place === 'code' && isData(file) ? await hash(at, stats.size) : undefined })
