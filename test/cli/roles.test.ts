@@ -186,8 +186,9 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
   ['tag expire shop v1 30d', 'xx000'],
   ['promote shop v1 --watch-secs 0', 'xx000', 'update shop --version before-ROLE'],
   ['tag remove shop v1', 'xx000', 'tag set shop v1'],
-  ['instance expire shop', 'xxx00', 'ping shop'],
-  ['instance kill shop --force', 'xxx00', 'ping shop'],
+  // Each role gets a new instance. The one that the previous role has signalled may end at any moment.
+  ['instance expire shop', 'xxx00', 'kill shop --force; ping shop'],
+  ['instance kill shop --force', 'xxx00', 'kill shop --force; ping shop'],
   ['kill shop --force', 'xxx00', 'ping shop'],
   ['restart shop', 'xx000'],
   ['rollback shop', 'xx000', 'update shop --version ROLE'],
@@ -254,7 +255,7 @@ t.test('each command succeeds or is refused in each role, and starts nothing as 
   for (const [line, expected, before] of TABLE) {
     const results = []
     for (const role of ROLES) {
-      if (before !== undefined) await run('owner', before.replace('ROLE', role), 'value')
+      for (const step of before?.split('; ') ?? []) await run('owner', step.replace('ROLE', role), 'value')
       results.push(await run(role, line, line.startsWith('login') ? keyOf(role) : 'B=c'))
     }
     const said = results.map(({ stdout, stderr }) => stdout + stderr)
