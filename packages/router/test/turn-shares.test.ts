@@ -1,5 +1,5 @@
 import t from 'tap'
-import { REQUESTS_PER_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
+import { REQUESTS_PER_TURN, RESTS, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
 
 const [FLOOD, OTHER] = [{}, {}]
 
@@ -7,7 +7,16 @@ const [FLOOD, OTHER] = [{}, {}]
 function createLoop(costMs = 0) {
   const tasks: (() => void)[] = []
   let clockMs = 0
-  const turns = new TurnShares({ soon: task => void tasks.push(task), nowMs: () => clockMs })
+  const soon = (task: () => void): void => void tasks.push(task)
+  const schedule = (_: number, task: () => void) => {
+    soon(task)
+    return () => undefined
+  }
+  const turns = new TurnShares({ soon, schedule, nowMs: () => clockMs }, () => ({
+    nowMs: clockMs,
+    idleMs: 0,
+    coreWaitMs: 0,
+  }))
   const begun: number[] = []
   const beginLater = (number: number) => () => {
     begun.push(number)
@@ -44,13 +53,13 @@ t.test('a service without neighbours is never postponed, and costs no callback',
 t.test('beside a neighbour, a flood is spread over turns in its order, and the neighbour does not wait', async t => {
   const { tasks, begun, send, endTurn } = createLoop()
   send(OTHER, 1)
-  t.equal(send(FLOOD, 200), 2 * REQUESTS_PER_TURN)
+  t.equal(send(FLOOD, 200), SLOW_TURN.requests + REQUESTS_PER_TURN)
   t.equal(endTurn(), REQUESTS_PER_TURN)
   t.equal(send(FLOOD, 1), 0, 'a new request does not overtake')
   t.equal(send(OTHER, 5), 5)
   t.strictSame(
-    Array.from({ length: 5 }, () => endTurn()),
-    [32, 32, 32, 9, 0],
+    Array.from({ length: 6 }, () => endTurn()),
+    [32, 32, 32, 32, 5, 0],
   )
   t.strictSame(
     begun.filter(number => number <= 201),
@@ -85,3 +94,96 @@ for (const { name, costMs, otherWorkMs = 0, floods = 1, expected } of [
     for (let count = 0; count < floods; count++) send({}, 200)
     t.equal(endTurn(otherWorkMs), expected)
   })
+
+t.test('in a slow turn, the service with most of its requests has had its share after a few', async t => {
+  const { send } = createLoop()
+  send(OTHER, 1)
+  t.equal(send(FLOOD, 20, SLOW_TURN.ms), 2 * SLOW_TURN.requests)
+  for (let count = 0; count < 30; count++) send({}, 1, SLOW_TURN.ms)
+  t.equal(send(OTHER, 20, SLOW_TURN.ms), 20, 'one of many services has not')
+})
+
+const COST_MS = 0.25
+
+interface Story {
+  /** The router waits for a core once in this time, for `waitMs`. */
+  readonly waitEveryMs?: number
+  readonly waitMs?: number
+  /** Each of these clients asks again as soon as its request has begun. */
+  readonly clients?: number
+  /** Other services have so many requests in each 10 ms. */
+  readonly others?: number
+  /** Work without a request takes this long in each turn. */
+  readonly otherWorkMs?: number
+  readonly floods?: readonly object[]
+}
+
+/** Runs a loop for 3 s, in which a request costs `COST_MS`. Returns the parts of the last second for the flood, and idle. */
+function runFlood(story: Story) {
+  const { waitEveryMs = 50, waitMs = 4, clients = 200, others = 1, otherWorkMs = 0, floods = [FLOOD] } = story
+  const times = { nowMs: 0, idleMs: 0, coreWaitMs: 0 }
+  let next: { atMs: number; task(): void } | undefined
+  const schedule = (delayMs: number, task: () => void) => {
+    next = { atMs: times.nowMs + delayMs, task }
+    return () => undefined
+  }
+  const clock = { schedule, soon: (task: () => void) => void schedule(0, task), nowMs: () => times.nowMs }
+  const turns = new TurnShares(clock, () => ({ ...times }))
+  const work = (ms: number): void => {
+    times.nowMs += ms
+    times.coreWaitMs = Math.floor(times.nowMs / waitEveryMs) * waitMs
+  }
+  const asking = floods.flatMap(flood => Array.from({ length: clients }, () => flood))
+  let [floodMs, othersAtMs] = [0, 0]
+  const send = (service: object, isFlood: boolean): void => {
+    const begin = (): void => {
+      work(COST_MS)
+      if (!isFlood) return
+      floodMs += COST_MS
+      asking.push(service)
+    }
+    if (turns.admits(service, { arrivedAtMs: times.nowMs })) begin()
+    else turns.postpone(service, begin)
+  }
+  const runUntil = (endMs: number): void => {
+    while (times.nowMs < endMs) {
+      for (; othersAtMs <= times.nowMs; othersAtMs += 10 / others) send({}, false)
+      for (const flood of asking.splice(0)) send(flood, true)
+      work(otherWorkMs)
+      const { atMs, task } = next ?? { atMs: 0, task: () => undefined }
+      const idleMs = Math.max(0, Math.min(atMs, othersAtMs) - times.nowMs)
+      times.nowMs += idleMs
+      times.idleMs += idleMs
+      if (atMs > times.nowMs + 1e-9) continue
+      next = undefined
+      task()
+    }
+  }
+  runUntil(2_000)
+  const before = { floodMs, idleMs: times.idleMs }
+  runUntil(3_000)
+  const tenths = (ms: number): number => Math.round(ms / 100) / 10
+  return {
+    flood: tenths(floodMs - before.floodMs),
+    idle: tenths(times.idleMs - before.idleMs),
+    floodMs: floodMs - before.floodMs,
+  }
+}
+
+const FULL = { flood: 1, idle: 0 }
+for (const [name, story, expected] of [
+  ['on a crowded machine, a flood leaves the loop idle for half of the time', {}, { flood: 0.5, idle: 0.5 }],
+  ['a router that never waits for a core does not rest', { waitMs: 0 }, FULL],
+  ['the short waits of a core that wakes cause no rest', { waitEveryMs: 1, waitMs: 0.2 }, FULL],
+  ['rare waits for a core cost little', { waitEveryMs: 1_000 }, { flood: 0.9, idle: 0.1 }],
+  ['the loop does not rest for a neighbour whose last request is long ago', { others: 0.001 }, FULL],
+  ['two floods do not rest for each other', { others: 0, floods: [FLOOD, OTHER] }, FULL],
+  ['the loop does not rest while requests wait long', { clients: (2 * RESTS.waitMsMax) / COST_MS }, FULL],
+  ['the requests of other services count as rest', { others: 8 }, { flood: 0.5, idle: 0.3 }],
+] as const)
+  t.test(name, async t => t.hasStrict(runFlood(story), expected))
+
+t.test('other work that never lets the loop rest does not starve a flood', async t => {
+  const { floodMs } = runFlood({ otherWorkMs: 1, clients: 100 })
+  t.ok(floodMs >= 1_000 / 32 - 1, `the flood got ${floodMs} ms of a simulated second`)
+})

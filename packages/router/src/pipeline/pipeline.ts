@@ -1,6 +1,6 @@
 import { type ClientFacts, type Identity, type RequestAuthentication, type RequestError, schemeOf } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
-import { systemClock } from '@waiter/base/node'
+import { openLoopTimes, systemClock } from '@waiter/base/node'
 import type { Exchange, SharedResource } from '@waiter/proxy'
 import {
   type Descriptor,
@@ -115,7 +115,7 @@ export class Pipeline {
   readonly #options: PipelineOptions
   readonly #environment: RequestEnvironment
   readonly #sessions: SessionRouter
-  readonly #turns = new TurnShares(systemClock)
+  readonly #turns = new TurnShares(systemClock, openLoopTimes())
   readonly #plans = new WeakMap<Descriptor, Plan>()
 
   constructor(options: PipelineOptions) {

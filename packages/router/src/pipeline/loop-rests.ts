@@ -1,0 +1,46 @@
+import type { LoopTimes } from '@waiter/base/node'
+
+/**
+ * The machine counts as crowded for this many times as long as the router has waited for a core, up to a limit. Short waits do
+ * not count, because even an idle core takes a moment to wake.
+ */
+const CROWDED = { perWait: 50, waitMsMin: 1, msMax: 1_000 }
+/** On a crowded machine, the services with a backlog may keep the event loop busy for this part of the time. */
+const BUSY_PART = 1 / 2
+/** A rest makes up for at most this much work, so that one long pause does not hold up the backlog for as long again. */
+const OWED_MS_MAX = 20
+/** No timer is shorter than this. */
+export const REST_MS = 1
+/** Readings that are further apart belong to different floods. */
+const GAP_MS_MAX = 250
+
+/**
+ * Decides when the event loop should stay idle although requests are postponed. On a crowded machine, the kernel takes
+ * the core away from a router that never sleeps, for many milliseconds at a time, and all services wait. A router that
+ * sleeps for half of the time gets a core at once. A router that never waits for a core never rests.
+ */
+export class LoopRests {
+  #last: LoopTimes = { nowMs: Number.NEGATIVE_INFINITY, idleMs: 0, coreWaitMs: 0 }
+  #crowdedUntilMs = 0
+  #owedMs = 0
+
+  /** @param backlogPart the part of the loop's work since the last call that was for services with a backlog */
+  isDue(times: LoopTimes, backlogPart: number): boolean {
+    const [last, { nowMs }] = [this.#last, times]
+    const elapsedMs = nowMs - last.nowMs
+    this.#last = times
+    if (elapsedMs > GAP_MS_MAX) {
+      this.#owedMs = 0
+      return false
+    }
+    const waitMs = times.coreWaitMs - last.coreWaitMs
+    if (waitMs >= CROWDED.waitMsMin) {
+      const untilMs = Math.max(nowMs, this.#crowdedUntilMs) + CROWDED.perWait * waitMs
+      this.#crowdedUntilMs = Math.min(nowMs + CROWDED.msMax, untilMs)
+    }
+    const backlogMs = (elapsedMs - (times.idleMs - last.idleMs)) * backlogPart
+    const owedMs = this.#owedMs + backlogMs / BUSY_PART - elapsedMs
+    this.#owedMs = nowMs < this.#crowdedUntilMs ? Math.min(OWED_MS_MAX, Math.max(0, owedMs)) : 0
+    return this.#owedMs >= REST_MS
+  }
+}
