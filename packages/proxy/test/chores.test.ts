@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { Chores, WEIGHT_PER_TURN, WEIGHTS } from '../src/engine/chores.ts'
 import { TurnScheduler } from '../src/h2/index.ts'
-import { createHarness } from './support/harness.ts'
+import { createHarness, get } from './support/harness.ts'
 import { until } from './support/until.ts'
 
 t.test('connections with many streams end in turns, and the others at once', async t => {
@@ -35,3 +35,23 @@ t.test('idle HTTP/1 clients that go at once are closed over several turns', asyn
   }
   t.ok(closedMax <= 2 * perTurn, `${closedMax} were closed in one turn`)
 })
+
+t.test(
+  'waiting HTTP/1 clients that end their input at once are probed over several turns, and keep waiting',
+  async t => {
+    const harness = await createHarness(t)
+    const perTurn = WEIGHT_PER_TURN / WEIGHTS.connection
+    const clients = await Promise.all(Array.from({ length: 5 * perTurn }, () => harness.client()))
+    for (const client of clients) client.write(get('/'))
+    await until(() => harness.exchanges.length === clients.length)
+    const countProbed = (): number => clients.filter(({ socket }) => socket.bytesRead > 0).length
+    for (const { socket } of clients) socket.end()
+    let probedMax = 0
+    for (let probed = 0; probed < clients.length; probed = countProbed()) {
+      await nextTurn()
+      probedMax = Math.max(probedMax, countProbed() - probed)
+    }
+    t.ok(probedMax <= 2 * perTurn, `${probedMax} were probed in one turn`)
+    t.ok(harness.exchanges.every(({ isFinished }) => !isFinished))
+  },
+)

@@ -540,11 +540,21 @@ export class ClientConnection implements SocketListener {
       this.destroy()
     } else if (this.#probe === null) {
       this.#probe = new HalfCloseProbe(limits.halfCloseProbeMs)
-      this.#sendProbe()
-      // The next write shows the RST. It follows at the next tick, because the request may be about to get a slot.
-      const isWaiting = this.#minorVersion > 0 && !this.hasResponseStarted && this.body.isComplete
-      if (isWaiting && !this.#isClosed) this.#timer.arm(0)
+      this.#inTurn(() => {
+        this.#sendProbe()
+        // The next write shows the RST. It follows at the next tick, because the request may be about to get a slot.
+        const isWaiting = this.#minorVersion > 0 && !this.hasResponseStarted && this.body.isComplete
+        if (isWaiting && !this.#isClosed) this.#timer.arm(0)
+      })
     }
+  }
+
+  /** Probes as a chore, because thousands of clients may leave at once. The probe is void once its request has ended. */
+  #inTurn(probe: () => void): void {
+    const side = this.#side
+    this.context.chores.add(WEIGHTS.connection, () => {
+      if (this.#side === side) probe()
+    })
   }
 
   #sendProbe(): void {
@@ -595,7 +605,7 @@ export class ClientConnection implements SocketListener {
     }
     if (this.#hasHalfClosed) {
       if (sink !== null && !body.isHeld && body.isCutShort(this.#input.length)) this.destroy()
-      else this.#sendProbe()
+      else this.#inTurn(() => this.#sendProbe())
       return
     }
     // The body timeout does not apply once the response has begun, because the stream idle timeout then covers both
