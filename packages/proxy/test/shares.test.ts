@@ -109,6 +109,22 @@ for (const [resource, wish, most] of [
   })
 }
 
+t.test('a flood that is alone gets refusals before any of its waiting requests must give way', async t => {
+  const gaveWay = []
+  for (let bytes = 4; bytes <= 40; bytes++) {
+    const server = new Server({ connections: 100_000, files: 100_000 })
+    const [wish, admitted] = [{ bytes }, []]
+    for (
+      let [request] = await server.send(FLOOD, 1, wish);
+      request.isWaiting;
+      [request] = await server.send(FLOOD, 1, wish)
+    )
+      admitted.push(request)
+    if (countOpen(admitted) < admitted.length) gaveWay.push(bytes)
+  }
+  t.strictSame(gaveWay, [])
+})
+
 t.test('the waiting requests of the largest party give way, until the parties are about equal', async t => {
   const server = new Server()
   const flood = await server.send(FLOOD, 1_000)

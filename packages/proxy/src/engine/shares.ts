@@ -3,15 +3,17 @@ import type { Claim, Party, SharedResource } from '../contract/claim.ts'
 import type { Clock } from '../time/clock.ts'
 
 const RESOURCES = ['connections', 'files', 'memory'] as const
-/**
- * A party's new requests are refused this part of a resource before its waiting ones would have to give way. It is also
- * the least growth between two counts, which bounds their cost.
- */
+/** A party's new requests are refused this part of a resource before its waiting ones would have to give way. */
 const MARGIN_PART = 1 / 64
+/**
+ * The least growth between two counts, which bounds their cost. It is less than the margin, so that a party does not pass
+ * its share between two counts. Its waiting requests would have to give way then, and to line up thousands takes long.
+ */
+const STEP_PART = (MARGIN_PART * 2) / 3
 /** No party can be at its share while this part of every resource is free. */
 const ROOMY_PART = 1 / (HELD_PER_FREE_MAX + 1) + MARGIN_PART
 /** A refusal rests on a count that is at most this old. A count of many thousand requests takes milliseconds, so it lasts longer. */
-const COUNT_AGE_MS_MAX = { least: 100, perRequest: 0.05 }
+const COUNT_AGE_MS_MAX = { least: 100, perRequest: 0.15 }
 /** A request that holds less than this part of the average of its party's waiting requests stays, as it frees too little. */
 const SMALL_PART = 1 / 8
 const LOG_PAUSE_MS = 60_000
@@ -143,7 +145,7 @@ export class Shares {
   #setRoom(free: Readonly<Amounts>): void {
     for (const resource of RESOURCES) {
       const limit = this.#options.limits[resource]
-      this.#room[resource] = Math.max(limit * MARGIN_PART, free[resource] - limit * ROOMY_PART)
+      this.#room[resource] = Math.max(limit * STEP_PART, free[resource] - limit * ROOMY_PART)
     }
   }
 
