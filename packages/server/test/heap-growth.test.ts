@@ -1,5 +1,9 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { chooseHeapGrowth } from '../src/process/heap-growth.ts'
+import { chooseHeapGrowth, followCollections, onEachFullCollection } from '../src/process/heap-growth.ts'
 
 for (const [story, heapMib, busyShare, percent] of [
   ['a small heap may double', 30, 0.1, 100],
@@ -7,3 +11,32 @@ for (const [story, heapMib, busyShare, percent] of [
   ['a large heap may double while the process is busy', 300, 0.9, 100],
 ] as const)
   t.test(story, async t => t.equal(chooseHeapGrowth(heapMib * 2 ** 20, busyShare), percent))
+
+t.test("a router's heap may grow further only if a full collection soon follows another", async t => {
+  const clock = new VirtualClock(0)
+  let [percent, collect] = [0, (): void => undefined]
+  followCollections(
+    chosen => (percent = chosen),
+    collected => (collect = collected),
+    clock.schedule.bind(clock),
+  )
+  const seen = []
+  for (const gapMs of [5_000, 600, 600, 5_000]) {
+    clock.advanceSync(gapMs)
+    seen.push(percent)
+    collect()
+  }
+  t.strictSame(seen, [30, 200, 200, 30])
+})
+
+t.test('each full collection is noticed', async t => {
+  setFlagsFromString('--expose-gc')
+  const gc = runInNewContext('gc')
+  let count = 0
+  onEachFullCollection(() => void count++)
+  for (let turns = 0; count < 3 && turns < 100; turns++) {
+    gc()
+    await nextTurn()
+  }
+  t.equal(count, 3)
+})

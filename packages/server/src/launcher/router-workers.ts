@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { availableParallelism } from 'node:os'
 import type { Logger } from '@waiter/base'
 import { PUBLIC_PORT_OPTION, requireFreePort, SECURE_PORT_OPTION } from '../listening.ts'
 import type {
@@ -33,6 +34,8 @@ export interface RouterAddresses {
  * working memory for them piles up, and malloc keeps those 20 MiB afterwards.
  */
 const NODE_26_FLAGS = ['--no-async-context-frame', '--no-maglev-destroy-on-background']
+/** Node's default. */
+const HELPER_THREADS_MAX = 4
 
 /**
  * The V8 flags for a router's memory. Nearly everything that a request allocates is garbage when it ends.
@@ -45,6 +48,7 @@ const NODE_26_FLAGS = ['--no-async-context-frame', '--no-maglev-destroy-on-backg
  * - The young generation has no helper threads. They cost more than they save when little survives: 4 to 8 % of a small
  *   request. A full collection needs them. V8 collects no young garbage while it marks, and then copies most of that in one
  *   pause. On a busy router, that pause takes up to 75 ms without helpers, and about 10 ms with them.
+ * - There are no more helper threads than other cores. Further ones would take the core from the event loop.
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
@@ -53,6 +57,7 @@ export const ENGINE_FLAGS: readonly string[] = [
   // Lets a router free the buffers of a large upload as it goes, and its young garbage while it is idle.
   '--expose-gc',
   '--no-parallel-scavenge',
+  `--v8-pool-size=${Math.min(HELPER_THREADS_MAX, Math.max(1, availableParallelism() - 1))}`,
   '--no-concurrent-array-buffer-sweeping',
   ...(process.versions.node.startsWith('26.') ? NODE_26_FLAGS : []),
 ]

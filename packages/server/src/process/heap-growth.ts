@@ -1,3 +1,6 @@
+import type { CancelTimer, Clock } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
+
 /** How much the heap may grow between full collections, each of which takes 300 ms or more on a large leader. */
 export const GROWTH_PERCENT = 100
 const CHECK_EVERY_MS = 30_000
@@ -6,6 +9,9 @@ const LARGE_HEAP_BYTES = 100 * 2 ** 20
 /** A process whose event loop is busier than this has no time for further collections. */
 const BUSY_SHARE = 0.7
 const CALM_GROWTH_PERCENT = 30
+const BURST = { gapMs: 1_000, growthPercent: 200 }
+/** A registry that nobody refers to is collected itself. */
+const registries: object[] = []
 
 /** Chooses by how many percent the heap of a control process may grow between two full collections. */
 export function chooseHeapGrowth(heapBytes: number, busyShare: number): number {
@@ -17,7 +23,36 @@ export function chooseHeapGrowth(heapBytes: number, busyShare: number): number {
  * the start, the limit would slow down the loading of many tokens.
  */
 export function limitHeapGrowth(): void {
-  if (!process.execArgv.some(flag => flag.startsWith('--heap-growing-percent'))) setGrowth(CALM_GROWTH_PERCENT)
+  if (!process.execArgv.some(flag => flag.startsWith('--heap-growing-percent')))
+    followCollections(setGrowth, onEachFullCollection, systemClock.schedule)
+}
+
+/**
+ * Lets the heap grow further if a full collection soon follows another. A queue is growing then, so collections would free
+ * nothing, and each would pause all services. V8 reads the setting at the end of a collection.
+ */
+export function followCollections(
+  set: (percent: number) => void,
+  onEach: (collected: () => void) => void,
+  schedule: Clock['schedule'],
+): void {
+  let cancel: CancelTimer | undefined
+  set(CALM_GROWTH_PERCENT)
+  onEach(() => {
+    cancel?.()
+    set(BURST.growthPercent)
+    cancel = schedule(BURST.gapMs, () => set(CALM_GROWTH_PERCENT))
+  })
+}
+
+/** Only a full collection finalizes an object. An observer of collections would also be called for each young one. */
+export function onEachFullCollection(collected: () => void): void {
+  const registry = new FinalizationRegistry(() => {
+    registry.register({}, undefined)
+    collected()
+  })
+  registries.push(registry)
+  registry.register({}, undefined)
 }
 
 function setGrowth(percent: number): void {
