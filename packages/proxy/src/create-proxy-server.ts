@@ -81,6 +81,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     const room = { clients: this.#connections, limits: { ...computeSocketLimits(limits), memory }, clock, log }
     const shares = new Shares({
       ...room,
+      countRequests: () => this.context.activeExchanges,
       listBackendParties: () => [
         ...pool.listParties(),
         ...securePool.listParties(),

@@ -59,7 +59,14 @@ function transcribe(pieces: readonly Buffer[]): string {
     http2Limits: {},
   })
   const limits = { connections: 1, files: 1, memory: 1e9 }
-  context.shares = new Shares({ limits, clients: [], listBackendParties: () => [], clock, log: silentLogger })
+  context.shares = new Shares({
+    limits,
+    clients: [],
+    countRequests: () => 0,
+    listBackendParties: () => [],
+    clock,
+    log: silentLogger,
+  })
   const owner: ConnectionOwner = {
     context,
     createExchange: (connection, head) => new Transcriber(connection, head, log, policy),

@@ -54,6 +54,7 @@ class Server {
     this.shares = new Shares({
       limits: { ...LIMITS, ...limits },
       clients: this.open,
+      countRequests: () => this.open.size,
       listBackendParties: () => {
         this.counts += 1
         return this.backends
@@ -166,6 +167,16 @@ t.test('refusals end when there is room again', async t => {
   server.open.clear()
   server.clock.advanceSync(100)
   t.equal(countOpen(await server.send(FLOOD, 500)), 500)
+})
+
+t.test('a count of thousands lasts while they stay, and no longer', async t => {
+  const server = new Server({ connections: 8_000, files: 10_000 })
+  await server.send(FLOOD, 8_000)
+  const { counts } = server
+  server.clock.advanceSync(500)
+  t.strictSame([countOpen(await server.send(FLOOD, 10)), server.counts], [0, counts])
+  server.open.clear()
+  t.equal(countOpen(await server.send(FLOOD, 10)), 10)
 })
 
 t.test('while there is room, nothing is counted for hundreds of requests', async t => {

@@ -12,7 +12,10 @@ const MARGIN_PART = 1 / 64
 const STEP_PART = (MARGIN_PART * 2) / 3
 /** No party can be at its share while this part of every resource is free. */
 const ROOMY_PART = 1 / (HELD_PER_FREE_MAX + 1) + MARGIN_PART
-/** A refusal rests on a count that is at most this old. A count of many thousand requests takes milliseconds, so it lasts longer. */
+/**
+ * A refusal rests on a count that is at most this old. A count of many thousand requests takes milliseconds, so it lasts longer,
+ * unless there are fewer requests by now.
+ */
 const COUNT_AGE_MS_MAX = { least: 100, perRequest: 0.15 }
 /** A request that holds less than this part of the average of its party's waiting requests stays, as it frees too little. */
 const SMALL_PART = 1 / 8
@@ -37,6 +40,7 @@ export interface HoldingRequest {
 export interface SharesOptions {
   readonly limits: Readonly<Amounts>
   readonly clients: Iterable<{ readonly requests: readonly HoldingRequest[] }>
+  readonly countRequests: () => number
   /** Lists the party of each backend connection that is in use. It is undefined for a connection of no single party. */
   readonly listBackendParties: () => Iterable<Party | undefined>
   readonly clock: Pick<Clock, 'nowMs'>
@@ -119,8 +123,11 @@ export class Shares {
   }
 
   countIfStale(): void {
-    const ageMsMax = Math.max(COUNT_AGE_MS_MAX.least, COUNT_AGE_MS_MAX.perRequest * this.#countedRequests)
-    if (this.#options.clock.nowMs() - this.#countedAtMs >= ageMsMax) this.count()
+    const { clock, countRequests } = this.#options
+    const ageMs = clock.nowMs() - this.#countedAtMs
+    if (ageMs < COUNT_AGE_MS_MAX.least) return
+    const hasShrunk = countRequests() < this.#countedRequests * (1 - MARGIN_PART)
+    if (hasShrunk || ageMs >= COUNT_AGE_MS_MAX.perRequest * this.#countedRequests) this.count()
   }
 
   /** Counts what each party holds, lets waiting requests give way, and decides whose new requests are refused. */
