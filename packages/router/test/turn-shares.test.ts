@@ -1,5 +1,6 @@
 import t from 'tap'
-import { REQUESTS_PER_TURN, RESTS, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
+import { OVERLOAD } from '../src/pipeline/loop-rests.ts'
+import { REQUESTS_PER_TURN, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
 
 const [FLOOD, OTHER] = [{}, {}]
 
@@ -178,10 +179,19 @@ for (const [name, story, expected] of [
   ['rare waits for a core cost little', { waitEveryMs: 1_000 }, { flood: 0.9, idle: 0.1 }],
   ['the loop does not rest for a neighbour whose last request is long ago', { others: 0.001 }, FULL],
   ['two floods do not rest for each other', { others: 0, floods: [FLOOD, OTHER] }, FULL],
-  ['the loop does not rest while requests wait long', { clients: (2 * RESTS.waitMsMax) / COST_MS }, FULL],
-  ['the requests of other services count as rest', { others: 8 }, { flood: 0.5, idle: 0.3 }],
+  [
+    'requests that will wait for an instance anyway do not end the rests',
+    { clients: (2 * OVERLOAD.waitMs) / COST_MS, floods: [{ demanding: 1 }] },
+    { flood: 0.5, idle: 0.5 },
+  ],
+  ['the loop does not rest while requests wait long', { clients: (2 * OVERLOAD.waitMs) / COST_MS }, FULL],
 ] as const)
   t.test(name, async t => t.hasStrict(runFlood(story), expected))
+
+t.test('a flood does not rest for the requests of other services', async t => {
+  const { floodMs } = runFlood({ others: 16 })
+  t.ok(floodMs >= 400, `the flood got ${floodMs} ms of a simulated second, and the others 400 ms`)
+})
 
 t.test('other work that never lets the loop rest does not starve a flood', async t => {
   const { floodMs } = runFlood({ otherWorkMs: 1, clients: 100 })

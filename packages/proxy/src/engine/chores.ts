@@ -17,7 +17,7 @@ interface Chore {
 /**
  * Spreads work for which no client waits over turns of the event loop. A client that dies may leave thousands of connections
  * or streams to end, and hundreds of bodies may be due to be read ahead. All other requests would wait for that.
- * A connection has at most two chores for its end, and one for each request.
+ * A connection has at most two chores for its end, one for a probe, and one for each request.
  */
 export class Chores {
   readonly #turns: Pick<TurnScheduler, 'add'>

@@ -13,6 +13,10 @@ const OWED_MS_MAX = 20
 export const REST_MS = 1
 /** Readings that are further apart belong to different floods. */
 const GAP_MS_MAX = 250
+/** The loop rests only for the sake of a service that has had a request within this time, and no backlog. */
+const QUIET_MS = 1_000
+/** A backlog that waits this long needs all the time that it can get. The loop then does not rest for `pauseMs`. */
+export const OVERLOAD: Readonly<Record<'waitMs' | 'pauseMs', number>> = { waitMs: 500, pauseMs: 60_000 }
 
 /**
  * Decides when the event loop should stay idle although requests are postponed. On a crowded machine, the kernel takes
@@ -20,12 +24,41 @@ const GAP_MS_MAX = 250
  * sleeps for half of the time gets a core at once. A router that never waits for a core never rests.
  */
 export class LoopRests {
+  readonly #readTimes: () => LoopTimes
   #last: LoopTimes = { nowMs: Number.NEGATIVE_INFINITY, idleMs: 0, coreWaitMs: 0 }
   #crowdedUntilMs = 0
   #owedMs = 0
+  #overloadedUntilMs = 0
+  /** When each service has last had a backlog. */
+  readonly #backlogAtMs = new WeakMap<object, number>()
+  #quietService: object | undefined
+  #quietAtMs = 0
+
+  constructor(readTimes: () => LoopTimes) {
+    this.#readTimes = readTimes
+  }
+
+  /** Notes that all requests of a service have begun in this turn. */
+  noteServed(service: object, nowMs: number): void {
+    if (nowMs - (this.#backlogAtMs.get(service) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
+    this.#quietService = service
+    this.#quietAtMs = nowMs
+  }
+
+  /** @param delayMs how much the service's backlog has delayed its next request */
+  noteBacklog(service: object, delayMs: number, nowMs: number): void {
+    this.#backlogAtMs.set(service, nowMs)
+    if (service === this.#quietService) this.#quietService = undefined
+    if (delayMs >= OVERLOAD.waitMs) this.#overloadedUntilMs = nowMs + OVERLOAD.pauseMs
+  }
 
   /** @param backlogPart the part of the loop's work since the last call that was for services with a backlog */
-  isDue(times: LoopTimes, backlogPart: number): boolean {
+  isDue(nowMs: number, backlogPart: number): boolean {
+    const hasQuietService = this.#quietService !== undefined && nowMs - this.#quietAtMs < QUIET_MS
+    return hasQuietService && nowMs >= this.#overloadedUntilMs && this.#owesRest(this.#readTimes(), backlogPart)
+  }
+
+  #owesRest(times: LoopTimes, backlogPart: number): boolean {
     const [last, { nowMs }] = [this.#last, times]
     const elapsedMs = nowMs - last.nowMs
     this.#last = times

@@ -5,8 +5,8 @@ import { LoopRests, REST_MS } from './loop-rests.ts'
 /** While it has neighbours, a service begins at most about this many requests in one turn of the event loop. */
 export const REQUESTS_PER_TURN = 32
 /**
- * Until V8 has compiled the code, a few requests fill a turn. So a service that has begun this many, and most of those in
- * a turn of this length, has had its share too.
+ * Until V8 has compiled the code, a few requests fill a turn. So once a turn has lasted `ms`, the service that has begun most
+ * of its requests may begin only `requests` in it.
  */
 export const SLOW_TURN: Readonly<Record<'requests' | 'ms', number>> = { requests: 4, ms: 1 }
 /**
@@ -15,19 +15,24 @@ export const SLOW_TURN: Readonly<Record<'requests' | 'ms', number>> = { requests
  * a part of each turn instead, so that it cannot starve them.
  */
 const BACKLOG_TIME = { leastMs: 0.1, partOfTurn: 1 / 32 }
+/** A turn with rests lasts at most this long, so that backlogs get their part even if other work never lets the loop sleep. */
+const RESTING_TURN_MS_MAX = 8
 /** A service has the router to itself once no other has had a request for this long. */
 const ALONE_MS = 60_000
-/** The loop rests only for the sake of a service that has had a request within this time, and no backlog. */
-const QUIET_SERVICE_MS = 1_000
-/**
- * Rests must not cost a request. So they end once one has been postponed for `waitMsMax`, and a backlog gets its part of the
- * time after `inRowMsMax` at the latest.
- */
-export const RESTS: Readonly<Record<'waitMsMax' | 'inRowMsMax', number>> = { waitMsMax: 500, inRowMsMax: 8 }
+
+interface Service {
+  /** The requests that wait for an instance. */
+  readonly demanding: number
+}
+
+interface Postponed {
+  readonly sinceMs: number
+  begin(): void
+}
 
 interface Share {
   begun: number
-  readonly postponed: { readonly sinceMs: number; begin(): void }[]
+  readonly postponed: Postponed[]
 }
 
 /**
@@ -38,29 +43,27 @@ interface Share {
  */
 export class TurnShares {
   readonly #clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>
-  readonly #readTimes: () => LoopTimes
-  readonly #rests = new LoopRests()
+  readonly #rests: LoopRests
   /** The services of the current turn, while it is watched. */
-  readonly #shares = new Map<object, Share>()
-  #lastService: object | undefined
+  readonly #shares = new Map<Service, Share>()
+  #lastService: Service | undefined
   #hasNeighboursUntilMs = Number.NEGATIVE_INFINITY
   /** Watching a turn costs a callback, so only the turn of every fourth request is watched, and those with a backlog. */
   #unwatched = 0
   #isWatching = false
   #watchedSinceMs = 0
-  /** When each service has last had a backlog. */
-  readonly #backlogAtMs = new WeakMap<object, number>()
-  #quietServiceAtMs = Number.NEGATIVE_INFINITY
   /** The requests that have begun since the watch began. */
-  readonly #begun = { atOnce: 0, postponed: 0 }
+  readonly #begun = { atOnce: 0, late: 0 }
+  /** The request that is beginning late. Those behind it on its HTTP/2 connection are read now, but have waited with it. */
+  #beginning: Postponed | undefined
 
   constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, readTimes: () => LoopTimes) {
     this.#clock = clock
-    this.#readTimes = readTimes
+    this.#rests = new LoopRests(readTimes)
   }
 
   /** Counts a new request. Returns false if it must be postponed. */
-  admits(service: object, request: { readonly arrivedAtMs: number }): boolean {
+  admits(service: Service, request: { readonly arrivedAtMs: number }): boolean {
     if (service !== this.#lastService) {
       if (this.#lastService !== undefined) this.#hasNeighboursUntilMs = request.arrivedAtMs + ALONE_MS
       this.#lastService = service
@@ -70,75 +73,76 @@ export class TurnShares {
       if (hasNeighbours && ++this.#unwatched >= SLOW_TURN.requests) this.#watch()
       return true
     }
-    const share = this.#shares.get(service) ?? this.#addShare(service, request.arrivedAtMs)
+    const share = this.#shares.getOrInsertComputed(service, createShare)
     if (share.postponed.length > 0 || this.#hasHadShare(share, request.arrivedAtMs)) return false
     share.begun += 1
-    this.#begun.atOnce += 1
+    if (this.#beginning === undefined) this.#begun.atOnce += 1
+    else this.#begun.late += 1
     return true
   }
 
   #hasHadShare({ begun }: Share, nowMs: number): boolean {
     if (begun < SLOW_TURN.requests) return false
-    const isMost = 2 * begun > this.#begun.atOnce + this.#begun.postponed
-    return begun >= REQUESTS_PER_TURN || (isMost && nowMs - this.#watchedSinceMs >= SLOW_TURN.ms)
-  }
-
-  #addShare(service: object, nowMs: number): Share {
-    const backlogAtMs = this.#backlogAtMs.get(service) ?? Number.NEGATIVE_INFINITY
-    if (nowMs - backlogAtMs >= QUIET_SERVICE_MS) this.#quietServiceAtMs = nowMs
-    return this.#shares.getOrInsert(service, { begun: 0, postponed: [] })
+    const hasMost = this.#begun.late === 0 && 2 * begun > this.#begun.atOnce
+    return begun >= REQUESTS_PER_TURN || (hasMost && nowMs - this.#watchedSinceMs >= SLOW_TURN.ms)
   }
 
   /** Calls `begin` in a later turn, after the earlier ones of this service. Call it when `admits` has returned false. */
-  postpone(service: object, begin: () => void): void {
-    this.#shares.get(service)!.postponed.push({ sinceMs: this.#clock.nowMs(), begin })
+  postpone(service: Service, begin: () => void): void {
+    this.#shares.get(service)!.postponed.push({ sinceMs: this.#beginning?.sinceMs ?? this.#clock.nowMs(), begin })
   }
 
   #watch(): void {
     this.#isWatching = true
     this.#unwatched = 0
     this.#begun.atOnce = 0
-    this.#begun.postponed = 0
+    this.#begun.late = 0
     this.#watchedSinceMs = this.#clock.nowMs()
     this.#clock.soon(this.#endTurn.bind(this))
   }
 
   #endTurn(): void {
     const nowMs = this.#clock.nowMs()
-    let oldestMs = nowMs
     for (const [service, { postponed }] of this.#shares) {
-      if (postponed[0] === undefined) this.#shares.delete(service)
+      const [first] = postponed
+      // A request that will wait for an instance anyway loses nothing by a rest.
+      if (first !== undefined)
+        this.#rests.noteBacklog(service, service.demanding > 0 ? 0 : nowMs - first.sinceMs, nowMs)
       else {
-        this.#backlogAtMs.set(service, nowMs)
-        oldestMs = Math.min(oldestMs, postponed[0].sinceMs)
+        this.#shares.delete(service)
+        this.#rests.noteServed(service, nowMs)
       }
     }
     this.#isWatching = this.#shares.size > 0
     if (!this.#isWatching) return
     const turnMs = nowMs - this.#watchedSinceMs
-    const mayRest = nowMs - this.#quietServiceAtMs < QUIET_SERVICE_MS && nowMs - oldestMs < RESTS.waitMsMax
-    if (mayRest && this.#isRestDue() && turnMs < RESTS.inRowMsMax)
+    const { atOnce, late } = this.#begun
+    if (this.#rests.isDue(nowMs, late / Math.max(1, atOnce + late)) && turnMs < RESTING_TURN_MS_MAX)
       this.#clock.schedule(REST_MS, this.#endTurn.bind(this))
     else this.#beginBacklogs(turnMs)
-  }
-
-  #isRestDue(): boolean {
-    const { atOnce, postponed } = this.#begun
-    return this.#rests.isDue(this.#readTimes(), postponed / Math.max(1, atOnce + postponed))
   }
 
   #beginBacklogs(turnMs: number): void {
     const eachMs = Math.max(BACKLOG_TIME.leastMs, turnMs * BACKLOG_TIME.partOfTurn) / this.#shares.size
     this.#watch()
-    for (const share of [...this.#shares.values()]) this.#beginPostponed(share, this.#clock.nowMs() + eachMs)
+    try {
+      for (const share of [...this.#shares.values()]) this.#beginPostponed(share, this.#clock.nowMs() + eachMs)
+    } finally {
+      this.#beginning = undefined
+    }
   }
 
   #beginPostponed(share: Share, untilMs: number): void {
     share.begun = 0
     do {
       share.begun += 1
-      this.#begun.postponed += 1
-      share.postponed.shift()!.begin()
+      this.#begun.late += 1
+      this.#beginning = share.postponed.shift()!
+      this.#beginning.begin()
     } while (share.postponed.length > 0 && share.begun < REQUESTS_PER_TURN && this.#clock.nowMs() < untilMs)
   }
+}
+
+function createShare(): Share {
+  return { begun: 0, postponed: [] }
 }

@@ -48,7 +48,7 @@ const HELPER_THREADS_MAX = 4
  * - The young generation has no helper threads. They cost more than they save when little survives: 4 to 8 % of a small
  *   request. A full collection needs them. V8 collects no young garbage while it marks, and then copies most of that in one
  *   pause. On a busy router, that pause takes up to 75 ms without helpers, and about 10 ms with them.
- * - There are no more helper threads than other cores. Further ones would take the core from the event loop.
+ * - There is a helper thread for each other core, and at least one. Further ones would take the core from the event loop.
  */
 export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
