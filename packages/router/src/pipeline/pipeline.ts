@@ -1,29 +1,17 @@
-import { type ClientFacts, type Identity, type RequestAuthentication, type RequestError, schemeOf } from '@waiter/auth'
+import { type ClientFacts, type RequestAuthentication, schemeOf } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
 import { openLoopTimes, systemClock } from '@waiter/base/node'
 import type { Exchange, SharedResource } from '@waiter/proxy'
-import {
-  type Descriptor,
-  type Entitlements,
-  mayInspect,
-  QUIET_MS,
-  type ServiceDescription,
-  type SuspensionRecord,
-  type WaiterHeaders,
-} from '@waiter/services'
-import type { AccessLog } from '../access-log/access-log.ts'
-import type { MeantService, RequestType } from '../access-log/entries.ts'
+import { type Descriptor, QUIET_MS, type WaiterHeaders } from '@waiter/services'
+import type { RequestType } from '../access-log/entries.ts'
 import { LoggedExchange } from '../access-log/logged-exchange.ts'
 import type { OldAssets } from '../assets/old-assets.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import { arrivalHeaders } from '../client/debug-headers.ts'
 import { contextOf, type RequestContext } from '../client/request-context.ts'
 import { toRequestError } from '../errors/error-response.ts'
-import type { OwnAnswers } from '../errors/own-answers.ts'
-import { visibleDetails } from '../errors/visible-details.ts'
-import { type Admission, type AdmissionGates, discoveryOf, type IncomingRequest } from '../gates/admission.ts'
+import type { Admission, AdmissionGates, IncomingRequest } from '../gates/admission.ts'
 import { type CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
-import type { ForeignPages } from '../gates/foreign-pages.ts'
 import { askPage } from '../http/ask-page.ts'
 import { viaOf } from '../http/headers.ts'
 import { linkOf } from '../links/link-of.ts'
@@ -31,14 +19,14 @@ import { type BackendAuthorization, type BackendFields, WITHOUT_CLIENT } from '.
 import { BacklogPacer } from '../request/backlog-pacer.ts'
 import type { ClientAddresses } from '../request/client-address.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
-import type { FailedRequest, ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
+import type { ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
 import type { RequestSession } from '../request/request-session.ts'
 import { createResponseLines } from '../request/response-lines.ts'
 import type { SessionCookies } from '../request/session-cookies.ts'
 import { TracedRequest } from '../request/traced-request.ts'
 import type { Tracer } from '../request/tracer.ts'
 import type { FrontEnds } from '../routes/front-ends.ts'
-import { shareError, suspendedError } from '../services/request-errors.ts'
+import { shareError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import { AddressChecks } from '../versions/address-checks.ts'
@@ -48,6 +36,7 @@ import type { UseRecorder } from '../versions/use-recorder.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { type Classified, classifyLinked, classifyRequest } from './classify.ts'
 import { NoWakeRequests } from './no-wake-requests.ts'
+import { PipelineErrors, type PipelineErrorsOptions } from './pipeline-errors.ts'
 import { createPlan, type Plan, timeoutsOf } from './request-plan.ts'
 import type { ServiceFinder } from './service-finder.ts'
 import { SessionRouter } from './session-router.ts'
@@ -71,7 +60,7 @@ export interface ApiServer {
   serve(exchange: Exchange, context: RequestContext): Promise<void>
 }
 
-export interface PipelineOptions {
+export interface PipelineOptions extends PipelineErrorsOptions {
   readonly api: ApiServer
   readonly table: ServiceTable
   readonly versions: Pick<
@@ -84,22 +73,17 @@ export interface PipelineOptions {
   readonly finder: Pick<ServiceFinder, 'select' | 'selectKnown' | 'refresh'>
   readonly admission: Pick<AdmissionGates, 'admit'>
   readonly authentication: Pick<RequestAuthentication, 'identityProvider' | 'onlyPrincipal'>
-  readonly entitlements: Entitlements
   readonly clientFacts: ClientFacts
   readonly clientAddresses: ClientAddresses
-  readonly foreignPages: ForeignPages
   readonly frontEnds: Pick<FrontEnds, 'findCaller' | 'isOf'>
   readonly cors: CorsGate
   readonly backendFields: BackendFields
-  readonly ownAnswers: OwnAnswers
   readonly asyncRequests: AsyncRequests
-  readonly isWaiterHost: (host: string) => boolean
   readonly apiUrlOf: (exchange: Exchange) => string
   readonly renderHeader: (name: string, value: string) => string
   readonly routerId: string
   readonly version: string
   readonly connectTimeoutMs: number
-  readonly accessLog: AccessLog | undefined
   readonly tracer: Tracer | undefined
   readonly log: Logger
 }
@@ -114,12 +98,14 @@ export class Pipeline {
   readonly noWake: NoWakeRequests
   readonly #options: PipelineOptions
   readonly #environment: RequestEnvironment
+  readonly #errors: PipelineErrors
   readonly #sessions: SessionRouter
   readonly #turns = new TurnShares(systemClock, openLoopTimes())
   readonly #plans = new WeakMap<Descriptor, Plan>()
 
   constructor(options: PipelineOptions) {
     this.#options = options
+    this.#errors = new PipelineErrors(options)
     const { table, versions, ownAnswers, accessLog } = options
     const startingPages = new StartingPages({ clock: systemClock, ownAnswers, accessLog })
     this.waiting = new WaitingRequests({ table, versions, resend: (parts, to) => this.#resend(parts, to) })
@@ -135,7 +121,7 @@ export class Pipeline {
       renderHeader: options.renderHeader,
       schedule: systemClock.schedule,
       start: (parts, to, open) => this.#resend(parts, to, open),
-      hold: parts => this.#hold(parts),
+      hold: parts => this.#errors.hold(parts),
       finder: options.finder,
       admitAgain: parts => this.#serveByService(parts.exchange, parts, this.#classify(parts.exchange).waiterHeaders),
     })
@@ -178,7 +164,7 @@ export class Pipeline {
       onRequeued: request => this.waiting.requeued(request),
       mayHaveAsset: parts => parts.isAssetMissing !== true && options.oldAssets.mayHave(parts),
       seekAsset: parts => this.#seekAsset(parts),
-      answerError: (request, error) => this.#answerProxied(request, error),
+      answerError: (request, error) => this.#errors.answerProxied(request, error),
     }
     this.noWake = new NoWakeRequests({
       table,
@@ -223,13 +209,13 @@ export class Pipeline {
   }
 
   #serveApi(exchange: Exchange, context: RequestContext): void {
-    void this.#options.api.serve(this.#logged(exchange, context, apiTypeOf(exchange.head.path)), context)
+    void this.#options.api.serve(this.#errors.logged(exchange, context, apiTypeOf(exchange.head.path)), context)
   }
 
   /** Serves a path that both Waiter and the host's application may have, such as `/token`. */
   #serveShared(exchange: Exchange, context: RequestContext, headers: WaiterHeaders | undefined): void {
     const { head } = exchange
-    const own = this.#logged(exchange, context, 'waiter-api')
+    const own = this.#errors.logged(exchange, context, 'waiter-api')
     const goOn = (isApplications: boolean): void => {
       if (exchange.isFinished) return
       if (own instanceof LoggedExchange) own.release()
@@ -278,7 +264,7 @@ export class Pipeline {
 
   /** Looks up an unknown token in the store first, because another router may have written it a moment ago. */
   async #admitUnknown(exchange: Exchange, context: RequestContext, headers: WaiterHeaders | undefined): Promise<void> {
-    const own = this.#logged(exchange, context, 'waiter-proxy')
+    const own = this.#errors.logged(exchange, context, 'waiter-proxy')
     const selection = await this.#options.finder.select(exchange, headers)
     if (exchange.isFinished) return
     if (own instanceof LoggedExchange) own.release()
@@ -298,7 +284,7 @@ export class Pipeline {
     } catch (error) {
       this.#options.log.error({ err: error }, 'could not handle a request')
       this.#options.ownAnswers.answerError(
-        this.#logged(exchange, context, 'waiter-proxy'),
+        this.#errors.logged(exchange, context, 'waiter-proxy'),
         context,
         toRequestError(error),
       )
@@ -306,34 +292,16 @@ export class Pipeline {
   }
 
   #onAdmission(request: IncomingRequest, admission: Admission): void {
-    if (admission.kind === 'admitted') {
-      this.#proxy(request, admission)
-      return
-    }
-    const { exchange, headers, selection } = request
-    const { host } = exchange.head
-    const discovery = discoveryOf(selection)
-    const token = headers?.get('token') ?? discovery?.records[0]?.token ?? host
-    // Waiter's own host name is not a token, although a request to it may describe a service in headers.
-    const isToken = headers?.has('token') || !this.#options.isWaiterHost(host)
-    // An error page shows the token's owner. Only a sender that may use the token may see that.
-    const isShown =
-      isToken && (headers && this.#options.foreignPages.refuseHeaders(exchange, headers, discovery)) === undefined
-    const { identity, answerHeaders, error, descriptor } = admission
-    const context = { ...request.context, identity, answerHeaders }
-    const service = descriptor && this.#planOf(descriptor).logPart
-    const own = this.#logged(exchange, context, 'waiter-proxy', isToken ? { service, token } : { service })
-    this.#options.ownAnswers.answerError(own, context, error, {
-      serviceId: descriptor?.serviceId ?? null,
-      token: isShown ? token : undefined,
-    })
+    if (admission.kind === 'admitted') this.#proxy(request, admission)
+    else
+      this.#errors.answerRefused(request, admission, admission.descriptor && this.#planOf(admission.descriptor).logPart)
   }
 
   #answerPreflight(original: Exchange, context: RequestContext, isApi: boolean): void {
     const { head } = original
     const isToken = !isApi && !this.#options.isWaiterHost(head.host)
     const meant = isToken ? { token: head.host } : undefined
-    const exchange = this.#logged(original, context, isApi ? 'waiter-api' : 'waiter-proxy', meant)
+    const exchange = this.#errors.logged(original, context, isApi ? 'waiter-api' : 'waiter-proxy', meant)
     const origin = head.get('origin') ?? ''
     const { discovery } = this.#options.finder.selectKnown(exchange, undefined)
     const verdict =
@@ -343,14 +311,6 @@ export class Pipeline {
     const answer = this.#options.cors.answerPreflight(verdict, exchange)
     if ('message' in answer) this.#options.ownAnswers.answerError(exchange, context, answer)
     else exchange.respond({ ...answer, headers: [...answer.headers, ...this.#options.ownAnswers.headersOf(context)] })
-  }
-
-  /** Wraps an exchange that Waiter answers itself, so that the response appears in the access log. */
-  #logged(exchange: Exchange, context: RequestContext, type: RequestType, meant?: MeantService): Exchange {
-    if (this.#options.accessLog === undefined) return exchange
-    const own = new LoggedExchange(exchange, this.#options.accessLog, { cid: context.cid, type })
-    own.meant = meant
-    return own
   }
 
   /**
@@ -365,7 +325,7 @@ export class Pipeline {
       const runtime = table.open(to.definition)
       const moved = { ...parts, runtime, descriptor: to, logPart, authorization }
       if (runtime.suspension !== undefined) {
-        this.#answerSuspended(moved, moved, runtime.suspension)
+        this.#errors.answerSuspended(moved, moved, runtime.suspension)
         return
       }
       if (openSession === undefined) table.countFallback(parts.runtime.id, runtime)
@@ -398,7 +358,7 @@ export class Pipeline {
     const { runtime } = plan
     if (runtime.suspension !== undefined) {
       const parts = { exchange, runtime, descriptor, logPart: plan.logPart }
-      this.#answerSuspended(parts, { ...context, identity, answerHeaders }, runtime.suspension)
+      this.#errors.answerSuspended(parts, { ...context, identity, answerHeaders }, runtime.suspension)
       return
     }
     if (fallbackFrom !== undefined) this.#options.table.countFallback(fallbackFrom, runtime)
@@ -430,7 +390,7 @@ export class Pipeline {
   /** Starts a request in a later turn of the event loop. The wait is no load, because further instances would not end it. */
   #postpone(parts: ProxiedRequestParts): void {
     const { exchange, runtime, descriptor } = parts
-    const endWait = this.#hold(parts)
+    const endWait = this.#errors.hold(parts)
     const giveWay = (shortage: SharedResource): void => {
       runtime.noteFailure('router-resources')
       endWait(shareError(shortage, runtime.id))
@@ -461,22 +421,6 @@ export class Pipeline {
     this.#options.table.quietSenders.note(id, sender, systemClock.wallMs())
   }
 
-  #answerSuspended(
-    {
-      exchange,
-      runtime,
-      descriptor,
-      logPart,
-    }: Pick<ProxiedRequestParts, 'exchange' | 'runtime' | 'descriptor' | 'logPart'>,
-    context: RequestContext,
-    suspension: SuspensionRecord,
-  ): void {
-    runtime.metrics.onError('suspended', performance.now())
-    const about = { serviceId: runtime.id, token: descriptor.tokens[0]?.token }
-    const own = this.#logged(exchange, context, 'waiter-proxy', { service: logPart })
-    this.#options.ownAnswers.answerError(own, context, suspendedError(runtime, suspension), about)
-  }
-
   #start(parts: ProxiedRequestParts): void {
     const hasAffinity = parts.runtime.sessions !== undefined && parts.descriptor.effective.affinity !== undefined
     if (hasAffinity && parts.session === undefined && parts.load === undefined) this.#sessions.route(parts)
@@ -486,7 +430,7 @@ export class Pipeline {
   /** Answers with the asset of another version. If none has it, the request's own version is asked again for its answer. */
   #seekAsset(parts: ProxiedRequestParts): void {
     const { oldAssets, ownAnswers, table } = this.#options
-    const own = this.#logged(parts.exchange, parts, 'waiter-proxy', { service: parts.logPart })
+    const own = this.#errors.logged(parts.exchange, parts, 'waiter-proxy', { service: parts.logPart })
     void this.#settle({ exchange: parts.exchange, context: parts }, oldAssets.find(parts), found => {
       if (own instanceof LoggedExchange) own.identity = parts.identity
       if (found !== undefined)
@@ -495,16 +439,6 @@ export class Pipeline {
       const runtime = table.open(parts.descriptor.definition)
       this.#start({ ...parts, runtime, session: undefined, isAssetMissing: true })
     })
-  }
-
-  /** Logs a request that waits outside of a queue if its client leaves. The result ends the wait, or fails it. */
-  #hold(parts: ProxiedRequestParts): (error?: RequestError) => void {
-    const exchange = this.#logged(parts.exchange, parts, 'waiter-proxy', { service: parts.logPart })
-    return error => {
-      if (error !== undefined)
-        this.#answerProxied({ parts: { ...parts, exchange }, context: parts, instanceId: null }, error)
-      else if (exchange instanceof LoggedExchange) exchange.release()
-    }
   }
 
   #createRequest(parts: ProxiedRequestParts, environment: RequestEnvironment): ProxiedRequest {
@@ -518,25 +452,6 @@ export class Pipeline {
     const plan = createPlan(descriptor, this.#options.accessLog?.servicePart(descriptor))
     this.#plans.set(descriptor, plan)
     return plan
-  }
-
-  /** Returns true if the requester may see the service's private details, such as the output of its instances. */
-  #mayLookInside(identity: Identity | undefined, description: ServiceDescription): boolean {
-    const principal = identity?.principal ?? this.#options.authentication.onlyPrincipal
-    return principal !== null && mayInspect(principal, description, this.#options.entitlements)
-  }
-
-  #answerProxied(request: FailedRequest, error: RequestError): void {
-    const { exchange, runtime, descriptor, identity } = request.parts
-    const isInsider =
-      this.#mayLookInside(identity, runtime.definition.effective) &&
-      this.#options.foreignPages.refuseRemote(exchange) === undefined
-    const shown = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }
-    this.#options.ownAnswers.answerError(exchange, request.context, shown, {
-      serviceId: runtime.id,
-      instanceId: request.instanceId,
-      token: descriptor.tokens[0]?.token,
-    })
   }
 }
 
