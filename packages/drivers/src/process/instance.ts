@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
-import { BoundedMap, type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
 import type { InstanceFlag, InstanceRecord, StandbyRecord } from '@waiter/schedulers'
 import { computeStopGraceMs, HealthMonitor, type HealthReport } from '@waiter/schedulers/driver'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import type { Cgroups } from './cgroups.ts'
+import { ForegroundCheck } from './foreground-check.ts'
 import type { HostUsage } from './host-usage.ts'
 import { chooseInspectionDelayMs } from './inspect-start.ts'
 import type { InstanceShell } from './instance-shell.ts'
@@ -67,11 +68,7 @@ export interface InstanceSetup {
 }
 
 const BYTES_PER_MIB = 1024 * 1024
-/** A command that sends its server to the background exits within this time after the server is ready. */
-const DETACH_MS = 3_000
 const NO_WORDS: LastWords = { stderrTail: '' }
-/** The services whose command has shown that it stays in the foreground, so that their later starts cost nothing. */
-const inForeground = new BoundedMap<string, true>(10_000)
 
 /** Manages the health checks, the record and the termination of one instance, which is a process or a container. */
 export class Instance {
@@ -89,8 +86,6 @@ export class Instance {
   #isKilled = false
   #isGone = false
   #cancelInspection: CancelTimer | undefined
-  /** The first pass and the latest report, while it is open whether the command stays in the foreground. */
-  #heldReports: readonly HealthReport[] | undefined
 
   constructor(context: InstanceContext, setup: InstanceSetup) {
     this.#context = context
@@ -228,6 +223,12 @@ export class Instance {
     const pagePort = [record.port, ...record.extraPorts][effective['health-check-port-index']] ?? record.port
     const hosts = this.workload.listProbedHosts(record)
     const { portGuard } = this.workload
+    const foreground = new ForegroundCheck({
+      clock: this.#context.clock,
+      listensApart: () => this.workload.listensApart?.(this.record.port),
+      isStarting: () => this.#isStarting,
+      onReport: report => this.#onHealth(report),
+    })
     return new HealthMonitor(
       {
         rules: () => this.setup.definition,
@@ -243,7 +244,7 @@ export class Instance {
         startingCount: () => this.#context.startingCount(),
         runningCount: () => this.#context.runningCount(),
         isResting: () => this.#context.isResting(this),
-        onReport: report => this.#screenHealth(report),
+        onReport: report => foreground.screen(report, this.setup.definition),
       },
       { state: record.state, flags: record.flags },
     )
@@ -295,27 +296,6 @@ export class Instance {
     if (isDeepStrictEqual(findings, this.record.findings ?? {})) return
     this.record = { ...this.record, findings }
     this.#context.onChange(this)
-  }
-
-  /** A deployment must not take a server for healthy that is about to end with its command. */
-  #screenHealth(report: HealthReport): void {
-    const { id, effective } = this.setup.definition
-    const isUnproven = effective.release !== undefined && !inForeground.has(id)
-    if (this.#heldReports !== undefined) this.#heldReports = [this.#heldReports[0]!, report]
-    else if (isUnproven && this.#isStarting && report.state === 'healthy') void this.#holdFirstPass(report)
-    else this.#onHealth(report)
-  }
-
-  async #holdFirstPass(pass: HealthReport): Promise<void> {
-    this.#heldReports = [pass]
-    // Supervisors in the foreground may give their server a session too, so only waiting tells the two apart.
-    if (await this.workload.listensApart?.(this.record.port))
-      await new Promise<void>(resolve => this.#context.clock.schedule(DETACH_MS, resolve))
-    const reports = this.#heldReports
-    this.#heldReports = undefined
-    if (!this.#isStarting) return
-    inForeground.setNewest(this.setup.definition.id, true)
-    for (const report of reports) this.#onHealth(report)
   }
 
   #onHealth(report: HealthReport): void {
