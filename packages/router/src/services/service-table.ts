@@ -1,4 +1,4 @@
-import { BoundedMap, type Clock, type RouterId, type ServiceId } from '@waiter/base'
+import { BoundedMap, type Clock, Conditions, type RouterId, type ServiceId } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type {
   AgentHost,
@@ -85,7 +85,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #reports = new LoadReports()
   /** The services that have had an outstanding request since the last call of `listBusy`. */
   readonly #maybeBusy = new Set<ServiceRuntime>()
-  readonly #assignmentListeners = new Set<() => void>()
+  readonly #awaited: Conditions
   readonly #reduced = new ReducedUse()
   readonly #announcedAtMs = new BoundedMap<ServiceId, number>(ANNOUNCED_MAX)
   /** The services that the last full assignment has deferred, until they arrive. Undefined before the first one. */
@@ -111,6 +111,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   constructor(options: ServiceTableOptions) {
     this.#options = options
     this.#clock = options.clock ?? systemClock
+    this.#awaited = new Conditions(this.#clock)
     this.#runtimeOptions = { ejection: options.ejection, random: options.random, clock: this.#clock, listener: this }
     this.#dormant = new DormantServices(this.#runtimeOptions)
   }
@@ -351,7 +352,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     for (const id of listed) this.#runtimes.get(id)?.failIfHopeless()
     // Abort requests only after the new slots are applied, so that their retries get other instances.
     if (change.unreachable?.length) this.#endRequestsOn(change.unreachable)
-    for (const listener of [...this.#assignmentListeners]) listener()
+    this.#awaited.wake()
     this.packDormant(listed)
   }
 
@@ -421,20 +422,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** Resolves to true as soon as `isReached` holds after an assignment, or to false on a timeout. */
   until(isReached: () => boolean, timeoutMs: number): Promise<boolean> {
-    if (isReached()) return Promise.resolve(true)
-    if (this.#assignmentListeners.size >= ASSIGNMENT_LISTENERS_MAX) return Promise.resolve(false)
-    return new Promise(resolve => {
-      const end = (value: boolean): void => {
-        cancel()
-        this.#assignmentListeners.delete(listener)
-        resolve(value)
-      }
-      const listener = (): void => {
-        if (isReached()) end(true)
-      }
-      const cancel = this.#clock.schedule(timeoutMs, () => end(isReached()))
-      this.#assignmentListeners.add(listener)
-    })
+    const isFull = this.#awaited.size >= ASSIGNMENT_LISTENERS_MAX
+    return isFull ? Promise.resolve(isReached()) : this.#awaited.until(isReached, timeoutMs)
   }
 
   leaderLost(): void {

@@ -1,6 +1,7 @@
 import {
   alignPause,
   type Clock,
+  Conditions,
   type InstanceId,
   type LeaderStore,
   type Logger,
@@ -10,7 +11,6 @@ import {
 } from '@waiter/base'
 import type { NotedTask, Obstacle } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
-import { Conditions } from '../platform/conditions.ts'
 import { Inventory } from '../platform/inventory.ts'
 import { Reachability } from '../platform/reachability.ts'
 import { computeRetryDelayMs } from '../platform/retry-delay.ts'

@@ -1,48 +1,29 @@
-import type { CancelTimer, Clock } from '@waiter/base'
+import { type Clock, Conditions } from '@waiter/base'
 
 /** How long a caller waits for a host to report the effect of a command. That normally takes milliseconds. */
 const HEARD_MS_MAX = 2_000
 
 /** Lets callers wait until a host has reported a change. */
 export class AwaitedReports {
-  readonly #clock: Clock
-  readonly #waiting = new Set<() => void>()
-  #isClosed = false
+  readonly #closed = new AbortController()
+  readonly #conditions: Conditions
 
   constructor(clock: Clock) {
-    this.#clock = clock
+    this.#conditions = new Conditions(clock, this.#closed.signal)
   }
 
   /** Resolves when the condition is true, or after {@link HEARD_MS_MAX}. */
-  until(isTrue: () => boolean): Promise<void> {
-    return new Promise(resolve => {
-      let cancelTimer: CancelTimer | undefined
-      const look = (): void => {
-        if (!this.#isClosed && !isTrue()) return
-        end()
-      }
-      const end = (): void => {
-        cancelTimer?.()
-        this.#waiting.delete(look)
-        resolve()
-      }
-      if (this.#isClosed || isTrue()) {
-        resolve()
-        return
-      }
-      cancelTimer = this.#clock.schedule(HEARD_MS_MAX, end)
-      this.#waiting.add(look)
-    })
+  until(isTrue: () => boolean): Promise<boolean> {
+    return this.#conditions.until(isTrue, HEARD_MS_MAX)
   }
 
   /** Rechecks the conditions of all waiting callers. */
   wake(): void {
-    for (const look of [...this.#waiting]) look()
+    this.#conditions.wake()
   }
 
   /** Ends all waits. */
   close(): void {
-    this.#isClosed = true
-    this.wake()
+    this.#closed.abort()
   }
 }

@@ -4,6 +4,7 @@ import { schedulerClock } from '../clock.ts'
 import { schedulerError } from '../errors.ts'
 import { FailedPlaces } from '../failed-places.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
+import { KeyedLock } from '../platform/keyed-lock.ts'
 import type {
   FailedPlace,
   Fence,
@@ -84,7 +85,7 @@ export class FleetScheduler implements Scheduler {
   readonly #survey: TaskSurvey | undefined
   readonly #dataReconciler: DataReconciler | undefined
   /** Serializes the calls that change a service's count. */
-  readonly #turns = new Map<ServiceId, Promise<void>>()
+  readonly #turns = new KeyedLock()
   readonly #missed: MissedChanges
   #draining: ReadonlySet<string> = new Set()
   #fence: Fence | undefined
@@ -489,14 +490,6 @@ export class FleetScheduler implements Scheduler {
 
   async #inTurn(id: ServiceId, fence: Fence, work: () => Promise<void>): Promise<void> {
     this.#note(fence)
-    const former = this.#turns.get(id)
-    const mine = (former ?? this.#firstWord.forOrders).then(work)
-    const settled = mine.catch(() => undefined)
-    this.#turns.set(id, settled)
-    try {
-      await mine
-    } finally {
-      if (this.#turns.get(id) === settled) this.#turns.delete(id)
-    }
+    await this.#turns.run(id, () => this.#firstWord.forOrders.then(work))
   }
 }

@@ -1,12 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Clock, InstanceId, Millis, ServiceId } from '@waiter/base'
+import { type Clock, Conditions, type InstanceId, type Millis, type ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from '../ended-records.ts'
 import { schedulerError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
 import { isResting, noteServiceUse } from '../health/resting.ts'
 import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
-import { Conditions } from './conditions.ts'
 import { createRecord, type Ending, endRecord, type InstanceFacts } from './instance-records.ts'
 import { type InstanceHooks, RemoteInstance } from './remote-instance.ts'
 

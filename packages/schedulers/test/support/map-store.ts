@@ -1,13 +1,12 @@
-import type { LeaderStore } from '@waiter/base'
+import { Conditions, type LeaderStore } from '@waiter/base'
 import { schedulerClock } from '../../src/clock.ts'
-import { Conditions } from '../../src/platform/conditions.ts'
 
 /** The cluster's store as a map. */
 export class MapStore implements LeaderStore {
   readonly entries = new Map<string, { key: string; value: string; version: number }>()
   /** So many of the next writes take effect and then fail, as when an answer is lost. */
   lostAnswers = 0
-  readonly #conditions = new Conditions(schedulerClock, new AbortController().signal)
+  readonly #conditions = new Conditions(schedulerClock)
   #version = 0
 
   async get(key: string) {

@@ -1,5 +1,4 @@
-import { type Clock, type Logger, WorkQueue } from '@waiter/base'
-import { Conditions } from '@waiter/schedulers/driver'
+import { type Clock, Conditions, type Logger, WorkQueue } from '@waiter/base'
 import type { NotedTask } from '@waiter/services'
 import { unlessGone } from '../api/api-error.ts'
 import type { Pod } from '../api/objects.ts'

@@ -1,5 +1,5 @@
-import { type Clock, type LeaderStore, LeaderWriter, type Logger, type Millis } from '@waiter/base'
-import { Conditions, KeyedLock } from '@waiter/schedulers/driver'
+import { type Clock, Conditions, type LeaderStore, LeaderWriter, type Logger, type Millis } from '@waiter/base'
+import { KeyedLock } from '@waiter/schedulers/driver'
 import { type KeptFiles, type SecretSealer, STORE_PREFIXES } from '@waiter/services'
 import type { TaskResult } from '../../tasks/keeper.ts'
 import type { TaskLogCopy } from '../../tasks/task-log.ts'
