@@ -1,7 +1,7 @@
 import t from 'tap'
 import { LoopRests, OVERLOAD } from '../src/pipeline/loop-rests.ts'
 
-const [FLOOD, OTHER] = [{}, {}]
+const [FLOOD, OTHER] = [{ demanding: 0 }, { demanding: 0 }]
 
 /** The loop is always busy, and waits for a core for half of the time. The result says whether a rest is due at a time. */
 function createRests() {

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { OVERLOAD } from '../src/pipeline/loop-rests.ts'
-import { REQUESTS_PER_TURN, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
+import { QUEUED_PER_COLLECTION, REQUESTS_PER_TURN, SLOW_TURN, TurnShares } from '../src/pipeline/turn-shares.ts'
 
-const [FLOOD, OTHER] = [{}, {}]
+const [FLOOD, OTHER] = [{ demanding: 0 }, { demanding: 0 }]
 
 /** @param costMs how long it takes to begin a postponed request */
 function createLoop(costMs = 0) {
@@ -13,11 +13,10 @@ function createLoop(costMs = 0) {
     soon(task)
     return () => undefined
   }
-  const turns = new TurnShares({ soon, schedule, nowMs: () => clockMs }, () => ({
-    nowMs: clockMs,
-    idleMs: 0,
-    coreWaitMs: 0,
-  }))
+  const turns = new TurnShares(
+    { soon, schedule, nowMs: () => clockMs },
+    { readTimes: () => ({ nowMs: clockMs, idleMs: 0, coreWaitMs: 0 }), collectYoung: () => undefined },
+  )
   const begun: number[] = []
   const beginLater = (number: number) => () => {
     begun.push(number)
@@ -116,7 +115,8 @@ interface Story {
   readonly others?: number
   /** Work without a request takes this long in each turn. */
   readonly otherWorkMs?: number
-  readonly floods?: readonly object[]
+  /** The requests of a flood that has a queue join that queue. */
+  readonly floods?: readonly { demanding: number }[]
 }
 
 /** Runs a loop for 3 s, in which a request costs `COST_MS`. Returns the parts of the last second for the flood, and idle. */
@@ -129,18 +129,20 @@ function runFlood(story: Story) {
     return () => undefined
   }
   const clock = { schedule, soon: (task: () => void) => void schedule(0, task), nowMs: () => times.nowMs }
-  const turns = new TurnShares(clock, () => ({ ...times }))
+  let collections = 0
+  const turns = new TurnShares(clock, { readTimes: () => ({ ...times }), collectYoung: () => void collections++ })
   const work = (ms: number): void => {
     times.nowMs += ms
     times.coreWaitMs = Math.floor(times.nowMs / waitEveryMs) * waitMs
   }
   const asking = floods.flatMap(flood => Array.from({ length: clients }, () => flood))
   let [floodMs, othersAtMs] = [0, 0]
-  const send = (service: object, isFlood: boolean): void => {
+  const send = (service: { demanding: number }, isFlood: boolean): void => {
     const begin = (): void => {
       work(COST_MS)
       if (!isFlood) return
       floodMs += COST_MS
+      if (service.demanding > 0) service.demanding += 1
       asking.push(service)
     }
     if (turns.admits(service, { arrivedAtMs: times.nowMs })) begin()
@@ -148,7 +150,7 @@ function runFlood(story: Story) {
   }
   const runUntil = (endMs: number): void => {
     while (times.nowMs < endMs) {
-      for (; othersAtMs <= times.nowMs; othersAtMs += 10 / others) send({}, false)
+      for (; othersAtMs <= times.nowMs; othersAtMs += 10 / others) send({ demanding: 0 }, false)
       for (const flood of asking.splice(0)) send(flood, true)
       work(otherWorkMs)
       const { atMs, task } = next ?? { atMs: 0, task: () => undefined }
@@ -168,6 +170,7 @@ function runFlood(story: Story) {
     flood: tenths(floodMs - before.floodMs),
     idle: tenths(times.idleMs - before.idleMs),
     floodMs: floodMs - before.floodMs,
+    collections,
   }
 }
 
@@ -180,13 +183,24 @@ for (const [name, story, expected] of [
   ['the loop does not rest for a neighbour whose last request is long ago', { others: 0.001 }, FULL],
   ['two floods do not rest for each other', { others: 0, floods: [FLOOD, OTHER] }, FULL],
   [
-    'requests that will wait for an instance anyway do not end the rests',
+    'requests that only join a queue get a third of the time, however long they wait',
     { clients: (2 * OVERLOAD.waitMs) / COST_MS, floods: [{ demanding: 1 }] },
-    { flood: 0.5, idle: 0.5 },
+    { flood: 0.3, idle: 0.7 },
   ],
   ['the loop does not rest while requests wait long', { clients: (2 * OVERLOAD.waitMs) / COST_MS }, FULL],
 ] as const)
   t.test(name, async t => t.hasStrict(runFlood(story), expected))
+
+t.test('rests collect the young generation only while a queue grows', async t => {
+  const queueing = { demanding: 1 }
+  const { collections } = runFlood({ floods: [queueing] })
+  const queuedEach = queueing.demanding / collections
+  t.ok(
+    queuedEach >= QUEUED_PER_COLLECTION && queuedEach < 1.2 * QUEUED_PER_COLLECTION,
+    `one for ${queuedEach} requests`,
+  )
+  t.equal(runFlood({}).collections, 0)
+})
 
 t.test('a flood does not rest for the requests of other services', async t => {
   const { floodMs } = runFlood({ others: 16 })

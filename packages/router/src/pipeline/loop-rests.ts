@@ -5,8 +5,11 @@ import type { LoopTimes } from '@waiter/base/node'
  * not count, because even an idle core takes a moment to wake.
  */
 const CROWDED = { perWait: 50, waitMsMin: 1, msMax: 1_000 }
-/** On a crowded machine, the services with a backlog may keep the event loop busy for this part of the time. */
-const BUSY_PART = 1 / 2
+/**
+ * On a crowded machine, the services with a backlog may keep the event loop busy for this part of the time. Requests that
+ * would only join a queue are in no hurry.
+ */
+const BUSY_PART = { toForward: 1 / 2, toQueue: 1 / 3 }
 /** A rest makes up for at most this much work, so that one long pause does not hold up the backlog for as long again. */
 const OWED_MS_MAX = 20
 /** No timer is shorter than this. */
@@ -17,6 +20,11 @@ const GAP_MS_MAX = 250
 const QUIET_MS = 1_000
 /** A backlog that waits this long needs all the time that it can get. The loop then does not rest for `pauseMs`. */
 export const OVERLOAD: Readonly<Record<'waitMs' | 'pauseMs', number>> = { waitMs: 500, pauseMs: 60_000 }
+
+export interface Service {
+  /** The requests that wait for an instance. */
+  readonly demanding: number
+}
 
 /**
  * Decides when the event loop should stay idle although requests are postponed. On a crowded machine, the kernel takes
@@ -29,9 +37,11 @@ export class LoopRests {
   #crowdedUntilMs = 0
   #owedMs = 0
   #overloadedUntilMs = 0
+  /** When a service without a queue has last had a backlog. */
+  #forwardingAtMs = Number.NEGATIVE_INFINITY
   /** When each service has last had a backlog. */
-  readonly #backlogAtMs = new WeakMap<object, number>()
-  #quietService: object | undefined
+  readonly #backlogAtMs = new WeakMap<Service, number>()
+  #quietService: Service | undefined
   #quietAtMs = 0
 
   constructor(readTimes: () => LoopTimes) {
@@ -39,17 +49,19 @@ export class LoopRests {
   }
 
   /** Notes that all requests of a service have begun in this turn. */
-  noteServed(service: object, nowMs: number): void {
+  noteServed(service: Service, nowMs: number): void {
     if (nowMs - (this.#backlogAtMs.get(service) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
     this.#quietService = service
     this.#quietAtMs = nowMs
   }
 
-  /** @param delayMs how much the service's backlog has delayed its next request */
-  noteBacklog(service: object, delayMs: number, nowMs: number): void {
+  /** @param waitMs how long its next request has been postponed */
+  noteBacklog(service: Service, waitMs: number, nowMs: number): void {
     this.#backlogAtMs.set(service, nowMs)
     if (service === this.#quietService) this.#quietService = undefined
-    if (delayMs >= OVERLOAD.waitMs) this.#overloadedUntilMs = nowMs + OVERLOAD.pauseMs
+    if (service.demanding > 0) return
+    this.#forwardingAtMs = nowMs
+    if (waitMs >= OVERLOAD.waitMs) this.#overloadedUntilMs = nowMs + OVERLOAD.pauseMs
   }
 
   /** @param backlogPart the part of the loop's work since the last call that was for services with a backlog */
@@ -72,7 +84,8 @@ export class LoopRests {
       this.#crowdedUntilMs = Math.min(nowMs + CROWDED.msMax, untilMs)
     }
     const backlogMs = (elapsedMs - (times.idleMs - last.idleMs)) * backlogPart
-    const owedMs = this.#owedMs + backlogMs / BUSY_PART - elapsedMs
+    const busyPart = nowMs - this.#forwardingAtMs < QUIET_MS ? BUSY_PART.toForward : BUSY_PART.toQueue
+    const owedMs = this.#owedMs + backlogMs / busyPart - elapsedMs
     this.#owedMs = nowMs < this.#crowdedUntilMs ? Math.min(OWED_MS_MAX, Math.max(0, owedMs)) : 0
     return this.#owedMs >= REST_MS
   }

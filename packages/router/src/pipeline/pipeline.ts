@@ -100,7 +100,10 @@ export class Pipeline {
   readonly #environment: RequestEnvironment
   readonly #errors: PipelineErrors
   readonly #sessions: SessionRouter
-  readonly #turns = new TurnShares(systemClock, openLoopTimes())
+  readonly #turns = new TurnShares(systemClock, {
+    readTimes: openLoopTimes(),
+    collectYoung: () => void globalThis.gc?.({ type: 'minor' }),
+  })
   readonly #plans = new WeakMap<Descriptor, Plan>()
 
   constructor(options: PipelineOptions) {

@@ -1,6 +1,6 @@
 import type { Clock } from '@waiter/base'
 import type { LoopTimes } from '@waiter/base/node'
-import { LoopRests, REST_MS } from './loop-rests.ts'
+import { LoopRests, REST_MS, type Service } from './loop-rests.ts'
 
 /** While it has neighbours, a service begins at most about this many requests in one turn of the event loop. */
 export const REQUESTS_PER_TURN = 32
@@ -19,10 +19,15 @@ const BACKLOG_TIME = { leastMs: 0.1, partOfTurn: 1 / 32 }
 const RESTING_TURN_MS_MAX = 8
 /** A service has the router to itself once no other has had a request for this long. */
 const ALONE_MS = 60_000
+/**
+ * Queued requests survive the young generation, so a collection of a full one pauses the router for about 15 ms. A rest
+ * collects it early instead, once this many requests have joined queues.
+ */
+export const QUEUED_PER_COLLECTION = 300
 
-interface Service {
-  /** The requests that wait for an instance. */
-  readonly demanding: number
+interface Runtime {
+  readTimes(): LoopTimes
+  collectYoung(): void
 }
 
 interface Postponed {
@@ -44,6 +49,7 @@ interface Share {
 export class TurnShares {
   readonly #clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>
   readonly #rests: LoopRests
+  readonly #collectYoung: () => void
   /** The services of the current turn, while it is watched. */
   readonly #shares = new Map<Service, Share>()
   #lastService: Service | undefined
@@ -56,10 +62,12 @@ export class TurnShares {
   readonly #begun = { atOnce: 0, late: 0 }
   /** The request that is beginning late. Those behind it on its HTTP/2 connection are read now, but have waited with it. */
   #beginning: Postponed | undefined
+  #queuedSinceCollection = 0
 
-  constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, readTimes: () => LoopTimes) {
+  constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, { readTimes, collectYoung }: Runtime) {
     this.#clock = clock
     this.#rests = new LoopRests(readTimes)
+    this.#collectYoung = collectYoung
   }
 
   /** Counts a new request. Returns false if it must be postponed. */
@@ -105,9 +113,7 @@ export class TurnShares {
     const nowMs = this.#clock.nowMs()
     for (const [service, { postponed }] of this.#shares) {
       const [first] = postponed
-      // A request that will wait for an instance anyway loses nothing by a rest.
-      if (first !== undefined)
-        this.#rests.noteBacklog(service, service.demanding > 0 ? 0 : nowMs - first.sinceMs, nowMs)
+      if (first !== undefined) this.#rests.noteBacklog(service, nowMs - first.sinceMs, nowMs)
       else {
         this.#shares.delete(service)
         this.#rests.noteServed(service, nowMs)
@@ -117,16 +123,26 @@ export class TurnShares {
     if (!this.#isWatching) return
     const turnMs = nowMs - this.#watchedSinceMs
     const { atOnce, late } = this.#begun
-    if (this.#rests.isDue(nowMs, late / Math.max(1, atOnce + late)) && turnMs < RESTING_TURN_MS_MAX)
-      this.#clock.schedule(REST_MS, this.#endTurn.bind(this))
+    if (this.#rests.isDue(nowMs, late / Math.max(1, atOnce + late)) && turnMs < RESTING_TURN_MS_MAX) this.#rest()
     else this.#beginBacklogs(turnMs)
+  }
+
+  #rest(): void {
+    this.#clock.schedule(REST_MS, this.#endTurn.bind(this))
+    if (this.#queuedSinceCollection < QUEUED_PER_COLLECTION) return
+    this.#queuedSinceCollection = 0
+    this.#collectYoung()
   }
 
   #beginBacklogs(turnMs: number): void {
     const eachMs = Math.max(BACKLOG_TIME.leastMs, turnMs * BACKLOG_TIME.partOfTurn) / this.#shares.size
     this.#watch()
     try {
-      for (const share of [...this.#shares.values()]) this.#beginPostponed(share, this.#clock.nowMs() + eachMs)
+      for (const [service, share] of [...this.#shares]) {
+        const { demanding } = service
+        this.#beginPostponed(share, this.#clock.nowMs() + eachMs)
+        this.#queuedSinceCollection += Math.max(0, service.demanding - demanding)
+      }
     } finally {
       this.#beginning = undefined
     }
