@@ -1,7 +1,8 @@
-import { chownSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { UserIdentity } from './accounts.ts'
+import { readKernelFile } from './kernel-file.ts'
 
 /** The prefix of Waiter's cgroups. Other cgroups are never touched. */
 export const CGROUP_PREFIX = 'waiter-'
@@ -60,7 +61,7 @@ export class Cgroup {
 
   /** Sets the limit of a v2 cgroup again. It is lost if systemd has disabled the controller while Waiter was down. */
   static restoreLimit(path: string, limitBytes: number): void {
-    if (!basename(path).startsWith(CGROUP_PREFIX) || read(join(path, 'cgroup.type')) === '') return
+    if (!basename(path).startsWith(CGROUP_PREFIX) || readKernelFile(join(path, 'cgroup.type')) === '') return
     try {
       writeFileSync(join(dirname(path), 'cgroup.subtree_control'), '+memory')
       new Cgroup(path, 2).#limit(limitBytes)
@@ -72,7 +73,7 @@ export class Cgroup {
   /** Opens a cgroup that an earlier Waiter created. Returns null if it no longer exists. */
   static find(path: string): Cgroup | null {
     if (!basename(path).startsWith(CGROUP_PREFIX)) return null
-    const version = ([1, 2] as const).find(candidate => read(join(path, FILES[candidate].limit)) !== '')
+    const version = ([1, 2] as const).find(candidate => readKernelFile(join(path, FILES[candidate].limit)) !== '')
     return version === undefined ? null : new Cgroup(path, version)
   }
 
@@ -94,9 +95,9 @@ export class Cgroup {
    */
   readOverrun(limitBytes: number): number | null {
     const { kills, peak } = FILES[this.version]
-    if (!/^oom_kill [1-9]/m.test(read(join(this.path, kills)))) return null
+    if (!/^oom_kill [1-9]/m.test(readKernelFile(join(this.path, kills)))) return null
     // Kernels before 5.19 do not report the peak in cgroup v2.
-    const peakBytes = Number(read(join(this.path, peak))) || limitBytes
+    const peakBytes = Number(readKernelFile(join(this.path, peak))) || limitBytes
     return peakBytes >= limitBytes * AT_LIMIT_PART ? peakBytes : null
   }
 
@@ -142,17 +143,19 @@ export interface CgroupMemory {
 /** Returns null if the cgroup is gone, or if nothing has ever been charged to it. */
 export function readCgroupMemory(path: string, version: 1 | 2): CgroupMemory | null {
   const { used, peak, cacheLines } = FILES[version]
-  const usedBytes = Number(read(join(path, used)))
-  const peakBytes = Number(read(join(path, peak))) || undefined
+  const usedBytes = Number(readKernelFile(join(path, used)))
+  const peakBytes = Number(readKernelFile(join(path, peak))) || undefined
   if (!usedBytes && peakBytes === undefined) return null
   let cacheBytes = 0
-  for (const [, bytes] of read(join(path, 'memory.stat')).matchAll(cacheLines)) cacheBytes += Number(bytes)
+  for (const [, bytes] of readKernelFile(join(path, 'memory.stat')).matchAll(cacheLines)) cacheBytes += Number(bytes)
   return { usedBytes, cacheBytes, peakBytes }
 }
 
 /** Lists the live processes in a cgroup and its descendants. */
 export function listCgroupPids(path: string): readonly number[] {
-  return listFolders(path).flatMap(folder => read(join(folder, 'cgroup.procs')).split('\n').filter(Boolean).map(Number))
+  return listFolders(path).flatMap(folder =>
+    readKernelFile(join(folder, 'cgroup.procs')).split('\n').filter(Boolean).map(Number),
+  )
 }
 
 /** Moves a process into a cgroup. This takes a few milliseconds, because the kernel synchronizes with all CPUs. */
@@ -167,14 +170,5 @@ function listFolders(path: string): string[] {
     return [path, ...entries.filter(entry => entry.isDirectory()).flatMap(({ name }) => listFolders(join(path, name)))]
   } catch {
     return []
-  }
-}
-
-/** Reads a file, or returns an empty string if it does not exist. */
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    return ''
   }
 }

@@ -1,5 +1,6 @@
-import { readFileSync, readlinkSync } from 'node:fs'
+import { readlinkSync } from 'node:fs'
 import { basename } from 'node:path'
+import { readKernelFile } from './kernel-file.ts'
 import { readStat } from './process-table.ts'
 
 /** The limit on ancestors searched. `npm start` has only three processes between the shell and Waiter. */
@@ -63,15 +64,15 @@ export function isNode({ program }: Ancestor): boolean {
 function readAncestor(pid: number): Ancestor | null {
   const stat = pid > 0 ? readStat(pid) : null
   if (stat === null) return null
-  const [, flag] = readText(`/proc/${pid}/cmdline`).split('\0')
-  const limit = /^Max open files +(\d+)/m.exec(readText(`/proc/${pid}/limits`))?.[1]
+  const [, flag] = readKernelFile(`/proc/${pid}/cmdline`).split('\0')
+  const limit = /^Max open files +(\d+)/m.exec(readKernelFile(`/proc/${pid}/limits`))?.[1]
   return {
     parentPid: stat.parentPid,
     program: readProgram(pid) || stat.name,
     isForCommand: flag === '-c',
     openFiles: limit === undefined ? null : Number(limit),
-    ignoresHangUp: IGNORES_HANG_UP.test(readText(`/proc/${pid}/status`)),
-    wasNohup: CALLED_NOHUP.test(readText(`/proc/${pid}/environ`)),
+    ignoresHangUp: IGNORES_HANG_UP.test(readKernelFile(`/proc/${pid}/status`)),
+    wasNohup: CALLED_NOHUP.test(readKernelFile(`/proc/${pid}/environ`)),
   }
 }
 
@@ -81,13 +82,5 @@ function readProgram(pid: number): string {
     return basename(readlinkSync(`/proc/${pid}/exe`))
   } catch {
     return ''
-  }
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    return '' // it has ended
   }
 }

@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs'
 import type { CgroupMemory } from './cgroup.ts'
 import { readCpuWaitMs } from './cpu/cpu-activity.ts'
+import { readKernelFile } from './kernel-file.ts'
 import { sumOwnBytes } from './memory-use.ts'
 import { type ProcessStat, readStat } from './process-table.ts'
 
@@ -106,18 +106,10 @@ function readStatuses(processes: readonly ProcessStat[]): { readonly ownBytes: n
   let ownKib = 0
   let fallKib = 0
   for (const { pid } of processes) {
-    const status = readStatus(pid)
+    const status = readKernelFile(`/proc/${pid}/status`)
     for (const [, kib] of status.matchAll(OWN_KIB)) ownKib += Number(kib)
     const [, peakKib = 0, residentKib = 0] = RESIDENT_KIB.exec(status) ?? []
     fallKib = Math.max(fallKib, Number(peakKib) - Number(residentKib))
   }
   return { ownBytes: ownKib * BYTES_PER_KIB, fallBytes: fallKib * BYTES_PER_KIB }
-}
-
-function readStatus(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/status`, 'latin1')
-  } catch {
-    return '' // The process has exited.
-  }
 }

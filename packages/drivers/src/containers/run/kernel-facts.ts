@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readKernelFile } from '../../process/kernel-file.ts'
 import { type Listener, readListeners } from '../../process/listening-ports.ts'
 
 /** Docker's name server listens at this address inside each container, as `/proc/net/tcp` writes 127.0.0.11. */
@@ -14,7 +14,7 @@ export function readContainerListeners(pid: number, containerId: string): readon
 
 /** The engine may count pids in another namespace. The mounts of the right process name its container. */
 export function isInContainer(pid: number, containerId: string): boolean {
-  return readText(`/proc/${pid}/mountinfo`).includes(containerId)
+  return readKernelFile(`/proc/${pid}/mountinfo`).includes(containerId)
 }
 
 /** Knows whether the kernel has lately killed a process for memory, from the host's count of such kills. */
@@ -34,13 +34,5 @@ export class KernelKills {
 }
 
 function readKillCount(): number {
-  return Number(/^oom_kill (\d+)$/m.exec(readText('/proc/vmstat'))?.[1] ?? 0)
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    return ''
-  }
+  return Number(/^oom_kill (\d+)$/m.exec(readKernelFile('/proc/vmstat'))?.[1] ?? 0)
 }

@@ -1,4 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
+import { readKernelFile } from '../kernel-file.ts'
 import type { ProcessStat } from '../process-table.ts'
 
 const NS_PER_MS = 1_000_000
@@ -15,7 +16,7 @@ export function readCpuActivity(processes: readonly ProcessStat[]): CpuActivity 
   let ticks = 0
   for (const { cpuTicks, childTicks } of processes) ticks += cpuTicks + childTicks
   const isRunnable = processes.some(({ pid }) =>
-    listThreads(pid).some(thread => /\) R [^)]*$/.test(read(`/proc/${pid}/task/${thread}/stat`))),
+    listThreads(pid).some(thread => /\) R [^)]*$/.test(readKernelFile(`/proc/${pid}/task/${thread}/stat`))),
   )
   return { cpuMs: ticks * MS_PER_TICK, isRunnable }
 }
@@ -25,7 +26,7 @@ export function readCpuWaitMs(processes: readonly ProcessStat[]): number {
   let waitNs = 0
   for (const { pid } of processes)
     for (const thread of listThreads(pid))
-      waitNs += Number(read(`/proc/${pid}/task/${thread}/schedstat`).split(' ')[1] ?? 0)
+      waitNs += Number(readKernelFile(`/proc/${pid}/task/${thread}/schedstat`).split(' ')[1] ?? 0)
   return waitNs / NS_PER_MS
 }
 
@@ -35,13 +36,5 @@ export function listThreads(pid: number): readonly number[] {
     return readdirSync(`/proc/${pid}/task`).map(Number)
   } catch {
     return []
-  }
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    return '' // The thread has exited.
   }
 }

@@ -1,9 +1,10 @@
 import { hash } from 'node:crypto'
-import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import type { UserIdentity } from '../accounts.ts'
 import { type CgroupFacts, type CgroupPlace, locateCgroup } from '../cgroup-place.ts'
+import { readKernelFile } from '../kernel-file.ts'
 
 /** The file with a cgroup's weight, and its default value. */
 const WEIGHTS = { 1: ['cpu.shares', 1024], 2: ['cpu.weight', 100] } as const
@@ -104,9 +105,9 @@ export class ServiceCgroups {
   readUsedMs(): ReadonlyMap<string, number> {
     const [file, pattern, unitsPerMs] = USAGE[this.#version]
     const users = this.#usageRoot === undefined ? [] : listFolders(this.#usageRoot)
-    return new Map(
-      users.map(user => [basename(user), Number(pattern.exec(read(join(user, file)))?.[1] ?? 0) / unitsPerMs]),
-    )
+    const readMs = (user: string): number =>
+      Number(pattern.exec(readKernelFile(join(user, file)))?.[1] ?? 0) / unitsPerMs
+    return new Map(users.map(user => [basename(user), readMs(user)]))
   }
 
   /** Makes these users give way to the others, and no further ones. The names are those of `readUsedMs`. */
@@ -118,7 +119,7 @@ export class ServiceCgroups {
         ? ['cpu.idle', Number(isHeavy)]
         : [weightFile, Math.round(standard * (isHeavy ? HEAVY_WEIGHT : 1))]
       try {
-        if (Number(read(join(user, file))) !== value) writeFileSync(join(user, file), String(value))
+        if (Number(readKernelFile(join(user, file))) !== value) writeFileSync(join(user, file), String(value))
       } catch {
         // The cgroup is gone.
       }
@@ -185,14 +186,6 @@ export function listFolders(parent: string): readonly string[] {
     return entries.filter(entry => entry.isDirectory()).map(({ name }) => join(parent, name))
   } catch {
     return [] // The cgroup is gone.
-  }
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    return '' // The cgroup is gone.
   }
 }
 
