@@ -1,5 +1,6 @@
 import { type IncomingMessage, request } from 'node:http'
 import { type Duplex, pipeline, Readable } from 'node:stream'
+import { readBody } from '@waiter/base/http'
 import { readLines } from '@waiter/schedulers/driver'
 import { describeSilence, EngineError, readEngineError } from './engine-error.ts'
 import { type EngineVersion, negotiateVersion, type VersionAnswer } from './engine-version.ts'
@@ -176,12 +177,6 @@ function renderQuery(query: EngineCall['query'] = {}): string {
 }
 
 async function readText(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length
-    if (bytes > BODY_BYTES_MAX) throw new Error(`its answer has more than ${BODY_BYTES_MAX} bytes`)
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString()
+  const tooLarge = (): Error => new Error(`its answer has more than ${BODY_BYTES_MAX} bytes`)
+  return (await readBody(response, BODY_BYTES_MAX, tooLarge)).toString()
 }
