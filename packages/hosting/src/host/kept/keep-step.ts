@@ -5,6 +5,7 @@ import type { PendingStart, StartAdditions, StartStep, StoredInstance } from '@w
 import { hasDot } from '@waiter/drivers/process-parts'
 import type { ReleaseId } from '@waiter/releases'
 import { dataUnavailable } from '@waiter/schedulers'
+import { KeyedLock } from '@waiter/schedulers/driver'
 import { DATA_PROBLEMS, pinnedVersionOf, type ServiceDefinition } from '@waiter/services'
 import { AWAITS_DIRECTORY_FIELD, isAutomatic, KEPT_HOME, nameKept, usesFixedDirectory } from '@waiter/services/data'
 import { Recoveries } from '../aside/recoveries.ts'
@@ -49,8 +50,11 @@ export class KeepStep implements StartStep {
   readonly #recoveries: Recoveries
   /** These go on while the host stops, because its instances end only then. */
   readonly #rescues: FetchAttempts
-  /** The last decision about each fixed directory, while it is under way. Each waits for the one before. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  /**
+   * Each decision about a fixed directory waits for the one before. A version must not find its code in a directory
+   * that another one has just found unused.
+   */
+  readonly #turns = new KeyedLock()
 
   /** @param dataDir the directory of the host's scheduler */
   constructor(host: ReleaseHost, dataDir: string, notes: FileNotes) {
@@ -98,7 +102,7 @@ export class KeepStep implements StartStep {
     // The files of a release step are stored from the release directory, and a step that fails must change no code.
     const { isFixed, holders } =
       usesFixedDirectory(definition.effective) && !isReleaseStep
-        ? await this.#inTurn(dataDirectory, () => this.#bringCode(keeping, release, start))
+        ? await this.#turns.run(dataDirectory, () => this.#bringCode(keeping, release, start))
         : LINKED
     if (isAlone && !isFixed && holders === undefined) await this.#bringPaths(keeping, start)
     this.#labelFixed(keeping)
@@ -240,16 +244,6 @@ export class KeepStep implements StartStep {
     const { paths, dataDirectory } = keeping
     if (!paths.includes(KEPT_HOME) || hasDot(dataDirectory) || !isMovable(dataDirectory, KEPT_HOME)) return
     await this.#hold(keeping, KEEP_FILES, async work => void (await work.run([{ kind: 'home' }])))
-  }
-
-  /** A version must not find its code in a directory that another one has just found unused. */
-  #inTurn<T>(dataDirectory: string, decide: () => Promise<T>): Promise<T> {
-    const decided = (this.#turns.get(dataDirectory) ?? Promise.resolve()).then(decide)
-    const turn: Promise<unknown> = decided
-      .catch(() => undefined)
-      .then(() => this.#turns.get(dataDirectory) === turn && this.#turns.delete(dataDirectory))
-    this.#turns.set(dataDirectory, turn)
-    return decided
   }
 
   /**
