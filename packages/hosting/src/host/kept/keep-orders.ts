@@ -1,6 +1,7 @@
 // The orders of the worker that runs as the service's user.
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { isDiskFull } from '@waiter/base/node'
 import { KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { hasWritten, readCodeFiles } from './code-files.ts'
 import { type FirstCopy, fill, finishArrivals } from './first-copy.ts'
@@ -13,7 +14,7 @@ import { LINKED_FILE, type LinkedReleases } from './linked-releases.ts'
 import { regroup } from './nested-files.ts'
 import { bringShipment } from './shipped-files.ts'
 import type { Shipment } from './shipped-state.ts'
-import { endingsOf, isDiskFull, remove, saveJson } from './trees.ts'
+import { endingsOf, remove, saveJson } from './trees.ts'
 import { updateViews, type ViewOrder } from './view-files.ts'
 
 /** The limit on the conflicts that are reported. */

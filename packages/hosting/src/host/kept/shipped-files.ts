@@ -23,24 +23,14 @@ import {
   utimesSync,
 } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
+import { isDiskFull } from '@waiter/base/node'
 import { parseJson } from '@waiter/drivers/process-parts'
 import { liesIn, overlaps } from '@waiter/services/data'
 import { DRAFT, locateNote, locateRealKept, NOTES_FOLDER, REPLACED_FOLDER } from './kept-layout.ts'
 import { listLeftOwn, OWN_NAMES } from './left-own.ts'
 import { listInnerPaths } from './nested-state.ts'
 import { DISPLACED, listDisplaced, nameShipment, readShipped, SHIPPED_FILE, type Shipment } from './shipped-state.ts'
-import {
-  copyEntry,
-  flush,
-  hasPlainParents,
-  isDiskFull,
-  look,
-  makeEmpty,
-  moveAside,
-  remove,
-  saveJson,
-  share,
-} from './trees.ts'
+import { copyEntry, flush, hasPlainParents, look, makeEmpty, moveAside, remove, saveJson, share } from './trees.ts'
 
 const LIST_FILE = `${SHIPPED_FILE}.files`
 /** The limit on the list. A file beyond it counts as the application's. */

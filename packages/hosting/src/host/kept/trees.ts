@@ -163,10 +163,6 @@ export function saveJson(file: string, value: unknown): void {
   flush(dirname(file))
 }
 
-export function isDiskFull(error: unknown): boolean {
-  return ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')
-}
-
 export function flush(path: string): void {
   const file = openSync(path, 'r')
   try {
