@@ -5,7 +5,7 @@ import { join, relative } from 'node:path'
 import { isAmongUploads, isDerived } from '@waiter/applications'
 import { judgeByName, KEPT_FOLDER, withoutSlash } from '@waiter/services/data'
 import { FIXED_FOLDER, HOME_FOLDER, locateRealKept } from './kept-layout.ts'
-import { listBelow, lookBelow, withFileBelow } from './look-below.ts'
+import { listBelow, lookBelow, unlessClosed, withFileBelow } from './look-below.ts'
 
 /** The look blocks the host's thread. It goes level by level, because stores lie near the top. */
 const ENTRIES_MAX = { all: 500, inDirectory: 100 }
@@ -52,6 +52,7 @@ export function readMarks(place: Place): Marks {
     const [name, path] = [place.name + below, join(place.path, below)]
     const isWaiters = [FIXED_FOLDER, HOME_FOLDER].includes(below.slice(1)) || below.startsWith(`/${KEPT_FOLDER}`)
     if (isWaiters || !mayBeStore(name)) continue
+    // The user of a container may have closed a file to Waiter, which must not keep the service from starting.
     const mark = unlessClosed(() => readMark(place, below))
     if (mark !== undefined) marks.set(below, mark)
     if (mark !== undefined || queue.length >= ENTRIES_MAX.all || !mayBeStore(`${name}/`)) continue
@@ -70,16 +71,6 @@ export function findChanged(place: Place, marks: Marks): string | undefined {
 /** Returns false for uploads, and for the files of tools. */
 function mayBeStore(name: string): boolean {
   return judgeByName(name) !== 'tool' && !isAmongUploads(`${name}.db`)
-}
-
-/** The user of a container may have closed a file to Waiter, which must not keep the service from starting. */
-function unlessClosed<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EACCES') return undefined
-    throw error
-  }
 }
 
 function readMark(place: Place, below: string): string | undefined {

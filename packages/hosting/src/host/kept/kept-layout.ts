@@ -21,7 +21,7 @@
  */
 import { basename, dirname, join, relative } from 'node:path'
 import { isKeepable, KEPT_FOLDER, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
-import { listBelow, lookBelow, readLinkBelow } from './look-below.ts'
+import { listBelow, lookBelow, readLinkBelow, unlessClosed } from './look-below.ts'
 
 export const FIXED_FOLDER = 'waiter-app'
 export const HOME_FOLDER = 'waiter-home'
@@ -124,15 +124,12 @@ export function listNoted(release: string): readonly string[] {
 
 /** Lists the kept paths whose links were replaced after a time. */
 export function listReplacedLinks(release: string, sinceMs: number): readonly string[] {
-  try {
-    return listNoted(release)
+  const list = (): readonly string[] =>
+    listNoted(release)
       .filter(path => isLinkReplaced(release, path))
       .filter(path => (lookBelow(release, path)?.ctimeMs ?? 0) > sinceMs)
-  } catch (error) {
-    // A directory that the application has closed must still be removable.
-    if ((error as NodeJS.ErrnoException).code === 'EACCES') return []
-    throw error
-  }
+  // A directory that the application has closed must still be removable.
+  return unlessClosed(list) ?? []
 }
 
 /** Returns true if the application has replaced the link with a file, a directory or the link of another kept path. */

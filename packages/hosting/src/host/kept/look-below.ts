@@ -59,6 +59,16 @@ export function withFileBelow<T>(root: string, path: string, use: (file: number)
   })
 }
 
+/** Returns undefined if an application has closed the file, or a directory above it, to Waiter. */
+export function unlessClosed<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EACCES') return undefined
+    throw error
+  }
+}
+
 function reach<T>(root: string, path: string, use: (place: string) => T): T | undefined {
   const opened: number[] = []
   try {

@@ -5,7 +5,7 @@ import { findMention, isCode, isPicture, judgeStore, type Mention, mayBeMentione
 import { BoundedMap } from '@waiter/base'
 import type { ListedFile } from '@waiter/drivers/process-parts'
 import { DATABASE_HEAD_BYTES, isDatabaseHead, type WrittenPlace } from '@waiter/services/data'
-import { withFileBelow } from './look-below.ts'
+import { unlessClosed, withFileBelow } from './look-below.ts'
 
 /** The limit on the files that one look reads. The others have their turn at the next looks. */
 const READS_MAX = 200
@@ -119,12 +119,7 @@ async function findMentions(paths: readonly string[], sources: Sources): Promise
 
 /** An application may have closed a file to Waiter, which must not end the search. */
 function readBelow<T>(root: string, path: string, use: (descriptor: number) => T): T | undefined {
-  try {
-    return withFileBelow(root, path, use)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EACCES') return undefined
-    throw error
-  }
+  return unlessClosed(() => withFileBelow(root, path, use))
 }
 
 function readAt(descriptor: number, position: number, length: number): Buffer {

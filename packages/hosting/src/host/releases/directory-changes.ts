@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { lstat } from 'node:fs/promises'
 import { walkTree } from '@waiter/drivers/process-parts'
 import { type LocalRelease, limitsOf, readParts } from '@waiter/releases'
-import { lookBelow } from '../kept/look-below.ts'
+import { lookBelow, unlessClosed } from '../kept/look-below.ts'
 
 /** A deeper directory counts as changed. The release limits the entries, because the first new one ends the search. */
 const DEPTH_MAX = 100
@@ -44,12 +44,7 @@ export async function findTruncatedFile(
 }
 
 function findUnchangedSize(directory: string, path: string, sinceMs: number): number | undefined {
-  try {
-    const stats = lookBelow(directory, path)
-    return stats?.isFile() && stats.ctimeMs <= sinceMs ? stats.size : undefined
-  } catch (cause) {
-    // An application may lock one of its directories, such as that of its installer.
-    if ((cause as NodeJS.ErrnoException).code === 'EACCES') return undefined
-    throw cause
-  }
+  // An application may lock one of its directories, such as that of its installer.
+  const stats = unlessClosed(() => lookBelow(directory, path))
+  return stats?.isFile() && stats.ctimeMs <= sinceMs ? stats.size : undefined
 }
