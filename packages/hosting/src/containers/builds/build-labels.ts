@@ -1,6 +1,7 @@
 import { hash, randomBytes } from 'node:crypto'
 import { linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { DockerfileOrder } from '@waiter/services'
+import { readIfPresent } from '../../host/read-if-present.ts'
 
 /** Names the Waiter that has built an image. The containers of a build inherit it. */
 const HOST_LABEL = 'waiter.build'
@@ -53,12 +54,9 @@ export class BuildLabels {
 
   /** Reads the host's secret. The first of its control processes that needs it creates it. */
   #readSecret(): string {
+    const secret = readIfPresent(this.#secretFile)
+    if (secret !== undefined) return secret
     const draft = `${this.#secretFile}.${process.pid}`
-    try {
-      return readFileSync(this.#secretFile, 'utf8')
-    } catch (cause) {
-      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause
-    }
     try {
       writeFileSync(draft, randomBytes(SECRET_BYTES).toString('hex'), { mode: 0o600, flush: true })
       linkSync(draft, this.#secretFile)

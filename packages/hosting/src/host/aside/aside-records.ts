@@ -1,10 +1,11 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Millis } from '@waiter/base'
 import { replaceFile, withReserve } from '@waiter/base/node'
 import { parseJson } from '@waiter/drivers/process-parts'
 import { privateIdentityOf, type ServiceDefinition } from '@waiter/services'
 import type { AsideContent, AsideWriter } from '@waiter/services/data'
+import { readIfPresent } from '../read-if-present.ts'
 
 /** Who has written in a directory, and what the directory was for. */
 export interface Origin extends AsideWriter {
@@ -66,12 +67,8 @@ export class RecordFolder<Value> {
   }
 
   read(name: string): Value | undefined {
-    try {
-      return parseJson(readFileSync(this.#fileOf(name), 'utf8')) as Value | undefined
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-      throw error
-    }
+    const text = readIfPresent(this.#fileOf(name))
+    return text === undefined ? undefined : (parseJson(text) as Value | undefined)
   }
 
   /** Reads all records, and lets other work run in between. */

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ServiceId } from '@waiter/base'
@@ -6,6 +6,7 @@ import { replaceFile, withReserve } from '@waiter/base/node'
 import { parseJson, readBootId, START_FILE } from '@waiter/drivers/process-parts'
 import type { ReleaseId } from '@waiter/releases'
 import { flushTree } from '../kept/flush-tree.ts'
+import { readIfPresent } from '../read-if-present.ts'
 
 export const DIRECTORY_NAME: RegExp = /^[0-9a-f]+-[0-9a-f]+$/
 
@@ -105,14 +106,4 @@ export function arrivalOf({ arrivedAtMs, completedAtMs }: Marker): number {
 
 function isSameContent(one: Marker | undefined, other: Marker | undefined): boolean {
   return one !== undefined && one.release === other?.release && arrivalOf(one) === arrivalOf(other)
-}
-
-function readIfPresent(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (cause) {
-    // Any other error, such as too many open files, must not make a directory in use look incomplete.
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw cause
-  }
 }

@@ -6,7 +6,6 @@ import {
   mkdtempSync,
   openSync,
   readdirSync,
-  readFileSync,
   renameSync,
   rmSync,
   statSync,
@@ -15,6 +14,7 @@ import {
 import { join } from 'node:path'
 import { isDiskFull, replaceFile, withReserve } from '@waiter/base/node'
 import type { TaskResult } from '@waiter/drivers/tasks'
+import { readIfPresent } from '../read-if-present.ts'
 
 const DURABLE = { mode: 0o600, isDurable: true } as const
 const [CLAIM, RESULT, SPARE] = ['task.json', 'result.json', 'spare']
@@ -133,11 +133,7 @@ export class TaskRecords {
   }
 
   #read<Content>(id: string, name: string): Content | undefined {
-    try {
-      return JSON.parse(readFileSync(join(this.pathOf(id), name), 'utf8')) as Content
-    } catch (cause) {
-      if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-      throw cause
-    }
+    const text = readIfPresent(join(this.pathOf(id), name))
+    return text === undefined ? undefined : (JSON.parse(text) as Content)
   }
 }
