@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
 import type { InstanceFlag, InstanceRecord, StandbyRecord } from '@waiter/schedulers'
-import { computeStopGraceMs, HealthMonitor, type HealthReport } from '@waiter/schedulers/driver'
+import { computeStopGraceMs, HealthMonitor, type HealthReport, isSameHealth } from '@waiter/schedulers/driver'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import type { Cgroups } from './cgroups.ts'
 import { ForegroundCheck } from './foreground-check.ts'
@@ -315,7 +315,7 @@ export class Instance {
       healthyAtMs: isFirstPass ? this.#context.clock.wallMs() : this.record.healthyAtMs,
       ...(isFirstPass && this.#lookAtData(true)),
     }
-    if (!isSameHealth(this.record, next)) {
+    if (next.host !== this.record.host || !isSameHealth(this.record, next)) {
       const isWorthWriting = next.state !== this.record.state
       this.record = next
       // Report the change before writing the state file, because client requests may be waiting for this instance. The
@@ -473,15 +473,4 @@ function describeExit(exit: Exit, wasHealthy: boolean): Ending {
     endCause: { kind: 'exit' },
     flag: null,
   }
-}
-
-function isSameHealth(a: InstanceRecord, b: InstanceRecord): boolean {
-  return (
-    a.state === b.state &&
-    a.host === b.host &&
-    a.healthCheckStatus === b.healthCheckStatus &&
-    a.findings?.check?.problem === b.findings?.check?.problem &&
-    a.findings?.check?.port === b.findings?.check?.port &&
-    a.flags.length === b.flags.length
-  )
 }
