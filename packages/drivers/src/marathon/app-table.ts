@@ -36,8 +36,7 @@ export class AppTable {
 
   /** Reads one app. The result is at least as new as this call. */
   refresh(appId: string): Promise<MarathonApp | undefined> {
-    const read = this.#queued.getOrInsertComputed(appId, () => this.#lock.run(appId, () => this.#read(appId)))
-    return read
+    return this.#queued.getOrInsertComputed(appId, () => this.#lock.run(appId, () => this.#read(appId)))
   }
 
   /** Reads all apps. Calls must not overlap. */

@@ -78,10 +78,7 @@ export class ServiceImages {
     const { serviceId } = use
     const failure = this.#failures.get(serviceId)
     if (failure !== undefined && this.#options.clock.nowMs() < failure.untilMs) return Promise.reject(failure.error)
-    const job = this.#jobs.getOrInsertComputed(serviceId, () =>
-      this.#run(use).finally(() => this.#jobs.delete(serviceId)),
-    )
-    return job
+    return this.#jobs.getOrInsertComputed(serviceId, () => this.#run(use).finally(() => this.#jobs.delete(serviceId)))
   }
 
   /** Returns an image that no service names. It is pulled unless `local-images` lists it. */

@@ -115,7 +115,7 @@ export class ContainerAddresses {
 
   #networkOf(name: string): OwnNetwork {
     const { portQuarantineMs: quarantineMs, prng, clock } = this.#options
-    const network = this.#networks.get(name) ?? {
+    return this.#networks.getOrInsertComputed(name, () => ({
       pool: new PortPool({
         range: { first: 0, last: 0 },
         quarantineMs,
@@ -123,9 +123,7 @@ export class ContainerAddresses {
         nowMs: () => clock.nowMs(),
         isFree: async () => true,
       }),
-    }
-    this.#networks.set(name, network)
-    return network
+    }))
   }
 
   async #createNetwork(plan: NetworkPlan, network: OwnNetwork): Promise<boolean> {

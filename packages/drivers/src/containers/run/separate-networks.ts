@@ -44,13 +44,11 @@ export class SeparateNetworks {
   async provideAutomatic(owner: string): Promise<string> {
     const plan = await this.plan(owner, 'automatic')
     const { name } = plan
-    const providing =
-      this.#providing.get(name) ??
+    await this.#providing.getOrInsertComputed(name, () =>
       provideNetwork(this.#client, plan, this.#ownerId, AbortSignal.timeout(PROVIDE_MS_MAX)).finally(() =>
         this.#providing.delete(name),
-      )
-    this.#providing.set(name, providing)
-    await providing
+      ),
+    )
     return name
   }
 }

@@ -33,10 +33,7 @@ export async function keepDnsNames(options: DnsNamesOptions): Promise<void> {
   const nameOfToken = new Map<string, ObjectName>()
   const wantedByNamespace = new Map<string, Set<string>>()
   const running = new Map<string, { readonly names: NamespaceNames; readonly end: AbortController }>()
-  const wantedIn = (namespace: string): Set<string> => {
-    const wanted = wantedByNamespace.getOrInsertComputed(namespace, () => new Set())
-    return wanted
-  }
+  const wantedIn = (namespace: string): Set<string> => wantedByNamespace.getOrInsertComputed(namespace, () => new Set())
 
   // Start only when all tokens are known, because a Service without a token is deleted.
   await options.watchTokenOwners((token, owner) => {

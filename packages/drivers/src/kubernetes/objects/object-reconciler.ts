@@ -398,8 +398,7 @@ export class ObjectReconciler {
   }
 
   #memoOf(token: string): Memo {
-    const memo = this.#memos.getOrInsertComputed(token, () => ({}))
-    return memo
+    return this.#memos.getOrInsertComputed(token, () => ({}))
   }
 
   #forget(token: string): number {

@@ -316,8 +316,7 @@ export class ClusterCache {
   }
 
   #serviceFor(id: ServiceId): KubeService {
-    const service = this.services.getOrInsertComputed(id, () => createService(id))
-    return service
+    return this.services.getOrInsertComputed(id, () => createService(id))
   }
 
   #forgetIfEmpty({ id, definition, pods }: KubeService): void {

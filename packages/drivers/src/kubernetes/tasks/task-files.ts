@@ -45,10 +45,9 @@ export class TaskFiles {
 
   /** @throws WaiterError, which is retryable only if the pod still has the files */
   take(id: string, owner: string, facts: BuildFacts, ifChanged: boolean): Promise<KeptFiles> {
-    const taking =
-      this.#takings.get(id) ?? this.#take(id, owner, facts, ifChanged).finally(() => this.#takings.delete(id))
-    this.#takings.set(id, taking)
-    return taking
+    return this.#takings.getOrInsertComputed(id, () =>
+      this.#take(id, owner, facts, ifChanged).finally(() => this.#takings.delete(id)),
+    )
   }
 
   async #take(id: string, owner: string, facts: BuildFacts, ifChanged: boolean): Promise<KeptFiles> {

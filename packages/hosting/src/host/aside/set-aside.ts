@@ -78,11 +78,9 @@ export class SetAside {
    * @param origin is used if the directory has no label. Without either, nothing is set aside.
    */
   take(directory: string, origin?: Origin, options: TakeOptions = {}): Promise<void> {
-    const moving =
-      this.#moving.get(directory) ??
-      this.#take(directory, origin, options).finally(() => this.#moving.delete(directory))
-    this.#moving.set(directory, moving)
-    return moving
+    return this.#moving.getOrInsertComputed(directory, () =>
+      this.#take(directory, origin, options).finally(() => this.#moving.delete(directory)),
+    )
   }
 
   async #take(directory: string, given: Origin | undefined, options: TakeOptions): Promise<void> {

@@ -153,8 +153,7 @@ export class ReleaseFilesStep implements StartStep {
 
   #add(key: string, version: Version & { readonly untilMs: Millis }): Site {
     const tenant = tenantOf(version.definition)
-    const site: Site = this.#sites.get(tenant) ?? { versions: new Map(), turn: Promise.resolve() }
-    this.#sites.set(tenant, site)
+    const site = this.#sites.getOrInsertComputed(tenant, () => ({ versions: new Map(), turn: Promise.resolve() }))
     site.versions.set(key, version)
     return site
   }
