@@ -8,6 +8,7 @@ import type { NodePorts } from '../host.ts'
 import { controlEngineFlags } from '../process/control-engine-flags.ts'
 import type { Bind, ChildContext, ChildNews, ControlStart, HostContext } from '../process/messages.ts'
 import { SupervisedChild } from '../process/supervised-child.ts'
+import { unlessLate } from '../unless-late.ts'
 import { portOf } from './router-workers.ts'
 
 /** The timeout for the first election. It usually takes under a second, but longer on a busy machine. */
@@ -133,24 +134,15 @@ export class ControlGroup {
    */
   async led(): Promise<void> {
     if (this.isEmpty) return
-    const { promise: tooLate, reject } = Promise.withResolvers<never>()
-    const timer = setTimeout(() => {
-      if (this.hasOthers) {
-        this.#options.log.warn({}, 'no leader yet; waiting for a quorum of control nodes')
-        this.#led.resolve()
-      } else
-        reject(
-          new WaiterError(
-            `the control nodes have found no leader within ${FIRST_LEADER_MS_MAX / 1000} s: see their logs for why`,
-            { code: 'WTR_NO_LEADER' },
-          ),
+    await unlessLate(this.#led.promise, FIRST_LEADER_MS_MAX, () => {
+      if (!this.hasOthers)
+        throw new WaiterError(
+          `the control nodes have found no leader within ${FIRST_LEADER_MS_MAX / 1000} s: see their logs for why`,
+          { code: 'WTR_NO_LEADER' },
         )
-    }, FIRST_LEADER_MS_MAX)
-    try {
-      await Promise.race([this.#led.promise, tooLate])
-    } finally {
-      clearTimeout(timer)
-    }
+      this.#options.log.warn({}, 'no leader yet; waiting for a quorum of control nodes')
+      this.#led.resolve()
+    })
   }
 
   /**
@@ -184,13 +176,7 @@ export class ControlGroup {
   async depart(msMax: number): Promise<string> {
     this.drain(true)
     this.#isDeparting = true
-    const { promise: tooLate, resolve } = Promise.withResolvers<string>()
-    const timer = setTimeout(() => resolve('too-late'), msMax)
-    try {
-      return await Promise.race([this.#departed.promise, tooLate])
-    } finally {
-      clearTimeout(timer)
-    }
+    return await unlessLate(this.#departed.promise, msMax, () => 'too-late')
   }
 
   /** Records the addresses of all control nodes, as reported by a child process. */

@@ -1,3 +1,5 @@
+import { unlessLate } from '../unless-late.ts'
+
 /**
  * How long a shutdown waits for an unfinished startup, which would hang forever without a quorum. It stays below the 30
  * s after which Kubernetes kills a stopping pod.
@@ -6,12 +8,7 @@ const FINISH_MS_MAX = 25_000
 
 /** Waits for startup to finish after a stop signal, because only a started host can stop its instances gracefully. */
 export async function finishStart<Started>(starting: Promise<Started>): Promise<Started> {
-  const late = Promise.withResolvers<never>()
-  const message = 'Waiter was stopped before it was ready. Instances keep running, and the next start adopts them.'
-  const timer = setTimeout(() => late.reject(new Error(message)), FINISH_MS_MAX)
-  try {
-    return await Promise.race([starting, late.promise])
-  } finally {
-    clearTimeout(timer)
-  }
+  return await unlessLate(starting, FINISH_MS_MAX, () => {
+    throw new Error('Waiter was stopped before it was ready. Instances keep running, and the next start adopts them.')
+  })
 }

@@ -2,6 +2,7 @@ import type { Logger } from '@waiter/base'
 import { GossipNode } from '@waiter/gossip/node'
 import type { RouterGossip } from '@waiter/router'
 import type { RouterStart } from '../process/messages.ts'
+import { unlessLate } from '../unless-late.ts'
 
 /** The retry delay after gossip fails to start. The cause may be temporary, such as a lack of ports or memory. */
 const RETRY_MS = 30_000
@@ -61,10 +62,7 @@ export async function keepGossip(
       isStopped = true
       clearTimeout(timer)
       gossip.stop()
-      const late = Promise.withResolvers<void>()
-      const giveUp = setTimeout(late.resolve, LEAVE_MS_MAX)
-      await Promise.race([node?.leave(), late.promise])
-      clearTimeout(giveUp)
+      if (node !== undefined) await unlessLate(node.leave(), LEAVE_MS_MAX, () => undefined)
       await node?.stop()
     },
   }

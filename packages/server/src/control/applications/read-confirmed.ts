@@ -1,5 +1,5 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import type { KeyValueStore } from '@waiter/store'
+import { unlessLate } from '../../unless-late.ts'
 
 /** How long a start waits for the leader to confirm a read, before it uses this node's copy of the store. */
 const CONFIRM_MS = 1_000
@@ -15,11 +15,7 @@ export async function readConfirmed(
   { store, peek }: StoreWithCopy,
   key: string,
 ): Promise<{ readonly text: string | undefined; readonly isConfirmed: boolean }> {
-  const done = new AbortController()
-  const confirmed = await Promise.race([
-    store.get(key).then(entry => ({ text: entry?.value, isConfirmed: true })),
-    delay(CONFIRM_MS, undefined, { signal: done.signal }),
-  ]).catch(() => undefined)
-  done.abort()
+  const reading = store.get(key).then(entry => ({ text: entry?.value, isConfirmed: true }))
+  const confirmed = await unlessLate(reading, CONFIRM_MS, () => undefined).catch(() => undefined)
   return confirmed ?? { text: peek(key), isConfirmed: false }
 }
