@@ -110,8 +110,7 @@ export class WaiterApi {
 
   /** Reads the server's effective configuration. */
   async readSettings(): Promise<Json> {
-    const request: ApiRequest = { method: 'GET', path: '/settings' }
-    return this.#json(request, await this.#client.send(request))
+    return await this.#object({ method: 'GET', path: '/settings' })
   }
 
   /** Returns the server's own cluster name, which its tokens record as `cluster`. */
@@ -187,11 +186,10 @@ export class WaiterApi {
 
   /** Reads the leader's request counts for a token, per interval. */
   async readDemand(token: string, sinceSeconds: number): Promise<Json> {
-    const request: ApiRequest = {
+    return await this.#object({
       method: 'GET',
       path: `/token-demand?${query({ token, 'since-secs': `${sinceSeconds}` })}`,
-    }
-    return this.#json(request, await this.#client.send(request))
+    })
   }
 
   async readService(serviceId: string): Promise<Json | undefined> {
@@ -244,13 +242,11 @@ export class WaiterApi {
 
   /** Lists the control nodes. */
   async readMembers(): Promise<Json> {
-    const request: ApiRequest = { method: 'GET', path: '/cluster/members' }
-    return this.#json(request, await this.#client.send(request))
+    return await this.#object({ method: 'GET', path: '/cluster/members' })
   }
 
   async readPlatforms(): Promise<Json> {
-    const request: ApiRequest = { method: 'GET', path: '/cluster/platforms' }
-    return this.#json(request, await this.#client.send(request))
+    return await this.#object({ method: 'GET', path: '/cluster/platforms' })
   }
 
   /** @param take receives the snapshot file in chunks */
@@ -259,7 +255,7 @@ export class WaiterApi {
   }
 
   async restoreSnapshot(file: NonNullable<ApiRequest['upload']>, force: boolean, token?: string): Promise<Json> {
-    const request: ApiRequest = {
+    return await this.#object({
       method: 'POST',
       path:
         token === undefined
@@ -268,26 +264,22 @@ export class WaiterApi {
       headers: { 'content-type': 'application/octet-stream' },
       upload: file,
       readTimeoutMs: SNAPSHOT_MS,
-    }
-    return this.#json(request, await this.#client.send(request))
+    })
   }
 
   async recoverTokens(acceptsLoss: boolean): Promise<Json> {
     const path = `/cluster/recover?${query({ 'accept-loss': String(acceptsLoss) })}`
-    const request: ApiRequest = { method: 'POST', path, readTimeoutMs: SNAPSHOT_MS }
-    return this.#json(request, await this.#client.send(request))
+    return await this.#object({ method: 'POST', path, readTimeoutMs: SNAPSHOT_MS })
   }
 
   /** @returns the server's description of the result */
   async drain(node: string): Promise<string> {
-    const request: ApiRequest = { method: 'POST', path: `/drain?${query({ node })}` }
-    return textOf(this.#json(request, await this.#client.send(request)), 'result')
+    return textOf(await this.#object({ method: 'POST', path: `/drain?${query({ node })}` }), 'result')
   }
 
   /** @returns the server's description of the result */
   async undrain(node: string): Promise<string> {
-    const request: ApiRequest = { method: 'POST', path: `/undrain?${query({ node })}` }
-    return textOf(this.#json(request, await this.#client.send(request)), 'result')
+    return textOf(await this.#object({ method: 'POST', path: `/undrain?${query({ node })}` }), 'result')
   }
 
   async leave(node: string, force: boolean): Promise<void> {
@@ -296,8 +288,7 @@ export class WaiterApi {
 
   /** Transfers leadership, and resolves once `node` is the leader. */
   async transferLeader(node: string): Promise<Json> {
-    const request: ApiRequest = { method: 'POST', path: `/cluster/transfer-leader?${query({ node })}` }
-    return this.#json(request, await this.#client.send(request))
+    return await this.#object({ method: 'POST', path: `/cluster/transfer-leader?${query({ node })}` })
   }
 
   /**
@@ -305,13 +296,12 @@ export class WaiterApi {
    * @param target a token name, or a service id with the prefix `^SERVICE-ID#`
    */
   async ping(target: string, timeoutMs: number, { asMe }: { readonly asMe?: boolean | undefined }): Promise<Json> {
-    const request: ApiRequest = {
+    return await this.#object({
       method: 'GET',
       path: asMe === true ? '/waiter-ping' : '/waiter-ping?for-owner=true',
       headers: { 'x-waiter-token': target, 'x-waiter-timeout': String(timeoutMs) },
       readTimeoutMs: timeoutMs + PING_SLACK_MS,
-    }
-    return this.#json(request, await this.#client.send(request))
+    })
   }
 
   /**
@@ -354,6 +344,10 @@ export class WaiterApi {
     const answer = await this.#client.send(request)
     if (answer.status !== 200) throw refusal(this.cluster, request, answer)
     return answer
+  }
+
+  async #object(request: ApiRequest): Promise<Json> {
+    return this.#json(request, await this.#client.send(request))
   }
 
   async #list(path: string): Promise<readonly Json[]> {
