@@ -256,24 +256,19 @@ function addClusterLists(cluster: Command, add: AddCommand): void {
 
 /** Adds the commands that drain and undrain a node. */
 function addDraining(cluster: Command, add: AddCommand): void {
-  add(
-    'drain <node>',
-    'take a node out of service: /status answers 503; if all nodes of a host drain, its instances move',
-    async (context, node) => {
-      const { drainNode } = await import('./commands/cluster.ts')
-      return await drainNode(context, node)
-    },
-    cluster,
-  )
-  add(
-    'undrain <node>',
-    'put a drained node back into service',
-    async (context, node) => {
-      const { undrainNode } = await import('./commands/cluster.ts')
-      return await undrainNode(context, node)
-    },
-    cluster,
-  )
+  for (const [kind, meaning] of [
+    ['drain', 'take a node out of service: /status answers 503; if all nodes of a host drain, its instances move'],
+    ['undrain', 'put a drained node back into service'],
+  ] as const)
+    add(
+      `${kind} <node>`,
+      meaning,
+      async (context, node) => {
+        const { changeDraining } = await import('./commands/cluster.ts')
+        return await changeDraining(context, kind, node)
+      },
+      cluster,
+    )
 }
 
 /** Adds `cluster logs`. It reads local files, so it works even if Waiter is not running. */

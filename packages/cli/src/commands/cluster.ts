@@ -36,17 +36,14 @@ export async function transferLeader(context: CommandContext, node: string): Pro
 
 /**
  * `waiter cluster drain NODE`: makes the node's routers finish their in-flight requests and stay out of load balancer
- * rotation until they exit.
+ * rotation until they exit. `waiter cluster undrain NODE`: puts the node back into service.
  */
-export async function drainNode(context: CommandContext, node: string): Promise<number> {
-  const result = await onlyCluster(context).drain(node)
-  context.io.out(printable(result))
-  return EXIT.ok
-}
-
-/** `waiter cluster undrain NODE`: puts the node back into service. */
-export async function undrainNode(context: CommandContext, node: string): Promise<number> {
-  const result = await onlyCluster(context).undrain(node)
+export async function changeDraining(
+  context: CommandContext,
+  kind: 'drain' | 'undrain',
+  node: string,
+): Promise<number> {
+  const result = await onlyCluster(context).changeDraining(kind, node)
   context.io.out(printable(result))
   return EXIT.ok
 }

@@ -273,13 +273,8 @@ export class WaiterApi {
   }
 
   /** @returns the server's description of the result */
-  async drain(node: string): Promise<string> {
-    return textOf(await this.#object({ method: 'POST', path: `/drain?${query({ node })}` }), 'result')
-  }
-
-  /** @returns the server's description of the result */
-  async undrain(node: string): Promise<string> {
-    return textOf(await this.#object({ method: 'POST', path: `/undrain?${query({ node })}` }), 'result')
+  async changeDraining(kind: 'drain' | 'undrain', node: string): Promise<string> {
+    return textOf(await this.#object({ method: 'POST', path: `/${kind}?${query({ node })}` }), 'result')
   }
 
   async leave(node: string, force: boolean): Promise<void> {
