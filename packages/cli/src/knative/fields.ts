@@ -99,13 +99,6 @@ export class Fields {
     })
   }
 
-  texts(key: string): readonly string[] {
-    const items = this.#list(key)
-    if (items.every(item => typeof item === 'string')) return items
-    this.note([key], 'it must be a list of text')
-    return []
-  }
-
   /** Consumes keys that are irrelevant to Waiter, without reporting them. */
   skip(...keys: readonly string[]): void {
     for (const key of keys) this.#taken.add(key)
