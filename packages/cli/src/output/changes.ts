@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { printableLine } from '@waiter/base'
-
-type Json = Readonly<Record<string, unknown>>
+import { isJsonObject, type JsonObject, ownValue } from '@waiter/services'
 
 /** One difference between two documents, at a value that is not a map. */
 export interface Change {
@@ -19,19 +18,19 @@ const VALUE_CHARS_MAX = 160
 const HIDDEN_BELOW: ReadonlySet<string> = new Set(['env'])
 
 /** Lists all differences, sorted by path. Maps are compared key by key, and other values as a whole. */
-export function computeChanges(from: Json, to: Json): Change[] {
+export function computeChanges(from: JsonObject, to: JsonObject): Change[] {
   const changes: Change[] = []
   collect(from, to, [], changes)
   return changes
 }
 
-function collect(from: Json, to: Json, path: readonly string[], changes: Change[]): void {
+function collect(from: JsonObject, to: JsonObject, path: readonly string[], changes: Change[]): void {
   for (const key of [...new Set([...Object.keys(from), ...Object.keys(to)])].sort()) {
     const here = [...path, key]
     const [old, now] = [ownValue(from, key), ownValue(to, key)].map(value => normalise(here, value))
-    if (isMap(old) && isMap(now)) collect(old, now, here, changes)
-    else if (old === undefined && isMap(now) && Object.keys(now).length > 0) collect({}, now, here, changes)
-    else if (now === undefined && isMap(old) && Object.keys(old).length > 0) collect(old, {}, here, changes)
+    if (isJsonObject(old) && isJsonObject(now)) collect(old, now, here, changes)
+    else if (old === undefined && isJsonObject(now) && Object.keys(now).length > 0) collect({}, now, here, changes)
+    else if (now === undefined && isJsonObject(old) && Object.keys(old).length > 0) collect(old, {}, here, changes)
     else if (old === undefined) changes.push({ op: 'add', path: here, to: now })
     else if (now === undefined) changes.push({ op: 'remove', path: here, from: old })
     else if (!isDeepStrictEqual(old, now)) changes.push({ op: 'change', path: here, from: old, to: now })
@@ -68,12 +67,4 @@ function renderValue(value: unknown): string {
 function normalise(path: readonly string[], value: unknown): unknown {
   const isSet = path.length === 1 && SETS.has(path[0] ?? '') && Array.isArray(value)
   return isSet ? [...new Set(value as unknown[])].sort() : value
-}
-
-function isMap(value: unknown): value is Json {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
-function ownValue(map: Json, key: string): unknown {
-  return Object.hasOwn(map, key) ? map[key] : undefined
 }
