@@ -113,6 +113,15 @@ export interface ClusterAnswer<T> {
   readonly value: T
 }
 
+/** Prints each cluster's response under the name of that cluster. */
+export async function printAnswers(
+  io: Io,
+  answers: readonly ClusterAnswer<unknown>[],
+  format: 'json' | 'yaml',
+): Promise<void> {
+  await print(io, { clusters: Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value])) }, format)
+}
+
 /**
  * Queries all clusters in parallel. Unreachable ones are reported and skipped. If all are unreachable, the command
  * fails with the last error.

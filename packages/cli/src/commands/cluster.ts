@@ -1,5 +1,5 @@
 import { printable } from '@waiter/base'
-import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
+import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, printAnswers } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { type Json, listOf, numberOf, textOf } from '../http/waiter-api.ts'
@@ -9,10 +9,8 @@ import { renderTable } from '../output/table.ts'
 export async function showMembers(context: CommandContext, options: FormatOptions): Promise<number> {
   const format = formatOf(options)
   const { answers, hasFailed } = await askAll(context, api => api.readMembers())
-  if (format !== 'text') {
-    const clusters = Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value]))
-    await print(context.io, { clusters }, format)
-  } else {
+  if (format !== 'text') await printAnswers(context.io, answers, format)
+  else {
     const rows = answers.flatMap(({ api, value }) => toRows(value).map(row => [api.cluster.name, ...row]))
     context.io.out(renderTable(HEADINGS, rows, { columns: context.io.columns, spare: SPARE_HEADINGS }))
     for (const { api, value } of answers)

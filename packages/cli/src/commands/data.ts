@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { printable } from '@waiter/base'
-import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
+import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, printAnswers } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import { renderTable } from '../output/table.ts'
@@ -23,12 +23,7 @@ export async function listData(
   const rows = answers.flatMap(({ api, value }) =>
     value.map(one => [api.cluster.name, one.token, one.owner, one.state, describeHost(one), one.path]),
   )
-  if (format !== 'text')
-    await print(
-      io,
-      { clusters: Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value])) },
-      format,
-    )
+  if (format !== 'text') await printAnswers(io, answers, format)
   else if (rows.length > 0) io.out(renderTable(HEADINGS, rows))
   else io.err('There is no data directory. A token with data-directory: true gets one at its first start.')
   for (const { token, refusal } of answers.flatMap(({ value }) => value))

@@ -1,4 +1,4 @@
-import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { askAll, type CommandContext, type FormatOptions, formatOf, printAnswers } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import { type Json, listOf, textOf } from '../http/waiter-api.ts'
 import { renderTable } from '../output/table.ts'
@@ -16,10 +16,7 @@ export async function showPlatforms(context: CommandContext, options: FormatOpti
       listOf(value, 'platforms').map(one => toRow(api.cluster.name, one)),
     )
     context.io.out(renderTable(HEADINGS, rows, { columns: context.io.columns, spare: ['Cluster', 'Kind', 'Since'] }))
-  } else {
-    const clusters = Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value]))
-    await print(context.io, { clusters }, format)
-  }
+  } else await printAnswers(context.io, answers, format)
   const areUp = answers.every(({ value }) => listOf(value, 'platforms').every(isReachable))
   return areUp && !hasFailed ? EXIT.ok : EXIT.failed
 }

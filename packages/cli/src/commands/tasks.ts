@@ -1,5 +1,5 @@
 import { printable } from '@waiter/base'
-import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, print } from '../context.ts'
+import { askAll, type CommandContext, type FormatOptions, formatOf, onlyCluster, printAnswers } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import { renderTable } from '../output/table.ts'
 import { ask } from '../status/status-api.ts'
@@ -27,12 +27,7 @@ export async function listTasks(context: CommandContext, options: FormatOptions)
       ]
     }),
   )
-  if (format !== 'text')
-    await print(
-      io,
-      { clusters: Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value])) },
-      format,
-    )
+  if (format !== 'text') await printAnswers(io, answers, format)
   else if (rows.length > 0) io.out(renderTable(HEADINGS, rows))
   else if (!hasFailed) io.err('No build or task is running.')
   for (const host of answers.flatMap(({ value }) => value['silent-hosts']))
