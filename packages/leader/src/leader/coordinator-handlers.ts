@@ -14,25 +14,14 @@ import {
   toSuccession,
 } from '@waiter/protocol'
 import type {
-  AskRoutersRequest,
-  AskRoutersResponse,
   AttachRequest,
   AttachResponse,
   CoordinatorServiceServer,
-  DeleteServiceRequest,
-  DeleteServiceResponse,
-  ListLogsRequest,
-  ListLogsResponse,
   ListServicesRequest,
   ListServicesResponse,
-  ReadLogRequest,
-  ReadLogResponse,
-  ReportExternalMetricsRequest,
-  ReportExternalMetricsResponse,
   ServiceNeeded,
   ServiceView,
   SignalInstanceRequest,
-  SignalInstanceResponse,
   WatchInstancesRequest,
   WatchInstancesResponse,
 } from '@waiter/protocol/messages'
@@ -46,7 +35,7 @@ import { toSessionStream } from './session-stream.ts'
  * @param current returns the leader if this node leads, and throws `WTR_NOT_LEADER` otherwise
  */
 export function createCoordinatorHandlers(current: () => Leader, log: Logger): CoordinatorServiceServer {
-  const unary = async <Response>(callback: sendUnaryData<Response>, work: () => Promise<Response>): Promise<void> => {
+  const answer = async <Response>(callback: sendUnaryData<Response>, work: () => Promise<Response>): Promise<void> => {
     try {
       callback(null, await work())
     } catch (error) {
@@ -56,77 +45,51 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       callback(toServiceError(error))
     }
   }
+  const unary =
+    <Request, Response>(work: (request: Request) => Promise<Response>) =>
+    (call: ServerUnaryCall<Request, Response>, callback: sendUnaryData<Response>): void =>
+      void answer(callback, () => work(call.request))
   const needs = new TurnLimit(NEEDS_PER_TURN_FIRST)
   return {
-    attach: (call: ServerDuplexStream<AttachRequest, AttachResponse>) => serveRouter(current, call, needs, log),
-    listServices: (
-      call: ServerUnaryCall<ListServicesRequest, ListServicesResponse>,
-      callback: sendUnaryData<ListServicesResponse>,
-    ) =>
-      void unary(callback, async () => {
-        return listServices(current(), call.request)
-      }),
-    readStatus: (call, callback) =>
-      void unary(callback, async () => ({ json: (await current().completeStatus()).read(call.request) })),
-    explainServices: (call, callback) =>
-      void unary(callback, async () => ({
-        json: JSON.stringify((await current().completeStatus()).explain(call.request.serviceIds, call.request.token)),
-      })),
-    deleteService: (
-      call: ServerUnaryCall<DeleteServiceRequest, DeleteServiceResponse>,
-      callback: sendUnaryData<DeleteServiceResponse>,
-    ) => void unary(callback, async () => ({ deleted: await current().delete(call.request.serviceId) })),
-    listLogs: (call: ServerUnaryCall<ListLogsRequest, ListLogsResponse>, callback: sendUnaryData<ListLogsResponse>) =>
-      void unary(callback, async () => {
-        const { serviceId, instanceId, path } = call.request
-        return { entriesJson: JSON.stringify(await current().logs(serviceId, instanceId, path)) }
-      }),
-    readLog: (call: ServerUnaryCall<ReadLogRequest, ReadLogResponse>, callback: sendUnaryData<ReadLogResponse>) =>
-      void unary(callback, async () => {
-        const { serviceId, instanceId, path, offset, length } = call.request
-        return await current().readLog(serviceId, instanceId, path, { offset, length })
-      }),
-    readOutput: (call, callback) =>
-      void unary(callback, async () => ({
-        outputJson: JSON.stringify(await current().readOutput(JSON.parse(call.request.queryJson))),
-      })),
-    probeOutput: (call, callback) =>
-      void unary(callback, async () => ({
-        json: JSON.stringify(await current().probeOutput(JSON.parse(call.request.queriesJson))),
-      })),
-    signalInstance: (
-      call: ServerUnaryCall<SignalInstanceRequest, SignalInstanceResponse>,
-      callback: sendUnaryData<SignalInstanceResponse>,
-    ) => void unary(callback, async () => ({ found: current().signal(toSignal(call.request)) })),
-    withdrawVersion: ({ request }, callback) =>
-      void unary(callback, async () => ({ json: JSON.stringify({ refusal: current().withdrawVersion(request) }) })),
-    askRouters: (
-      call: ServerUnaryCall<AskRoutersRequest, AskRoutersResponse>,
-      callback: sendUnaryData<AskRoutersResponse>,
-    ) =>
-      void unary(callback, async () => {
-        const { timeoutMs, ...question } = call.request
-        const { answers, silentRouterIds } = await current().askRouters(question, timeoutMs)
-        return { answers: [...answers], silentRouterIds: [...silentRouterIds] }
-      }),
-    readDemand: ({ request: { token, seconds, user } }, callback) =>
-      void unary(callback, async () => ({
-        demandJson: JSON.stringify(await current().readDemand(token, seconds, user)),
-      })),
-    placeTask: ({ request }, callback) =>
-      void unary(callback, async () => ({ place: await current().tasks.place(JSON.parse(request.definitionJson)) })),
-    startTask: ({ request }, callback) =>
-      void unary(callback, async () => ({ waiting: (await current().tasks.start(JSON.parse(request.json))) ?? '' })),
-    readHistory: ({ request }, callback) =>
-      void unary(callback, async () => ({
-        json: JSON.stringify(await current().readHistory(JSON.parse(request.queryJson))),
-      })),
-    reportExternalMetrics: (
-      call: ServerUnaryCall<ReportExternalMetricsRequest, ReportExternalMetricsResponse>,
-      callback: sendUnaryData<ReportExternalMetricsResponse>,
-    ) => void unary(callback, async () => ({ used: current().reportExternalMetrics(call.request.instances) })),
-    watchInstances: (call: ServerWritableStream<WatchInstancesRequest, WatchInstancesResponse>) =>
-      serveWatch(current, call, log),
+    attach: call => serveRouter(current, call, needs, log),
+    listServices: unary(async request => listServices(current(), request)),
+    readStatus: unary(async request => ({ json: (await current().completeStatus()).read(request) })),
+    explainServices: unary(async ({ serviceIds, token }) => ({
+      json: JSON.stringify((await current().completeStatus()).explain(serviceIds, token)),
+    })),
+    deleteService: unary(async ({ serviceId }) => ({ deleted: await current().delete(serviceId) })),
+    listLogs: unary(async ({ serviceId, instanceId, path }) => ({
+      entriesJson: JSON.stringify(await current().logs(serviceId, instanceId, path)),
+    })),
+    readLog: unary(async ({ serviceId, instanceId, path, offset, length }) => {
+      return await current().readLog(serviceId, instanceId, path, { offset, length })
+    }),
+    readOutput: unary(async ({ queryJson }) => ({
+      outputJson: JSON.stringify(await current().readOutput(JSON.parse(queryJson))),
+    })),
+    probeOutput: unary(async ({ queriesJson }) => ({
+      json: JSON.stringify(await current().probeOutput(JSON.parse(queriesJson))),
+    })),
+    signalInstance: unary(async request => ({ found: current().signal(toSignal(request)) })),
+    withdrawVersion: unary(async request => ({
+      json: JSON.stringify({ refusal: current().withdrawVersion(request) }),
+    })),
+    askRouters: unary(async ({ timeoutMs, ...question }) => {
+      const { answers, silentRouterIds } = await current().askRouters(question, timeoutMs)
+      return { answers: [...answers], silentRouterIds: [...silentRouterIds] }
+    }),
+    readDemand: unary(async ({ token, seconds, user }) => ({
+      demandJson: JSON.stringify(await current().readDemand(token, seconds, user)),
+    })),
+    placeTask: unary(async ({ definitionJson }) => ({
+      place: await current().tasks.place(JSON.parse(definitionJson)),
+    })),
+    startTask: unary(async ({ json }) => ({ waiting: (await current().tasks.start(JSON.parse(json))) ?? '' })),
+    readHistory: unary(async ({ queryJson }) => ({
+      json: JSON.stringify(await current().readHistory(JSON.parse(queryJson))),
+    })),
+    reportExternalMetrics: unary(async ({ instances }) => ({ used: current().reportExternalMetrics(instances) })),
+    watchInstances: call => serveWatch(current, call, log),
   }
 }
 
