@@ -8,7 +8,7 @@ import {
   type RolloutObservation,
   type RolloutRecord,
   readTokenSummary,
-  resolveDescriptor,
+  resolveVersion,
   type ServiceReference,
   STORE_PREFIXES,
   type Staleness,
@@ -215,15 +215,8 @@ export class TokenKnowledge {
   }
 
   #resolve(token: string, write: PreviousToken | undefined, requester: string | undefined): Descriptor | undefined {
-    const resolved = resolveDescriptor({
-      headers: new Map([['token', token]]),
-      host: undefined,
-      findToken: () => write as TokenRecord | undefined,
-      requester,
-      isOneUser: false,
-      config: this.#state.options.services,
-    })
-    return resolved.ok ? resolved.value : undefined
+    const resolved = write && resolveVersion(write, { token, requester, config: this.#state.options.services })
+    return resolved?.ok ? resolved.value : undefined
   }
 
   /**

@@ -5,7 +5,6 @@ import { visibleToken } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import { listed } from '../keys/checks/map-checks.ts'
 import type { TokenError, TokenRecord } from '../model/token.ts'
-import { resolveDescriptor } from '../request/resolve-descriptor.ts'
 import { tokenVersion } from '../tokens/token-etag.ts'
 import { SYSTEM_METADATA } from '../tokens/token-metadata.ts'
 import { tokenError } from '../tokens/token-name.ts'
@@ -13,6 +12,7 @@ import { editableKeys } from '../tokens/token-record.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import { compilePattern } from '../values/pattern.ts'
+import { resolveVersion } from '../versions/token-versions.ts'
 
 /** A parsed `GET /tokens` query, which a token watch also keeps. Create it with {@link parseTokenListingQuery}. */
 export interface TokenListingQuery {
@@ -217,13 +217,6 @@ function withValue(parent: unknown, [key, ...rest]: readonly string[], value: un
 function findServiceId(token: string, record: TokenRecord, config: ServicesConfig): string | undefined {
   const isOpen = (record['run-as-user'] ?? '*') === '*' || (record['allowed-params'] ?? []).length > 0
   if (isOpen || record.deleted === true) return undefined
-  const resolved = resolveDescriptor({
-    headers: new Map([['token', token]]),
-    host: undefined,
-    findToken: () => record,
-    requester: undefined,
-    isOneUser: false,
-    config,
-  })
+  const resolved = resolveVersion(record, { token, requester: undefined, config })
   return resolved.ok ? resolved.value.serviceId : undefined
 }
