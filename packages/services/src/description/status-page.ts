@@ -1,6 +1,7 @@
 import type { ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription, StatusPage } from '../model/description.ts'
+import { profileParameters } from './effective-description.ts'
 import { computeHealthCheckTarget } from './health-check-target.ts'
 import { ordinaryIdOf, pinnedVersionOf } from './pinned-version.ts'
 
@@ -70,8 +71,7 @@ export function findStatusPage({ serviceId, core, config, records }: StatusPageI
 /** Returns true if the token, its profile or the operators have set the health check URL. */
 export function isHealthCheckUrlChosen({ profile, ...core }: ServiceDescription, config: ServicesConfig): boolean {
   if (core['health-check-url'] !== undefined || config.isHealthCheckUrlChosen) return true
-  if (profile === undefined || !Object.hasOwn(config.profiles, profile)) return false
-  return config.profiles[profile]!.defaults['health-check-url'] !== undefined
+  return profileParameters(profile, config)['health-check-url'] !== undefined
 }
 
 /**

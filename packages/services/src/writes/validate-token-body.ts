@@ -2,7 +2,7 @@ import { err, ok, type Result } from '@waiter/base'
 import { findInternalProblems } from '../access/internal-service.ts'
 import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
-import { mergeDefaults } from '../description/effective-description.ts'
+import { mergeDefaults, profileParameters } from '../description/effective-description.ts'
 import { CONFIG_TOKEN_VARIABLE, findPrivateFeature, findPrivateProblems } from '../description/private-service.ts'
 import { findSingleInstanceProblems } from '../description/single-instance.ts'
 import { findMissingRequired, validateDescription } from '../description/validate-description.ts'
@@ -63,7 +63,7 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
   const merged = mergeDefaults(description, config)
   const missing = findMissingRequired(description, config)
   if (merged.authentication === 'disabled') {
-    const permitted = description['permitted-user'] ?? profileValue(description, 'permitted-user', config)
+    const permitted = description['permitted-user'] ?? profileParameters(description.profile, config)['permitted-user']
     if (permitted !== '*') {
       lines.push('Tokens with authentication disabled must specify permitted-user as *, so that anybody may use them.')
     }
@@ -121,11 +121,4 @@ function findLargeWindows(schedule: readonly unknown[], config: ServicesConfig):
 
 function sayMissing(names: readonly string[]): string {
   return `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} missing.`
-}
-
-function profileValue(description: ServiceDescription, key: string, config: ServicesConfig): unknown {
-  const { profile } = description
-  if (profile === undefined || !Object.hasOwn(config.profiles, profile)) return undefined
-  const defaults: unknown = config.profiles[profile]!.defaults
-  return isJsonObject(defaults) ? ownValue(defaults, key) : undefined
 }
