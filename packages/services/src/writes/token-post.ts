@@ -281,19 +281,11 @@ function withoutInvalid(body: JsonObject, config: ServicesConfig): JsonObject {
   const validated = validateTokenBody(body, config)
   if (validated.ok) return validated.value
   const kept: Record<string, unknown> = {}
-  for (const [key, value] of Object.entries(pickPlain(body))) {
-    if (validateTokenBody({ [key]: value }, config).ok) kept[key] = value
-  }
-  return pickEditable(kept)
-}
-
-function pickPlain(body: JsonObject): JsonObject {
-  const picked: Record<string, unknown> = {}
   for (const key of editableKeys()) {
     const value = ownValue(body, key)
-    if (value !== undefined) picked[key] = value
+    if (value !== undefined && validateTokenBody({ [key]: value }, config).ok) kept[key] = value
   }
-  return picked
+  return pickEditable(kept)
 }
 
 function chooseOwner(edited: JsonObject, live: TokenRecord | undefined, user: string): string {
