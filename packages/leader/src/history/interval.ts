@@ -24,8 +24,7 @@ export class Interval implements Coverage {
   }
 
   rowOf(service: ManagedService): Row {
-    const row = this.rows.getOrInsertComputed(service, () => emptyRow(this.fromMs))
-    return row
+    return this.rows.getOrInsertComputed(service, () => emptyRow(this.fromMs))
   }
 
   /** @param labelOf returns undefined for a service that is not wanted */

@@ -38,8 +38,7 @@ export class SegmentBuilder {
 
   /** Returns the writer to which the rows of a series are appended. */
   rowsOf(labelJson: string): ByteWriter {
-    const rows = this.#rowsByLabel.getOrInsertComputed(labelJson, () => new ByteWriter())
-    return rows
+    return this.#rowsByLabel.getOrInsertComputed(labelJson, () => new ByteWriter())
   }
 
   /** @param pause is awaited after each series, so that the caller can let other work run */

@@ -99,8 +99,7 @@ export class StayKeeper {
   }
 
   #staysOf(service: ManagedService): ServiceStays {
-    const stays = this.#services.getOrInsertComputed(service, () => new ServiceStays(this.#state, service))
-    return stays
+    return this.#services.getOrInsertComputed(service, () => new ServiceStays(this.#state, service))
   }
 }
 

@@ -1,12 +1,5 @@
 /** Remembers a function's result for as long as its argument lives. The argument must never change. */
 export function oncePerObject<Key extends object, Value>(compute: (key: Key) => Value): (key: Key) => Value {
   const known = new WeakMap<Key, Value>()
-  return key => {
-    let value = known.get(key)
-    if (value === undefined) {
-      value = compute(key)
-      known.set(key, value)
-    }
-    return value
-  }
+  return key => known.getOrInsertComputed(key, compute)
 }
