@@ -189,12 +189,13 @@ export class ReviewQueue<Service> {
 
   /** Yields the services to review in this event loop turn, in order. */
   *#listNext(count: number): Generator<Service> {
-    const urgent = firstOf(this.#urgent, count).reverse()
-    const touched = firstOf(this.#touched, count)
+    const firstOf = (all: ReadonlySet<Service>): Service[] => all.values().take(count).toArray()
+    const urgent = firstOf(this.#urgent).reverse()
+    const touched = firstOf(this.#touched)
       .filter(service => !this.#urgent.has(service))
       .reverse()
-    const overdue = firstOf(this.#overdue, count).reverse()
-    const dormant = firstOf(this.#dormant, count).reverse()
+    const overdue = firstOf(this.#overdue).reverse()
+    const dormant = firstOf(this.#dormant).reverse()
     const queues = { urgent, touched, overdue, dormant }
     for (let left = Math.min(count, urgent.length + touched.length + overdue.length + dormant.length); left > 0;) {
       const service = queues[ROTA[this.#rotaAt]!].pop()
@@ -222,13 +223,4 @@ export class ReviewQueue<Service> {
       if (!this.#isReviewDue) this.#reviewAll()
     })
   }
-}
-
-function firstOf<T>(all: ReadonlySet<T>, count: number): T[] {
-  const first: T[] = []
-  for (const one of all) {
-    if (first.length === count) break
-    first.push(one)
-  }
-  return first
 }
