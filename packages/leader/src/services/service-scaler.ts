@@ -23,8 +23,6 @@ export class ServiceScaler {
   wasTakingOver = false
   /** The highest number of instances that the service may have, as of the last decision. */
   instanceLimit: number = Number.POSITIVE_INFINITY
-  /** True if a rule of the last decision keeps the service although its `idle-timeout-mins` have passed. */
-  outlastsIdleTimeout = false
   /** True if the rule `reserve` or `scale-out` has set the number of instances at the last decision. */
   isAtReserve = false
   /** Why the service was created, if no request has asked for it. */
