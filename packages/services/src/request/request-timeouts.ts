@@ -1,3 +1,4 @@
+import type { TokenTimeouts } from './descriptor.ts'
 import type { WaiterHeaders } from './waiter-headers.ts'
 
 /** The timeouts of one request, in milliseconds. `Infinity` means no limit. */
@@ -51,13 +52,7 @@ const EVENT_STREAM_TIMEOUT_MS = 3_600_000
 export interface RequestTimeoutsInput {
   readonly headers: WaiterHeaders
   /** The token's timeouts with defaults applied, taken from the descriptor. */
-  readonly timeouts: {
-    readonly queueTimeoutMs: number
-    readonly socketTimeoutMs: number
-    readonly streamingTimeoutMs: number
-    readonly isSocketTimeoutSet?: boolean
-    readonly isStreamingTimeoutSet?: boolean
-  }
+  readonly timeouts: TokenTimeouts
   /** Value of `grpc-timeout`, given only when the request is gRPC. */
   readonly grpcTimeout?: string | undefined
   readonly limits?: RequestTimeoutLimits
