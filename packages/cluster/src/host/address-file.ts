@@ -1,12 +1,9 @@
 import { existsSync } from 'node:fs'
 import { type Logger, WaiterError } from '@waiter/base'
-import { replaceFile } from '@waiter/base/node'
 import type { MemberAddress } from '@waiter/protocol'
 import * as z from 'zod/mini'
 import { AddressBook } from '../decide/address-book.ts'
-import { readVersionedFile } from './read-versioned-file.ts'
-
-const MODE = 0o600
+import { readVersionedFile, writeVersionedFile } from './versioned-file.ts'
 
 const knownFile = z.strictObject({
   format: z.literal(1),
@@ -84,11 +81,8 @@ export class AddressFile {
     this.#version = version
     this.#members = members
     try {
-      replaceFile(this.#file, `${JSON.stringify({ format: 1, version, members })}\n`, {
-        mode: MODE,
-        isDurable: true,
-        reserve: 'all',
-      })
+      const content = { format: 1, version, members } as const
+      writeVersionedFile(this.#file, content)
     } catch (error) {
       this.#log.warn({ err: error, file: this.#file }, 'could not save the addresses of the control nodes')
     }

@@ -1,12 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
-import { replaceFile } from '@waiter/base/node'
 import * as z from 'zod/mini'
-import { readVersionedFile } from './read-versioned-file.ts'
+import { readVersionedFile, writeVersionedFile } from './versioned-file.ts'
 
 const ID_BYTES = 8
-const MODE = 0o600
 
 /** The syntax of host names, and therefore of node names. */
 export const HOST_NAME: RegExp = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
@@ -88,7 +86,7 @@ export function noteLeft(file: string): void {
 }
 
 function write(file: string, content: z.infer<typeof hostFile>): void {
-  replaceFile(file, `${JSON.stringify(content)}\n`, { mode: MODE, isDurable: true, reserve: 'all' })
+  writeVersionedFile(file, content)
 }
 
 function read(file: string): z.infer<typeof hostFile> {

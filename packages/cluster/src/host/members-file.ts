@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs'
-import { replaceFile } from '@waiter/base/node'
 import * as z from 'zod/mini'
 import type { MembersFile } from '../decide/plan-members.ts'
-import { readVersionedFile } from './read-versioned-file.ts'
+import { readVersionedFile, writeVersionedFile } from './versioned-file.ts'
 
 const membersFile: z.ZodMiniType<MembersFile> = z.strictObject({
   format: z.literal(1),
@@ -36,10 +35,5 @@ export function readMembersFile(file: string): MembersFile | undefined {
 
 /** Replaces the members file atomically. */
 export function writeMembersFile(file: string, content: MembersFile): void {
-  const MODE = 0o600
-  replaceFile(file, `${JSON.stringify(membersFile.parse(content), undefined, 2)}\n`, {
-    mode: MODE,
-    isDurable: true,
-    reserve: 'all',
-  })
+  writeVersionedFile(file, membersFile.parse(content), 2)
 }

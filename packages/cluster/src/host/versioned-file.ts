@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { refuseNewerFormat, WaiterError } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
 import type * as z from 'zod/mini'
 
 /**
@@ -27,4 +28,9 @@ export function readVersionedFile<Content extends { readonly format: typeof FORM
     if (error instanceof WaiterError) throw error
     throw new WaiterError(`${file} is damaged: ${advice}`, { code: 'WTR_DATA_DIR', cause: error })
   }
+}
+
+/** Replaces a JSON file of the data directory atomically and durably. Only its owner can read it. */
+export function writeVersionedFile(file: string, content: { readonly format: typeof FORMAT }, indent?: number): void {
+  replaceFile(file, `${JSON.stringify(content, undefined, indent)}\n`, { mode: 0o600, isDurable: true, reserve: 'all' })
 }
