@@ -98,19 +98,14 @@ async function look(member: RaftMember, options: KeepOptions): Promise<boolean> 
  */
 async function ensureNextId(member: RaftMember, nextId: number): Promise<void> {
   if ((await member.store.get(NEXT_ID_KEY)) !== undefined) return
-  const next = Math.max(nextId, ...idsInGroup(member).map(id => id + 1))
+  const next = Math.max(nextId, ...member.listIds().map(id => id + 1))
   await member.store.compareAndSet(NEXT_ID_KEY, 0, String(next))
-}
-
-function idsInGroup({ store: { node } }: RaftMember): readonly number[] {
-  const { voters, votersOutgoing, learners, learnersNext } = node.conf
-  return [...voters, ...votersOutgoing, ...learners, ...learnersNext]
 }
 
 /** Updates the member records in the store from the leader's state. @returns whether anything needed an update */
 async function tidyRecords(member: RaftMember): Promise<boolean> {
   const { store, records, book, release } = member
-  const inGroup = idsInGroup(member)
+  const inGroup = member.listIds()
   let hasWritten = false
   const write = async (key: string, expected: number, value: string | undefined): Promise<void> => {
     hasWritten = true

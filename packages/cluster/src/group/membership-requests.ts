@@ -68,7 +68,7 @@ export class MembershipRequests {
     if (mismatch !== undefined) this.#options.log.error({ member: self.nodeId }, mismatch)
     const { node } = member.store
     const isRemoved = node.role === 'leader' && (await this.#isRemoved(self.id))
-    const isMember = member.records.get(self.id) !== undefined || isIn(node.conf, self.id)
+    const isMember = member.records.get(self.id) !== undefined || member.listIds().includes(self.id)
     const release = caller?.release ?? ''
     const isNews = isMember && member.noteRelease(self.id, release)
     if (!isRemoved && lacks(release, OLDEST_PEER_RELEASE)) {
@@ -250,15 +250,11 @@ export class MembershipRequests {
    * Whether a member was removed. Every id below the next id has been assigned, so one without a record was removed.
    */
   async #isRemoved(id: number): Promise<boolean> {
-    const { store } = this.#options.member
-    const next = await store.get(NEXT_ID_KEY)
-    if (next === undefined || id >= Number(next.value) || isIn(store.node.conf, id)) return false
-    return (await store.get(keyOfMember(id))) === undefined
+    const { member } = this.#options
+    const next = await member.store.get(NEXT_ID_KEY)
+    if (next === undefined || id >= Number(next.value) || member.listIds().includes(id)) return false
+    return (await member.store.get(keyOfMember(id))) === undefined
   }
-}
-
-function isIn(conf: RaftMember['store']['node']['conf'], id: number): boolean {
-  return [...conf.voters, ...conf.votersOutgoing, ...conf.learners, ...conf.learnersNext].includes(id)
 }
 
 function namesOf(members: readonly StoredRecord[]): string {

@@ -237,11 +237,15 @@ export class RaftMember implements MemberNode {
     return await this.store.propose(command, timeoutMs)
   }
 
+  /** Returns the ids of all voters and learners, also those of a change that is under way. */
+  listIds(): readonly NodeId[] {
+    const { voters, votersOutgoing, learners, learnersNext } = this.store.node.conf
+    return [...new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext])]
+  }
+
   /** Returns the host and address of each member. Unknown values are empty strings. */
   places(): readonly { readonly hostId: string; readonly address: string }[] {
-    const { voters, votersOutgoing, learners, learnersNext } = this.store.node.conf
-    const ids = new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext])
-    return [...ids].map(id => {
+    return this.listIds().map(id => {
       const { hostId = '', grpc: address = '' } = this.book.get(id) ?? {}
       return { hostId, address: this.#isOutdated(id) ? '' : address }
     })
@@ -278,8 +282,8 @@ export class RaftMember implements MemberNode {
     const nowMs = performance.now()
     const { hardState, progress, applied } = node.status()
     const { term, leaderId } = this.leaderNews()
-    const { voters, votersOutgoing, learners, learnersNext } = node.conf
-    const ids = [...new Set([...voters, ...votersOutgoing, ...learners, ...learnersNext])].sort((a, b) => a - b)
+    const { voters, votersOutgoing } = node.conf
+    const ids = this.listIds().toSorted((a, b) => a - b)
     const members = ids.map((id): ClusterMember => {
       const known = progress.find(row => row.id === id)
       return {
