@@ -1,9 +1,9 @@
-import type { ServerReadableStream, sendUnaryData } from '@grpc/grpc-js'
+import type { ServerReadableStream } from '@grpc/grpc-js'
 import { type Logger, WaiterError } from '@waiter/base'
 import type { Bytes, NewRelease, ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { AddReleaseRequest, CopyReleaseRequest, ReleaseServiceServer } from '../generated/waiter/v1/releases.ts'
-import { toServiceError } from '../rpc/call-unary.ts'
 import { serveStream } from '../rpc/serve-stream.ts'
+import { createUnaryAnswer } from '../rpc/unary-answer.ts'
 
 /** The cluster's releases, as any control process offers them to routers. `proto/` explains each call. */
 export interface ClusterReleases {
@@ -27,15 +27,10 @@ export function createReleaseHandlers(
   held: HeldReleases,
   log: Logger,
 ): ReleaseServiceServer {
-  const answer = <T>(callback: sendUnaryData<T>, work: () => Promise<T>): void =>
-    void work().then(
-      response => callback(null, response),
-      error => {
-        const isRefusal = error instanceof WaiterError && error.status < 500
-        if (!isRefusal) log.warn({ err: error }, 'could not store or find a release')
-        callback(toServiceError(error))
-      },
-    )
+  const answer = createUnaryAnswer(error => {
+    const isRefusal = error instanceof WaiterError && error.status < 500
+    if (!isRefusal) log.warn({ err: error }, 'could not store or find a release')
+  })
   return {
     addRelease: (call, callback) =>
       answer(callback, async () => {

@@ -1,4 +1,3 @@
-import type { ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import { type Logger, type Term, WaiterError } from '@waiter/base'
 import type { ProposeOutcome } from '@waiter/store'
 import type {
@@ -10,20 +9,14 @@ import type {
   JoinRequest,
   JoinResponse,
   LeaveRequest,
-  LeaveResponse,
-  ListMembersRequest,
-  ListMembersResponse,
   MemberAddress,
-  ProposeRequest,
   ProposeResponse,
   RouterState,
-  TransferLeaderRequest,
-  TransferLeaderResponse,
-  WatchLeaderRequest,
   WatchLeaderResponse,
 } from '../generated/waiter/v1/cluster.ts'
 import { toServiceError } from './call-unary.ts'
 import type { ControlMeasures } from './control-measures.ts'
+import { createUnaryAnswer } from './unary-answer.ts'
 
 /** The limit on open streams that watch for leader changes. Each router has two per control node. */
 const WATCHES_MAX = 2_000
@@ -82,20 +75,11 @@ export interface ClusterNode {
 /** Creates the gRPC handlers through which other nodes call this control node. */
 export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterServiceServer {
   let watches = 0
-  const unary = async <T>(callback: sendUnaryData<T>, work: () => Promise<T>): Promise<void> => {
-    try {
-      callback(null, await work())
-    } catch (error) {
-      log.warn({ err: error }, 'could not serve a call from another node')
-      callback(toServiceError(error))
-    }
-  }
+  const answer = createUnaryAnswer(err => log.warn({ err }, 'could not serve a call from another node'))
   return {
-    propose: (call: ServerUnaryCall<ProposeRequest, ProposeResponse>, callback: sendUnaryData<ProposeResponse>) =>
-      void unary(callback, async () =>
-        toProposeResponse(await node.propose(call.request.command, call.request.timeoutMs)),
-      ),
-    watchLeader: (call: ServerWritableStream<WatchLeaderRequest, WatchLeaderResponse>) => {
+    propose: (call, callback) =>
+      answer(callback, async () => toProposeResponse(await node.propose(call.request.command, call.request.timeoutMs))),
+    watchLeader: call => {
       if (watches >= WATCHES_MAX) {
         const error = new WaiterError('too many watches of the leader', { code: 'WTR_TOO_MANY_WATCHERS', status: 503 })
         call.emit('error', toServiceError(error))
@@ -116,34 +100,26 @@ export function createClusterHandlers(node: ClusterNode, log: Logger): ClusterSe
       call.on('close', end)
       call.write(toWatchResponse(node))
     },
-    listMembers: (
-      _call: ServerUnaryCall<ListMembersRequest, ListMembersResponse>,
-      callback: sendUnaryData<ListMembersResponse>,
-    ) =>
-      void unary(callback, async () => {
+    listMembers: (_call, callback) =>
+      answer(callback, async () => {
         const view = await node.members()
         return { ...view, members: [...view.members], hosts: [...view.hosts], routers: [...view.routers] }
       }),
     findEndedProcesses: ({ request }, callback) =>
-      void unary(callback, async () => ({ marks: request.marks.filter(mark => node.hasProcessEnded?.(mark)) })),
+      answer(callback, async () => ({ marks: request.marks.filter(mark => node.hasProcessEnded?.(mark)) })),
     measureControl: (_call, callback) =>
-      void unary(callback, async () => ({
+      answer(callback, async () => ({
         reportJson: JSON.stringify({ ...(await node.members()), ...node.measure?.() }),
       })),
-    transferLeader: (
-      call: ServerUnaryCall<TransferLeaderRequest, TransferLeaderResponse>,
-      callback: sendUnaryData<TransferLeaderResponse>,
-    ) =>
-      void unary(callback, async () => {
+    transferLeader: (call, callback) =>
+      answer(callback, async () => {
         await node.transferLeader(call.request.nodeId)
         return {}
       }),
-    join: (call: ServerUnaryCall<JoinRequest, JoinResponse>, callback: sendUnaryData<JoinResponse>) =>
-      void unary(callback, () => node.join(call.request)),
-    announce: (call: ServerUnaryCall<AnnounceRequest, AnnounceResponse>, callback: sendUnaryData<AnnounceResponse>) =>
-      void unary(callback, () => node.announce(call.request)),
-    leave: (call: ServerUnaryCall<LeaveRequest, LeaveResponse>, callback: sendUnaryData<LeaveResponse>) =>
-      void unary(callback, async () => {
+    join: (call, callback) => answer(callback, () => node.join(call.request)),
+    announce: (call, callback) => answer(callback, () => node.announce(call.request)),
+    leave: (call, callback) =>
+      answer(callback, async () => {
         await node.leave(call.request)
         return {}
       }),

@@ -6,11 +6,12 @@ import {
   type DiskServiceServer,
   DiskServiceService,
 } from '../generated/waiter/v1/disks.ts'
-import { callUnary, toServiceError } from './call-unary.ts'
+import { callUnary } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
 import type { RpcService } from './rpc-server.ts'
+import { createUnaryAnswer } from './unary-answer.ts'
 
 /** Measuring or removing a million files takes minutes. */
 const CALL_MS_MAX = 300_000
@@ -22,6 +23,7 @@ export function serveDisk(
   hostId: string,
   find: () => (HostDiskCalls & { readonly aside: HostAsideCalls }) | undefined,
 ): RpcService {
+  const answer = createUnaryAnswer()
   const handlers: DiskServiceServer = {
     callDisk: ({ request }, respond) => {
       const carryOut = async (): Promise<unknown> => {
@@ -34,10 +36,7 @@ export function serveDisk(
         if (method === undefined) throw outdated()
         return await Reflect.apply(disk[method], disk, JSON.parse(request.argumentsJson))
       }
-      carryOut().then(
-        result => respond(null, { resultJson: JSON.stringify(result ?? null) }),
-        error => respond(toServiceError(error)),
-      )
+      answer(respond, async () => ({ resultJson: JSON.stringify((await carryOut()) ?? null) }))
     },
   }
   return { definition: DiskServiceService, handlers }

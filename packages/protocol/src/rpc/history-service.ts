@@ -1,5 +1,5 @@
 import { Readable, type Writable } from 'node:stream'
-import type { ServerReadableStream, sendUnaryData } from '@grpc/grpc-js'
+import type { ServerReadableStream } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
 import {
   HistoryServiceClient,
@@ -9,11 +9,12 @@ import {
   type ReadHistoryFileResponse,
   type WriteHistoryFileRequest,
 } from '../generated/waiter/v1/history.ts'
-import { callUnary, toServiceError } from './call-unary.ts'
+import { callUnary } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
 import type { RpcService } from './rpc-server.ts'
+import { createUnaryAnswer } from './unary-answer.ts'
 
 const PIECE_BYTES = 256 * 1024
 /** The limit on a file that a host accepts. An hour of 10,000 busy services has about 80 MiB. */
@@ -48,28 +49,14 @@ export interface HistoryHosts {
 
 /** Offers a host's folder to the leader. */
 export function serveHistory(folder: HistoryFolder): RpcService {
-  const answer = <T>(callback: sendUnaryData<T>, work: Promise<T>): void =>
-    void work.then(
-      response => callback(null, response),
-      error => callback(toServiceError(error)),
-    )
+  const answer = createUnaryAnswer()
   const handlers: HistoryServiceServer = {
-    listHistoryFiles: (_call, callback) =>
-      answer(
-        callback,
-        folder.list().then(names => ({ names: [...names] })),
-      ),
+    listHistoryFiles: (_call, callback) => answer(callback, async () => ({ names: [...(await folder.list())] })),
     readHistoryFile: ({ request: { name, offset, length } }, callback) =>
-      answer(
-        callback,
-        folder.read(name, offset, Math.min(length, PIECE_BYTES)).then(content => ({ content })),
-      ),
-    writeHistoryFile: (call, callback) => answer(callback, receive(call, folder)),
+      answer(callback, async () => ({ content: await folder.read(name, offset, Math.min(length, PIECE_BYTES)) })),
+    writeHistoryFile: (call, callback) => answer(callback, () => receive(call, folder)),
     removeHistoryFiles: ({ request }, callback) =>
-      answer(
-        callback,
-        folder.remove(request.names).then(() => ({})),
-      ),
+      answer(callback, () => folder.remove(request.names).then(() => ({}))),
   }
   return { definition: HistoryServiceService, handlers }
 }

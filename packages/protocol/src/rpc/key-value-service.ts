@@ -1,25 +1,10 @@
-import type { ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import type { Logger } from '@waiter/base'
 import type { KeyValueStore, OnceOutcome, WriteSessions } from '@waiter/store'
 import { type Recovery, storeLimit } from '@waiter/store/port'
-import type {
-  CompareAndSetAllRequest,
-  CompareAndSetAllResponse,
-  CompareAndSetRequest,
-  CompareAndSetResponse,
-  GetRequest,
-  GetResponse,
-  KeyValueServiceServer,
-  ListRequest,
-  ListResponse,
-  OpenSessionRequest,
-  OpenSessionResponse,
-  WatchRequest,
-  WatchResponse,
-} from '../generated/waiter/v1/key_value.ts'
-import { toServiceError } from './call-unary.ts'
+import type { CompareAndSetResponse, KeyValueServiceServer } from '../generated/waiter/v1/key_value.ts'
 import { renderWatch } from './render-watch.ts'
 import { serveStream } from './serve-stream.ts'
+import { createUnaryAnswer } from './unary-answer.ts'
 
 const RECOVERIES: readonly Recovery[] = ['write-back', 'accept-loss', 'confirm']
 
@@ -28,32 +13,20 @@ export function createKeyValueHandlers(
   store: KeyValueStore & Partial<WriteSessions>,
   log: Logger,
 ): KeyValueServiceServer {
-  const unary = async <T>(callback: sendUnaryData<T>, work: () => Promise<T>): Promise<void> => {
-    try {
-      callback(null, await work())
-    } catch (error) {
-      log.warn({ err: error }, 'could not serve a store call from another process; returning the error to it')
-      callback(toServiceError(error))
-    }
-  }
+  const answer = createUnaryAnswer(err =>
+    log.warn({ err }, 'could not serve a store call from another process; returning the error to it'),
+  )
   return {
-    get: (call: ServerUnaryCall<GetRequest, GetResponse>, callback: sendUnaryData<GetResponse>) =>
-      void unary(callback, async () => ({ entry: await store.get(call.request.key) })),
-    compareAndSet: (
-      call: ServerUnaryCall<CompareAndSetRequest, CompareAndSetResponse>,
-      callback: sendUnaryData<CompareAndSetResponse>,
-    ) =>
-      void unary(callback, async () => {
+    get: (call, callback) => answer(callback, async () => ({ entry: await store.get(call.request.key) })),
+    compareAndSet: (call, callback) =>
+      answer(callback, async () => {
         const { key, expected, value, id } = call.request
         if (id === undefined || store.compareAndSetOnce === undefined)
           return toResponse(await store.compareAndSet(key, expected, value))
         return toResponse(await store.compareAndSetOnce({ key, expected, value }, id))
       }),
-    compareAndSetAll: (
-      call: ServerUnaryCall<CompareAndSetAllRequest, CompareAndSetAllResponse>,
-      callback: sendUnaryData<CompareAndSetAllResponse>,
-    ) =>
-      void unary(callback, async () => {
+    compareAndSetAll: (call, callback) =>
+      answer(callback, async () => {
         if (store.compareAndSetAll === undefined) throw storeLimit('This store writes one key at a time.')
         const writes = call.request.writes.map(({ key, expected, value }) => ({ key, expected, value }))
         const outcome = await store.compareAndSetAll(writes)
@@ -61,22 +34,19 @@ export function createKeyValueHandlers(
           ? { written: true, version: outcome.version }
           : { written: false, version: 0, current: outcome.current }
       }),
-    openSession: (
-      _call: ServerUnaryCall<OpenSessionRequest, OpenSessionResponse>,
-      callback: sendUnaryData<OpenSessionResponse>,
-    ) => void unary(callback, async () => ({ session: (await store.openSession?.()) ?? 0 })),
-    describeShared: (_call, callback) => void unary(callback, async () => ({ health: await store.describeShared?.() })),
+    openSession: (_call, callback) => answer(callback, async () => ({ session: (await store.openSession?.()) ?? 0 })),
+    describeShared: (_call, callback) => answer(callback, async () => ({ health: await store.describeShared?.() })),
     recoverShared: (call, callback) =>
-      void unary(callback, async () => {
+      answer(callback, async () => {
         const how = RECOVERIES.find(known => known === call.request.how)
         if (how === undefined) throw storeLimit(`This control node does not know the recovery "${call.request.how}".`)
         return { tokens: (await store.recoverShared?.(how)) ?? 0 }
       }),
-    list: (call: ServerWritableStream<ListRequest, ListResponse>) =>
+    list: call =>
       void serveStream(call, async function* () {
         for await (const entry of store.list(call.request.prefix)) yield { entry }
       }),
-    watch: (call: ServerWritableStream<WatchRequest, WatchResponse>) => {
+    watch: call => {
       const { prefix, known, takesBlocks } = call.request
       void serveStream(call, signal => renderWatch(store.watch(prefix, signal, known, takesBlocks)))
     },

@@ -21,11 +21,12 @@ import {
   type TaskServiceServer,
   TaskServiceService,
 } from '../generated/waiter/v1/tasks.ts'
-import { callUnary, toServiceError } from './call-unary.ts'
+import { callUnary } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import { ClientPool } from './client-pool.ts'
 import type { NodeAuth } from './node-auth.ts'
 import type { RpcService } from './rpc-server.ts'
+import { createUnaryAnswer } from './unary-answer.ts'
 
 /** The time for a call, besides the time that it asks the host to wait. */
 const CALL_MS_MAX = 10_000
@@ -49,6 +50,7 @@ export function serveTasks(
   own: Partial<Pick<TaskClients, Method>>,
   findPlatforms: () => Partial<Pick<TaskClients, Method>> | undefined = () => undefined,
 ): RpcService {
+  const answer = createUnaryAnswer()
   const handlers: TaskServiceServer = {
     callTask: ({ request }, respond) => {
       const carryOut = async (): Promise<unknown> => {
@@ -60,10 +62,7 @@ export function serveTasks(
         if (work === undefined) throw outdated(hostId)
         return await Reflect.apply(work, tasks, JSON.parse(request.argumentsJson))
       }
-      carryOut().then(
-        result => respond(null, { resultJson: JSON.stringify(result ?? null) }),
-        error => respond(toServiceError(error)),
-      )
+      answer(respond, async () => ({ resultJson: JSON.stringify((await carryOut()) ?? null) }))
     },
   }
   return { definition: TaskServiceService, handlers }
