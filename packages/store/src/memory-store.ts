@@ -16,7 +16,7 @@ export interface MemoryStoreOptions {
  * synchronously, so every operation is linearizable.
  */
 export function createMemoryStore(options: MemoryStoreOptions = {}): KeyValueStore {
-  const state = createStoreState(options.watchLimits === undefined ? {} : { watchLimits: options.watchLimits })
+  const state = createStoreState(options.watchLimits)
   let isClosed = false
   const checkOpen = (): void => {
     if (isClosed) throw storeUnavailable('The store is closed.')

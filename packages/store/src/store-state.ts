@@ -27,18 +27,11 @@ export interface StoreState {
   endWatches(): void
 }
 
-/** The initial values of a state. */
-export interface StoreStateOptions {
-  readonly watchLimits?: Partial<WatchLimits>
-  readonly entries?: Iterable<Versioned>
-  readonly version?: Version
-}
-
-/** Creates a state that holds `entries` at `version`. */
-export function createStoreState(options: StoreStateOptions = {}): StoreState {
-  let sorted = new SortedEntries(options.entries)
-  let version: Version = options.version ?? 0
-  const hub = createWatchHub(options.watchLimits)
+/** Creates an empty state. */
+export function createStoreState(watchLimits?: Partial<WatchLimits>): StoreState {
+  let sorted = new SortedEntries()
+  let version: Version = 0
+  const hub = createWatchHub(watchLimits)
   const list = (prefix: Key): Versioned[] => sorted.list(prefix)
   return {
     version: () => version,

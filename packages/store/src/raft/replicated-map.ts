@@ -25,12 +25,12 @@ export class ReplicatedMap implements StateMachine<KeyValueResult> {
   onReplayBytes: (bytes: number) => void = () => undefined
   readonly #plain: KeyValueStateMachine
 
-  constructor({ watchLimits = {}, summarize }: ReplicatedMapOptions = {}) {
+  constructor({ watchLimits, summarize }: ReplicatedMapOptions = {}) {
     this.packer = new EntryPacker(summarize)
     // The map keeps only one recent change, because this store's watchers are served from `state` instead.
     this.#plain = new KeyValueStateMachine({ limits: { maxRecentChanges: 1 }, packEntry: one => this.packer.pack(one) })
     this.map = this.#plain.map
-    this.state = createStoreState({ watchLimits })
+    this.state = createStoreState(watchLimits)
   }
 
   faultOf(data: Uint8Array): string | undefined {

@@ -94,7 +94,7 @@ class Store implements RedisStore {
     this.#options = options
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS
     this.#data = new RedisData(options.target, options.keyPrefix)
-    this.#state = createStoreState({ watchLimits: options.watchLimits ?? {} })
+    this.#state = createStoreState(options.watchLimits)
     this.#copy = new LocalCopy(this.#data, this.#state, options.log, options.vitalPrefix)
   }
 
