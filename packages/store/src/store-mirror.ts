@@ -72,15 +72,12 @@ export class StoreMirror<T> {
    */
   readonly #deleted = new Map<string, Version>()
   #isSynced = false
-  #resolveReady: () => void = () => undefined
+  readonly #firstListing = Promise.withResolvers<void>()
   /** Resolves when the initial listing is complete. */
-  readonly ready: Promise<void>
+  readonly ready: Promise<void> = this.#firstListing.promise
 
   constructor(options: StoreMirrorOptions<T>) {
     this.#options = options
-    this.ready = new Promise(resolve => {
-      this.#resolveReady = resolve
-    })
   }
 
   /** Starts to watch the store. The promise resolves after `stop`. */
@@ -242,7 +239,7 @@ export class StoreMirror<T> {
           this.#watched(change.version)
           seen.clear()
           this.#isSynced = true
-          this.#resolveReady()
+          this.#firstListing.resolve()
           onSynced()
           break
       }

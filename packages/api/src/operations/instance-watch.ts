@@ -32,8 +32,7 @@ export class InstanceWatch {
   readonly #shares = new OwnerShares(WATCHERS_MAX)
   readonly #services = new Map<string, Map<string, WatchedInstance>>()
   #following: AbortController | undefined
-  #listed: Promise<void> = Promise.resolve()
-  #resolveListed: () => void = () => undefined
+  #listed = Promise.withResolvers<void>()
 
   constructor(leader: () => LeaderLink | undefined, log: Logger) {
     this.#leader = leader
@@ -55,7 +54,7 @@ export class InstanceWatch {
       })
     let isEnded = false
     if (this.#following === undefined) this.#start()
-    void this.#listed.then(() => {
+    void this.#listed.promise.then(() => {
       if (isEnded) return
       listener({ updated: [...this.#services.values()].flatMap(known => [...known.values()]), removed: [] })
       this.#listeners.add(listener)
@@ -88,9 +87,7 @@ export class InstanceWatch {
   #start(): void {
     const following = new AbortController()
     this.#following = following
-    this.#listed = new Promise(resolve => {
-      this.#resolveListed = resolve
-    })
+    this.#listed = Promise.withResolvers<void>()
     void this.#follow(following.signal)
   }
 
@@ -102,7 +99,7 @@ export class InstanceWatch {
         for await (const change of this.#leader()?.watchInstances(signal) ?? []) {
           if (signal.aborted) return
           this.#apply(change)
-          this.#resolveListed()
+          this.#listed.resolve()
           backoff.reset()
         }
       } catch (error) {

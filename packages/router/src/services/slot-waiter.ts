@@ -1,17 +1,12 @@
 import { QueuedRequest, type QueueFailure, type Slot } from '@waiter/slots'
 import type { ServiceRuntime } from './service-runtime.ts'
 
+type Outcome = { slot: Slot } | { failure: QueueFailure }
+
 /** A request of Waiter's own, such as a ping, that waits in a service's queue for a slot. */
 export class SlotWaiter extends QueuedRequest {
-  readonly outcome: Promise<{ slot: Slot } | { failure: QueueFailure }>
-  #resolve: (outcome: { slot: Slot } | { failure: QueueFailure }) => void = () => undefined
-
-  constructor() {
-    super()
-    this.outcome = new Promise(resolve => {
-      this.#resolve = resolve
-    })
-  }
+  readonly #settled = Promise.withResolvers<Outcome>()
+  readonly outcome: Promise<Outcome> = this.#settled.promise
 
   /** Takes a free slot, or else waits for one until the deadline. It does not ask for the service to start. */
   join(runtime: ServiceRuntime, deadlineMs: number): void {
@@ -23,10 +18,10 @@ export class SlotWaiter extends QueuedRequest {
   }
 
   granted(slot: Slot): void {
-    this.#resolve({ slot })
+    this.#settled.resolve({ slot })
   }
 
   failed(failure: QueueFailure): void {
-    this.#resolve({ failure })
+    this.#settled.resolve({ failure })
   }
 }
