@@ -130,10 +130,10 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
 }
 
 /** Returns the leader's view, or an empty one without a leader. */
-async function viewOf(parts: ApiParts): Promise<ClusterView> {
+export async function viewOf(parts: ApiParts, serviceId = ''): Promise<ClusterView> {
   const view = await parts
     .leader()
-    ?.viewServices('')
+    ?.viewServices(serviceId)
     .catch(() => undefined)
   return view ?? { term: 0, leaderId: '', services: [], routers: [] }
 }
@@ -154,11 +154,11 @@ function readLeader(parts: ApiParts): Json {
   }
 }
 
-function availabilityOf({ table }: ApiParts): Json {
-  const known = table.ids().filter(id => table.statusOf(id).exists)
+function availabilityOf(parts: ApiParts): Json {
+  const known = availableIds(parts)
   return {
     'available-service-ids': known,
-    'healthy-service-ids': known.filter(id => table.statusOf(id).isHealthy),
+    'healthy-service-ids': known.filter(id => parts.table.statusOf(id).isHealthy),
   }
 }
 
@@ -176,7 +176,7 @@ function readInterstitials(parts: ApiParts): Json {
   const { isInitialized, byService } = parts.interstitials.state()
   return {
     interstitial: { 'initialized?': isInitialized, 'service-id->interstitial-promise': byService },
-    maintainer: { 'available-service-ids': availabilityOf(parts)['available-service-ids'] },
+    maintainer: { 'available-service-ids': availableIds(parts) },
   }
 }
 

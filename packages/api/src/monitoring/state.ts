@@ -6,7 +6,7 @@ import { include } from '../contract/query.ts'
 import { stateIndexSchema, stateSchema } from '../schemas/state.ts'
 import type { SectionRequest } from './section-request.ts'
 import { renderServiceState } from './service-state.ts'
-import { createSections, type Watches } from './state-sections.ts'
+import { createSections, viewOf, type Watches } from './state-sections.ts'
 
 /** A service id consists of a prefix, an optional name and an MD5 hash. */
 const SERVICE_ID = /^[a-z0-9-]{1,129}[0-9a-f]{32}$/
@@ -33,15 +33,12 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
       answers: { 200: { description: 'Addresses of the parts.', json: stateIndexSchema } },
     },
     async ({ call }) => {
-      const view = await parts
-        .leader()
-        ?.viewServices(NO_SERVICE)
-        .catch(() => undefined)
+      const view = await viewOf(parts, NO_SERVICE)
       const base = `${baseUrlOf(call)}/state`
       return call.json({
         details: Object.fromEntries([...sections.keys()].map(name => [name, `${base}/${name}`])),
         'router-id': routerId,
-        routers: Object.fromEntries((view?.routers ?? []).map(router => [router.routerId, router.httpUrl])),
+        routers: Object.fromEntries(view.routers.map(router => [router.routerId, router.httpUrl])),
       })
     },
   )
@@ -77,11 +74,8 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
     async ({ call, param }) => {
       const id = param('service-id')
       const runtime = parts.table.get(id)
-      const view = await parts
-        .leader()
-        ?.viewServices(id)
-        .catch(() => undefined)
-      const service = view?.services[0]
+      const view = await viewOf(parts, id)
+      const service = view.services[0]
       // Return 404 only if the name is not a well-formed service id. A service that is not running has an empty state.
       if (runtime === undefined && service === undefined && !SERVICE_ID.test(id))
         throw new WaiterError(`${REQUEST_MESSAGES['not-found']}: neither a part of the state nor a service`, {
