@@ -1,11 +1,10 @@
-import { WaiterError } from '@waiter/base'
 import type { Members } from '@waiter/dashboard'
 import type { MembersView } from '@waiter/protocol'
 import { askRouters, type ClusterLink } from '@waiter/router'
 import { z } from 'zod'
 import { type ApiParts, clusterOf, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { flag, text } from '../contract/query.ts'
+import { badRequest, flag, text } from '../contract/query.ts'
 import { requireNoDataOn } from '../data/data-guards.ts'
 
 /** How long to wait for a node's routers to acknowledge a drain. They normally respond immediately. */
@@ -122,7 +121,7 @@ async function drainRoutersOf(parts: ApiParts, nodeId: string): Promise<void> {
 
 function requireNode(node: string | undefined): string {
   if (node !== undefined && node !== '') return node
-  throw new WaiterError('The query parameter node is missing', { code: 'WTR_BAD_REQUEST', status: 400 })
+  throw badRequest('The query parameter node is missing')
 }
 
 export function renderMembers(view: MembersView): Members & Record<string, unknown> {

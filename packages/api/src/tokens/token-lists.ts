@@ -17,7 +17,7 @@ import {
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { flag, include, integer, text } from '../contract/query.ts'
+import { badRequest, flag, include, integer, text } from '../contract/query.ts'
 import { ITEMS_PER_SLICE, sendJsonList } from '../send-json-list.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { JsonStream } from './json-stream.ts'
@@ -215,10 +215,6 @@ function requireAdministrator(call: ApiCall, { options }: ApiParts): void {
     code: 'WTR_FORBIDDEN',
     status: 403,
   })
-}
-
-function badRequest(message: string): WaiterError {
-  return new WaiterError(message, { code: 'WTR_BAD_REQUEST', status: 400 })
 }
 
 /** A long listing is streamed, because its entries would take several times the memory of the packed tokens. */
