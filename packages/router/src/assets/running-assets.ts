@@ -77,7 +77,7 @@ export class RunningAssets {
   async #findRunning({ ordinary, pinned }: OldCode): Promise<Descriptor | undefined> {
     const { table } = this.#options
     const services = pinned === undefined ? [ordinary] : [pinned, ordinary]
-    const find = (): Descriptor | undefined => services.find(({ serviceId }) => isAwake(table.get(serviceId)))
+    const find = (): Descriptor | undefined => services.find(({ serviceId }) => table.get(serviceId)?.isAwake)
     const asked = find() === undefined ? services.filter(({ serviceId }) => table.follow(serviceId)) : []
     if (asked.length > 0) await table.until(() => find() !== undefined, FOLLOW_WAIT_MS)
     return find()
@@ -86,7 +86,7 @@ export class RunningAssets {
   /** Requests that arrive during a start share it. Only the first one is charged for it. */
   async #wake(pinned: Descriptor, exchange: Exchange, key: string, search: { untilMs: number; charged: string[] }) {
     const { serviceId } = pinned
-    if (isAwake(this.#options.table.get(serviceId))) return await this.#ask(pinned, exchange, key, undefined)
+    if (this.#options.table.get(serviceId)?.isAwake) return await this.#ask(pinned, exchange, key, undefined)
     if (this.#waking.has(serviceId)) return await this.#ask(pinned, exchange, key, search.untilMs)
     // A scanner must not use up the starts that open pages need.
     const isFromPage = isFromOwnHost(exchange.head)
@@ -150,8 +150,4 @@ export class RunningAssets {
     if (!UNSTORED.test(rule)) contents.set(key, content, content.length + key.length + ENTRY_BYTES)
     return content
   }
-}
-
-function isAwake(runtime: ServiceRuntime | undefined): boolean {
-  return runtime !== undefined && (runtime.leases.size > 0 || runtime.hasLenders)
 }

@@ -52,7 +52,7 @@ export class NoWakeRequests {
   serve(parts: ProxiedRequestParts, answer: FixedAnswer): void {
     const { table } = this.#options
     const { exchange, runtime, descriptor } = parts
-    if (isAwake(runtime) || !table.follow(runtime.id)) {
+    if (runtime.isAwake || !table.follow(runtime.id)) {
       this.#serveNow(parts, answer)
       return
     }
@@ -67,7 +67,7 @@ export class NoWakeRequests {
 
   /** Answers the queued requests of a service that has lost its last instance. */
   serviceChanged(runtime: ServiceRuntime | undefined): void {
-    if (runtime?.unreported === undefined || isAwake(runtime)) return
+    if (runtime?.unreported === undefined || runtime.isAwake) return
     for (const request of runtime.unreported.listWaiting())
       if (request instanceof ProxiedRequest) this.#answerQueued(request)
   }
@@ -75,7 +75,7 @@ export class NoWakeRequests {
   #serveNow(parts: ProxiedRequestParts, answer: FixedAnswer): void {
     const { table, environment } = this.#options
     const { runtime, descriptor, timeouts } = parts
-    if (!isAwake(runtime)) {
+    if (!runtime.isAwake) {
       this.#answer(parts, answer)
       table.forgetIfUnknown(runtime)
       return
@@ -148,8 +148,4 @@ export class NoWakeRequests {
     parts[outcome] ??= this.#options.accessLog?.servicePart(descriptor, outcome)
     return parts[outcome]
   }
-}
-
-function isAwake({ leases, hasLenders }: ServiceRuntime): boolean {
-  return leases.size > 0 || hasLenders
 }

@@ -70,7 +70,7 @@ function waitForSlot(table: ServiceTable, call: OutgoingCall) {
   else if (waiter.isWaiting) runtime.sourceTokens = descriptor.reference
   // A service that is replaced or stopped may never get an instance, for example with `single-instance`.
   const timer = setInterval(() => {
-    if (runtime.leases.size > 0 || runtime.hasLenders || (call.isWanted() && !call.isReplaced())) return
+    if (runtime.isAwake || (call.isWanted() && !call.isReplaced())) return
     if (runtime.machine.cancel(waiter)) waiter.failed(OUTDATED)
     runtime.armTimer()
   }, RECHECK_MS).unref()

@@ -460,6 +460,11 @@ export class ServiceRuntime extends ServiceCounts implements SharedService {
     return this.counts.total > 0 || this.unreported !== undefined
   }
 
+  /** True if this router or another one has slots of this service. */
+  get isAwake(): boolean {
+    return this.leases.size > 0 || this.hasLenders
+  }
+
   /** True while this router has requests, or other routers use slots that it has lent. */
   get isInUse(): boolean {
     return this.counts.outstanding > 0 || this.machine.slotsInUse > 0 || Boolean(this.unreported?.size)
