@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http'
+import { withoutBrackets } from '@waiter/base'
 import { readBody, sendRequest } from '@waiter/base/http'
 import { OrderError } from './authority.ts'
 
@@ -38,7 +39,7 @@ export function createTransport({ ca, userAgent, signal }: TransportOptions): Tr
         isSecure: true,
         agent,
         method,
-        hostname: target.hostname.replace(/^\[|\]$/g, ''),
+        hostname: withoutBrackets(target.hostname),
         port: target.port,
         path: target.pathname + target.search,
         headers: { 'user-agent': userAgent, ...(body !== undefined && { 'content-type': 'application/jose+json' }) },

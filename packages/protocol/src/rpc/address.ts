@@ -1,3 +1,5 @@
+import { withBrackets } from '@waiter/base'
+
 /** A network address. */
 export interface HostAndPort {
   readonly host: string
@@ -9,7 +11,7 @@ const PORT_MAX = 65_535
 
 /** Formats an address as `host:port`, with an IPv6 host in brackets. */
 export function formatAddress(host: string, port: number): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+  return `${withBrackets(host)}:${port}`
 }
 
 /** Parses the format of `formatAddress`. Returns undefined for any other text. */

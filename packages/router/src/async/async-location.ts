@@ -1,3 +1,4 @@
+import { withBrackets } from '@waiter/base'
 import type { BackendProtocol } from '@waiter/proxy'
 import type { LocationKind } from '@waiter/slots'
 
@@ -28,10 +29,9 @@ const ELSEWHERE: Location = { kind: 'foreign', target: '' }
 /** Resolves a response's `location`, and checks whether it points to the responding instance. It does no I/O. */
 export function judgeLocation(location: string | undefined, base: LocationBase): Location {
   if (location === undefined || location.length > LOCATION_CHARS_MAX || !VISIBLE.test(location)) return NOWHERE
-  const host = base.host.includes(':') ? `[${base.host}]` : base.host
   const scheme = base.protocol === 'https' || base.protocol === 'h2' ? 'https' : 'http'
   // Concatenate the URL, so that a path that begins with two slashes is not read as a host.
-  const asked = URL.parse(`${scheme}://${host}:${base.port}${base.target}`)
+  const asked = URL.parse(`${scheme}://${withBrackets(base.host)}:${base.port}${base.target}`)
   const url = asked && URL.parse(location, asked.href)
   if (!url) return NOWHERE
   if (url.origin !== asked.origin) return ELSEWHERE

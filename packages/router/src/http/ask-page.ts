@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
+import { withBrackets } from '@waiter/base'
 import { readBody, sendRequest } from '@waiter/base/http'
 
 /** The limit on the body of a fetched page. The rest is dropped, because health check pages are small. */
@@ -74,8 +75,7 @@ async function askHttp1(page: PageRequest, bytesMax: number): Promise<RawPage> {
 
 async function askHttp2(page: PageRequest, bytesMax: number): Promise<RawPage> {
   const scheme = page.proto === 'h2' ? 'https' : 'http'
-  const host = page.host.includes(':') ? `[${page.host}]` : page.host
-  const session = connect(`${scheme}://${host}:${page.port}`, { rejectUnauthorized: false })
+  const session = connect(`${scheme}://${withBrackets(page.host)}:${page.port}`, { rejectUnauthorized: false })
   try {
     return await askOn(session, page, bytesMax)
   } catch (error) {

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net'
+import { withoutBrackets } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import { isWaiterHeaderName } from '@waiter/services'
 
@@ -42,7 +43,7 @@ export function classifyRequest(head: RequestHead, isWaiterHost: (host: string) 
     return { isApi: true, waiterHeaders }
   // Accept `/ready` on any IP address, because some load balancers cannot set `Host`. No token is named like an IP
   // address, so this hides no service's own `/ready`.
-  const isProbe = path === READY_PATH && isIP(head.host.replace(/^\[(.*)\]$/, '$1')) !== 0
+  const isProbe = path === READY_PATH && isIP(withoutBrackets(head.host)) !== 0
   if (isNamed && !isProbe) return { isApi: false, waiterHeaders }
   const hasOnlyDebug = waiterHeaders === undefined || (waiterHeaders.size === 1 && waiterHeaders.has('debug'))
   return { isApi: hasOnlyDebug, waiterHeaders }

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import type { ClientFacts } from '@waiter/auth'
+import { withoutBrackets } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
 import type { ServicesConfig } from '@waiter/services'
 
@@ -36,7 +37,7 @@ export function withServiceAddresses(
 ): (host: string) => boolean {
   if (routerService === undefined) return isOwnName
   // Token names begin with a letter, so one comparison spares their requests the rest.
-  return host => isOwnName(host) || (host.charCodeAt(0) < LOWER_A && isIP(host.replace(/^\[(.*)\]$/, '$1')) !== 0)
+  return host => isOwnName(host) || (host.charCodeAt(0) < LOWER_A && isIP(withoutBrackets(host)) !== 0)
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Describes a request with the attributes of OpenTelemetry's conventions for HTTP spans. */
+import { withBrackets } from '@waiter/base'
 import type { BackendProtocol, RequestHead } from '@waiter/proxy'
 import { HIDDEN_QUERY } from '../access-log/hide-query.ts'
 import type { SpanEnd } from './tracer.ts'
@@ -36,7 +37,7 @@ export function serverAttributes(request: SpanRequest): SpanEnd['attributes'] {
 /** Describes one attempt to send the request to an instance. */
 export function clientAttributes(request: SpanRequest, { protocol, host, port }: SpanBackend): SpanEnd['attributes'] {
   const scheme = protocol === 'https' || protocol === 'h2' ? 'https' : 'http'
-  const origin = `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`
+  const origin = `${scheme}://${withBrackets(host)}:${port}`
   const path = pathOf(request)
   const query = queryOf(request)
   return {
