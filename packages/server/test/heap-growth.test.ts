@@ -29,14 +29,22 @@ t.test("a router's heap may grow further only if a full collection soon follows 
   t.strictSame(seen, [30, 200, 200, 30])
 })
 
-t.test('each full collection is noticed', async t => {
+t.test('full collections are noticed, and young ones are not', async t => {
   setFlagsFromString('--expose-gc')
   const gc = runInNewContext('gc')
   let count = 0
+  // This ends any full collection that V8 has begun by itself.
+  gc()
+  await nextTurn()
   onEachFullCollection(() => void count++)
-  for (let turns = 0; count < 3 && turns < 100; turns++) {
-    gc()
-    await nextTurn()
+  const collect = async (type: string): Promise<number> => {
+    count = 0
+    gc({ type })
+    for (let turns = 0; turns < 5; turns++) await nextTurn()
+    return count
   }
-  t.equal(count, 3)
+  t.strictSame(
+    [await collect('major'), await collect('minor'), await collect('minor'), await collect('major')],
+    [1, 0, 0, 1],
+  )
 })

@@ -1,3 +1,4 @@
+import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 import type { CancelTimer, Clock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 
@@ -10,8 +11,6 @@ const LARGE_HEAP_BYTES = 100 * 2 ** 20
 const BUSY_SHARE = 0.7
 const CALM_GROWTH_PERCENT = 30
 const BURST = { gapMs: 1_000, growthPercent: 200 }
-/** A registry that nobody refers to is collected itself. */
-const registries: object[] = []
 
 /** Chooses by how many percent the heap of a control process may grow between two full collections. */
 export function chooseHeapGrowth(heapBytes: number, busyShare: number): number {
@@ -45,14 +44,12 @@ export function followCollections(
   })
 }
 
-/** Only a full collection finalizes an object. An observer of collections would also be called for each young one. */
 export function onEachFullCollection(collected: () => void): void {
-  const registry = new FinalizationRegistry(() => {
-    registry.register({}, undefined)
-    collected()
-  })
-  registries.push(registry)
-  registry.register({}, undefined)
+  const isFull = ({ detail }: PerformanceEntry & { readonly detail?: { readonly kind?: number } }): boolean =>
+    detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR
+  new PerformanceObserver(list => {
+    if (list.getEntries().some(isFull)) collected()
+  }).observe({ type: 'gc' })
 }
 
 function setGrowth(percent: number): void {
