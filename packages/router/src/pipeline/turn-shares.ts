@@ -25,7 +25,8 @@ const ALONE_MS = 60_000
  */
 export const QUEUED_PER_COLLECTION = 300
 
-interface Runtime {
+/** What the shares need from the process, apart from its clock. */
+interface ProcessTools {
   readTimes(): LoopTimes
   collectYoung(): void
 }
@@ -64,7 +65,7 @@ export class TurnShares {
   #beginning: Postponed | undefined
   #queuedSinceCollection = 0
 
-  constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, { readTimes, collectYoung }: Runtime) {
+  constructor(clock: Pick<Clock, 'soon' | 'schedule' | 'nowMs'>, { readTimes, collectYoung }: ProcessTools) {
     this.#clock = clock
     this.#rests = new LoopRests(readTimes)
     this.#collectYoung = collectYoung
