@@ -25,6 +25,9 @@ t.test('a first version that has slept since Waiter kept its uploads takes over 
   }
   t.match(await deploy(SERVER), { code: 0 })
   await get('/add')
+  // The host then has no news when the instance stops, so the leader must act by itself.
+  const looked = await waiter.request({ method: 'POST', path: '/temporary-files?token=album' })
+  t.match(JSON.parse(looked.text).notice.places, [{ path: 'uploads', when: 'serving' }])
   await runHere(['kill', 'album', '--force'])
   await eventually(async () => (await waiter.api('/token?token=album')).keep, 'the kept path')
   t.match(await deploy('process.exit(1)'), { code: 1 })

@@ -44,5 +44,6 @@ function openParts(state: LeaderState, { versions, locks, shares }: CoreParts): 
       secrets.review(service)
       steps.review(service)
     },
+    forget: service => files.forget(service),
   }
 }

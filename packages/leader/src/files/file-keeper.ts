@@ -112,6 +112,12 @@ export class FileKeeper implements StartGate {
     this.#queue.mark(token)
   }
 
+  /** The next instance would miss the files. A host that has reported them already does not do so again. */
+  forget(service: ManagedService): void {
+    const token = this.#tokenOf(service)
+    if (token !== undefined) this.#queue.mark(token)
+  }
+
   prepare(service: ManagedService, from: number, to: number): void {
     const token = to > from && from <= 1 && service.obstacles.lockWait === null ? this.#tokenOf(service) : undefined
     if (token === undefined) return void this.#holds.delete(service)

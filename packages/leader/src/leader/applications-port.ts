@@ -34,6 +34,8 @@ export interface ApplicationParts {
   tokenChanged(token: string): void
   /** Is called in each review of a service, before its scaling decision. */
   review(service: ManagedService): void
+  /** Is called when a service has gone. No review need have seen its instances end. */
+  forget(service: ManagedService): void
 }
 
 export interface Tasks {

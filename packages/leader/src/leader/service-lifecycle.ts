@@ -334,6 +334,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.counters.forget(service)
     this.#state.publish(service)
     service.resolveGone()
+    this.#applications.forget(service)
     this.#versions.forget(service)
     this.#locks.forget(service)
     if (this.#wantedAgain.has(service)) this.#revive(service)
