@@ -1,9 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { chooseHeapGrowth, followCollections, onEachFullCollection } from '../src/process/heap-growth.ts'
+import { chooseHeapGrowth, followCollections } from '../src/process/heap-growth.ts'
 
 for (const [story, heapMib, busyShare, percent] of [
   ['a small heap may double', 30, 0.1, 100],
@@ -27,24 +24,4 @@ t.test("a router's heap may grow further only if a full collection soon follows 
     collect()
   }
   t.strictSame(seen, [30, 200, 200, 30])
-})
-
-t.test('full collections are noticed, and young ones are not', async t => {
-  setFlagsFromString('--expose-gc')
-  const gc = runInNewContext('gc')
-  let count = 0
-  // This ends any full collection that V8 has begun by itself.
-  gc()
-  await nextTurn()
-  onEachFullCollection(() => void count++)
-  const collect = async (type: string): Promise<number> => {
-    count = 0
-    gc({ type })
-    for (let turns = 0; turns < 5; turns++) await nextTurn()
-    return count
-  }
-  t.strictSame(
-    [await collect('major'), await collect('minor'), await collect('minor'), await collect('major')],
-    [1, 0, 0, 1],
-  )
 })

@@ -1,6 +1,6 @@
 import { type ClientFacts, type RequestAuthentication, schemeOf } from '@waiter/auth'
 import type { Logger } from '@waiter/base'
-import { openLoopTimes, systemClock } from '@waiter/base/node'
+import { openLoopTimes, openYoungCollector, systemClock } from '@waiter/base/node'
 import type { Exchange, SharedResource } from '@waiter/proxy'
 import { type Descriptor, QUIET_MS, type WaiterHeaders } from '@waiter/services'
 import type { RequestType } from '../access-log/entries.ts'
@@ -102,7 +102,7 @@ export class Pipeline {
   readonly #sessions: SessionRouter
   readonly #turns = new TurnShares(systemClock, {
     readTimes: openLoopTimes(),
-    collectYoung: () => void globalThis.gc?.({ type: 'minor' }),
+    collectYoung: openYoungCollector(),
   })
   readonly #plans = new WeakMap<Descriptor, Plan>()
 

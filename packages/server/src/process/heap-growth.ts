@@ -1,6 +1,5 @@
-import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 import type { CancelTimer, Clock } from '@waiter/base'
-import { systemClock } from '@waiter/base/node'
+import { onEachFullCollection, systemClock } from '@waiter/base/node'
 
 /** How much the heap may grow between full collections, each of which takes 300 ms or more on a large leader. */
 export const GROWTH_PERCENT = 100
@@ -42,14 +41,6 @@ export function followCollections(
     set(BURST.growthPercent)
     cancel = schedule(BURST.gapMs, () => set(CALM_GROWTH_PERCENT))
   })
-}
-
-export function onEachFullCollection(collected: () => void): void {
-  const isFull = ({ detail }: PerformanceEntry & { readonly detail?: { readonly kind?: number } }): boolean =>
-    detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR
-  new PerformanceObserver(list => {
-    if (list.getEntries().some(isFull)) collected()
-  }).observe({ type: 'gc' })
 }
 
 function setGrowth(percent: number): void {
