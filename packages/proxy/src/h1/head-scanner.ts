@@ -1,6 +1,7 @@
 import type { Writable } from '@waiter/base'
 import { HEX_VALUE, IS_TARGET, IS_TOKEN, IS_VALUE } from './char-tables.ts'
 import type { FieldTable } from './field-table.ts'
+import { findControl, SHORT_VALUE_BYTES } from './long-values.ts'
 
 /** The result of a scan. */
 export const Scan = { MORE: 0, DONE: 1, BAD: 2 } as const
@@ -308,8 +309,10 @@ export class HeadScanner {
       if (nameEnd === lineStart || nameEnd + 2 >= end || bytes[nameEnd] !== COLON) break
       pos = bytes[nameEnd + 1] === SP ? nameEnd + 2 : nameEnd + 1
       const valueStart = pos
+      const shortEnd = Math.min(end, pos + SHORT_VALUE_BYTES)
       // This loop covers most bytes of a head, and comparisons take half the time of a table lookup.
-      while (pos < end && bytes[pos]! >= SP && bytes[pos] !== DEL) pos++
+      while (pos < shortEnd && bytes[pos]! >= SP && bytes[pos] !== DEL) pos++
+      if (pos === shortEnd) pos = findControl(bytes, pos, end)
       if (pos + 1 >= end || bytes[pos] !== CR || bytes[pos + 1] !== LF) break
       if (valueStart < pos && (bytes[valueStart] === SP || bytes[pos - 1] === SP)) break
       const at = count * 4
@@ -358,7 +361,7 @@ export class HeadScanner {
   }
 
   #value(bytes: Uint8Array, base: number, limit: number): number {
-    let pos = this.#pos
+    let pos = findControl(bytes, base + this.#pos, base + limit) - base
     while (pos < limit && IS_VALUE[bytes[base + pos]!] === 1) pos++
     this.#pos = pos
     if (pos === limit) return Scan.MORE
