@@ -1,7 +1,7 @@
 import { silentLogger } from '@waiter/base'
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { type HoldingRequest, Shares } from '../src/engine/shares.ts'
+import { type HoldingRequest, SAMPLE, Shares } from '../src/engine/shares.ts'
 import type { Claim, Exchange, Party, SharedResource } from '../src/index.ts'
 import { createPairing } from './relay/support.ts'
 import { createHarness, get } from './support/harness.ts'
@@ -93,6 +93,31 @@ class Server {
 
 const countOpen = (requests: readonly Request[]): number => requests.filter(({ isFinished }) => !isFinished).length
 const shortagesOf = (requests: readonly Request[]) => [...new Set(requests.flatMap(({ shortage }) => shortage ?? []))]
+
+for (const [streams, isAtShare] of [
+  [200, false],
+  [225, true],
+] as const)
+  t.test(`a count of 100 connections with ${streams} streams each looks at few, and has the right result`, async t => {
+    const request = Object.assign(new Request(0, { bytes: 1 }), { claimant: { party: FLOOD, giveWay() {} } })
+    let looks = 0
+    const pickRequests = (first: number, step: number): Request[] => {
+      const picked = Array(Math.ceil((streams - first) / step)).fill(request)
+      looks += picked.length
+      return picked
+    }
+    const shares = new Shares({
+      limits: { ...LIMITS, memory: 25_500 },
+      clients: Array(100).fill({ requests: [], streamCount: streams, pickRequests }),
+      countRequests: () => 100 * streams,
+      listBackendParties: () => [],
+      clock: new VirtualClock(0),
+      log: silentLogger,
+    })
+    shares.count()
+    t.ok(looks <= SAMPLE.requests, `${looks} looks`)
+    t.equal(shares.judge(request, FLOOD, 0), isAtShare ? 'memory' : undefined)
+  })
 
 for (const [resource, wish, most] of [
   ['connections', {}, 640],

@@ -1,12 +1,12 @@
 import type { EngineContext } from '../engine/engine-context.ts'
-import type { HoldingRequest } from '../engine/shares.ts'
+import type { HoldingClient } from '../engine/shares.ts'
 import type { H1RequestHead } from '../h1/request-head.ts'
 import type { ClientSocket } from '../sockets/client-socket.ts'
 import type { ClientConnection } from './client-connection.ts'
 import type { ExchangeSide } from './exchange-side.ts'
 
 /** The server's view of a client connection of any protocol. */
-export interface ClientPeer {
+export interface ClientPeer extends HoldingClient {
   /** The number of bytes buffered in user space. */
   readonly bufferedBytes: number
   /**
@@ -14,7 +14,6 @@ export interface ClientPeer {
    * the last request, and is undefined while a request is in progress.
    */
   readonly idleRank: number | undefined
-  readonly requests: readonly HoldingRequest[]
   /**
    * The oldest request in progress, or null if there is none. Callers only compare the object's identity, to see
    * whether the same request is still running.

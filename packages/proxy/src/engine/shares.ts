@@ -17,6 +17,11 @@ const ROOMY_PART = 1 / (HELD_PER_FREE_MAX + 1) + MARGIN_PART
  * unless there are fewer requests by now.
  */
 const COUNT_AGE_MS_MAX = { least: 100, perRequest: 0.15 }
+/**
+ * A count takes about a microsecond for each request, and all others wait. So beyond this many, it looks only at a part of each
+ * connection's requests, but at `leastEach` or more. Chance chooses them, so that no client can hide its large ones.
+ */
+export const SAMPLE: Readonly<Record<'requests' | 'leastEach', number>> = { requests: 2_000, leastEach: 16 }
 /** A request that holds less than this part of the average of its party's waiting requests stays, as it frees too little. */
 const SMALL_PART = 1 / 8
 const LOG_PAUSE_MS = 60_000
@@ -37,9 +42,17 @@ export interface HoldingRequest {
   closeAfterResponse(): void
 }
 
+export interface HoldingClient {
+  readonly requests: readonly HoldingRequest[]
+  /** Only a connection that can have many requests has streams. */
+  readonly streamCount?: number
+  /** Lists the requests of every `step`th stream, from the one at `first` on. */
+  pickRequests?(first: number, step: number): readonly HoldingRequest[]
+}
+
 export interface SharesOptions {
   readonly limits: Readonly<Amounts>
-  readonly clients: Iterable<{ readonly requests: readonly HoldingRequest[] }>
+  readonly clients: Iterable<HoldingClient>
   readonly countRequests: () => number
   /** Lists the party of each backend connection that is in use. It is undefined for a connection of no single party. */
   readonly listBackendParties: () => Iterable<Party | undefined>
@@ -165,10 +178,20 @@ export class Shares {
     const ofNobody = createHolding()
     const holdingOf = (party: Party | undefined): Holding =>
       party === undefined ? ofNobody : holdings.getOrInsertComputed(party, createHolding)
-    this.#countedRequests = 0
-    for (const { requests } of this.#options.clients) {
-      this.#countedRequests += requests.length
-      chargeRequests(requests, holdingOf)
+    this.#countedRequests = this.#options.countRequests()
+    const stepMax = Math.ceil(this.#countedRequests / SAMPLE.requests)
+    for (const client of this.#options.clients) {
+      const { streamCount = 0 } = client
+      const step = Math.min(stepMax, Math.floor(streamCount / SAMPLE.leastEach))
+      if (client.pickRequests === undefined || step <= 1) chargeRequests(client.requests, 1, holdingOf)
+      else {
+        const first = Math.floor(Math.random() * step)
+        chargeRequests(
+          client.pickRequests(first, step),
+          streamCount / Math.ceil((streamCount - first) / step),
+          holdingOf,
+        )
+      }
     }
     for (const party of this.#options.listBackendParties()) holdingOf(party).files += 1
     for (const holding of [ofNobody, ...holdings.values()]) add(free, holding, -1)
@@ -231,15 +254,23 @@ function createHolding(): Holding {
   return { connections: 0, files: 0, memory: 0, uploadBytes: 0 }
 }
 
-/** Charges the requests of one connection, which each hold an equal part of it. */
-function chargeRequests(requests: readonly HoldingRequest[], holdingOf: (party: Party | undefined) => Holding): void {
+/**
+ * Charges the requests of one connection, which each hold an equal part of it.
+ *
+ * @param weight for how many requests each one stands
+ */
+function chargeRequests(
+  requests: readonly HoldingRequest[],
+  weight: number,
+  holdingOf: (party: Party | undefined) => Holding,
+): void {
   const part = 1 / requests.length
   for (const request of requests) {
     const holding = holdingOf(request.claimant?.party)
     holding.connections += part
     holding.files += part
     if (!request.isWaiting) continue
-    const { heldBytes } = request
+    const heldBytes = request.heldBytes * weight
     holding.memory += heldBytes
     if (isUpload(request)) holding.uploadBytes += heldBytes
   }

@@ -89,8 +89,14 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
   }
 
   get requests(): readonly Http2Exchange[] {
+    return this.pickRequests(0, 1)
+  }
+
+  pickRequests(first: number, step: number): readonly Http2Exchange[] {
     const requests: Http2Exchange[] = []
-    for (const { handler } of this.#connection.streams) {
+    const { streams } = this.#connection
+    for (let at = first; at < streams.length; at += step) {
+      const { handler } = streams[at]!
       const exchange = handler instanceof Http2ClientStream ? handler.owner : undefined
       if (exchange instanceof Http2Exchange && !exchange.isFinished) requests.push(exchange)
     }
