@@ -39,7 +39,7 @@ function createLoop(costMs = 0) {
     for (const task of tasks.splice(0)) task()
     return begun.length - before
   }
-  return { tasks, begun, send, endTurn }
+  return { turns, tasks, begun, send, endTurn }
 }
 
 t.test('a service without neighbours is never postponed, and costs no callback', async t => {
@@ -101,6 +101,44 @@ t.test('in a slow turn, the service with most of its requests has had its share 
   t.equal(send(FLOOD, 20, SLOW_TURN.ms), 2 * SLOW_TURN.requests)
   for (let count = 0; count < 30; count++) send({}, 1, SLOW_TURN.ms)
   t.equal(send(OTHER, 20, SLOW_TURN.ms), 20, 'one of many services has not')
+})
+
+t.test('an HTTP/2 connection that is read on in a slow turn is paused again after a few requests', async t => {
+  const { turns, send, endTurn } = createLoop()
+  send(OTHER, 1)
+  while (turns.admits(FLOOD, { arrivedAtMs: 0 }));
+  let readOn = 0
+  turns.postpone(FLOOD, () => {
+    readOn = send(FLOOD, 20, SLOW_TURN.ms)
+  })
+  endTurn()
+  t.equal(readOn, SLOW_TURN.requests - 1)
+})
+
+t.test('a flood rests at once for a neighbour whose last request came just before it', async t => {
+  const findDelays = (floodAtMs: number): number[] => {
+    const [delays, tasks]: [number[], (() => void)[]] = [[], []]
+    let nowMs = floodAtMs
+    const schedule = (delayMs: number, task: () => void) => {
+      delays.push(delayMs)
+      tasks.push(task)
+      return () => undefined
+    }
+    const turns = new TurnShares(
+      { schedule, soon: task => void schedule(0, task), nowMs: () => nowMs },
+      { readTimes: () => ({ nowMs, idleMs: 0, coreWaitMs: nowMs / 2 }), collectYoung: () => undefined },
+    )
+    const beginSlowly = (): void => {
+      nowMs += 4
+    }
+    turns.admits(OTHER, { arrivedAtMs: 0 })
+    for (let count = 0; count < 100; count++)
+      if (!turns.admits(FLOOD, { arrivedAtMs: nowMs })) turns.postpone(FLOOD, beginSlowly)
+    for (let count = 0; count < 2; count++) tasks.shift()!()
+    return delays
+  }
+  t.strictSame(findDelays(10), [0, 0, 1])
+  t.strictSame(findDelays(2_000), [0, 0, 0])
 })
 
 const COST_MS = 0.25

@@ -48,11 +48,11 @@ export class LoopRests {
     this.#readTimes = readTimes
   }
 
-  /** Notes that all requests of a service have begun in this turn. */
-  noteServed(service: Service, nowMs: number): void {
-    if (nowMs - (this.#backlogAtMs.get(service) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
+  /** Notes that all requests of a service had begun at that time. */
+  noteServed(service: Service, atMs: number): void {
+    if (atMs < this.#quietAtMs || atMs - (this.#backlogAtMs.get(service) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
     this.#quietService = service
-    this.#quietAtMs = nowMs
+    this.#quietAtMs = atMs
   }
 
   /** @param waitMs how long its next request has been postponed */

@@ -6,7 +6,7 @@ import { LoopRests, REST_MS, type Service } from './loop-rests.ts'
 export const REQUESTS_PER_TURN = 32
 /**
  * Until V8 has compiled the code, a few requests fill a turn. So once a turn has lasted `ms`, the service that has begun most
- * of its requests may begin only `requests` in it.
+ * of its requests may begin only `requests` in it. So may an HTTP/2 connection that is read on after a pause.
  */
 export const SLOW_TURN: Readonly<Record<'requests' | 'ms', number>> = { requests: 4, ms: 1 }
 /**
@@ -54,6 +54,10 @@ export class TurnShares {
   /** The services of the current turn, while it is watched. */
   readonly #shares = new Map<Service, Share>()
   #lastService: Service | undefined
+  #lastAtMs = 0
+  /** The service that had a request before that one, and when. The turns before a flood are seldom watched. */
+  #otherService: Service | undefined
+  #otherAtMs = 0
   #hasNeighboursUntilMs = Number.NEGATIVE_INFINITY
   /** Watching a turn costs a callback, so only the turn of every fourth request is watched, and those with a backlog. */
   #unwatched = 0
@@ -75,8 +79,11 @@ export class TurnShares {
   admits(service: Service, request: { readonly arrivedAtMs: number }): boolean {
     if (service !== this.#lastService) {
       if (this.#lastService !== undefined) this.#hasNeighboursUntilMs = request.arrivedAtMs + ALONE_MS
+      this.#otherService = this.#lastService
+      this.#otherAtMs = this.#lastAtMs
       this.#lastService = service
     }
+    this.#lastAtMs = request.arrivedAtMs
     if (!this.#isWatching) {
       const hasNeighbours = request.arrivedAtMs < this.#hasNeighboursUntilMs
       if (hasNeighbours && ++this.#unwatched >= SLOW_TURN.requests) this.#watch()
@@ -92,7 +99,7 @@ export class TurnShares {
 
   #hasHadShare({ begun }: Share, nowMs: number): boolean {
     if (begun < SLOW_TURN.requests) return false
-    const hasMost = this.#begun.late === 0 && 2 * begun > this.#begun.atOnce
+    const hasMost = this.#beginning !== undefined || (this.#begun.late === 0 && 2 * begun > this.#begun.atOnce)
     return begun >= REQUESTS_PER_TURN || (hasMost && nowMs - this.#watchedSinceMs >= SLOW_TURN.ms)
   }
 
@@ -122,6 +129,7 @@ export class TurnShares {
     }
     this.#isWatching = this.#shares.size > 0
     if (!this.#isWatching) return
+    if (this.#otherService !== undefined) this.#rests.noteServed(this.#otherService, this.#otherAtMs)
     const turnMs = nowMs - this.#watchedSinceMs
     const { atOnce, late } = this.#begun
     if (this.#rests.isDue(nowMs, late / Math.max(1, atOnce + late)) && turnMs < RESTING_TURN_MS_MAX) this.#rest()
