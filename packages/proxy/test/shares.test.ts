@@ -119,6 +119,24 @@ for (const [streams, isAtShare] of [
     t.equal(shares.judge(request, FLOOD, 0), isAtShare ? 'memory' : undefined)
   })
 
+t.test('an estimate that is far too high ends no request, and refuses none', async t => {
+  let ended = 0
+  const waiting = (bytes: number) =>
+    Object.assign(new Request(0, { bytes }), { claimant: { party: FLOOD, giveWay: () => void ended++ } })
+  const [small, large] = [waiting(1), waiting(100)]
+  const client = { requests: [large, ...Array(199).fill(small)], streamCount: 200, pickRequests: () => [large] }
+  const shares = new Shares({
+    limits: LIMITS,
+    clients: Array(100).fill(client),
+    countRequests: () => 20_000,
+    listBackendParties: () => [],
+    clock: new VirtualClock(0),
+    log: silentLogger,
+  })
+  shares.count()
+  t.strictSame([ended, shares.judge(large, FLOOD, 0)], [0, undefined])
+})
+
 for (const [resource, wish, most] of [
   ['connections', {}, 640],
   ['files', { isForwarded: true }, 500],

@@ -18,10 +18,15 @@ const ROOMY_PART = 1 / (HELD_PER_FREE_MAX + 1) + MARGIN_PART
  */
 const COUNT_AGE_MS_MAX = { least: 100, perRequest: 0.15 }
 /**
- * A count takes about a microsecond for each request, and all others wait. So beyond this many, it looks only at a part of each
- * connection's requests, but at `leastEach` or more. Chance chooses them, so that no client can hide its large ones.
+ * A count takes about a microsecond for each request, and all others wait. So beyond this many, it first estimates from a random
+ * part of each connection's requests, `leastEach` or more. An estimate may be far off. So no request ends because of it, and the
+ * next count follows after `roomPart` of the memory.
  */
-export const SAMPLE: Readonly<Record<'requests' | 'leastEach', number>> = { requests: 2_000, leastEach: 16 }
+export const SAMPLE: Readonly<Record<'requests' | 'leastEach' | 'roomPart', number>> = {
+  requests: 2_000,
+  leastEach: 16,
+  roomPart: 1 / 16,
+}
 /** A request that holds less than this part of the average of its party's waiting requests stays, as it frees too little. */
 const SMALL_PART = 1 / 8
 const LOG_PAUSE_MS = 60_000
@@ -67,6 +72,12 @@ interface Waiting extends Readonly<Amounts> {
 interface Holding extends Amounts {
   /** The part of `memory` that requests with a body hold. */
   uploadBytes: number
+}
+
+interface Stock {
+  readonly holdings: ReadonlyMap<Party, Holding>
+  readonly free: Amounts
+  readonly isEstimate: boolean
 }
 
 interface Shortage {
@@ -148,15 +159,17 @@ export class Shares {
     if (this.#isCounting) return
     this.#isCounting = true
     try {
-      const { limits, clock } = this.#options
-      const free = { ...limits }
-      const holdings = this.#listHoldings(free)
+      const { limits, clock, countRequests } = this.#options
+      this.#countedRequests = countRequests()
+      const first = this.#takeStock(Math.ceil(this.#countedRequests / SAMPLE.requests))
+      const { holdings, free, isEstimate } = first.isEstimate && isAnyOver(first) ? this.#takeStock(1) : first
       const short = RESOURCES.filter(resource => free[resource] < limits[resource] * ROOMY_PART)
       this.#countedAtMs = clock.nowMs()
       this.#shortages.clear()
       for (const resource of short) this.#makeRoom(resource, holdings, free)
       for (const resource of short) this.#noteShortages(resource, holdings, free[resource])
       this.#setRoom(free)
+      if (isEstimate) this.#room.memory = Math.min(this.#room.memory, limits.memory * SAMPLE.roomPart)
     } finally {
       this.#isCounting = false
     }
@@ -170,21 +183,24 @@ export class Shares {
   }
 
   /**
-   * Subtracts from `free` all that is held. Idle connections count as free, because they are closed when needed. All
-   * other requests wait for a count, so it creates no object for each request.
+   * Idle connections count as free, because they are closed when needed. All other requests wait for a count, so it creates
+   * no object for each request.
+   *
+   * @param stepMax one of at most so many streams of a connection is looked at
    */
-  #listHoldings(free: Amounts): ReadonlyMap<Party, Holding> {
+  #takeStock(stepMax: number): Stock {
+    const free = { ...this.#options.limits }
+    let isEstimate = false
     const holdings = new Map<Party, Holding>()
     const ofNobody = createHolding()
     const holdingOf = (party: Party | undefined): Holding =>
       party === undefined ? ofNobody : holdings.getOrInsertComputed(party, createHolding)
-    this.#countedRequests = this.#options.countRequests()
-    const stepMax = Math.ceil(this.#countedRequests / SAMPLE.requests)
     for (const client of this.#options.clients) {
       const { streamCount = 0 } = client
       const step = Math.min(stepMax, Math.floor(streamCount / SAMPLE.leastEach))
       if (client.pickRequests === undefined || step <= 1) chargeRequests(client.requests, 1, holdingOf)
       else {
+        isEstimate = true
         const first = Math.floor(Math.random() * step)
         chargeRequests(
           client.pickRequests(first, step),
@@ -195,7 +211,7 @@ export class Shares {
     }
     for (const party of this.#options.listBackendParties()) holdingOf(party).files += 1
     for (const holding of [ofNobody, ...holdings.values()]) add(free, holding, -1)
-    return holdings
+    return { holdings, free, isEstimate }
   }
 
   #listWaiting(party: Party): Waiting[] {
@@ -248,6 +264,10 @@ export class Shares {
       )
     }
   }
+}
+
+function isAnyOver({ holdings, free }: Stock): boolean {
+  return holdings.values().some(holding => RESOURCES.some(resource => exceedsShare(holding[resource], free[resource])))
 }
 
 function createHolding(): Holding {
