@@ -116,7 +116,7 @@ t.test('an HTTP/2 connection that is read on in a slow turn is paused again afte
 })
 
 t.test('a flood rests at once for a neighbour whose last request came just before it', async t => {
-  const findDelays = (floodAtMs: number): number[] => {
+  const findDelays = (floodAtMs: number, calmRequests = 0): number[] => {
     const [delays, tasks]: [number[], (() => void)[]] = [[], []]
     let nowMs = floodAtMs
     const schedule = (delayMs: number, task: () => void) => {
@@ -132,12 +132,16 @@ t.test('a flood rests at once for a neighbour whose last request came just befor
       nowMs += 4
     }
     turns.admits(OTHER, { arrivedAtMs: 0 })
+    for (let count = 0; count < calmRequests; count++) turns.admits(FLOOD, { arrivedAtMs: nowMs })
+    tasks.shift()?.()
+    delays.length = 0
     for (let count = 0; count < 100; count++)
       if (!turns.admits(FLOOD, { arrivedAtMs: nowMs })) turns.postpone(FLOOD, beginSlowly)
     for (let count = 0; count < 2; count++) tasks.shift()!()
     return delays
   }
   t.strictSame(findDelays(10), [0, 0, 1])
+  t.strictSame(findDelays(10, 8), [0, 0, 1], 'also if its first turn had no backlog')
   t.strictSame(findDelays(2_000), [0, 0, 0])
 })
 

@@ -50,7 +50,8 @@ export class LoopRests {
 
   /** Notes that all requests of a service had begun at that time. */
   noteServed(service: Service, atMs: number): void {
-    if (atMs < this.#quietAtMs || atMs - (this.#backlogAtMs.get(service) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
+    if (this.#quietService !== undefined && atMs < this.#quietAtMs) return
+    if (atMs - (this.#backlogAtMs.get(service) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
     this.#quietService = service
     this.#quietAtMs = atMs
   }
