@@ -189,6 +189,14 @@ async function beginFindings(
   }
 }
 
+/** Returns what the hosts have logged in the seconds before a router rendered this error page. */
+function readLogBefore(page: string, hosts: readonly StartedWaiter[]): string[] {
+  const failedAtMs = Date.parse(/Time: +(\S+)/.exec(page)?.[1] ?? '')
+  const isNear = (line: string): boolean =>
+    Math.abs(failedAtMs - 1_000 - Number(/"time":(\d+)/.exec(line)?.[1])) < 2_000
+  return hosts.flatMap(host => host.log().split('\n').filter(isNear))
+}
+
 async function upgradeHosts(t: Test): Promise<void> {
   const release = LATEST_RELEASE
   const programs = unpackPrograms(release)
@@ -220,6 +228,7 @@ async function upgradeHosts(t: Test): Promise<void> {
   const first = leaderId.slice(0, 1)
   const [second = '', third = ''] = ['a', 'b', 'c'].filter(name => name !== first)
   const restartsMs: number[] = []
+  const stopped = [...byName.values()]
   const order = [first, second, third]
   for (const [index, name] of order.entries()) {
     const stoppedAtMs = performance.now()
@@ -262,7 +271,8 @@ async function upgradeHosts(t: Test): Promise<void> {
         t.equal(await statusOf(waiter, token), 200, `once host ${name} is upgraded, every host serves ${token}`)
   }
   const { failures, served, latencyMs } = await end()
-  t.strictSame(failures, [], 'no request fails during the upgrade')
+  const log = readLogBefore(failures[0] ?? '', [...stopped, ...byName.values()])
+  t.strictSame(failures, [], 'no request fails during the upgrade', { log })
   t.ok(served > 100)
 
   const figures = { from: release, served, failed: failures.length, latencyMs, restartsMs }
