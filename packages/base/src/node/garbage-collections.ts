@@ -1,4 +1,4 @@
-// What the process learns about V8's full garbage collections. The news arrives a turn of the event loop later.
+// This module follows V8's full garbage collections. Node reports their beginning and end a turn of the event loop late.
 
 const listeners: (() => void)[] = []
 let isObserving = false

@@ -112,7 +112,7 @@ export class FileKeeper implements StartGate {
     this.#queue.mark(token)
   }
 
-  /** The next instance would miss the files. A host that has reported them already does not do so again. */
+  /** Has the token of a deleted service checked, because a host does not report the same files a second time. */
   forget(service: ManagedService): void {
     const token = this.#tokenOf(service)
     if (token !== undefined) this.#queue.mark(token)

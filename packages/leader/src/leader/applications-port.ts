@@ -34,7 +34,7 @@ export interface ApplicationParts {
   tokenChanged(token: string): void
   /** Is called in each review of a service, before its scaling decision. */
   review(service: ManagedService): void
-  /** Is called when a service has gone. No review need have seen its instances end. */
+  /** Is called when a service has gone. That can happen without a review after its last instance has ended. */
   forget(service: ManagedService): void
 }
 

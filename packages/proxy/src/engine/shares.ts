@@ -91,7 +91,7 @@ interface Shortage {
  * requests. If others then need more, its newest waiting requests give way. A forwarded request is never ended.
  *
  * No account is kept for each request. The class only adds up how much may have been taken since it last counted, and
- * counts what is really held when that could have used up the room. With room, that is once in thousands of requests.
+ * counts or estimates what is held when that could have used up the room. With room, that is once in thousands of requests.
  */
 export class Shares {
   readonly #options: SharesOptions
@@ -183,10 +183,10 @@ export class Shares {
   }
 
   /**
-   * Idle connections count as free, because they are closed when needed. All other requests wait for a count, so it creates
-   * no object for each request.
+   * Adds up what each party holds, and what is free. Idle connections count as free, because they are closed when needed.
+   * All other requests wait for a count, so it creates no object for each request.
    *
-   * @param stepMax one of at most so many streams of a connection is looked at
+   * @param stepMax the count may look at only one in so many streams of a connection, so 1 makes it exact
    */
   #takeStock(stepMax: number): Stock {
     const free = { ...this.#options.limits }

@@ -25,7 +25,7 @@ const ALONE_MS = 60_000
  */
 export const QUEUED_PER_COLLECTION = 300
 
-/** What the shares need from the process, apart from its clock. */
+/** `TurnShares` uses these functions to read the event loop's times and to collect young garbage. */
 interface ProcessTools {
   readTimes(): LoopTimes
   collectYoung(): void
