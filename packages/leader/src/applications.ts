@@ -29,12 +29,6 @@ function openParts(state: LeaderState, { versions, locks, shares }: CoreParts): 
         tasks.run(),
         files.run(known),
       ]),
-    stop: () => {
-      files.stop()
-      steps.stop()
-      secrets.stop()
-      tasks.stop()
-    },
     tokenChanged: token => {
       files.tokenChanged(token)
       steps.tokenChanged(token)

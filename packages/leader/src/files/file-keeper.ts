@@ -11,7 +11,7 @@ import {
   tokenEtag,
 } from '@waiter/services'
 import { findStore } from '@waiter/services/data'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import { hasInstances } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { StartGate, StartLimit } from '../services/start-gate.ts'
@@ -70,12 +70,10 @@ export class FileKeeper implements StartGate {
     const [work, retry] = [(token: string) => this.#settle(token), { ...RETRY, onError }]
     this.#queue = state.openQueue({ work, atOnce: TOKENS_AT_ONCE, retry, isPaused: true })
     this.#due = state.openQueue({ work: (service: ManagedService) => state.touch(service), atOnce: TOKENS_AT_ONCE })
-    this.#notes = new StoreMirror<TemporaryFilesRecord>({
-      store: state.options.store,
+    this.#notes = state.openMirror<TemporaryFilesRecord>({
       prefix: PREFIX,
       parse: text => JSON.parse(text),
       onChange: (_, __, after) => (after?.places ?? after?.look) && this.#queue.mark(after!.token),
-      log: state.log,
     })
   }
 
@@ -83,10 +81,6 @@ export class FileKeeper implements StartGate {
   async run(known: Promise<unknown>): Promise<void> {
     void Promise.all([known, this.#notes.ready]).then(() => this.#queue.start())
     await this.#notes.run()
-  }
-
-  stop(): void {
-    this.#notes.stop()
   }
 
   tokenChanged(token: string): void {

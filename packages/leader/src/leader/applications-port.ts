@@ -28,9 +28,12 @@ export interface ApplicationParts {
   readonly tasks: Tasks
   /** Resolves when the work that earlier leaders have begun is known. No lock is granted before that. */
   readonly loaded: Promise<unknown>
-  /** Watches the store until `stop`. @param known resolves when that work, all tokens and all services are known */
+  /**
+   * Watches the store until the term ends.
+   *
+   * @param known resolves when that work, all tokens and all services are known
+   */
   run(known: Promise<unknown>): Promise<unknown>
-  stop(): void
   tokenChanged(token: string): void
   /** Is called in each review of a service, before its scaling decision. */
   review(service: ManagedService): void

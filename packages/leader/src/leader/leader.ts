@@ -103,7 +103,7 @@ export class Leader {
   stop(): void {
     this.#stopped.abort()
     this.#state.stop()
-    this.#lifecycle.stop()
+    this.#lifecycle.status.stop()
     this.#questions.stop()
     this.#routers.stop()
     void this.saveHistory()

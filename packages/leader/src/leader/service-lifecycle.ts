@@ -2,7 +2,7 @@ import type { Millis, ServiceId } from '@waiter/base'
 import type { ReferenceRow, SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { chooseScaling, type OverridesRecord, type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import { DirectoryHandovers } from '../locks/directory-handovers.ts'
 import { InstanceLocks } from '../locks/instance-locks.ts'
 import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
@@ -67,12 +67,10 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state = state
     this.#subscriptions = subscriptions
     this.#routers = routers
-    this.#overrides = new StoreMirror({
-      store: state.options.store,
+    this.#overrides = state.openMirror({
       prefix: STORE_PREFIXES.overrides,
       parse: text => JSON.parse(text) as OverridesRecord,
       onChange: serviceId => this.redefine(serviceId),
-      log: state.log,
     })
     // Versions and release steps need each other, so the steps are looked up at each call.
     const migrations: Migrations = {
@@ -124,7 +122,7 @@ export class ServiceLifecycle implements ServiceCommands {
     return this.#restored
   }
 
-  /** Watches overrides and tokens until `stop`. */
+  /** Watches overrides and tokens until the term ends. */
   async run(): Promise<void> {
     const loaded = Promise.all([
       this.#versions.tokensLoaded,
@@ -142,14 +140,6 @@ export class ServiceLifecycle implements ServiceCommands {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
     })
     await watching
-  }
-
-  stop(): void {
-    this.#overrides.stop()
-    this.#versions.stop()
-    this.#locks.stop()
-    this.#applications.stop()
-    this.status.stop()
   }
 
   /** Ensures that a service runs because a request is waiting for it, and subscribes the request's router to it. */

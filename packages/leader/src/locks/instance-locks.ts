@@ -84,18 +84,14 @@ export class InstanceLocks implements StartGate {
     this.#waiting = state.openQueue({ work: token => this.#reconcile(token), atOnce: LOCKS_PER_TURN })
   }
 
-  /** Watches the stored locks until `stop`. @param loaded resolves when tokens, services and references are known */
+  /** Watches the locks until the term ends. @param loaded resolves when tokens, services and references are known */
   async run(loaded: Promise<unknown>): Promise<void> {
-    void Promise.all([loaded, this.#store.ready]).then(() => {
+    void Promise.all([loaded, this.#store.mirror.ready]).then(() => {
       this.#isReady = true
       for (const service of this.#state.services.values()) this.#setWait(service, '', undefined)
-      for (const token of this.#store.tokens) this.#reconcile(token)
+      for (const [token] of [...this.#store.mirror.entries()]) this.#reconcile(token)
     })
-    await this.#store.run()
-  }
-
-  stop(): void {
-    this.#store.stop()
+    await this.#store.mirror.run()
   }
 
   /** Registers a service under its tokens. Call it when the service or a reference to it is added. */

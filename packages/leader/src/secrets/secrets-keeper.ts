@@ -1,7 +1,7 @@
 import { renewSecrets } from '@waiter/applications'
 import type { BackoffLimits, LeaderWriter, WorkQueue } from '@waiter/base'
 import { type SecretsRecord, STORE_PREFIXES, secretsRefOf } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -26,15 +26,13 @@ export class SecretsKeeper {
 
   constructor(state: LeaderState) {
     this.#state = state
-    this.#records = new StoreMirror<Revision>({
-      store: state.options.store,
+    this.#records = state.openMirror<Revision>({
       prefix: STORE_PREFIXES.secrets,
       parse: text => {
         const { id, revision } = JSON.parse(text) as SecretsRecord
         return { id, revision }
       },
       onChange: (token, _before, after) => this.#changed(token, after),
-      log: state.log,
     })
     this.#writer = state.openWriter(STORE_PREFIXES.secrets, 'token')
     const onError = (err: unknown, { id }: ManagedService): void =>
@@ -43,7 +41,7 @@ export class SecretsKeeper {
     this.#outdated = state.openQueue({ work: service => this.#update(service), atOnce: SERVICES_AT_ONCE, retry })
   }
 
-  /** Watches the stored secrets until `stop`. */
+  /** Watches the stored secrets until the term ends. */
   run(): Promise<void> {
     return this.#records.run()
   }
@@ -57,10 +55,6 @@ export class SecretsKeeper {
     const ref = secretsRefOf(definition.core)
     const record = ref && this.#records.find(ref.token)
     return record?.id === ref?.id ? record?.revision : undefined
-  }
-
-  stop(): void {
-    this.#records.stop()
   }
 
   /** Starts to replace the service's instances if its secrets have changed. */

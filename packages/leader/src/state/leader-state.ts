@@ -13,6 +13,7 @@ import type { SourceToken } from '@waiter/protocol'
 import type { Fence, InstanceRef, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { EVERYBODY_MAX } from '@waiter/slots'
+import { StoreMirror } from '@waiter/store/port'
 import type { HistoryRecorder } from '../history/history-recorder.ts'
 import { isDormant } from '../services/is-dormant.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -47,6 +48,8 @@ export type AskRouters = (
   timeoutMs: number,
 ) => Promise<{ readonly answers: readonly { readonly answerJson: string }[] }>
 
+type MirrorOptions<Value> = ConstructorParameters<typeof StoreMirror<Value>>[0]
+
 /** The state that all parts of a leader share. It lasts for one term. */
 export class LeaderState {
   readonly options: LeaderOptions
@@ -69,6 +72,7 @@ export class LeaderState {
   readonly recorder: HistoryRecorder | undefined
   /** The services that were not dormant at their last review. */
   readonly #awake = new WeakSet<ManagedService>()
+  readonly #mirrors: { stop(): void }[] = []
   readonly #stopped = new AbortController()
 
   /** @param review reviews one service, and returns when its next review is due */
@@ -167,6 +171,13 @@ export class LeaderState {
     return new LeaderWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log, logFieldsOf })
   }
 
+  /** Opens a copy of the records below a prefix. The caller runs it, and it ends with the term. */
+  openMirror<Value>(options: Omit<MirrorOptions<Value>, 'store' | 'log'>): StoreMirror<Value> {
+    const mirror = new StoreMirror<Value>({ ...options, store: this.options.store, log: this.log })
+    this.#mirrors.push(mirror)
+    return mirror
+  }
+
   /** Returns the delay of a write that is due in `leastMs`, and that may wait for the common beat after that. */
   delayToBeat(leastMs: Millis = 0): Millis {
     const nowMs = this.clock.nowMs()
@@ -193,6 +204,7 @@ export class LeaderState {
     this.#stopped.abort()
     this.reviews.stop()
     this.watchers.close()
+    for (const mirror of this.#mirrors) mirror.stop()
   }
 }
 

@@ -116,7 +116,7 @@ export class ReleaseSteps implements StartGate, Migrations {
   }
 
   /**
-   * Watches the records until `stop`.
+   * Watches the records until the term ends.
    *
    * @param loaded resolves when records, tokens, secrets and services are known
    * @param surveyed resolves when the hosts have had their time to name their tasks
@@ -138,11 +138,6 @@ export class ReleaseSteps implements StartGate, Migrations {
       reviewWanting()
     })
     await Promise.all([this.#store.mirror.run(), this.#directories.mirror.run()])
-  }
-
-  stop(): void {
-    this.#store.mirror.stop()
-    this.#directories.mirror.stop()
   }
 
   /** Stores a run that only its host knew. */

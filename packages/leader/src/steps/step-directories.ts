@@ -15,7 +15,7 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -40,8 +40,7 @@ export class StepDirectories {
       if (former !== undefined) for (const service of options.servicesOf(token)) this.evict(service, owner)
       options.onChange(token)
     }
-    const { store } = state.options
-    this.mirror = new StoreMirror({ store, prefix: PREFIX, parse: parseDataRecord, onChange, log: state.log })
+    this.mirror = state.openMirror({ prefix: PREFIX, parse: parseDataRecord, onChange })
   }
 
   /** See `viewFromDirectory`. */

@@ -1,7 +1,7 @@
 import type { StepRecord } from '@waiter/applications'
 import type { LeaderWriter } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
 
 /** The leader's copy of the records of release steps. It shows only what the store has confirmed. */
@@ -10,9 +10,8 @@ export class StepStore {
   readonly #writer: LeaderWriter
 
   constructor(state: LeaderState, onChange: (token: string) => void) {
-    const { options, log } = state
     const prefix = STORE_PREFIXES.releaseSteps
-    this.mirror = new StoreMirror({ store: options.store, prefix, parse, onChange, log })
+    this.mirror = state.openMirror({ prefix, parse, onChange })
     this.#writer = state.openWriter(prefix, 'token', this.mirror)
   }
 

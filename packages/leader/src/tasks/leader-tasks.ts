@@ -13,7 +13,7 @@ import {
   type TaskState,
   type TokenRecord,
 } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import type { Shares } from '../scaling/shares.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -84,13 +84,13 @@ export class LeaderTasks {
   readonly surveyed: Promise<void>
 
   constructor(state: LeaderState, locks: InstanceLocks, shares: Shares, tokens: TaskTokens, adoptStep: AdoptStep) {
-    const { options, log } = state
+    const { log } = state
     const prefix = STORE_PREFIXES.tasks
     this.#state = state
     this.#locks = locks
     this.#shares = shares
     this.#tokens = tokens
-    this.#mirror = new StoreMirror({ store: options.store, prefix, parse: text => JSON.parse(text) as TaskRecord, log })
+    this.#mirror = state.openMirror({ prefix, parse: text => JSON.parse(text) as TaskRecord })
     this.#writer = state.openWriter(prefix, 'task')
     const onError = (err: unknown, task: string): void => log.debug({ err, task }, 'cannot follow a task; retrying')
     this.#following = state.openQueue({ work: id => this.#follow(id), atOnce: TASKS_MAX, retry: { ...RETRY, onError } })
@@ -104,10 +104,6 @@ export class LeaderTasks {
 
   async run(): Promise<void> {
     await this.#mirror.run()
-  }
-
-  stop(): void {
-    this.#mirror.stop()
   }
 
   async place(definition: ServiceDefinition): Promise<string> {

@@ -13,7 +13,7 @@ import {
   type WithdrawalRecord,
   writesOf,
 } from '@waiter/services'
-import { type LazyRecord, RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
+import { type LazyRecord, RecordPool, readLazy, type StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
 import { LEADER_POOL } from './leader-pool.ts'
 
@@ -66,7 +66,6 @@ export class RolloutRecords {
     this.#state = state
     this.#options = options
     this.#startedAtWallMs = state.clock.wallMs()
-    const { store, log } = state.options
     const open = <Stored>(prefix: string, onForeignChange: (name: string) => void): Records<Stored> => {
       const pool = new RecordPool<Stored>(LEADER_POOL)
       const onChange = (name: string, before: LazyRecord<Stored> | undefined): void => {
@@ -74,13 +73,11 @@ export class RolloutRecords {
         const isFollowed = this.#entries.has(name) || (mirror.isSynced && options.hasService(name))
         if (isFollowed && !writer.isWriting(name)) onForeignChange(name)
       }
-      const mirror = new StoreMirror({
-        store,
+      const mirror = state.openMirror<LazyRecord<Stored>>({
         prefix,
         parse: (_text, _version, stored) => pool.share(stored),
         lazy: { skim: () => true, read: entry => pool.share(entry) },
         onChange,
-        log,
       })
       const writer = state.openWriter(prefix, 'token', mirror)
       return { mirror, writer, pool }
@@ -92,11 +89,6 @@ export class RolloutRecords {
 
   async run(): Promise<void> {
     await Promise.all([this.#stored.mirror.run(), this.#withdrawals.mirror.run()])
-  }
-
-  stop(): void {
-    this.#stored.mirror.stop()
-    this.#withdrawals.mirror.stop()
   }
 
   /** Resolves when the stored records have been loaded. No other method may be called before. */

@@ -139,7 +139,7 @@ export class ServiceVersions {
     })
   }
 
-  /** Watches tokens and rollout records until `stop` is called. */
+  /** Watches tokens and rollout records until the term ends. */
   async run(): Promise<void> {
     void this.#knowledge.ready.then(() => {
       const later = this.#state.openQueue({ work: token => this.#tokenChanged(token), atOnce: TOKENS_PER_TURN })
@@ -235,12 +235,6 @@ export class ServiceVersions {
   /** Handles an update of an instance's record. */
   observe(service: ManagedService, record: InstanceRecord): void {
     this.#statusPages.observe(service, record)
-  }
-
-  stop(): void {
-    this.#knowledge.stop()
-    this.#statusPages.stop()
-    this.#use.stop()
   }
 
   /** Records that a request has reached a service through these tokens, or on the fly. */

@@ -9,7 +9,7 @@ import {
   type StatusPage,
   type StatusPageRecord,
 } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import type { NamedService } from '../services/service-references.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
@@ -43,15 +43,12 @@ export class StatusPages {
     this.#state = state
     this.#commands = commands
     this.#knowledge = knowledge
-    const { store, log } = state.options
-    this.#mirror = new StoreMirror({
-      store,
+    this.#mirror = state.openMirror({
       prefix: STORE_PREFIXES.statusPages,
       parse: text => JSON.parse(text) as StatusPageRecord,
       onChange: token => {
         for (const service of tracker.servicesOf(token)) commands.redefine(service.id)
       },
-      log,
     })
     this.#writer = state.openWriter(STORE_PREFIXES.statusPages, 'token', this.#mirror)
   }
@@ -63,10 +60,6 @@ export class StatusPages {
 
   async run(): Promise<void> {
     await this.#mirror.run()
-  }
-
-  stop(): void {
-    this.#mirror.stop()
   }
 
   /**

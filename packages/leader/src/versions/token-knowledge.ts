@@ -16,7 +16,7 @@ import {
   tokenVersion,
   type Withdrawal,
 } from '@waiter/services'
-import { RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
+import { RecordPool, readLazy, type StoreMirror } from '@waiter/store/port'
 import type { NamedService } from '../services/service-references.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { LEADER_POOL } from './leader-pool.ts'
@@ -53,8 +53,7 @@ export class TokenKnowledge {
     this.#state = state
     this.#onChange = onChange
     const recentSinceMs = state.clock.wallMs() - RECENT_MS
-    this.#tokens = new StoreMirror<SkimmedToken>({
-      store: state.options.store,
+    this.#tokens = state.openMirror<SkimmedToken>({
       prefix: STORE_PREFIXES.tokens,
       parse: (text, _version, stored) => new SkimmedToken(text, this.#pool.share(stored)),
       lazy: {
@@ -72,7 +71,6 @@ export class TokenKnowledge {
         if (this.#isLoaded && this.findLive(token) === undefined) state.recorder?.noteDeletion(token)
         if (this.#tokens.isSynced || hasService(token)) onChange(token)
       },
-      log: state.log,
     })
     this.#rollouts = new RolloutRecords(state, { findToken: name => this.#find(name), hasService, onChange })
     this.ready = Promise.all([this.#tokens.ready, this.#rollouts.loaded()]).then(() => {
@@ -84,11 +82,6 @@ export class TokenKnowledge {
 
   async run(): Promise<void> {
     await Promise.all([this.#tokens.run(), this.#rollouts.run()])
-  }
-
-  stop(): void {
-    this.#tokens.stop()
-    this.#rollouts.stop()
   }
 
   get isLoaded(): boolean {

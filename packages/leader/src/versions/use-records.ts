@@ -1,7 +1,7 @@
 import type { LeaderWriter } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
 import { findUseRecord } from '@waiter/services/use'
-import { StoreMirror } from '@waiter/store/port'
+import type { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
@@ -15,14 +15,12 @@ export class UseRecords {
   constructor(state: LeaderState, knowledge: TokenKnowledge) {
     this.#knowledge = knowledge
     this.#writer = state.openWriter(STORE_PREFIXES.versionUse, 'token')
-    this.#mirror = new StoreMirror<true>({
-      store: state.options.store,
+    this.#mirror = state.openMirror<true>({
       prefix: STORE_PREFIXES.versionUse,
       parse: () => true,
       lazy: { skim: () => true, read: () => true },
       // A router may write a record before it learns of the deletion.
       onChange: token => this.#pruneIfDeleted(token),
-      log: state.log,
     })
     void Promise.all([knowledge.ready, this.#mirror.ready]).then(() => {
       const read = Array.from(this.#mirror.entriesRead(), ([token]) => token)
@@ -32,10 +30,6 @@ export class UseRecords {
 
   async run(): Promise<void> {
     await this.#mirror.run()
-  }
-
-  stop(): void {
-    this.#mirror.stop()
   }
 
   tokenChanged(token: string): void {

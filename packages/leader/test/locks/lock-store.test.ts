@@ -1,5 +1,6 @@
 import { LeaderWriter, silentLogger } from '@waiter/base'
 import { createMemoryStore } from '@waiter/store'
+import { StoreMirror } from '@waiter/store/port'
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { LockStore } from '../../src/locks/lock-store.ts'
@@ -19,11 +20,12 @@ t.test('a write that finds its lock deleted is not repeated before the watch has
   const { signal } = new AbortController()
   const openWriter = (prefix: string) =>
     new LeaderWriter({ store: { get: ahead.get, compareAndSet }, prefix, clock, signal, log })
-  const state = { options: { store }, log, openWriter } as unknown as LeaderState
+  const openMirror = (options: Parameters<LeaderState['openMirror']>[0]) => new StoreMirror({ ...options, store, log })
+  const state = { openMirror, openWriter } as unknown as LeaderState
   const locks = new LockStore(state, token => writes < 10 && locks.ensure(token, lockOf('new')))
-  void locks.run()
-  t.teardown(() => locks.stop())
-  await locks.ready
+  void locks.mirror.run()
+  t.teardown(() => locks.mirror.stop())
+  await locks.mirror.ready
   locks.ensure('db', lockOf('new'))
   await clock.advance(1_000)
   t.equal(writes, 1)
