@@ -54,7 +54,6 @@ export { decideKeepAlive } from './access/keep-alive.ts'
 export {
   isPermitted,
   PERMISSIONS,
-  type Permission,
   type PermissionName,
   ROLES,
   type Role,
@@ -215,7 +214,6 @@ export {
   wildcardOf,
 } from './keys/checks/host-entry.ts'
 export { ENV_VALUE_BYTES_MAX, isEnvName, isReservedEnvName, listed } from './keys/checks/map-checks.ts'
-export type { CorsRule } from './keys/checks/metadata-checks.ts'
 export {
   checkNoWake,
   compileNoWake,
@@ -310,12 +308,7 @@ export { readInterstitialQuery, wantsInterstitial, withBypass } from './request/
 export { QUIET_LIMITS, QUIET_MS, type QuietSender, QuietSenders } from './request/quiet-senders.ts'
 export { REQUEST_MESSAGES } from './request/request-messages.ts'
 export { computeRequestTimeouts, type RequestTimeouts, renderGrpcTimeout } from './request/request-timeouts.ts'
-export {
-  isExclusive,
-  type ResolveInput,
-  resolveDescriptor,
-  resolveDiscovery,
-} from './request/resolve-descriptor.ts'
+export { type ResolveInput, resolveDescriptor, resolveDiscovery } from './request/resolve-descriptor.ts'
 export {
   choosesProgram,
   isCacheableSelection,

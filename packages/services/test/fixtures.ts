@@ -12,7 +12,7 @@ import {
   type TokenPostDecision,
   type TokenRecord,
 } from '@waiter/services'
-import { splitWaiterHeaders } from '../src/request/waiter-headers.ts'
+import { isWaiterHeaderName, WAITER_HEADER_PREFIX, type WaiterHeaders } from '../src/request/waiter-headers.ts'
 import type { TokenPostInput } from '../src/writes/token-post.ts'
 
 export const config: ServicesConfig = createServicesConfig({ waiterHostnames: ['waiter.example.com', 'localhost'] })
@@ -34,6 +34,34 @@ export function record(fields: Partial<TokenRecord> = {}): TokenRecord {
     root: 'waiter',
     ...fields,
   }
+}
+
+interface SplitHeaders {
+  readonly waiter: WaiterHeaders
+  /** All other headers, untouched, in order: name, value, name, value… */
+  readonly passthrough: readonly string[]
+}
+
+/**
+ * Separates headers for Waiter from headers for the backend.
+ *
+ * @param rawHeaders name, value, name, value… as they came from the wire. Its length is bounded by the wire's head limit.
+ */
+export function splitWaiterHeaders(rawHeaders: readonly string[]): SplitHeaders {
+  const waiter = new Map<string, string>()
+  const passthrough: string[] = []
+  for (let index = 0; index + 1 < rawHeaders.length; index += 2) {
+    const name = rawHeaders[index]!
+    const value = rawHeaders[index + 1]!
+    if (!isWaiterHeaderName(name)) {
+      passthrough.push(name, value)
+      continue
+    }
+    const key = name.slice(WAITER_HEADER_PREFIX.length).toLowerCase()
+    const earlier = waiter.get(key)
+    waiter.set(key, earlier === undefined ? value : `${earlier},${value}`)
+  }
+  return { waiter, passthrough }
 }
 
 export interface Request extends Partial<ResolveInput> {

@@ -321,7 +321,7 @@ t.test('R14 metadata with profile and defaults', async t => {
   t.match(resolved({ tokens, config: using, with: { 'x-waiter-token': 'app' } }), {
     timeouts: { queueTimeoutMs: 5, socketTimeoutMs: 7, streamingTimeoutMs: 60_000 },
     fallbackPeriodSecs: 0,
-    staleTimeoutMins: 15,
+    discovery: { metadata: { 'stale-timeout-mins': 15 } },
   })
 })
 

@@ -2,7 +2,7 @@ import { computeRequestTimeouts, isCacheableSelection, isDescriptionHeader, rend
 import t from 'tap'
 import { readHeaderParameters } from '../src/request/header-parameters.ts'
 import { parseGrpcTimeout } from '../src/request/request-timeouts.ts'
-import { splitWaiterHeaders } from '../src/request/waiter-headers.ts'
+import { splitWaiterHeaders } from './fixtures.ts'
 
 const waiterOf = (headers: Record<string, string>): ReadonlyMap<string, string> =>
   splitWaiterHeaders(Object.entries(headers).flat()).waiter

@@ -4,12 +4,6 @@ import type { TokenSystemMetadata } from '../keys/system-entries.ts'
 import type { ServiceDescription } from './description.ts'
 import type { VersionTag, VersionTags } from './version-tag.ts'
 
-/**
- * Whether a token gets a service of its own (`exclusive`), or shares it with tokens that have the same description
- * (`legacy`). `default` depends on the cluster's configuration.
- */
-export type ServiceMapping = NonNullable<TokenUserMetadata['service-mapping']>
-
 /** The metadata that users set on a token, besides the service parameters. Keys are wire names. */
 export interface TokenUserMetadata extends Partial<ValuesOf<typeof METADATA_ENTRIES>> {}
 

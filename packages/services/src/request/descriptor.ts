@@ -46,7 +46,6 @@ export interface Descriptor {
   readonly timeouts: TokenTimeouts
   /** How many seconds after the last change an older healthy version may serve in place of this one. */
   readonly fallbackPeriodSecs: number
-  readonly staleTimeoutMins: number
   readonly discovery: Discovery
   /**
    * For an open version that the request names: its service from before it stopped being the latest one, or before it

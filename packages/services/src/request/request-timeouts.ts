@@ -29,14 +29,7 @@ export interface RequestTimeouts {
 }
 
 /** The timeout limits and defaults that tokens do not configure. */
-export interface RequestTimeoutLimits {
-  readonly headerTimeoutMsMax: number
-  readonly asyncRequestTimeoutMs: number
-  readonly asyncRequestTimeoutMsMax: number
-  readonly asyncCheckIntervalMs: number
-}
-
-export const DEFAULT_REQUEST_TIMEOUT_LIMITS: RequestTimeoutLimits = {
+const LIMITS = {
   headerTimeoutMsMax: 3_600_000,
   asyncRequestTimeoutMs: 60_000,
   asyncRequestTimeoutMsMax: 14_400_000,
@@ -55,7 +48,6 @@ export interface RequestTimeoutsInput {
   readonly timeouts: TokenTimeouts
   /** Value of `grpc-timeout`, given only when the request is gRPC. */
   readonly grpcTimeout?: string | undefined
-  readonly limits?: RequestTimeoutLimits
 }
 
 /**
@@ -64,7 +56,6 @@ export interface RequestTimeoutsInput {
  */
 export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTimeouts {
   const { headers, timeouts } = input
-  const limits = input.limits ?? DEFAULT_REQUEST_TIMEOUT_LIMITS
   const warnings: string[] = []
   const read = (name: string, fallbackMs: number, maxMs: number, toWarnings = warnings): number => {
     const value = headers.get(name)
@@ -74,8 +65,8 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
   // or the token's timeout if that is longer.
   const readLimit = (name: string, fallbackMs: number, toWarnings = warnings): number =>
     isZero(headers.get(name))
-      ? Math.max(fallbackMs, limits.headerTimeoutMsMax)
-      : read(name, fallbackMs, limits.headerTimeoutMsMax, toWarnings)
+      ? Math.max(fallbackMs, LIMITS.headerTimeoutMsMax)
+      : read(name, fallbackMs, LIMITS.headerTimeoutMsMax, toWarnings)
   // A token's socket or streaming timeout of 0 means no limit. A `queue-timeout-ms` of 0 is different: it refuses
   // requests that would have to wait, which sheds load.
   const tokenSocketMs = timeouts.socketTimeoutMs || Number.POSITIVE_INFINITY
@@ -85,7 +76,7 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
     : Math.max(EVENT_STREAM_TIMEOUT_MS, tokenStreamingMs)
   const grpcTimeoutMs = readGrpcTimeout(input.grpcTimeout, warnings)
   // A gRPC client enforces its own deadline. Waiter times out slightly later, in case the client does not.
-  const grpcQueueMs = Math.min(grpcTimeoutMs + GRPC_QUEUE_MARGIN_MS, limits.headerTimeoutMsMax)
+  const grpcQueueMs = Math.min(grpcTimeoutMs + GRPC_QUEUE_MARGIN_MS, LIMITS.headerTimeoutMsMax)
   const queueFallbackMs = grpcTimeoutMs < Number.POSITIVE_INFINITY ? grpcQueueMs : timeouts.queueTimeoutMs
   const queueTimeoutMs = readLimit('queue-timeout', queueFallbackMs)
   const socketTimeoutMs = readLimit('timeout', tokenSocketMs)
@@ -102,8 +93,8 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
       isSet('streaming-timeout', timeouts.isStreamingTimeoutSet) ? streamingTimeoutMs : 0,
     ),
     totalTimeoutMs: readLimit('total-timeout', Number.POSITIVE_INFINITY),
-    asyncRequestTimeoutMs: read('async-request-timeout', limits.asyncRequestTimeoutMs, limits.asyncRequestTimeoutMsMax),
-    asyncCheckIntervalMs: read('async-check-interval', limits.asyncCheckIntervalMs, Number.MAX_SAFE_INTEGER),
+    asyncRequestTimeoutMs: read('async-request-timeout', LIMITS.asyncRequestTimeoutMs, LIMITS.asyncRequestTimeoutMsMax),
+    asyncCheckIntervalMs: read('async-check-interval', LIMITS.asyncCheckIntervalMs, Number.MAX_SAFE_INTEGER),
     warnings,
   }
 }

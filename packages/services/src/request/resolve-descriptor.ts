@@ -90,7 +90,7 @@ function resolveTokens(discovery: Discovery, input: ResolveInput): Result<Descri
  * holds for private tokens, for those with a release, for `service-mapping: exclusive`, and for `default` in tokens updated after
  * `exclusivePromotionStartTimeMs`.
  */
-export function isExclusive(discovery: Discovery, config: ServicesConfig): boolean {
+function isExclusive(discovery: Discovery, config: ServicesConfig): boolean {
   if (discovery.records.length === 0 || discovery.hasRawServiceId) return false
   if (discovery.records.some(({ record }) => findPrivateFeature(record) !== undefined)) return true
   // The instances of a release share a writable directory, which another token must not reach.
@@ -283,7 +283,6 @@ function assemble({ core, discovery, headers, input, runAsUserSource }: Parts): 
       isStreamingTimeoutSet: isSet('streaming-timeout-ms'),
     },
     fallbackPeriodSecs: metadata['fallback-period-secs'],
-    staleTimeoutMins: metadata['stale-timeout-mins'],
     discovery,
   }
 }

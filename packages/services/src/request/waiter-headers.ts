@@ -7,34 +7,6 @@ export const WAITER_HEADER_PREFIX = 'x-waiter-'
 /** Waiter headers of one request: lower-case name without the prefix → value. Repeated headers are joined with `,`. */
 export type WaiterHeaders = ReadonlyMap<string, string>
 
-export interface SplitHeaders {
-  readonly waiter: WaiterHeaders
-  /** All other headers, untouched, in order: name, value, name, value… */
-  readonly passthrough: readonly string[]
-}
-
-/**
- * Separates headers for Waiter from headers for the backend.
- *
- * @param rawHeaders name, value, name, value… as they came from the wire. Its length is bounded by the wire's head limit.
- */
-export function splitWaiterHeaders(rawHeaders: readonly string[]): SplitHeaders {
-  const waiter = new Map<string, string>()
-  const passthrough: string[] = []
-  for (let index = 0; index + 1 < rawHeaders.length; index += 2) {
-    const name = rawHeaders[index]!
-    const value = rawHeaders[index + 1]!
-    if (!isWaiterHeaderName(name)) {
-      passthrough.push(name, value)
-      continue
-    }
-    const key = name.slice(WAITER_HEADER_PREFIX.length).toLowerCase()
-    const earlier = waiter.get(key)
-    waiter.set(key, earlier === undefined ? value : `${earlier},${value}`)
-  }
-  return { waiter, passthrough }
-}
-
 /** Returns true if the name begins with `x-waiter-`, ignoring case. */
 export function isWaiterHeaderName(name: string): boolean {
   return (
