@@ -1,33 +1,64 @@
-import { type Command, InvalidArgumentError, Option } from 'commander'
+import { Command, InvalidArgumentError, Option } from 'commander'
 import type { CommandContext } from './context.ts'
 
-/** Adds a command. `run` receives the arguments that its usage declares, followed by the options. */
-export type AddCommand = (
-  usage: string,
-  description: string,
-  // biome-ignore lint/suspicious/noExplicitAny: commander passes what the usage text declares.
-  run: (context: CommandContext, ...given: any[]) => Promise<number>,
-  parent?: Command,
-) => Command
+/** The code of a command. It receives the arguments that its usage declares, followed by the options. */
+// biome-ignore lint/suspicious/noExplicitAny: commander passes what the usage text declares.
+export type Run = (context: CommandContext, ...given: any[]) => Promise<number>
+
+/** Creates the context of a command, runs its code, and takes the exit code. */
+type Execute = (command: Command, run: (context: CommandContext) => Promise<number>) => Promise<void>
+
+/** A command of `waiter`, or a group of commands. */
+export class WaiterCommand extends Command {
+  declare readonly commands: readonly WaiterCommand[]
+  readonly #execute: Execute
+
+  constructor(name: string | undefined, execute: Execute) {
+    super(name)
+    this.#execute = execute
+  }
+
+  override createCommand(name?: string): WaiterCommand {
+    return new WaiterCommand(name, this.#execute)
+  }
+
+  /** Adds a command below this one, and returns it. */
+  add(usage: string, description: string): WaiterCommand {
+    return this.command(usage).description(description)
+  }
+
+  runs(run: Run): this {
+    return this.action((...given: unknown[]) => this.#execute(this, context => run(context, ...given.slice(0, -1))))
+  }
+
+  /** Adds the flags for machine-readable output. */
+  withFormats(): this {
+    this.addOption(new Option('--json', 'print JSON').conflicts('yaml'))
+    return this.addOption(new Option('--yaml', 'print YAML').conflicts('json'))
+  }
+
+  /** Adds the flag of the commands that start a token's service. */
+  withAsMe(): this {
+    return this.option('--as-me', "as an administrator, run another user's token under your own account")
+  }
+
+  withWait(meaning = 'start the version, and report whether it serves'): this {
+    this.option('--wait', meaning)
+    return this.option('--wait-timeout <seconds>', 'the same, with a limit other than 300', seconds())
+  }
+}
+
+/** Loads the code of a command only when it runs. */
+export function lazy(load: () => Promise<Run>): Run {
+  return async (context, ...given) => await (await load())(context, ...given)
+}
 
 /** Lets a command whose first argument is `[token]` take the token of the working directory. */
-export function orFolderToken(run: Parameters<AddCommand>[2]): Parameters<AddCommand>[2] {
+export function orFolderToken(run: Run): Run {
   return async (context, named, ...rest) => {
     const { chooseToken } = await import('./lookup/choose-token.ts')
     return await run(context, await chooseToken(context, named), ...rest)
   }
-}
-
-/** Adds the flags for machine-readable output to a command. */
-export function withFormats(command: Command): void {
-  command
-    .addOption(new Option('--json', 'print JSON').conflicts('yaml'))
-    .addOption(new Option('--yaml', 'print YAML').conflicts('json'))
-}
-
-/** Adds the flag of the commands that start a token's service. */
-export function withAsMe(command: Command): Command {
-  return command.option('--as-me', "as an administrator, run another user's token under your own account")
 }
 
 /** Collects the values of a repeatable option. */

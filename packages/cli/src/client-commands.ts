@@ -1,39 +1,25 @@
 import { Argument, type Command, Option } from 'commander'
-import type { AddCommand } from './add-command.ts'
+import { lazy, type WaiterCommand } from './add-command.ts'
 import { SCRIPTS, type Shell } from './completion/scripts.ts'
 import type { Io } from './io.ts'
 import { VERSION } from './version.ts'
 
 /** Adds the commands that connect the user's files and browser with a Waiter. */
-export function addClientCommands(add: AddCommand): void {
-  add(
-    'login [url]',
-    'store the URL of a Waiter, and your key from a prompt or standard input',
-    async (context, url, options) => {
-      const { login } = await import('./commands/login.ts')
-      return await login(context, url, options)
-    },
-  ).option('--allow-plain', 'send the key to another machine over http://, on a network that you trust')
-  add('logout [url]', 'remove a stored URL and its key', async (context, url) => {
-    const { logout } = await import('./commands/login.ts')
-    return await logout(context, url)
-  })
-  add(
-    'open [token] [path]',
-    'open a service in the browser; by default the one deployed from this folder',
-    async (context, token, path, options) => {
-      const { open } = await import('./commands/open.ts')
-      return await open(context, token, path, options)
-    },
-  ).option('-p, --print', 'only print the URL')
-  add(
-    'export <tokens...>',
-    'print tokens as a file for apply, with the values of env',
-    async (context, tokens, options) => {
-      const { exportTokens } = await import('./commands/export.ts')
-      return await exportTokens(context, tokens, options)
-    },
-  )
+export function addClientCommands(program: WaiterCommand): void {
+  program
+    .add('login [url]', 'store the URL of a Waiter, and your key from a prompt or standard input')
+    .runs(lazy(async () => (await import('./commands/login.ts')).login))
+    .option('--allow-plain', 'send the key to another machine over http://, on a network that you trust')
+  program
+    .add('logout [url]', 'remove a stored URL and its key')
+    .runs(lazy(async () => (await import('./commands/login.ts')).logout))
+  program
+    .add('open [token] [path]', 'open a service in the browser; by default the one deployed from this folder')
+    .runs(lazy(async () => (await import('./commands/open.ts')).open))
+    .option('-p, --print', 'only print the URL')
+  program
+    .add('export <tokens...>', 'print tokens as a file for apply, with the values of env')
+    .runs(lazy(async () => (await import('./commands/export.ts')).exportTokens))
     .addOption(new Option('--json', 'print JSON').conflicts('yaml'))
     .option('--yaml', 'print YAML (the default)')
 }

@@ -1,5 +1,4 @@
-import type { Command } from 'commander'
-import { type AddCommand, collect, seconds, withFormats } from './add-command.ts'
+import { collect, lazy, seconds, type WaiterCommand } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
 /** The default time that `waiter data remove` waits for the host. */
@@ -8,15 +7,16 @@ const OWNER = ['--owner <user>', 'the owner of the directory, if the token name 
 
 const load = () => import('./commands/data.ts')
 
-/** Adds `waiter disk` and `waiter data`. @returns the subcommands of the latter */
-export function addDataCommands(program: Command, add: AddCommand): readonly Command[] {
-  withFormats(
-    add('disk', 'show what takes the disk space of each host, and free it', async (context, options) =>
-      (await import('./commands/disk.ts')).showDisks(context, options),
-    ).option('--free', 'first remove unused releases, images and caches, and files of ended instances; no data'),
-  )
-  const data = withExamples(
-    program.command('data').description('list, remove and move the data directories of tokens'),
+/** Adds `waiter disk` and `waiter data`. */
+export function addDataCommands(program: WaiterCommand): void {
+  program
+    .add('disk', 'show what takes the disk space of each host, and free it')
+    .runs(lazy(async () => (await import('./commands/disk.ts')).showDisks))
+    .option('--free', 'first remove unused releases, images and caches, and files of ended instances; no data')
+    .withFormats()
+  const data = program.add('data', 'list, remove and move the data directories of tokens')
+  withExamples(
+    data,
     ['data list', 'show the host and path of each directory'],
     ['data keep shop HOME uploads', 'keep the files that shop writes there'],
     ['data recover shop', 'list the files that earlier instances of shop have left'],
@@ -24,75 +24,48 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
     ['data take-over shop:91f3c04be6d8', 'give shop the data of an earlier shop'],
     ['data assign shop --node b-1', 'use the copy that you have made on the host of b-1'],
   )
-  withFormats(
-    add(
-      'list [token]',
-      'list data directories, including those of deleted tokens',
-      async (context, token, options) => (await load()).listData(context, token, options),
-      data,
-    ),
-  )
-  add(
-    'keep <token> [paths...]',
-    'keep HOME or other paths in the data directory, with the files written so far',
-    async (context, token, paths, options) =>
-      (await import('./commands/data-keep.ts')).keepPaths(context, token, paths, options),
-    data,
-  ).option(
-    '--from <copy>',
-    'which of several copies to keep: its name, newest, none or release; may be repeated',
-    collect,
-  )
-  withFormats(
-    add(
-      'recover <token> [id]',
-      'list the files that were left behind or set aside, or bring some back',
-      async (context, token, id, options) =>
-        (await import('./commands/data-recover.ts')).recoverFiles(context, token, id, options),
-      data,
+  data
+    .add('list [token]', 'list data directories, including those of deleted tokens')
+    .runs(lazy(async () => (await load()).listData))
+    .withFormats()
+  data
+    .add('keep <token> [paths...]', 'keep HOME or other paths in the data directory, with the files written so far')
+    .runs(lazy(async () => (await import('./commands/data-keep.ts')).keepPaths))
+    .option(
+      '--from <copy>',
+      'which of several copies to keep: its name, newest, none or release; may be repeated',
+      collect,
     )
-      .option('--path <path>', 'only this file or directory; may be repeated', collect)
-      .option('--to <file>', 'download the files as a tar archive, and change nothing')
-      .option('-y, --yes', 'do not ask for confirmation on a terminal'),
-  )
-  add(
-    'remove <token>',
-    'delete a data directory with its content',
-    async (context, token, options) => (await load()).removeData(context, token, options),
-    data,
-  )
+  data
+    .add('recover <token> [id]', 'list the files that were left behind or set aside, or bring some back')
+    .runs(lazy(async () => (await import('./commands/data-recover.ts')).recoverFiles))
+    .option('--path <path>', 'only this file or directory; may be repeated', collect)
+    .option('--to <file>', 'download the files as a tar archive, and change nothing')
+    .option('-y, --yes', 'do not ask for confirmation on a terminal')
+    .withFormats()
+  data
+    .add('remove <token>', 'delete a data directory with its content')
+    .runs(lazy(async () => (await load()).removeData))
     .option(...OWNER)
     .option('--in-use', 'also if the token uses it: its instances stop, and the next one starts empty')
     .option('-y, --yes', 'do not ask for confirmation on a terminal')
     .option('--timeout <seconds>', 'how long to wait until the host has deleted it', seconds(0), REMOVE_S)
-  add(
-    'discard <token>',
-    'delete the files of ended instances, even those that could still be kept',
-    async (context, token, options) => (await import('./commands/disk.ts')).discardFiles(context, token, options),
-    data,
-  ).option('-y, --yes', 'do not ask for confirmation on a terminal')
-  add(
-    'assign <token>',
-    'record that you have copied a directory to another host, or changed its user',
-    async (context, token, options) => (await load()).assignData(context, token, options),
-    data,
-  )
+  data
+    .add('discard <token>', 'delete the files of ended instances, even those that could still be kept')
+    .runs(lazy(async () => (await import('./commands/disk.ts')).discardFiles))
+    .option('-y, --yes', 'do not ask for confirmation on a terminal')
+  data
+    .add('assign <token>', 'record that you have copied a directory to another host, or changed its user')
+    .runs(lazy(async () => (await load()).assignData))
     .option(...OWNER)
     .option('--node <node>', 'a node of the host that has the directory now')
     .option('--run-as-user <user>', 'the user whose services get the directory from now on')
-  add(
-    'take-over <name>',
-    'give a token the directory of an earlier token of its name',
-    async (context, name, options) =>
-      (await import('./commands/data-take-over.ts')).takeOverData(context, name, options),
-    data,
-  ).option(...OWNER)
-  add(
-    'back-up <data-dir> <directory>',
-    "on a host, copy the files of all applications from Waiter's data directory",
-    async (context, source, target, options) =>
-      (await import('./commands/data-back-up.ts')).backUpData(context, { source, target }, options),
-    data,
-  ).option('--earlier <directory>', 'an earlier backup, with which this one shares the unchanged files')
-  return data.commands
+  data
+    .add('take-over <name>', 'give a token the directory of an earlier token of its name')
+    .runs(lazy(async () => (await import('./commands/data-take-over.ts')).takeOverData))
+    .option(...OWNER)
+  data
+    .add('back-up <data-dir> <directory>', "on a host, copy the files of all applications from Waiter's data directory")
+    .runs(lazy(async () => (await import('./commands/data-back-up.ts')).backUpData))
+    .option('--earlier <directory>', 'an earlier backup, with which this one shares the unchanged files')
 }

@@ -1,14 +1,13 @@
-import { type Command, Option } from 'commander'
-import { type AddCommand, collect, orFolderToken, seconds, wholeNumber, withFormats } from './add-command.ts'
+import { Option } from 'commander'
+import { collect, lazy, orFolderToken, seconds, type WaiterCommand, wholeNumber } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
 const PORT_MAX = 65_535
 
-export function addDeploy(add: AddCommand): void {
-  const command = add('deploy [dir]', 'run a folder or an image, and print its URL', async (context, dir, options) => {
-    const { deploy } = await import('./deploy/deploy.ts')
-    return await deploy(context, dir, options)
-  })
+export function addDeploy(program: WaiterCommand): void {
+  const command = program
+    .add('deploy [dir]', 'run a folder or an image, and print its URL')
+    .runs(lazy(async () => (await import('./deploy/deploy.ts')).deploy))
     .addOption(
       new Option('--image <name>', 'run this container image instead of a folder').conflicts([
         'init',
@@ -42,7 +41,7 @@ export function addDeploy(add: AddCommand): void {
     .option('--detect', 'let the folder replace PHP or JupyterLab, or become JupyterLab')
     .option('--rebuild', 'build again although nothing has changed')
     .option('-n, --dry-run', 'only print the settings and the files to upload')
-  withFormats(withLimits(command))
+  withLimits(command).withFormats()
   withExamples(
     command,
     ['deploy', 'deploy this folder under its own name'],
@@ -53,20 +52,15 @@ export function addDeploy(add: AddCommand): void {
   )
 }
 
-export function addPromote(add: AddCommand): void {
-  const command = add(
-    'promote <token> <tag>',
-    'give a tagged version all requests, without another build',
-    orFolderToken(async (context, token, tag, options) => {
-      const { promote } = await import('./deploy/deploy.ts')
-      return await promote(context, { token, tag }, options)
-    }),
-  )
-  withFormats(withLimits(command))
+export function addPromote(program: WaiterCommand): void {
+  const command = program
+    .add('promote <token> <tag>', 'give a tagged version all requests, without another build')
+    .runs(orFolderToken(lazy(async () => (await import('./deploy/deploy.ts')).promote)))
+  withLimits(command).withFormats()
   withExamples(command, ['promote shop next', 'deploy the trial of waiter deploy --tag next'])
 }
 
-function withLimits(command: Command): Command {
+function withLimits(command: WaiterCommand): WaiterCommand {
   return command
     .option('--wait-timeout <seconds>', 'how long the start may take, without a build (default: 300)', seconds())
     .option('--watch-secs <seconds>', 'how long to watch for a withdrawal (default: 5 with traffic)', seconds(0))

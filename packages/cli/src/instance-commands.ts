@@ -1,18 +1,9 @@
-import type { Command } from 'commander'
-import { type AddCommand, seconds } from './add-command.ts'
+import { lazy, seconds, type WaiterCommand } from './add-command.ts'
 
 /** Adds the command `waiter ssh`. */
-export function addInstanceCommands(add: AddCommand): void {
-  addChoice(
-    add(
-      'ssh <destination> [command...]',
-      'open a shell in the directory of an instance',
-      async (context, name, words, options) => {
-        const { ssh } = await import('./commands/ssh.ts')
-        return await ssh(context, name, words, options)
-      },
-    ),
-  )
+export function addInstanceCommands(program: WaiterCommand): void {
+  addChoice(program.add('ssh <destination> [command...]', 'open a shell in the directory of an instance'))
+    .runs(lazy(async () => (await import('./commands/ssh.ts')).ssh))
     .option('-q, --quick', 'accepted for compatibility; it never asks')
     .option('-c, --container-name <name>', 'accepted for compatibility; it has no effect')
     .option('-a, --active', 'include running instances', true)
@@ -25,22 +16,16 @@ export function addInstanceCommands(add: AddCommand): void {
 }
 
 /** Adds the commands `waiter instance expire` and `waiter instance kill`. */
-export function addInstanceSignals(add: AddCommand, parent: Command): void {
+export function addInstanceSignals(instance: WaiterCommand): void {
   for (const [kind, meaning] of [
     ['expire', 'start a new instance, then stop the old one'],
     ['kill', 'stop an instance'],
   ] as const) {
-    const command = addChoice(
-      add(
-        `${kind} <destination>`,
-        meaning,
-        async (context, name, options) => {
-          const { signalInstance } = await import('./commands/instance.ts')
-          return await signalInstance(context, kind, name, options)
-        },
-        parent,
-      ),
-    )
+    const command = addChoice(instance.add(`${kind} <destination>`, meaning))
+      .runs(async (context, name, options) => {
+        const { signalInstance } = await import('./commands/instance.ts')
+        return await signalInstance(context, kind, name, options)
+      })
       .option('--ask', 'if there are several instances, read the choice from standard input even without a terminal')
       .option(
         '--timeout <seconds>',
@@ -51,7 +36,7 @@ export function addInstanceSignals(add: AddCommand, parent: Command): void {
   }
 }
 
-function addChoice(command: Command): Command {
+function addChoice(command: WaiterCommand): WaiterCommand {
   return command
     .option('-t, --token', 'the destination is a token (default: a token or the id of a service)')
     .option('-s, --service-id', 'the destination is the id of a service')

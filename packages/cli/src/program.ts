@@ -1,6 +1,6 @@
 import { printable } from '@waiter/base'
-import { Command, CommanderError, Option } from 'commander'
-import { type AddCommand, collect, orFolderToken, seconds, wholeNumber, withAsMe, withFormats } from './add-command.ts'
+import { type Command, CommanderError, Option } from 'commander'
+import { collect, lazy, orFolderToken, seconds, WaiterCommand, wholeNumber } from './add-command.ts'
 import { addClientCommands, addSelfCommands } from './client-commands.ts'
 import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
@@ -18,7 +18,7 @@ import { addRun } from './run-command.ts'
 import { addSecretCommands } from './secret-commands.ts'
 import { addServerCommands, requireHost } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
-import { addStatusCommands, withWait } from './status-commands.ts'
+import { addStatusCommands } from './status-commands.ts'
 import { addSyncer } from './syncer-commands.ts'
 import { addTagCommands } from './tag-commands.ts'
 import { addTaskCommands } from './task-commands.ts'
@@ -62,7 +62,12 @@ export async function runProgram(args: readonly string[], io: Io): Promise<numbe
 /** Builds the tree of all commands. A command passes its exit code to `finish`. */
 export function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   const helpWidth = (): number => Math.min(io.columns || HELP_COLUMNS_MAX, HELP_COLUMNS_MAX)
-  const program: Command = new Command('waiter')
+  const program: WaiterCommand = new WaiterCommand('waiter', async (command, run) => {
+    const options: GlobalOptions = command.optsWithGlobals()
+    // A flag after the command overrides the same flag before it.
+    const context = await createContext(io, { ...options, ...command.opts<GlobalOptions>() })
+    finish(await run(context).catch(error => reportNotFound(io, command, error)))
+  })
     .description('Runs HTTP services when, and only when, there is traffic.')
     .helpOption('-h, --help', 'print help')
     .helpCommand('help [command]', 'print help of a command')
@@ -88,46 +93,36 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
     .addOption(new Option('-C, --config <file>', 'configuration (default: ./.waiter.json, else ~/.waiter.json)'))
     .addOption(new Option('-v, --verbose', 'print each request'))
     .option(...ORIGINAL_FLAG)
-  const add: AddCommand = (usage, description, run, parent = program) => {
-    const command = parent.command(usage).description(description)
-    command.action(async (...given: unknown[]) => {
-      const options: GlobalOptions = command.optsWithGlobals()
-      // A flag after the command overrides the same flag before it.
-      const context = await createContext(io, { ...options, ...command.opts<GlobalOptions>() })
-      finish(await run(context, ...(given.slice(0, -1) as never[])).catch(error => reportNotFound(io, command, error)))
-    })
-    return command
-  }
-  addDeploy(add)
-  addPromote(add)
-  addApply(add)
-  addImport(add)
-  addCompare(add)
-  addStatusCommands(add)
-  addReading(add)
-  addClientCommands(add)
-  addDelete(add)
-  addKill(add)
-  addPing(add)
-  addLogs(add)
-  addRun(add)
-  addSimulate(add)
-  addTokenCommands(add)
-  addInstanceCommands(add)
-  const maintenance = program.command('maintenance').description('take a token down, and up again')
-  addMaintenance(add, maintenance)
-  const instance = program.command('instance').description('replace or stop one instance of a service')
-  addInstanceSignals(add, instance)
-  const syncer = addSyncer(program, add)
-  for (const command of [...program.commands, ...maintenance.commands, ...instance.commands, ...syncer])
-    addGlobals(command)
-  for (const command of addDataCommands(program, add)) addGlobals(command)
-  for (const command of addSecretCommands(program, add)) addGlobals(command)
-  for (const command of addRegistryCommands(program, add)) addGlobals(command)
-  for (const command of addTagCommands(program, add)) addGlobals(command)
-  for (const command of addTaskCommands(program, add)) addGlobals(command)
-  addCluster(program, add, io)
-  addOwnLogs(program, io, finish)
+  addDeploy(program)
+  addPromote(program)
+  addApply(program)
+  addImport(program)
+  addCompare(program)
+  addStatusCommands(program)
+  addReading(program)
+  addClientCommands(program)
+  addDelete(program)
+  addKill(program)
+  addPing(program)
+  addLogs(program)
+  addRun(program)
+  addSimulate(program)
+  addTokenCommands(program)
+  addInstanceCommands(program)
+  addMaintenance(program.add('maintenance', 'take a token down, and up again'))
+  addInstanceSignals(program.add('instance', 'replace or stop one instance of a service'))
+  addSyncer(program)
+  for (const command of program.commands) addGlobals(command)
+  addDataCommands(program)
+  addSecretCommands(program)
+  addRegistryCommands(program)
+  addTagCommands(program)
+  addTaskCommands(program)
+  const cluster = program.add('cluster', 'manage the nodes of a cluster').enablePositionalOptions()
+  addClusterCommands(cluster)
+  for (const command of program.commands.flatMap(group => group.commands)) addGlobals(command)
+  addJoin(cluster, io)
+  addOwnLogs(cluster, io, finish)
   addServerCommands(program, io)
   addSelfCommands(program, io)
   addExamples(program)
@@ -158,64 +153,43 @@ function addGlobals(command: Command): void {
     command.addOption(new Option(flags, description).helpGroup(GLOBALS_HEADING))
 }
 
-function addCluster(program: Command, add: AddCommand, io: Io): void {
-  const cluster = program.command('cluster').description('manage the nodes of a cluster').enablePositionalOptions()
-  addClusterLists(cluster, add)
-  add(
-    'transfer-leader <node>',
-    'make another control node the leader',
-    async (context, node) => {
-      const { transferLeader } = await import('./commands/cluster.ts')
-      return await transferLeader(context, node)
-    },
-    cluster,
-  )
-  add(
-    'leave <node>',
-    'remove a control node for good; its processes end',
-    async (context, node, options) => {
-      const { leaveCluster } = await import('./commands/cluster.ts')
-      return await leaveCluster(context, node, options)
-    },
-    cluster,
-  )
+function addClusterCommands(cluster: WaiterCommand): void {
+  cluster
+    .add('members', 'list the control nodes with their role, state and release')
+    .runs(lazy(async () => (await import('./commands/cluster.ts')).showMembers))
+    .withFormats()
+  cluster
+    .add('platforms', 'list the platforms that run instances; fails if one is unreachable')
+    .runs(lazy(async () => (await import('./commands/platforms.ts')).showPlatforms))
+    .withFormats()
+  cluster
+    .add('transfer-leader <node>', 'make another control node the leader')
+    .runs(lazy(async () => (await import('./commands/cluster.ts')).transferLeader))
+  cluster
+    .add('leave <node>', 'remove a control node for good; its processes end')
+    .runs(lazy(async () => (await import('./commands/cluster.ts')).leaveCluster))
     .option('-f, --force', 'also if it is unreachable for good, or its host has data directories')
     .option('-t, --timeout <seconds>', 'how long to wait until it is gone', seconds(), LEAVE_S)
-  addDraining(cluster, add)
-  add(
-    'snapshot <file>',
-    'write a backup of tokens and their releases to a file',
-    async (context, file, options) => {
-      const { takeSnapshot } = await import('./commands/snapshots.ts')
-      return await takeSnapshot(context, file, options)
-    },
-    cluster,
-  ).option('--releases <dir>', 'keep the code in this directory, shared with other backups')
-  add(
-    'restore <file>',
-    'load a backup, or one token from it',
-    async (context, file, options) => {
-      const { restoreSnapshot } = await import('./commands/snapshots.ts')
-      return await restoreSnapshot(context, file, options)
-    },
-    cluster,
-  )
+  addDraining(cluster)
+  cluster
+    .add('snapshot <file>', 'write a backup of tokens and their releases to a file')
+    .runs(lazy(async () => (await import('./commands/snapshots.ts')).takeSnapshot))
+    .option('--releases <dir>', 'keep the code in this directory, shared with other backups')
+  cluster
+    .add('restore <file>', 'load a backup, or one token from it')
+    .runs(lazy(async () => (await import('./commands/snapshots.ts')).restoreSnapshot))
     .option('-f, --force', "replace all tokens, or with --token another owner's; later changes are lost")
     .option('--token <name>', 'replace only this token, with its secrets')
     .option('--releases <dir>', 'the code that the file lacks (default: releases beside the file)')
-  add(
-    'recover',
-    'write the tokens that Redis has lost back from the copy of the cluster',
-    async (context, options) => {
-      const { recoverTokens } = await import('./commands/snapshots.ts')
-      return await recoverTokens(context, options)
-    },
-    cluster,
-  ).option('--accept-loss', 'drop them instead, in all clusters that share the Redis')
-  for (const command of cluster.commands) addGlobals(command)
   cluster
-    .command('join')
-    .description('start Waiter on this machine and join a cluster; the same as waiter up --join')
+    .add('recover', 'write the tokens that Redis has lost back from the copy of the cluster')
+    .runs(lazy(async () => (await import('./commands/snapshots.ts')).recoverTokens))
+    .option('--accept-loss', 'drop them instead, in all clusters that share the Redis')
+}
+
+function addJoin(cluster: WaiterCommand, io: Io): void {
+  cluster
+    .add('join', 'start Waiter on this machine and join a cluster; the same as waiter up --join')
     .usage('HOST:PORT [options]   (waiter up --help lists them)')
     .argument('<seed>', 'gRPC address of a control node')
     .argument('[options...]')
@@ -229,54 +203,22 @@ function addCluster(program: Command, add: AddCommand, io: Io): void {
     })
 }
 
-function addClusterLists(cluster: Command, add: AddCommand): void {
-  withFormats(
-    add(
-      'members',
-      'list the control nodes with their role, state and release',
-      async (context, options) => {
-        const { showMembers } = await import('./commands/cluster.ts')
-        return await showMembers(context, options)
-      },
-      cluster,
-    ),
-  )
-  withFormats(
-    add(
-      'platforms',
-      'list the platforms that run instances; fails if one is unreachable',
-      async (context, options) => {
-        const { showPlatforms } = await import('./commands/platforms.ts')
-        return await showPlatforms(context, options)
-      },
-      cluster,
-    ),
-  )
-}
-
 /** Adds the commands that drain and undrain a node. */
-function addDraining(cluster: Command, add: AddCommand): void {
+function addDraining(cluster: WaiterCommand): void {
   for (const [kind, meaning] of [
     ['drain', 'take a node out of service: /status answers 503; if all nodes of a host drain, its instances move'],
     ['undrain', 'put a drained node back into service'],
   ] as const)
-    add(
-      `${kind} <node>`,
-      meaning,
-      async (context, node) => {
-        const { changeDraining } = await import('./commands/cluster.ts')
-        return await changeDraining(context, kind, node)
-      },
-      cluster,
-    )
+    cluster.add(`${kind} <node>`, meaning).runs(async (context, node) => {
+      const { changeDraining } = await import('./commands/cluster.ts')
+      return await changeDraining(context, kind, node)
+    })
 }
 
 /** Adds `cluster logs`. It reads local files, so it works even if Waiter is not running. */
-function addOwnLogs(program: Command, io: Io, finish: (exitCode: number) => void): void {
-  program.commands
-    .find(command => command.name() === 'cluster')
-    ?.command('logs [files...]')
-    .description('show the logs of the Waiter on this machine as text; - reads them from standard input')
+function addOwnLogs(cluster: WaiterCommand, io: Io, finish: (exitCode: number) => void): void {
+  cluster
+    .add('logs [files...]', 'show the logs of the Waiter on this machine as text; - reads them from standard input')
     .option('--data-dir <dir>', 'its data directory (default: the one of waiter up)')
     .option('-n, --lines <count>', 'how many of the last lines', wholeNumber(0, LINES_MAX), LINES)
     .addOption(
@@ -290,24 +232,21 @@ function addOwnLogs(program: Command, io: Io, finish: (exitCode: number) => void
     })
 }
 
-function addApply(add: AddCommand): void {
-  withFormats(
-    withWait(
-      add('apply [token]', 'create or change tokens as files describe them', async (context, token, options) => {
-        const { apply } = await import('./commands/apply.ts')
-        return await apply(context, token, options)
-      })
-        .requiredOption('-f, --filename <file>', 'YAML or JSON; - is standard input; may be repeated', collect)
-        .option('-n, --dry-run', 'only print what would change'),
-    ),
-  )
+function addApply(program: WaiterCommand): void {
+  program
+    .add('apply [token]', 'create or change tokens as files describe them')
+    .runs(lazy(async () => (await import('./commands/apply.ts')).apply))
+    .requiredOption('-f, --filename <file>', 'YAML or JSON; - is standard input; may be repeated', collect)
+    .option('-n, --dry-run', 'only print what would change')
+    .withWait()
+    .withAsMe()
+    .withFormats()
 }
 
-function addImport(add: AddCommand): void {
-  add('import <files...>', 'print Services of Knative as tokens for apply', async (context, files, options) => {
-    const { importServices } = await import('./commands/import.ts')
-    return await importServices(context, files, options)
-  })
+function addImport(program: WaiterCommand): void {
+  program
+    .add('import <files...>', 'print Services of Knative as tokens for apply')
+    .runs(lazy(async () => (await import('./commands/import.ts')).importServices))
     .option('--accept-loss', 'print the tokens even if some behaviour is lost')
     .option('--auto-tune', "scale by Waiter's own policy with auto-tune, instead of by Knative's rules")
     .option('--domain <domain>', 'domain of Knative; the tokens get the host names that the services have there')
@@ -319,97 +258,75 @@ function addImport(add: AddCommand): void {
     .option('--run-as-user <user>', 'user that the services run as (default: the user who asks)')
 }
 
-function addCompare(add: AddCommand): void {
-  withFormats(
-    add(
-      'compare <old> <new>',
-      'list tokens that would behave differently on a new server',
-      async (context, from, to, options) => {
-        const { compare } = await import('./commands/compare.ts')
-        return await compare(context, [from, to], options)
-      },
-    ).option('-u, --user <name>', 'only tokens of this user'),
-  )
+function addCompare(program: WaiterCommand): void {
+  program
+    .add('compare <old> <new>', 'list tokens that would behave differently on a new server')
+    .runs(lazy(async () => (await import('./commands/compare.ts')).compare))
+    .option('-u, --user <name>', 'only tokens of this user')
+    .withFormats()
 }
 
-function addReading(add: AddCommand): void {
-  withFormats(
-    add('tokens', 'list tokens', async (context, options) => {
-      const { listTokens } = await import('./commands/tokens.ts')
-      return await listTokens(context, options)
-    })
-      .addOption(new Option('-u, --user <name>', 'tokens of this user (default: yours)').conflicts('all'))
-      .option('--all', 'tokens of all users')
-      .alias('list'),
-  )
-  withFormats(
-    add('show <token>', 'show a token and its services', async (context, token, options) => {
-      const { showToken } = await import('./commands/show.ts')
-      return await showToken(context, token, options)
-    })
-      .option('--no-services', 'the token only')
-      .option('--reveal', 'show the values of env on a terminal, too; a pipe gets them anyway'),
-  )
+function addReading(program: WaiterCommand): void {
+  program
+    .add('tokens', 'list tokens')
+    .runs(lazy(async () => (await import('./commands/tokens.ts')).listTokens))
+    .addOption(new Option('-u, --user <name>', 'tokens of this user (default: yours)').conflicts('all'))
+    .option('--all', 'tokens of all users')
+    .alias('list')
+    .withFormats()
+  program
+    .add('show <token>', 'show a token and its services')
+    .runs(lazy(async () => (await import('./commands/show.ts')).showToken))
+    .option('--no-services', 'the token only')
+    .option('--reveal', 'show the values of env on a terminal, too; a pipe gets them anyway')
+    .withFormats()
 }
 
-function addDelete(add: AddCommand): void {
-  withFormats(
-    add('delete <token>', 'delete a token that no service uses', async (context, token, options) => {
-      const { deleteToken } = await import('./commands/delete.ts')
-      return await deleteToken(context, token, options)
-    })
-      .option('--in-use', 'also if services use it')
-      .option('--break-links', 'also if the links of other tokens name it')
-      .option('--orphan', 'for administrators: a token that a Kubernetes object has left behind')
-      .option('--all-clusters', 'in every cluster that has it')
-      .option('-f, --force', 'the same as --in-use; with --original, the same as --all-clusters'),
-  )
+function addDelete(program: WaiterCommand): void {
+  program
+    .add('delete <token>', 'delete a token that no service uses')
+    .runs(lazy(async () => (await import('./commands/delete.ts')).deleteToken))
+    .option('--in-use', 'also if services use it')
+    .option('--break-links', 'also if the links of other tokens name it')
+    .option('--orphan', 'for administrators: a token that a Kubernetes object has left behind')
+    .option('--all-clusters', 'in every cluster that has it')
+    .option('-f, --force', 'the same as --in-use; with --original, the same as --all-clusters')
+    .withFormats()
 }
 
-function addKill(add: AddCommand): void {
-  withFormats(
-    withAsMe(
-      add('kill <token-or-id>', 'stop a service; the next request starts it again', async (context, name, options) => {
-        const { kill } = await import('./commands/kill.ts')
-        return await kill(context, name, options)
-      }),
-    )
-      .option('-f, --force', 'do not ask if the token has several services')
-      .option('--all-clusters', 'in every cluster where it runs')
-      .option('-s, --service-id', 'the name is the id of a service')
-      .option('-t, --timeout <seconds>', 'how long to wait for the routers', seconds(), KILL_S)
-      .option('--ping', 'start the service again afterwards')
-      .option('--no-ping', 'do not start it again (the default)')
-      .option('--ping-timeout <seconds>', 'how long to wait until it runs again', seconds(), TIMEOUT_S)
-      .option('--ping-wait', 'wait until it runs again', true)
-      .option('--no-ping-wait', 'do not wait until it runs again'),
-  )
+function addKill(program: WaiterCommand): void {
+  program
+    .add('kill <token-or-id>', 'stop a service; the next request starts it again')
+    .runs(lazy(async () => (await import('./commands/kill.ts')).kill))
+    .withAsMe()
+    .option('-f, --force', 'do not ask if the token has several services')
+    .option('--all-clusters', 'in every cluster where it runs')
+    .option('-s, --service-id', 'the name is the id of a service')
+    .option('-t, --timeout <seconds>', 'how long to wait for the routers', seconds(), KILL_S)
+    .option('--ping', 'start the service again afterwards')
+    .option('--no-ping', 'do not start it again (the default)')
+    .option('--ping-timeout <seconds>', 'how long to wait until it runs again', seconds(), TIMEOUT_S)
+    .option('--ping-wait', 'wait until it runs again', true)
+    .option('--no-ping-wait', 'do not wait until it runs again')
+    .withFormats()
 }
 
-function addPing(add: AddCommand): void {
-  withFormats(
-    withAsMe(
-      add('ping <token-or-id>', 'start a service and wait until it runs', async (context, name, options) => {
-        const { ping } = await import('./commands/ping.ts')
-        return await ping(context, name, options)
-      }),
-    )
-      .option('-t, --timeout <seconds>', 'how long to wait', seconds(), TIMEOUT_S)
-      .option('-s, --service-id', 'the name is the id of a service')
-      .option('-n, --no-wait', 'do not wait until it runs')
-      .option('--all-clusters', 'also in clusters that only have a copy of the token'),
-  )
+function addPing(program: WaiterCommand): void {
+  program
+    .add('ping <token-or-id>', 'start a service and wait until it runs')
+    .runs(lazy(async () => (await import('./commands/ping.ts')).ping))
+    .withAsMe()
+    .option('-t, --timeout <seconds>', 'how long to wait', seconds(), TIMEOUT_S)
+    .option('-s, --service-id', 'the name is the id of a service')
+    .option('-n, --no-wait', 'do not wait until it runs')
+    .option('--all-clusters', 'also in clusters that only have a copy of the token')
+    .withFormats()
 }
 
-function addLogs(add: AddCommand): void {
-  add(
-    'logs [token-or-id]',
-    'show the output of all instances, also of those that have ended',
-    orFolderToken(async (context, name, options) => {
-      const { showLogs } = await import('./commands/logs.ts')
-      return await showLogs(context, name, options)
-    }),
-  )
+function addLogs(program: WaiterCommand): void {
+  program
+    .add('logs [token-or-id]', 'show the output of all instances, also of those that have ended')
+    .runs(orFolderToken(lazy(async () => (await import('./commands/logs.ts')).showLogs)))
     .option('-s, --service-id', 'the name is the id of a service')
     .option('-i, --instance <id>', 'only this instance; the end of its id is enough')
     .option('--file <name>', "show a file of one instance's working directory; may be repeated", collect)

@@ -1,22 +1,19 @@
-import type { Command } from 'commander'
-import { type AddCommand, wholeNumber } from './add-command.ts'
+import { type WaiterCommand, wholeNumber } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
 const TIMEOUT_S_MAX = 86_400
 
 /** Adds `waiter run`. */
-export function addRun(add: AddCommand): void {
-  const run: Command = add('run [words...]', "run a command with a token's code, secrets and data", async context => {
-    const { runTask } = await import('./run/run-task.ts')
-    // Commander drops the `--`, which alone tells a token from the first word of the command.
-    const all = (run.parent as Command).args
-    return await runTask(
-      context,
-      run.args,
-      all.includes('--') ? all.length - all.indexOf('--') - 1 : undefined,
-      run.opts(),
-    )
-  })
+export function addRun(program: WaiterCommand): void {
+  const run: WaiterCommand = program
+    .add('run [words...]', "run a command with a token's code, secrets and data")
+    .runs(async context => {
+      const { runTask } = await import('./run/run-task.ts')
+      // Commander drops the `--`, which alone tells a token from the first word of the command.
+      const all = program.args
+      const commandLength = all.includes('--') ? all.length - all.indexOf('--') - 1 : undefined
+      return await runTask(context, run.args, commandLength, run.opts())
+    })
     .usage('[options] [token] -- <command...>')
     .option('--beside', 'with single-instance: leave the instance running')
     .option('--detach', 'print its id and leave it running; see waiter tasks output')

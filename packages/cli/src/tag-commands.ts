@@ -1,13 +1,12 @@
-import { type Command, Option } from 'commander'
-import { type AddCommand, orFolderToken, withFormats } from './add-command.ts'
+import { Option } from 'commander'
+import { orFolderToken, type Run, type WaiterCommand } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
-/** Adds `waiter tag`. @returns its subcommands */
-export function addTagCommands(program: Command, add: AddCommand): readonly Command[] {
-  const tag = program.command('tag').alias('tags').description('give a version a lasting name and address')
+/** Adds `waiter tag`. */
+export function addTagCommands(program: WaiterCommand): void {
+  const tag = program.add('tag', 'give a version a lasting name and address').alias('tags')
   const load = () => import('./commands/tags.ts')
-  const addToTag = (...[usage, meaning, run]: Parameters<AddCommand>): Command =>
-    add(usage, meaning, orFolderToken(run), tag)
+  const addToTag = (usage: string, meaning: string, run: Run) => tag.add(usage, meaning).runs(orFolderToken(run))
   addToTag(
     'set <token> <tag> [version]',
     'set or move a tag; without a version, it names the latest one',
@@ -39,7 +38,7 @@ export function addTagCommands(program: Command, add: AddCommand): readonly Comm
   )
     .alias('rm')
     .option('--break-links', 'also if the links of other tokens name it')
-  for (const command of tag.commands) withFormats(command)
+  for (const command of tag.commands) command.withFormats()
   withExamples(
     tag,
     ['tag set shop v1', 'keep the latest version at the address shop---v1'],
@@ -47,5 +46,4 @@ export function addTagCommands(program: Command, add: AddCommand): readonly Comm
     ['tag open shop next', 'let others call the trial of waiter deploy --tag next'],
     ['tag expire shop v1 30d', 'remove the tag when nobody has called it for 30 days'],
   )
-  return tag.commands
 }

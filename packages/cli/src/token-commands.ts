@@ -1,28 +1,31 @@
-import { type Command, Option } from 'commander'
-import { type AddCommand, collect, seconds, wholeNumber, withAsMe } from './add-command.ts'
+import { Option } from 'commander'
+import { collect, lazy, seconds, type WaiterCommand, wholeNumber } from './add-command.ts'
 import { addParameters, parametersOf, wordsOf } from './parameter-flags.ts'
-import { withWait } from './status-commands.ts'
 
 const TIMEOUT_S = 300
 const KILL_S = 10
 
 /** Adds the commands that write tokens from flags and manage them. */
-export function addTokenCommands(add: AddCommand): void {
+export function addTokenCommands(program: WaiterCommand): void {
   for (const kind of ['create', 'update'] as const) {
     const meaning = kind === 'create' ? 'create a token, or replace it' : 'change the named parameters of a token'
-    const command = add(`${kind} [token] [parameters...]`, meaning, async (context, token, rest, options) => {
-      const { writeToken } = await import('./commands/write-token.ts')
-      return await writeToken(context, kind, wordsOf(token, rest, options), {
-        ...options,
-        parameters: parametersOf(options),
+    const command = program
+      .add(`${kind} [token] [parameters...]`, meaning)
+      .runs(async (context, token, rest, options) => {
+        const { writeToken } = await import('./commands/write-token.ts')
+        return await writeToken(context, kind, wordsOf(token, rest, options), {
+          ...options,
+          parameters: parametersOf(options),
+        })
       })
-    })
     addParameters(command)
     if (kind === 'update')
       command
         .option('--remove-env <name>', 'remove a variable; may be repeated', collect)
         .option('--unset <key>', 'remove a parameter; may be repeated', collect)
-    withWait(command)
+    command
+      .withWait()
+      .withAsMe()
       .option('-a, --admin', 'as an administrator; needs WAITER_ADMIN=true')
       .optionsGroup('Files:')
       .option('--json <file>', 'parameters from JSON; - is standard input')
@@ -35,54 +38,34 @@ export function addTokenCommands(add: AddCommand): void {
       // With neither flag, a conflict between the file and the flags is an error.
       .setOptionValue('override', undefined)
   }
-  const init = add(
-    'init [token] [parameters...]',
-    'write an example file for waiter apply',
-    async (context, token, rest, options) => {
+  const init = program
+    .add('init [token] [parameters...]', 'write an example file for waiter apply')
+    .runs(async (context, token, rest, options) => {
       const { init } = await import('./commands/init.ts')
       return await init(context, wordsOf(token, rest, options), { ...options, parameters: parametersOf(options) })
-    },
-  )
+    })
   addParameters(init)
     .option('-F, --file <file>', 'file to write', 'token.json')
     .option('-f, --force', 'replace an existing file')
     .addOption(new Option('--json', 'as JSON').conflicts('yaml'))
     .addOption(new Option('--yaml', 'as YAML').conflicts('json'))
-  addStart(add('start <token>', 'end the maintenance of a token: maintenance stop', stopMaintenance))
-  addStop(add('stop <token> <message>', 'put a token into maintenance: maintenance start', startMaintenance))
-  addReady(add)
+  addStart(program.add('start <token>', 'end the maintenance of a token: maintenance stop'))
+  addStop(program.add('stop <token> <message>', 'put a token into maintenance: maintenance start'))
+  addReady(program)
 }
 
 /** `waiter maintenance check|start|stop`. */
-export function addMaintenance(add: AddCommand, parent: Command): void {
-  const check = async (context: Parameters<Parameters<AddCommand>[2]>[0], token: string): Promise<number> => {
-    const { checkMaintenance } = await import('./commands/maintenance.ts')
-    return await checkMaintenance(context, token)
-  }
-  add('check <token>', 'exit code 0 if the token is in maintenance, else 1', check, parent)
-  addStop(
-    add(
-      'start <token> <message>',
-      'answer requests with 503 and the message, and stop the services',
-      startMaintenance,
-      parent,
-    ),
-  )
-  addStart(add('stop <token>', 'end the maintenance of a token', stopMaintenance, parent))
+export function addMaintenance(maintenance: WaiterCommand): void {
+  maintenance
+    .add('check <token>', 'exit code 0 if the token is in maintenance, else 1')
+    .runs(lazy(async () => (await import('./commands/maintenance.ts')).checkMaintenance))
+  addStop(maintenance.add('start <token> <message>', 'answer requests with 503 and the message, and stop the services'))
+  addStart(maintenance.add('stop <token>', 'end the maintenance of a token'))
 }
 
-const startMaintenance: Parameters<AddCommand>[2] = async (context, token, message, options) => {
-  const { startMaintenance } = await import('./commands/maintenance.ts')
-  return await startMaintenance(context, token, message, options)
-}
-
-const stopMaintenance: Parameters<AddCommand>[2] = async (context, token, options) => {
-  const { stopMaintenance } = await import('./commands/maintenance.ts')
-  return await stopMaintenance(context, token, options)
-}
-
-function addStop(command: Command): void {
+function addStop(command: WaiterCommand): void {
   command
+    .runs(lazy(async () => (await import('./commands/maintenance.ts')).startMaintenance))
     .option('--force-kill', 'stop all its services (the default)')
     .option('--ask-kill', 'ask for each service if the token has several')
     .option('--all-clusters', 'in every cluster')
@@ -90,8 +73,10 @@ function addStop(command: Command): void {
     .option('-t, --timeout <seconds>', 'how long to wait for the routers', seconds(), KILL_S)
 }
 
-function addStart(command: Command): void {
-  withAsMe(command)
+function addStart(command: WaiterCommand): void {
+  command
+    .runs(lazy(async () => (await import('./commands/maintenance.ts')).stopMaintenance))
+    .withAsMe()
     .option('--all-clusters', 'in every cluster')
     .option('--ping', 'start its service', true)
     .option('--no-ping', 'do not start its service')
@@ -101,32 +86,21 @@ function addStart(command: Command): void {
     .option('--no-check', 'also if it is not in maintenance')
 }
 
-function addReady(add: AddCommand): void {
+function addReady(program: WaiterCommand): void {
   const port = new Option('-p, --port <port>', 'TLS port of its host').argParser(wholeNumber(1, 65_535)).default(443)
-  withAsMe(
-    add(
-      'ready <token>',
-      'wait until a service answers with the expected version, and has TLS',
-      async (context, token, options) => {
-        const { ready } = await import('./commands/ready.ts')
-        return await ready(context, token, options)
-      },
-    ),
-  )
+  program
+    .add('ready <token>', 'wait until a service answers with the expected version, and has TLS')
+    .runs(lazy(async () => (await import('./commands/ready.ts')).ready))
+    .withAsMe()
     .option('--ping-timeout <seconds>', 'how long to wait for an answer', seconds(), TIMEOUT_S)
     .option('--connect-timeout <seconds>', 'how long to wait for TLS', seconds(), TIMEOUT_S)
     .option('--image <image>', 'expected image')
     .option('--version <version>', 'expected version')
     .option('--no-ssl', 'do not check TLS')
     .addOption(port)
-  add(
-    'ensure-ssl <token>',
-    'check whether the host name of a token can be reached by TLS',
-    async (context, token, options) => {
-      const { ensureSsl } = await import('./commands/ensure-ssl.ts')
-      return await ensureSsl(context, token, options)
-    },
-  )
+  program
+    .add('ensure-ssl <token>', 'check whether the host name of a token can be reached by TLS')
+    .runs(lazy(async () => (await import('./commands/ensure-ssl.ts')).ensureSsl))
     .option('-t, --timeout <seconds>', 'how long to wait', seconds(), TIMEOUT_S)
     .addOption(port)
 }

@@ -33,11 +33,12 @@ interface Report {
 /** `waiter compare OLD NEW`: lists the tokens that would behave differently on the new server. It only reads. */
 export async function compare(
   context: CommandContext,
-  servers: readonly [string, string],
+  from: string,
+  to: string,
   options: CompareOptions,
 ): Promise<number> {
   const format = formatOf(options)
-  const [source, target] = restrictTo(context, servers).apis as [WaiterApi, WaiterApi]
+  const [source, target] = restrictTo(context, [from, to]).apis as [WaiterApi, WaiterApi]
   const report = await createReport(source, target, options.user)
   if (format === 'text') context.io.out(renderReport(report, target.cluster.name))
   else await print(context.io, report, format)

@@ -6,11 +6,12 @@ import { EXIT } from '../errors.ts'
 /** `waiter data back-up`: needs no cluster. It exits with 1 if the backup is incomplete. */
 export async function backUpData(
   { io }: CommandContext,
-  places: { readonly source: string; readonly target: string },
+  source: string,
+  target: string,
   { earlier }: { readonly earlier?: string },
 ): Promise<number> {
-  const { files, newBytes, problems } = await backUpFiles({ ...places, earlier })
-  io.out(printable(`Saved ${countOf(files, 'file')} in ${places.target}, of which ${formatBytes(newBytes)} are new.`))
+  const { files, newBytes, problems } = await backUpFiles({ source, target, earlier })
+  io.out(printable(`Saved ${countOf(files, 'file')} in ${target}, of which ${formatBytes(newBytes)} are new.`))
   for (const problem of problems) io.err(printable(problem))
   return problems.length === 0 ? EXIT.ok : EXIT.failed
 }

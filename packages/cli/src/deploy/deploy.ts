@@ -48,7 +48,8 @@ export async function deploy(
 /** `waiter promote`: deploys a tagged version. Its code is built already, and the rest is an ordinary deployment. */
 export async function promote(
   given: CommandContext,
-  { token, tag }: { readonly token: string; readonly tag: string },
+  token: string,
+  tag: string,
   options: WaitFlags & FormatOptions,
 ): Promise<number> {
   return await withReport(given, options, async (context, report) => {

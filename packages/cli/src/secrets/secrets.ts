@@ -70,10 +70,12 @@ export async function unsetSecrets(
 /** `waiter secrets import`: sets all variables of a `.env` file in one change. */
 export async function importSecrets(
   context: CommandContext,
-  { token, file = context.io.isInteractive ? '.env' : '-' }: { token: string; file: string | undefined },
+  token: string,
+  named: string | undefined,
   options: SetOptions,
 ): Promise<number> {
   const { io } = context
+  const file = named ?? (io.isInteractive ? '.env' : '-')
   const target = await openTarget(context, token, options)
   const { variables, warnings } = parseEnvFile(await readText(io, file), nameOf(file))
   for (const warning of warnings) io.err(warning)
