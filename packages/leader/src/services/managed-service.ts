@@ -61,7 +61,7 @@ export interface Usage {
  */
 export class ManagedService extends ServiceInstances {
   readonly id: ServiceId
-  #definition: ServiceDefinition
+  readonly definition: ServiceDefinition
   #isBypass: boolean
   #statedWorkers: StatedWorkers | undefined
   #queueLengthMax: number
@@ -121,8 +121,9 @@ export class ManagedService extends ServiceInstances {
   readonly stopping: number = 0
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false
-  #deletion: Deletion | undefined
-  #isQueueNearlyFull = false
+  /** Set from the decision to delete the service until the scheduler has deleted it. */
+  readonly deletion: Deletion | undefined
+  readonly isQueueNearlyFull: boolean = false
   /** Counts the changes of the figures that are sent to routers. */
   #figuresRevision = 0
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
@@ -143,7 +144,7 @@ export class ManagedService extends ServiceInstances {
     this.ledger = new SlotLedger(expected)
     this.lenders = new LenderLists(this.ledger, this.subscribers)
     this.scaler = new ServiceScaler(nowMs)
-    this.#definition = definition
+    this.definition = definition
     this.#isBypass = isBypassService(definition.effective)
     this.#statedWorkers = statedWorkersOf(definition.effective)
     this.#queueLengthMax = definition.effective['max-queue-length']
@@ -152,10 +153,6 @@ export class ManagedService extends ServiceInstances {
 
   get #own(): Writable<ManagedService> {
     return this
-  }
-
-  get definition(): ServiceDefinition {
-    return this.#definition
   }
 
   /**
@@ -168,14 +165,19 @@ export class ManagedService extends ServiceInstances {
     config: ServicesConfig,
     statusPage: StatusPage | undefined,
   ): boolean {
-    const { id, core, ...known } = this.#definition
+    const { id, core, ...known } = this.definition
     const effective =
       overrides === this.appliedOverrides ? known.effective : computeEffectiveDescription(core, config, overrides)
     this.#own.appliedOverrides = overrides
     const isSame = isSameDescription(effective, known.effective)
     if (isSame && statusPage === known.statusPage) return false
     // The known description was parsed from JSON, which makes it smaller than a computed one.
-    this.#definition = { id, core, effective: isSame ? known.effective : effective, ...(statusPage && { statusPage }) }
+    this.#own.definition = {
+      id,
+      core,
+      effective: isSame ? known.effective : effective,
+      ...(statusPage && { statusPage }),
+    }
     this.#isBypass = isBypassService(effective)
     this.#statedWorkers = statedWorkersOf(effective)
     this.#queueLengthMax = effective['max-queue-length']
@@ -190,18 +192,18 @@ export class ManagedService extends ServiceInstances {
 
   /** The slots of one instance to plan with: `concurrency-level`, or fewer if `auto-tune` knows that. */
   get level(): number {
-    const most = this.#definition.effective['concurrency-level']
+    const most = this.definition.effective['concurrency-level']
     return Math.min(most, this.learner?.level ?? this.#firstLevel ?? most)
   }
 
   /** The learner, if it may hold requests back. The requests of a session can use only one instance, and need all its slots. */
   get limitingLearner(): ServiceLearner | undefined {
-    return this.#definition.effective.affinity === undefined ? this.learner : undefined
+    return this.definition.effective.affinity === undefined ? this.learner : undefined
   }
 
   /** The most slots that one instance gets now. This exceeds `level` for sessions, and while a higher level is tested. */
   get slotsEach(): number {
-    const { affinity, 'concurrency-level': most } = this.#definition.effective
+    const { affinity, 'concurrency-level': most } = this.definition.effective
     return affinity === undefined ? Math.min(most, this.learner?.slotsEach ?? this.#firstLevel ?? most) : most
   }
 
@@ -260,20 +262,15 @@ export class ManagedService extends ServiceInstances {
     return this.decisions.last
   }
 
-  /** Set from the decision to delete the service until the scheduler has deleted it. */
-  get deletion(): Deletion | undefined {
-    return this.#deletion
-  }
-
   beginDeletion(deletion: Omit<Deletion, 'isStarted'>): void {
-    this.#deletion = { ...deletion, isStarted: false }
+    this.#own.deletion = { ...deletion, isStarted: false }
     this.change()
   }
 
   /** Cancels the pending deletion of an idle service. @returns false if the deletion cannot be cancelled */
   revokeDeletion(): boolean {
-    if (!this.#deletion?.isRevocable || this.#deletion.isStarted) return this.#deletion === undefined
-    this.#deletion = undefined
+    if (!this.deletion?.isRevocable || this.deletion.isStarted) return this.deletion === undefined
+    this.#own.deletion = undefined
     this.change()
     return true
   }
@@ -361,13 +358,9 @@ export class ManagedService extends ServiceInstances {
    * while the combined queue is at least half full, and for one more call, so that routers learn that it has shrunk.
    */
   observeWaiting(): boolean {
-    const wasNearlyFull = this.#isQueueNearlyFull
-    this.#isQueueNearlyFull = this.loads.waiting * 2 >= this.#queueLengthMax
-    return wasNearlyFull || this.#isQueueNearlyFull
-  }
-
-  get isQueueNearlyFull(): boolean {
-    return this.#isQueueNearlyFull
+    const wasNearlyFull = this.isQueueNearlyFull
+    this.#own.isQueueNearlyFull = this.loads.waiting * 2 >= this.#queueLengthMax
+    return wasNearlyFull || this.isQueueNearlyFull
   }
 
   usage(): Usage {

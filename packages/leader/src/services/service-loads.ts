@@ -6,6 +6,7 @@ import {
   NO_ENTRIES,
   type RouterId,
   type ServiceId,
+  type Writable,
   withEntry,
 } from '@waiter/base'
 import type { ServiceLoadRow, WorkRow } from '@waiter/protocol'
@@ -47,24 +48,18 @@ export class ServiceLoads {
   /** The routers that have hanging requests. Every review asks for those, and there are rarely any. */
   #hanging = 0
   #lastSessionMs: BoundedMap<InstanceId, Millis> | undefined
-  #failingRevision = 0
-  #outstanding = 0
-  #waiting = 0
-  #waitingSinceMs: Millis = 0
-  #total = 0
-  #lastRequestMs: Millis = 0
-
-  get outstanding(): number {
-    return this.#outstanding
-  }
-
-  get waiting(): number {
-    return this.#waiting
-  }
-
+  /** Changes whenever a router reports while there are `accusations`, and when they end. */
+  readonly failingRevision: number = 0
+  readonly outstanding: number = 0
+  readonly waiting: number = 0
   /** When the queue was last empty. */
-  get waitingSinceMs(): Millis {
-    return this.#waitingSinceMs
+  readonly waitingSinceMs: Millis = 0
+  /** The total number of requests, including those of routers that have left. */
+  readonly total: number = 0
+  readonly lastRequestMs: Millis = 0
+
+  get #own(): Writable<ServiceLoads> {
+    return this
   }
 
   /** The requests that wait for the instance of their session. They are not part of `waiting`. */
@@ -78,20 +73,6 @@ export class ServiceLoads {
   get runningCall(): string | undefined {
     for (const { runningCall } of this.#rows.values()) if (runningCall !== '') return runningCall
     return undefined
-  }
-
-  /** The total number of requests, including those of routers that have left. */
-  get total(): number {
-    return this.#total
-  }
-
-  get lastRequestMs(): Millis {
-    return this.#lastRequestMs
-  }
-
-  /** Changes whenever a router reports while there are `accusations`, and when they end. */
-  get failingRevision(): number {
-    return this.#failingRevision
   }
 
   /** The duration of the slowest recent successful request. */
@@ -160,12 +141,12 @@ export class ServiceLoads {
     if (row.routes?.length) this.#routes ??= new RouteTotals()
     this.#routes?.set(routerId, row.routes ?? NOTHING, nowMs)
     this.#noteTimings(routerId, row, known, nowMs)
-    this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
-    if (this.#waiting === 0) this.#waitingSinceMs = nowMs
-    this.#waiting += row.waiting - (known?.waiting ?? 0)
-    this.#total += row.total - (known?.total ?? 0)
+    this.#own.outstanding += row.outstanding - (known?.outstanding ?? 0)
+    if (this.waiting === 0) this.#own.waitingSinceMs = nowMs
+    this.#own.waiting += row.waiting - (known?.waiting ?? 0)
+    this.#own.total += row.total - (known?.total ?? 0)
     // Clamp to the present, because a time reported before the clock was set back may lie in the future.
-    this.#lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.#lastRequestMs, row.lastRequestMs))
+    this.#own.lastRequestMs = Math.min(clocks.wallMs(), Math.max(this.lastRequestMs, row.lastRequestMs))
     const load = known ?? new RouterLoad()
     if (known === undefined) this.#rows.set(routerId, load)
     if (load.hangs.length > 0) this.#hanging -= 1
@@ -210,8 +191,8 @@ export class ServiceLoads {
       if (sessionIdleMs === 0) this.#noteSession(instanceId, nowMs)
     this.#routes?.drop(routerId, nowMs)
     this.#timeline?.drop(routerId)
-    this.#outstanding -= row.outstanding
-    this.#waiting -= row.waiting
+    this.#own.outstanding -= row.outstanding
+    this.#own.waiting -= row.waiting
     this.#noteFailing(routerId, false)
   }
 
@@ -307,6 +288,6 @@ export class ServiceLoads {
     this.#failing ??= new Set()
     if (isFailing) this.#failing.add(routerId)
     else this.#failing.delete(routerId)
-    this.#failingRevision += 1
+    this.#own.failingRevision += 1
   }
 }

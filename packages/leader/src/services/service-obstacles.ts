@@ -1,4 +1,4 @@
-import type { Millis, WaiterError } from '@waiter/base'
+import type { Millis, WaiterError, Writable } from '@waiter/base'
 import { asSentence, faultOfProblem, type ServiceProblem } from '@waiter/protocol'
 import { type NoRoom, obstacleOf, type ServiceRecord, type StartError } from '@waiter/schedulers'
 import { describeObstacle, type Obstacle } from '@waiter/services'
@@ -56,52 +56,48 @@ const GETTING_ROOM = 'The platform is full. Other services make room when their 
 
 /** Holds what keeps the instances of one service from starting, as the leader's parts and the scheduler report it. */
 export class ServiceObstacles {
-  #revision = 0
-  #shortage: Shortage | null = null
-  #lockWait: StartWait | null = null
+  /** A number that rises with every change. */
+  readonly revision: number = 0
+  /** The reason why a full cluster or a quota limits the service. */
+  readonly shortage: Shortage | null = null
+  /** The reason why the lock of its token keeps the service from starting an instance. */
+  readonly lockWait: StartWait | null = null
   #preparation: Preparation | null = null
   #roomGiver: RoomGiver = null
   #refusal: Refusal | null = null
   #startTrouble: Obstacle | null = null
   #startError: StartError | null = null
-  #noRoom: NoRoom | undefined
-  #waitsForCpu = false
-  #filledCores = 0
-  #lostPlatform: string | undefined
+  /** The resources that the platform lacks to start the missing instances. */
+  readonly noRoom: NoRoom | undefined
+  /** True if a host holds instances back until it has a core for their start. This wait is no trouble. */
+  readonly waitsForCpu: boolean = false
+  /** The cores of all hosts if the healthy instances fill them, and otherwise 0. */
+  readonly filledCores: number = 0
+  /** The name of the service's platform, while it is unreachable. */
+  readonly lostPlatform: string | undefined
 
-  /** A number that rises with every change. */
-  get revision(): number {
-    return this.#revision
-  }
-
-  /** The reason why a full cluster or a quota limits the service. */
-  get shortage(): Shortage | null {
-    return this.#shortage
+  get #own(): Writable<ServiceObstacles> {
+    return this
   }
 
   /** @returns false if the shortage is unchanged */
   setShortage(shortage: Shortage | null): boolean {
-    if (isSameObstacle(shortage, this.#shortage)) return false
-    this.#shortage = shortage
-    this.#revision += 1
+    if (isSameObstacle(shortage, this.shortage)) return false
+    this.#own.shortage = shortage
+    this.#own.revision += 1
     return true
   }
 
   /** True if the service has a shortage that does not pass by itself in a moment. */
   get hasLastingShortage(): boolean {
-    return this.#shortage !== null && this.#shortage.cause !== 'standby-gives-way'
-  }
-
-  /** The reason why the lock of its token keeps the service from starting an instance. */
-  get lockWait(): StartWait | null {
-    return this.#lockWait
+    return this.shortage !== null && this.shortage.cause !== 'standby-gives-way'
   }
 
   /** @returns false if the wait is unchanged */
   setLockWait(wait: StartWait | null): boolean {
-    if (isSameObstacle(wait, this.#lockWait)) return false
-    this.#lockWait = wait
-    this.#revision += 1
+    if (isSameObstacle(wait, this.lockWait)) return false
+    this.#own.lockWait = wait
+    this.#own.revision += 1
     return true
   }
 
@@ -114,7 +110,7 @@ export class ServiceObstacles {
   setPreparation(preparation: Preparation | null): boolean {
     if (isSameObstacle(preparation?.obstacle ?? null, this.preparation)) return false
     this.#preparation = preparation
-    this.#revision += 1
+    this.#own.revision += 1
     return true
   }
 
@@ -125,7 +121,7 @@ export class ServiceObstacles {
 
   set roomGiver(roomGiver: RoomGiver) {
     this.#roomGiver = roomGiver
-    this.#revision += 1
+    this.#own.revision += 1
   }
 
   get refusal(): Refusal | null {
@@ -151,7 +147,7 @@ export class ServiceObstacles {
 
   #setRefusal(refusal: Refusal | null): void {
     this.#refusal = refusal
-    this.#revision += 1
+    this.#own.revision += 1
   }
 
   /** Applies the obstacles that the scheduler reports. */
@@ -165,41 +161,21 @@ export class ServiceObstacles {
   }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
     this.#startTrouble = startTrouble ?? null
     this.#startError = startError ?? null
-    this.#noRoom = noRoom
-    this.#waitsForCpu = waitsForCpu === true
-    this.#filledCores = filledCores ?? 0
-    this.#lostPlatform = lostPlatform
-    this.#revision += 1
+    this.#own.noRoom = noRoom
+    this.#own.waitsForCpu = waitsForCpu === true
+    this.#own.filledCores = filledCores ?? 0
+    this.#own.lostPlatform = lostPlatform
+    this.#own.revision += 1
   }
 
   /** Call this when the wanted number of instances changes, because that decides whether a reported trouble matters. */
   noteWantedChange(): void {
-    if (this.#startTrouble !== null) this.#revision += 1
+    if (this.#startTrouble !== null) this.#own.revision += 1
   }
 
   /** The scheduler's error, unless others are making room for the service, or the work before a start has failed. */
   get hopelessError(): StartError | null {
     return this.#roomGiver === null && this.#preparation?.refusal === undefined ? this.#startError : null
-  }
-
-  /** The resources that the platform lacks to start the missing instances. */
-  get noRoom(): NoRoom | undefined {
-    return this.#noRoom
-  }
-
-  /** True if a host holds instances back until it has a core for their start. This wait is no trouble. */
-  get waitsForCpu(): boolean {
-    return this.#waitsForCpu
-  }
-
-  /** The cores of all hosts if the healthy instances fill them, and otherwise 0. */
-  get filledCores(): number {
-    return this.#filledCores
-  }
-
-  /** The name of the service's platform, while it is unreachable. */
-  get lostPlatform(): string | undefined {
-    return this.#lostPlatform
   }
 
   /** True if the platform cannot start an instance before the release step has run again. */
@@ -213,15 +189,15 @@ export class ServiceObstacles {
 
   /** True if the platform is full or the data directory is unavailable. Neither is a reason to withdraw the version. */
   get isBlockedByPlatform(): boolean {
-    return this.#noRoom !== undefined || this.isDataUnavailable
+    return this.noRoom !== undefined || this.isDataUnavailable
   }
 
   /** What the service waits for although the scheduler has no request for it yet: its lock, a preparation, or standby. */
   get wait(): Obstacle | null {
     const waitsForStandby =
-      this.#shortage?.cause === 'standby-gives-way' || (this.#roomGiver === 'standby' && this.#noRoom !== undefined)
+      this.shortage?.cause === 'standby-gives-way' || (this.#roomGiver === 'standby' && this.noRoom !== undefined)
     const preparing = this.#preparation?.refusal === undefined ? this.preparation : null
-    return this.#lockWait ?? preparing ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
+    return this.lockWait ?? preparing ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
   }
 
   /**
@@ -230,14 +206,14 @@ export class ServiceObstacles {
    * @param lacksInstances true if fewer instances run than are wanted
    */
   findTrouble(lacksInstances: boolean, { failing, cause }: StartReview): StartTrouble | undefined {
-    if (this.#lockWait?.cause === 'single-instance-lock') return this.#troubleOf(this.#lockWait)
+    if (this.lockWait?.cause === 'single-instance-lock') return this.#troubleOf(this.lockWait)
     if (this.#preparation?.isTrouble) return this.#troubleOf(this.#preparation.obstacle)
     const reported = lacksInstances && this.#roomGiver !== 'standby' ? this.#startTrouble : null
     if (this.#roomGiver === 'services') {
       const message = reported === null ? GETTING_ROOM : `${GETTING_ROOM} ${describeObstacle(reported)}`
       return this.#troubleOf({ cause: 'platform-full', message })
     }
-    if (this.#noRoom !== undefined && this.#shortage !== null) return this.#troubleOf(this.#shortage)
+    if (this.noRoom !== undefined && this.shortage !== null) return this.#troubleOf(this.shortage)
     if (reported !== null) {
       const error = this.#startError
       if (error?.code !== reported.cause) return this.#troubleOf(reported)
@@ -248,11 +224,11 @@ export class ServiceObstacles {
       const text = `Further instances do not start. ${cause.text}`
       return { text: failing, fault: { kind: cause.kind, text, advice: cause.advice } }
     }
-    return this.#shortage !== null && this.hasLastingShortage ? this.#troubleOf(this.#shortage) : undefined
+    return this.shortage !== null && this.hasLastingShortage ? this.#troubleOf(this.shortage) : undefined
   }
 
   #troubleOf(obstacle: Obstacle): StartTrouble {
-    return { text: describeObstacle(obstacle), fault: faultOfObstacle(inSentences(obstacle), this.#noRoom?.resources) }
+    return { text: describeObstacle(obstacle), fault: faultOfObstacle(inSentences(obstacle), this.noRoom?.resources) }
   }
 
   /** Describes the reason why no instance can start. @param kind the cause that failed instances have shown */
