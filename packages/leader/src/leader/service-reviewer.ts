@@ -276,7 +276,7 @@ export class ServiceReviewer {
       const overdueAtMs =
         removal.drainUntilMs ??
         (removal.isPatient ? Number.POSITIVE_INFINITY : removal.sinceMs + settings.drainTimeoutMs)
-      if (nowMs >= overdueAtMs - GOODBYE_MS) this.#sayGoodbye(service, removal)
+      if (nowMs >= overdueAtMs - GOODBYE_MS) this.#state.sayGoodbye(service, removal)
       const isOverdue = nowMs >= overdueAtMs
       if (!service.ledger.isReleased(instanceId) && !isOverdue) continue
       const reason = this.#stays.permitStop(service, instanceId, removal, nowMs)
@@ -310,13 +310,6 @@ export class ServiceReviewer {
         },
       )
     }
-  }
-
-  /** Notifies routers once that the drain time is nearly over, because WebSockets do not end by themselves. */
-  #sayGoodbye(service: ManagedService, leaving: { isClosing?: boolean }): void {
-    if (leaving.isClosing) return
-    leaving.isClosing = true
-    this.#state.publish(service)
   }
 
   /** Starts deleting a service that has been idle or broken for too long. @returns when to check again */
@@ -383,7 +376,7 @@ export class ServiceReviewer {
     if (deletion === undefined || deletion.isStarted || service.isScaling) return deletion?.isStarted === true
     const running = [...service.instances.values()].filter(record => !isEnded(record))
     const isReleased = running.every(record => service.ledger.isReleased(record.instanceId))
-    if (!isReleased && nowMs >= deletion.drainUntilMs - GOODBYE_MS) this.#sayGoodbye(service, deletion)
+    if (!isReleased && nowMs >= deletion.drainUntilMs - GOODBYE_MS) this.#state.sayGoodbye(service, deletion)
     if (!isReleased && nowMs < deletion.drainUntilMs) return false
     const reason = this.#stays.permitDeletion(service, deletion, nowMs)
     if (reason === undefined) return true

@@ -72,10 +72,7 @@ export function limitDrains(state: LeaderState, service: ManagedService, limits:
   const closeAt = (leaving: { isClosing?: boolean }, atMs: Millis): void => {
     if (leaving.isClosing) return
     if (nowMs < atMs) nextMs = Math.min(nextMs, atMs)
-    else {
-      leaving.isClosing = true
-      state.publish(service)
-    }
+    else state.sayGoodbye(service, leaving)
   }
   for (const removal of service.removals.values()) {
     removal.drainUntilMs ??= removal.sinceMs + limits.requestsMs

@@ -196,9 +196,7 @@ export class FairShares {
       removal.isPatient = false
       const isLate =
         share === 0 && service.obstacles.shortage !== null && nowMs >= removal.sinceMs + CLOSE_STREAMS_AFTER_MS
-      if (!isLate || removal.isClosing) continue
-      removal.isClosing = true
-      this.#state.publish(service)
+      if (isLate) this.#state.sayGoodbye(service, removal)
     }
   }
 

@@ -105,9 +105,8 @@ export class InstanceLimit {
         removal.drainUntilMs ??= Math.min(nowMs + patienceMs, removal.sinceMs + this.#state.settings.drainTimeoutMs)
       }
       const awaitedMs = nowMs - (times.awaitedSinceMs ?? nowMs)
-      if (removal.isClosing || (nowMs - times.sinceMs < STREAMS_MS && awaitedMs < AWAITED_STREAMS_MS)) continue
-      removal.isClosing = true
-      this.#state.publish(service)
+      if (nowMs - times.sinceMs < STREAMS_MS && awaitedMs < AWAITED_STREAMS_MS) continue
+      this.#state.sayGoodbye(service, removal)
     }
   }
 }

@@ -147,6 +147,13 @@ export class LeaderState {
     }
   }
 
+  /** Notifies routers once that the drain time is nearly over, because WebSockets do not end by themselves. */
+  sayGoodbye(service: ManagedService, leaving: { isClosing?: boolean }): void {
+    if (leaving.isClosing) return
+    leaving.isClosing = true
+    this.publish(service)
+  }
+
   /** Sends the queue lengths if routers need them to enforce `max-queue-length`. */
   publishWaiting(service: ManagedService, reporter?: RouterSession): void {
     if (service.observeWaiting()) this.publish(service, reporter)
