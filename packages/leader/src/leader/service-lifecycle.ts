@@ -136,7 +136,7 @@ export class ServiceLifecycle implements ServiceCommands {
       this.#versions.run(),
     ])
     // Recompute all definitions, because a service may still use overrides that were deleted while no node led.
-    void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
+    void Promise.all([this.#overrides.ready, this.#versions.statusPages.ready]).then(() => {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
     })
     await watching
@@ -221,7 +221,7 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Handles an update of an instance's record from the scheduler. */
   observe(service: ManagedService, record: InstanceRecord): void {
-    this.#versions.observe(service, record)
+    this.#versions.statusPages.observe(service, record)
     this.#busy.observe(record)
   }
 
@@ -271,7 +271,8 @@ export class ServiceLifecycle implements ServiceCommands {
     if (service === undefined) return
     this.#locks.track(service)
     const overrides = this.#overrides.find(serviceId)?.overrides
-    const isChanged = service.redefine(overrides, this.#state.options.services, this.#versions.statusPageOf(service))
+    const statusPage = this.#versions.statusPages.find(service)
+    const isChanged = service.redefine(overrides, this.#state.options.services, statusPage)
     this.chooseScaling(service)
     if (!isChanged) return
     this.#state.publish(service)

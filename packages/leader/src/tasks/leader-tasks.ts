@@ -17,6 +17,7 @@ import type { StoreMirror } from '@waiter/store/port'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import type { Shares } from '../scaling/shares.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import type { ServiceVersions } from '../versions/service-versions.ts'
 
 /** The limits on the tasks that wait or run, in the cluster and for one `run-as-user`. */
 export const TASKS_MAX = 1_000
@@ -49,10 +50,7 @@ interface TaskNote {
 /** Stores the run of a release step that only its host knew. */
 type AdoptStep = (token: string, run: StepRun) => Promise<void>
 
-interface TaskTokens {
-  readonly tokensLoaded: Promise<void>
-  findLive(token: string): TokenRecord | undefined
-}
+type TaskTokens = Pick<ServiceVersions, 'tokensLoaded' | 'findLive'>
 
 interface KnownTask {
   readonly record: TaskRecord

@@ -1,7 +1,6 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { Superseded } from '@waiter/scaling'
-import type { InstanceRecord } from '@waiter/schedulers'
 import {
   createSimpleEntitlements,
   type Descriptor,
@@ -11,7 +10,6 @@ import {
   RAW_SERVICE_ID_PREFIX,
   ReferenceHistory,
   type RolloutRecord,
-  type StatusPage,
   type TokenRecord,
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
@@ -50,6 +48,7 @@ export class ServiceVersions {
   readonly rollouts: RolloutReconciler
   readonly holds: TokenHolds
   readonly pinned: PinnedServices
+  readonly statusPages: StatusPages
   /** The token references of services that are not running. */
   readonly history: ReferenceHistory = new ReferenceHistory()
   /** Called after a token has changed. */
@@ -62,7 +61,6 @@ export class ServiceVersions {
   readonly #deleted: DeletedServices
   readonly #knowledge: TokenKnowledge
   readonly #sleeping: SleepingTokens
-  readonly #statusPages: StatusPages
   readonly #superseded: SupersededVersions
   readonly #alwaysOn: AlwaysOnServices
   readonly #schedules: Schedules
@@ -102,7 +100,7 @@ export class ServiceVersions {
     )
     this.#use = new UseRecords(state, this.#knowledge)
     this.#expiry = new TagExpiry(state, this.#knowledge, this.pinned)
-    this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
+    this.statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
       findLive: token => this.#knowledge.findLive(token),
       findRollout: token => this.#knowledge.findRollout(token),
@@ -149,21 +147,8 @@ export class ServiceVersions {
         else this.#tokenChanged(token)
       this.rollouts.resume()
     })
-    void Promise.all([this.#knowledge.ready, this.#statusPages.ready]).then(() => this.#statusPages.pruneAll())
-    await Promise.all([this.#knowledge.run(), this.#statusPages.run(), this.#use.run()])
-  }
-
-  /** Resolves when the stored records of which tokens serve the default health check page have been loaded. */
-  get ready(): Promise<void> {
-    return this.#statusPages.ready
-  }
-
-  /**
-   * Returns whether the service has yet to be probed for the default health check page, or is known to lack that page.
-   * The result determines which HTTP responses count as healthy.
-   */
-  statusPageOf(service: ManagedService): StatusPage | undefined {
-    return this.#statusPages.find(service)
+    void Promise.all([this.#knowledge.ready, this.statusPages.ready]).then(() => this.statusPages.pruneAll())
+    await Promise.all([this.#knowledge.run(), this.statusPages.run(), this.#use.run()])
   }
 
   /**
@@ -230,11 +215,6 @@ export class ServiceVersions {
   /** Returns true if a token sends new requests to the service. */
   isCurrent(service: ManagedService): boolean {
     return service.references.tokenNames.length > 0 && this.#knowledge.staleness(service) === undefined
-  }
-
-  /** Handles an update of an instance's record. */
-  observe(service: ManagedService, record: InstanceRecord): void {
-    this.#statusPages.observe(service, record)
   }
 
   /** Records that a request has reached a service through these tokens, or on the fly. */
@@ -322,7 +302,6 @@ export class ServiceVersions {
     return [...this.servicesOf(token)].length > 0
   }
 
-  /** Takes the stored record of a service that the scheduler does not list. */
   /** A service has no record if the last leader ended before it wrote one. Routers may have named its tokens already. */
   #linkUnrecorded(): void {
     for (const service of this.#state.services.values())
@@ -331,6 +310,7 @@ export class ServiceVersions {
     this.#unlinked.collect()
   }
 
+  /** Takes the stored record of a service that the scheduler does not list. */
   #addAbsent(id: ServiceId, record: ArchivedService): void {
     const tokens = record['source-tokens'].flat().map(({ token }) => token)
     this.onAbsent(id, [...new Set(tokens)])
@@ -350,7 +330,7 @@ export class ServiceVersions {
     }
     for (const service of this.pinned.of(token)) this.#commands.chooseScaling(service)
     this.pinned.tokenChanged(token)
-    this.#statusPages.prune(token)
+    this.statusPages.prune(token)
     this.#use.tokenChanged(token)
     this.#expiry.tokenChanged(token)
     this.onTokenChange(token)
@@ -364,7 +344,7 @@ export class ServiceVersions {
     this.#tracker.checkDeleted(service, this.#knowledge)
     this.rollouts.invalidate(service)
     this.#tracker.add(service, this.#state.clock.nowMs())
-    this.#statusPages.remember(service)
+    this.statusPages.remember(service)
     this.#commands.redefine(service.id)
     this.holds.serviceChanged(service)
     this.#alwaysOn.serviceChanged(service)
