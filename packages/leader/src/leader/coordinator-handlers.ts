@@ -59,18 +59,18 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
     })),
     deleteService: unary(async ({ serviceId }) => ({ deleted: await current().delete(serviceId) })),
     listLogs: unary(async ({ serviceId, instanceId, path }) => ({
-      entriesJson: JSON.stringify(await current().logs(serviceId, instanceId, path)),
+      entriesJson: JSON.stringify(await current().instances.logs(serviceId, instanceId, path)),
     })),
     readLog: unary(async ({ serviceId, instanceId, path, offset, length }) => {
-      return await current().readLog(serviceId, instanceId, path, { offset, length })
+      return await current().instances.readLog(serviceId, instanceId, path, { offset, length })
     }),
     readOutput: unary(async ({ queryJson }) => ({
-      outputJson: JSON.stringify(await current().readOutput(JSON.parse(queryJson))),
+      outputJson: JSON.stringify(await current().instances.readOutput(JSON.parse(queryJson))),
     })),
     probeOutput: unary(async ({ queriesJson }) => ({
-      json: JSON.stringify(await current().probeOutput(JSON.parse(queriesJson))),
+      json: JSON.stringify(await current().instances.probeOutput(JSON.parse(queriesJson))),
     })),
-    signalInstance: unary(async request => ({ found: current().signal(toSignal(request)) })),
+    signalInstance: unary(async request => ({ found: current().instances.signal(toSignal(request)) })),
     withdrawVersion: unary(async request => ({
       json: JSON.stringify({ refusal: current().withdrawVersion(request) }),
     })),

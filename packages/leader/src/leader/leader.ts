@@ -1,10 +1,8 @@
-import { assert, type InstanceId, type RouterId, type ServiceId } from '@waiter/base'
+import { assert, type RouterId, type ServiceId } from '@waiter/base'
 import {
   type ClusterView,
   type ExternalMetricsRow,
   type InstanceCounts,
-  type InstanceSignal,
-  type MergedOutput,
   notLeader,
   type RecordedDemand,
   type ReferenceRow,
@@ -15,7 +13,6 @@ import {
   type SourceToken,
   type SuccessionRequest,
 } from '@waiter/protocol'
-import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import { limitOfCapacity, type ServiceDefinition } from '@waiter/services'
 import type { SessionUpdate } from '@waiter/slots'
 import type { HistoryQuery, UsageHistory } from '@waiter/status'
@@ -58,7 +55,6 @@ export class Leader {
   #knowsAllRouters = false
   readonly #lifecycle: ServiceLifecycle
   readonly #reports: RouterReports
-  readonly #instances: InstanceCommands
   readonly #feed: SchedulerFeed
   readonly #history: History | undefined
   readonly #stopped = new AbortController()
@@ -66,6 +62,8 @@ export class Leader {
   readonly #deposed = new Promise<void>(resolve => this.#stopped.signal.addEventListener('abort', () => resolve()))
   /** Resolves when the scheduler has listed the running services. */
   readonly listed: Promise<void>
+  /** Stops or replaces an instance at a user's request, and reads its output. */
+  readonly instances: InstanceCommands
 
   constructor(options: LeaderOptions & { readonly applications: LeaderApplications }) {
     const findToken = (name: string) => this.tokens.findLive(name)
@@ -82,7 +80,7 @@ export class Leader {
     this.#routers = new RouterLifecycle(state, this.#subscriptions, this.#questions)
     this.#lifecycle = new ServiceLifecycle(state, this.#subscriptions, this.#routers, options.applications)
     this.#reports = new RouterReports(this.#state, this.#subscriptions, this.#lifecycle.reviewer)
-    this.#instances = new InstanceCommands(state)
+    this.instances = new InstanceCommands(state)
     this.#feed = new SchedulerFeed(state, this.#lifecycle)
     this.listed = this.#lifecycle.listed
   }
@@ -126,8 +124,7 @@ export class Leader {
 
   /** Starts or ends the draining of a router. The slots of a draining router go to the other routers. */
   setDraining(session: RouterSession, isDraining: boolean): void {
-    if (isDraining) this.#routers.drain(session)
-    else this.#routers.serve(session)
+    this.#routers.setDraining(session, isDraining)
   }
 
   /** Handles a host's report that a router process has exited. */
@@ -264,11 +261,6 @@ export class Leader {
     return true
   }
 
-  /** Stops or replaces an instance at a user's request. @returns false if the instance is not running */
-  signal(signal: InstanceSignal): boolean {
-    return this.#instances.signal(signal)
-  }
-
   /** Withdraws a version that a deployment has found broken. @returns why the version stays, if it does */
   withdrawVersion(broken: BrokenVersion): string | undefined {
     return this.#lifecycle.tokens.successions.withdrawBroken(broken)
@@ -319,27 +311,11 @@ export class Leader {
     return this.#state.watchers.add(watcher)
   }
 
-  async readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece> {
-    return await this.#instances.readLog(serviceId, instanceId, path, range)
-  }
-
   countInstances(): readonly InstanceCounts[] {
     const { counters, autoscaler } = this.#lifecycle
     const stuck = new Set<ServiceId>()
     for (const { id, loads, learner } of this.#state.services.values())
       if (loads.waiting > 0 && limitOfCapacity(learner?.finding) !== undefined) stuck.add(id)
     return counters.list(autoscaler.standby.sleeps.count(this.#state.clock.nowMs()), stuck)
-  }
-
-  async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {
-    return await this.#instances.probeOutput(queries)
-  }
-
-  async readOutput(query: OutputQuery): Promise<MergedOutput> {
-    return await this.#instances.readOutput(query)
-  }
-
-  async logs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]> {
-    return await this.#instances.logs(serviceId, instanceId, path)
   }
 }

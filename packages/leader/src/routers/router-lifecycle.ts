@@ -119,24 +119,15 @@ export class RouterLifecycle implements SessionSource {
     }
   }
 
-  /** Drains a router: its slots move to the other routers. */
-  drain(session: RouterSession): void {
-    if (session.isDraining) return
-    session.isDraining = true
-    this.#state.log.info({ routerId: session.routerId }, 'router is draining; reassigning its slots')
+  /** Drains a router, so that its slots move to the other routers. Or ends that, so that it gets slots again. */
+  setDraining(session: RouterSession, isDraining: boolean): void {
+    if (session.isDraining === isDraining) return
+    session.isDraining = isDraining
+    const message = isDraining ? 'router is draining; reassigning its slots' : 'router stopped draining'
+    this.#state.log.info({ routerId: session.routerId }, message)
     for (const service of this.#state.services.values()) {
-      service.ledger.routerDraining(session.routerId)
-      this.#state.touch(service)
-    }
-  }
-
-  /** Ends the draining of a router, so that it gets slots again. */
-  serve(session: RouterSession): void {
-    if (!session.isDraining) return
-    session.isDraining = false
-    this.#state.log.info({ routerId: session.routerId }, 'router stopped draining')
-    for (const service of this.#state.services.values()) {
-      service.ledger.routerServing(session.routerId)
+      if (isDraining) service.ledger.routerDraining(session.routerId)
+      else service.ledger.routerServing(session.routerId)
       this.#state.touch(service)
     }
   }
@@ -144,22 +135,13 @@ export class RouterLifecycle implements SessionSource {
   attach(router: RouterIntroduction, stream: SessionStream): RouterSession {
     // This leader has stepped down, so nothing would ever close a new session.
     if (this.#state.isStopped) throw notLeader('')
-    const { routerId, peerAddress = '', gossipAddress = '' } = router
+    const { routerId } = router
     // Until all routers have acknowledged this router's death, they disagree about which of the slots lent to it are
     // free. No assignment would be safe, so the router keeps its current slots and retries.
     if (this.#deaths.isPending(routerId)) throw deathIsPending(routerId)
     const { term, clock } = this.#state.options
     const isUnregistered = !this.#registry.has(routerId)
-    const session = new RouterSession({
-      ...router,
-      peerAddress,
-      gossipAddress,
-      stream,
-      source: this,
-      term,
-      isUnregistered,
-      turns: clock,
-    })
+    const session = new RouterSession({ ...router, stream, source: this, term, isUnregistered, turns: clock })
     const former = this.#entering.get(routerId)
     this.#entering.delete(routerId)
     if (former !== undefined) this.#close(former)

@@ -127,8 +127,8 @@ export class RouterSession {
     readonly nodeId: string
     readonly worker: number
     readonly httpUrl: string
-    readonly peerAddress: string
-    readonly gossipAddress: string
+    readonly peerAddress?: string
+    readonly gossipAddress?: string
     readonly processMark?: string
     readonly stream: SessionStream
     readonly source: SessionSource
@@ -144,8 +144,8 @@ export class RouterSession {
     this.nodeId = options.nodeId
     this.worker = options.worker
     this.httpUrl = options.httpUrl
-    this.peerAddress = options.peerAddress
-    this.gossipAddress = options.gossipAddress
+    this.peerAddress = options.peerAddress ?? ''
+    this.gossipAddress = options.gossipAddress ?? ''
     this.processMark = options.processMark ?? ''
     this.#stream = options.stream
     this.#source = options.source

@@ -697,10 +697,10 @@ t.test('notifies routers whether a service is starting, failing or running', asy
 
 t.test('rejects a log request for an unknown instance', async t => {
   const w = await world(t)
-  await t.rejects(w.leader.logs(hello.id, 'nobody', ''), { code: 'WTR_NO_SUCH_INSTANCE', status: 404 })
+  await t.rejects(w.leader.instances.logs(hello.id, 'nobody', ''), { code: 'WTR_NO_SUCH_INSTANCE', status: 404 })
   w.router('a').request(hello)
   await w.quiesce()
-  t.match(await w.leader.logs(hello.id, `${hello.id}.1`, ''), [{ name: 'stdout' }])
+  t.match(await w.leader.instances.logs(hello.id, `${hello.id}.1`, ''), [{ name: 'stdout' }])
 })
 
 t.test('overrides apply to a running service, and removing them restores its description', async t => {

@@ -63,7 +63,7 @@ for (const kind of ['busy', 'call'] as const) {
 
   t.test(`a restart of a single instance waits for its job, and the instance serves: ${kind}`, async t => {
     const { w, old, instanceId, end, isServing } = await beginJob(t, kind, { 'scaling-policy': 'waiter' })
-    w.leader.signal({ serviceId: old.serviceId, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+    w.leader.instances.signal({ serviceId: old.serviceId, instanceId, kind: 'expire', drainTimeoutMs: 0 })
     await w.pass(5 * MINUTE, 5 * SECOND)
     t.ok(isServing())
     t.match(w.leader.status.explain([old.serviceId])[0]?.status, { reason: KINDS[kind].name, awaitsJob: true })

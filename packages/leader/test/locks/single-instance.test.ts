@@ -138,7 +138,7 @@ t.test('a fallback from before single-instance is replaced one after the other, 
   await world.deploy('2', { ...SINGLE, mem: 200 })
   await world.pass(10_000)
   const { instanceId } = world.scheduler.running(serviceId)[0]!
-  world.leader.signal({ serviceId, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+  world.leader.instances.signal({ serviceId, instanceId, kind: 'expire', drainTimeoutMs: 0 })
   await world.pass(5_000)
   t.strictSame(
     world.scheduler.running(serviceId).map(one => one.instanceId === instanceId),

@@ -200,7 +200,7 @@ t.test('a quota limits one user, and expired instances are still replaced', asyn
   t.match(w.view(bobs.id)?.scaling.reason, /^The quota of bob is used up/)
   t.equal(causeOf(w, bobs.id), 'quota')
   const { instanceId } = w.scheduler.running(bobs.id)[0]!
-  w.leader.signal({ serviceId: bobs.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+  w.leader.instances.signal({ serviceId: bobs.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
   await w.pass(3_000)
   await w.answer(bobs)
   await w.pass(3_000)

@@ -21,7 +21,7 @@ async function run(t: Test, definition: ServiceDefinition) {
 
 function signal(w: World, { id }: ServiceDefinition, kind: 'expire' | 'soft-kill'): void {
   for (const { instanceId } of w.scheduler.running(id))
-    w.leader.signal({ serviceId: id, instanceId, kind, drainTimeoutMs: 0 })
+    w.leader.instances.signal({ serviceId: id, instanceId, kind, drainTimeoutMs: 0 })
 }
 
 const CAUSES: Record<string, (w: World, definition: ServiceDefinition) => unknown> = {

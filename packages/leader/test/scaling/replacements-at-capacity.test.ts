@@ -21,7 +21,7 @@ function signal(
   instanceId: string,
   kind: 'expire' | 'soft-kill',
 ): void {
-  w.leader.signal({ serviceId, instanceId, kind, drainTimeoutMs: 0 })
+  w.leader.instances.signal({ serviceId, instanceId, kind, drainTimeoutMs: 0 })
 }
 
 /** Instances that are told to stop go on running until `letGo`. */

@@ -89,7 +89,7 @@ t.test('a new leader asks again before it stops anything', async t => {
 
 t.test('a user stops a busy instance or its service without a question', async t => {
   const { w, jobs, app, instanceId } = await startJob(t, { 'min-instances': 1 })
-  w.leader.signal({ serviceId: app.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 0 })
+  w.leader.instances.signal({ serviceId: app.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 0 })
   await w.pass(SECOND)
   t.notOk(idsOf(w, app).includes(instanceId))
   void w.leader.delete(app.id)
@@ -100,7 +100,7 @@ t.test('a user stops a busy instance or its service without a question', async t
 for (const max of [1, 2])
   t.test(`an expired instance finishes its job, with max-instances ${max}`, async t => {
     const { w, jobs, app, instanceId } = await startJob(t, { 'min-instances': 1, 'max-instances': max })
-    w.leader.signal({ serviceId: app.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+    w.leader.instances.signal({ serviceId: app.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
     await w.pass(2 * MINUTE, 5 * SECOND)
     t.strictSame([idsOf(w, app)[0], w.count(app)], [instanceId, max])
     await w.send(1, app)
@@ -162,7 +162,7 @@ t.test('an idle last instance that expires is replaced if it is kept warm, and f
   for (const changes of [{}, { 'keep-warm-secs': 600 }]) {
     const { w, jobs, app, instanceId } = await startJob(t, changes)
     await w.pass(MINUTE, 10 * SECOND)
-    w.leader.signal({ serviceId: app.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+    w.leader.instances.signal({ serviceId: app.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
     await w.pass(10 * SECOND, SECOND)
     t.strictSame([idsOf(w, app)[0], w.front.slots(app.id, instanceId)], [instanceId, 0])
     jobs.running.clear()

@@ -30,7 +30,7 @@ async function serving(t: Test, definition = hello) {
 t.test('a soft kill lets the request finish, and a new instance comes', async t => {
   const { w, router, instanceId } = await serving(t)
   const signal = { serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 0 } as const
-  t.equal(w.leader.signal(signal), true)
+  t.equal(w.leader.instances.signal(signal), true)
   await w.pass(5_000)
   t.equal(w.scheduler.count('kill'), 0, 'a request runs there')
   t.equal(router.slots(hello.id, instanceId), 0, 'but no new one goes there')
@@ -44,12 +44,12 @@ t.test('a soft kill lets the request finish, and a new instance comes', async t 
     [{ instanceId }],
   )
   t.ok(w.scheduler.running(hello.id).length > 0, 'another serves')
-  t.equal(w.leader.signal(signal), false, 'it has ended: nothing to signal')
+  t.equal(w.leader.instances.signal(signal), false, 'it has ended: nothing to signal')
 })
 
 t.test('a soft kill with a time-out does not wait longer than that', async t => {
   const { w, instanceId } = await serving(t)
-  w.leader.signal({ serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 1_500 })
+  w.leader.instances.signal({ serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 1_500 })
   await w.pass(1_400)
   t.equal(w.scheduler.count('kill'), 0)
   await w.pass(200)
@@ -58,7 +58,7 @@ t.test('a soft kill with a time-out does not wait longer than that', async t => 
 
 t.test('notifies routers to close WebSockets shortly before a busy instance is stopped', async t => {
   const { w, router, instanceId } = await serving(t)
-  w.leader.signal({ serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 10_000 })
+  w.leader.instances.signal({ serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 10_000 })
   await w.pass(6_900)
   t.strictSame(router.closing.get(hello.id), [], 'not before its time')
   await w.pass(200)
@@ -75,7 +75,7 @@ t.test('notifies routers to close WebSockets shortly before a busy instance is s
 
 t.test('a forced kill happens at once', async t => {
   const { w, instanceId } = await serving(t)
-  w.leader.signal({ serviceId: hello.id, instanceId, kind: 'force-kill', drainTimeoutMs: 0 })
+  w.leader.instances.signal({ serviceId: hello.id, instanceId, kind: 'force-kill', drainTimeoutMs: 0 })
   await w.clock.settle()
   t.equal(w.scheduler.count('kill'), 1)
 })
@@ -84,7 +84,7 @@ t.test('an expired instance is shown as such and replaced before it goes', async
   const { w, router, instanceId } = await serving(t)
   router.finish(hello.id, instanceId)
   await w.quiesce()
-  w.leader.signal({ serviceId: hello.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+  w.leader.instances.signal({ serviceId: hello.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
   t.match(w.view(hello.id)?.instances[0]?.flags, ['expired'])
   let running = w.scheduler.running(hello.id).map(record => record.instanceId)
   const seen = new Set<number>()
@@ -104,7 +104,7 @@ t.test('a signal for an unknown service or instance finds nothing', async t => {
     ['absent', instanceId],
     [hello.id, 'absent'],
   ] as const)
-    t.equal(w.leader.signal({ serviceId, instanceId: instance, kind: 'expire', drainTimeoutMs: 0 }), false)
+    t.equal(w.leader.instances.signal({ serviceId, instanceId: instance, kind: 'expire', drainTimeoutMs: 0 }), false)
 })
 
 t.test('the tokens of an earlier run are shown, but do not make a service stale', async t => {

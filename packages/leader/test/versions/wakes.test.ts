@@ -212,7 +212,12 @@ t.test('a hold outlasts a leader, follows an update, and replaces an expired ins
   await w.changeLeader()
   await w.pass(10 * MINUTE)
   t.strictSame(w.idsOf('api'), ids)
-  w.leader.signal({ serviceId: w.resolve('api').serviceId, instanceId: ids[0]!, kind: 'expire', drainTimeoutMs: 0 })
+  w.leader.instances.signal({
+    serviceId: w.resolve('api').serviceId,
+    instanceId: ids[0]!,
+    kind: 'expire',
+    drainTimeoutMs: 0,
+  })
   await w.pass(MINUTE)
   t.strictSame([w.awake(), w.idsOf('api').includes(ids[0]!)], [['api', 'shop'], false])
   await w.write('api', { version: '2' })
