@@ -1,25 +1,14 @@
 import type { ClientReadableStream, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import {
-  type ClientCall,
   ClientPool,
   callUnary,
   channelOptions,
   fromServiceError,
+  type HostSchedulerServiceService,
   type NodeAuth,
 } from '@waiter/protocol'
-import {
-  type BusyInstance,
-  HostSchedulerServiceClient,
-  type KillHostedResponse,
-  type ListHostedLogsResponse,
-  type LowerHostedResponse,
-  type ReadHostedLogResponse,
-  type ReadHostedOutputResponse,
-  type SetHostedStandbyResponse,
-  type TakeHostedUsageResponse,
-  type WatchHostResponse,
-} from '@waiter/protocol/messages'
+import { type BusyInstance, HostSchedulerServiceClient, type WatchHostResponse } from '@waiter/protocol/messages'
 import type {
   Fence,
   FleetHost,
@@ -84,7 +73,9 @@ export interface RemoteHostOptions {
   readonly onDrains?: () => void
 }
 
-type Call<Response> = ClientCall<HostSchedulerServiceClient, Response>
+type UnaryMethod = Exclude<keyof HostSchedulerServiceService, 'watchHost'>
+type RequestOf<Method extends UnaryMethod> = ReturnType<HostSchedulerServiceService[Method]['requestDeserialize']>
+type ResponseOf<Method extends UnaryMethod> = ReturnType<HostSchedulerServiceService[Method]['responseDeserialize']>
 
 /** A gRPC client for the scheduler of another host. */
 export class RemoteHost implements FleetHost, Scheduler {
@@ -195,78 +186,65 @@ export class RemoteHost implements FleetHost, Scheduler {
 
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition), count }
-    await this.#call((client, ...rest) => client.createHosted(request, ...rest))
+    await this.#call('createHosted', request)
   }
 
   async prefetch(definition: ServiceDefinition): Promise<void> {
     const request = { order: this.#order(), definitionJson: JSON.stringify(definition) }
-    await this.#call((client, ...rest) => client.prefetchHosted(request, ...rest), PREFETCH_MS_MAX)
+    await this.#call('prefetchHosted', request, PREFETCH_MS_MAX)
   }
 
   async scale(serviceId: ServiceId, to: number, fence: Fence): Promise<void> {
     const request = { order: this.#order(fence), serviceId, to }
-    await this.#call((client, ...rest) => client.scaleHosted(request, ...rest))
+    await this.#call('scaleHosted', request)
   }
 
   async lower(serviceId: ServiceId, to: number, fence: Fence): Promise<boolean> {
     const request = { order: this.#order(fence), serviceId, to }
-    const { isLowered } = await this.#call<LowerHostedResponse>((client, ...rest) =>
-      client.lowerHosted(request, ...rest),
-    )
+    const { isLowered } = await this.#call('lowerHosted', request)
     return isLowered
   }
 
   async kill({ serviceId, instanceId, graceMs, reason }: KillRequest, fence: Fence): Promise<KillResult> {
     const request = { order: this.#order(fence), serviceId, instanceId, graceMs: Math.ceil(graceMs), reason }
-    const { isKilled } = await this.#call<KillHostedResponse>(
-      (client, ...rest) => client.killHosted(request, ...rest),
-      graceMs + KILL_SLACK_MS,
-    )
+    const { isKilled } = await this.#call('killHosted', request, graceMs + KILL_SLACK_MS)
     return { kind: isKilled ? 'killed' : 'no-such-instance' }
   }
 
   async delete(serviceId: ServiceId, fence: Fence, reason = ''): Promise<void> {
     const request = { order: this.#order(fence), serviceId, reason }
-    await this.#call((client, ...rest) => client.deleteHosted(request, ...rest), DELETE_MS_MAX)
+    await this.#call('deleteHosted', request, DELETE_MS_MAX)
   }
 
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition) }
-    await this.#call((client, ...rest) => client.updateHosted(request, ...rest))
+    await this.#call('updateHosted', request)
   }
 
   async setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
     const request = { order: this.#order(fence), serviceId, instanceId, noteJson: JSON.stringify(note) }
-    const { isAccepted } = await this.#call<SetHostedStandbyResponse>((client, ...rest) =>
-      client.setHostedStandby(request, ...rest),
-    )
+    const { isAccepted } = await this.#call('setHostedStandby', request)
     return isAccepted
   }
 
   async takeUsage(): Promise<readonly ServiceUsage[]> {
-    const request = { order: this.#order() }
-    return (await this.#call<TakeHostedUsageResponse>((client, ...rest) => client.takeHostedUsage(request, ...rest)))
-      .services
+    return (await this.#call('takeHostedUsage', { order: this.#order() })).services
   }
 
   async logs({ serviceId, instanceId }: InstanceRef, path: string): Promise<readonly LogEntry[]> {
     const request = { order: this.#order(), serviceId, instanceId, path }
-    const { entriesJson } = await this.#call<ListHostedLogsResponse>((client, ...rest) =>
-      client.listHostedLogs(request, ...rest),
-    )
+    const { entriesJson } = await this.#call('listHostedLogs', request)
     return JSON.parse(entriesJson) as LogEntry[]
   }
 
   async readLog({ serviceId, instanceId }: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
     const request = { order: this.#order(), serviceId, instanceId, path, ...range }
-    return await this.#call<ReadHostedLogResponse>((client, ...rest) => client.readHostedLog(request, ...rest))
+    return await this.#call('readHostedLog', request)
   }
 
   async readOutput(query: OutputQuery): Promise<readonly OutputAnswer[]> {
     const request = { order: this.#order(), queryJson: JSON.stringify(query) }
-    const { answersJson } = await this.#call<ReadHostedOutputResponse>((client, ...rest) =>
-      client.readHostedOutput(request, ...rest),
-    )
+    const { answersJson } = await this.#call('readHostedOutput', request)
     return JSON.parse(answersJson) as OutputAnswer[]
   }
 
@@ -299,7 +277,7 @@ export class RemoteHost implements FleetHost, Scheduler {
     this.#sayTimer = undefined
     try {
       const request = { order: this.#order(), serviceIds, busy }
-      await this.#call((client, ...rest) => client.noteHostedUse(request, ...rest))
+      await this.#call('noteHostedUse', request)
     } catch (error) {
       // The report did not reach the host. Forget these services, so that their next use is reported again.
       for (const id of serviceIds) this.#used.delete(id)
@@ -322,11 +300,17 @@ export class RemoteHost implements FleetHost, Scheduler {
     return { hostId: this.hostId, term: fence?.term ?? this.#options.term }
   }
 
-  async #call<Response = unknown>(start: Call<Response>, timeoutMs = ORDER_MS_MAX): Promise<Response> {
+  async #call<Method extends UnaryMethod>(
+    method: Method,
+    request: RequestOf<Method>,
+    timeoutMs = ORDER_MS_MAX,
+  ): Promise<ResponseOf<Method>> {
     const keeper = this.#keeper
     if (keeper === undefined) throw this.#unreachable()
     try {
-      return await callUnary<Response>((...rest) => start(this.#clients.get(keeper), ...rest), timeoutMs)
+      const client = this.#clients.get(keeper)
+      const send = (...rest: unknown[]) => Reflect.apply(client[method], client, [request, ...rest])
+      return await callUnary<ResponseOf<Method>>(send, timeoutMs)
     } catch (error) {
       throw error instanceof WaiterError && error.code === 'WTR_CONTROL_UNREACHABLE' ? this.#unreachable(error) : error
     }
