@@ -52,7 +52,7 @@ t.test('the fleet has the hosts with control nodes, and always the local host', 
   test.teardown(() => fleet.stop())
   await using view = new SchedulerView(fleet.scheduler)
   await view.until('what runs here', () => view.services.get('s')?.requested === 1)
-  const hostIds = (): string[] => [...fleet.hostIds]
+  const hostIds = (): string[] => fleet.describeHosts().map(({ hostId }) => hostId)
   test.strictSame(hostIds(), ['own'])
   places = [...places, { hostId: 'b', address: '127.0.0.1:1' }, { hostId: 'b', address: '127.0.0.1:2' }]
   tell()

@@ -84,7 +84,7 @@ export function planMembers(
     readonly hasOthers: boolean
   },
 ): MembersPlan | MembersLost {
-  if (stored === undefined) return { file: found(nodes, facts.founding()), newcomers: [], unwanted: [] }
+  if (stored === undefined) return { file: createMembersFile(nodes, facts.founding()), newcomers: [], unwanted: [] }
   const lost = stored.members.filter(({ id, 'has-started': hasStarted }) => hasStarted && !facts.hasDirectory(id))
   const members = stored.members.filter(member => !lost.includes(member))
   const started = stored.members.filter(member => member['has-started']).length
@@ -104,7 +104,7 @@ export function withMember(file: MembersFile, member: StoredMember): MembersFile
   return { ...file, 'next-id': Math.max(file['next-id'], member.id + 1), members: [...file.members, member] }
 }
 
-function found(nodes: readonly string[], { group, term }: Founding): MembersFile {
+export function createMembersFile(nodes: readonly string[], { group, term }: Founding): MembersFile {
   const members = nodes.map((node, index) => ({ id: index + 1, node, 'has-started': false }))
   const ids = members.map(({ id }) => id)
   return {

@@ -1,4 +1,4 @@
-import type { CancelTimer, Logger } from '@waiter/base'
+import type { Logger } from '@waiter/base'
 import { repeatOnBeat } from '@waiter/base/node'
 import type { AnnounceResponse, Caller, ClusterCalls, MemberAddress } from '@waiter/protocol'
 import { NONE } from 'raft-ts'
@@ -34,30 +34,26 @@ export class Announcer {
   readonly #options: AnnouncerOptions
   readonly #notified = new Set<string>()
   readonly #busy = new Set<number>()
-  readonly #cancelRounds: CancelTimer
-  readonly #unsubscribe: () => void
+  /** The functions that end the timer and the subscriptions. */
+  readonly #ends: readonly (() => void)[]
   #isEnded = false
 
   constructor(options: AnnouncerOptions) {
     this.#options = options
-    this.#cancelRounds = repeatOnBeat(ROUND_MS, () => this.#round())
+    const cancelRounds = repeatOnBeat(ROUND_MS, () => this.#round())
     const stopListening = options.member.onMembersChange(() => this.#round())
     const stopFollowing = options.member.store.node.subscribe(event => {
       if (event.kind !== 'leaderChanged') return
       this.#notified.clear()
       this.#round()
     })
-    this.#unsubscribe = () => {
-      stopListening()
-      stopFollowing()
-    }
+    this.#ends = [cancelRounds, stopListening, stopFollowing]
     this.#round()
   }
 
   stop(): void {
     this.#isEnded = true
-    this.#cancelRounds()
-    this.#unsubscribe()
+    for (const end of this.#ends) end()
   }
 
   #round(): void {

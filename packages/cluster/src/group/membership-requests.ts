@@ -1,4 +1,4 @@
-import { type Logger, updateRecord, WaiterError } from '@waiter/base'
+import { type Logger, recordBusy, updateRecord, WaiterError } from '@waiter/base'
 import {
   type AnnounceRequest,
   type AnnounceResponse,
@@ -274,9 +274,5 @@ function wrongGroup(): WaiterError {
 }
 
 function contended(): WaiterError {
-  return new WaiterError('others change the members at the same time: try again', {
-    code: 'WTR_CONTENDED',
-    status: 503,
-    retryable: true,
-  })
+  return recordBusy('WTR_CONTENDED', 'others change the members at the same time: try again')
 }

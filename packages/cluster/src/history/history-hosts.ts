@@ -1,12 +1,7 @@
 import type { HistoryFolder, HistoryHosts } from '@waiter/protocol'
-import { type Holders, listKeepingHosts } from '../decide/release-holders.ts'
+import { type HoldingMember, listKeepingHosts } from '../decide/release-holders.ts'
 
-export interface HistoryMember {
-  readonly hostId: string
-  holders(): Holders
-  /** @returns a function that unsubscribes */
-  onHoldersChange(listener: () => void): () => void
-}
+export type HistoryMember = Pick<HoldingMember, 'hostId' | 'holders' | 'onHoldersChange'>
 
 /**
  * Lists the hosts for the history. Those that keep every release keep the history, too: every host with a voter, so that

@@ -2,7 +2,14 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
-import { type MembersFile, type Newcomer, planMembers, type StoredMember, withMember } from '../decide/plan-members.ts'
+import {
+  createMembersFile,
+  type MembersFile,
+  type Newcomer,
+  planMembers,
+  type StoredMember,
+  withMember,
+} from '../decide/plan-members.ts'
 import { forgetHighestTerm, highestTermOf } from './highest-term.ts'
 import { readMembersFile, writeMembersFile } from './members-file.ts'
 
@@ -104,25 +111,13 @@ export function membersFileOf({ path }: Pick<MembersPaths, 'path'>): string {
 /** Checks that the stored members belong to the group that this host should be in. */
 function fitting(stored: MembersFile | undefined, group: string | undefined): MembersFile | undefined {
   if (group === undefined || stored?.group === group) return stored
-  if (stored === undefined || stored.members.length === 0) return emptyFile(group)
+  // A host that joins an existing group begins without members.
+  if (stored === undefined || stored.members.length === 0) return createMembersFile([], { group, term: 1 })
   throw new WaiterError(
     'this data directory belongs to another cluster than the one to join, and has its tokens: start without --join, or with ' +
       'another --data-dir',
     { code: 'WTR_WRONG_CLUSTER' },
   )
-}
-
-/** Creates the members file of a host that joins an existing group. */
-function emptyFile(group: string): MembersFile {
-  return {
-    format: 1,
-    group,
-    'first-members': [],
-    'first-term': 1,
-    'has-first-state': false,
-    'next-id': 1,
-    members: [],
-  }
 }
 
 function membersLost(directories: readonly string[], file: string): WaiterError {

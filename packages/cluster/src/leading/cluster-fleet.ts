@@ -61,10 +61,6 @@ export class ClusterFleet {
     this.#follow()
   }
 
-  get hostIds(): readonly string[] {
-    return [this.#options.local.hostId, ...this.#remotes.keys()]
-  }
-
   describeHosts(): readonly HostReport[] {
     return this.scheduler.describeHosts()
   }
