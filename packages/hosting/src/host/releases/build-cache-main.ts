@@ -14,7 +14,7 @@ import {
   utimesSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import type { UserIdentity } from '@waiter/drivers/process-parts'
+import { dropRights, type UserIdentity } from '@waiter/drivers/process-parts'
 
 export interface CacheTask {
   readonly kind: 'restore' | 'keep'
@@ -48,11 +48,7 @@ const PROJECT_DEPTH_MAX = 2
 const BLOCK_BYTES = 512
 
 function run({ kind, identity, home, folder, keptHome, keptFolder }: CacheTask): number {
-  if (identity !== null) {
-    process.setgroups!([...(identity.groups?.ids ?? [identity.gid])])
-    process.setgid!(identity.gid)
-    process.setuid!(identity.uid)
-  }
+  dropRights(identity)
   if (kind === 'restore') {
     moveProjectCaches(keptFolder, folder, project => isDirectory(join(folder, project)))
     return 0
