@@ -1,5 +1,5 @@
 // Decides whether a file that an instance has written while it served is a store, which two processes could damage.
-import { hasDataName, isAmongUploads, isCode, isDatabaseName, isStoreName } from './written-files.ts'
+import { hasDataName, isAmongUploads, isCode, isDatabaseName, isStoreName, nameOf } from './written-files.ts'
 
 const PICTURE = /\.(?:a?png|jpe?g|gif|webp|avif|heic|svg|ico|bmp|tiff?|pdf|mp[34]|m4a|mov|webm|ogg|wav)$/i
 /** Formats that exist so that lines can be appended. */
@@ -58,8 +58,4 @@ export function findMention(path: string, text: string): Mention {
     found = 'names'
   }
   return found
-}
-
-function nameOf(path: string): string {
-  return path.slice(path.lastIndexOf('/') + 1)
 }

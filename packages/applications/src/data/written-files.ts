@@ -193,6 +193,6 @@ function withoutJournal(file: string): string {
   return file.replace(/-(?:wal|journal)$/, '')
 }
 
-function nameOf(path: string): string {
+export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
