@@ -113,7 +113,7 @@ t.test('no profile can have a key that makes a service private', async t => {
 })
 
 t.test('the version gate leaves a value of the wrong type to the validation', async t => {
-  const [config, odd] = [createServicesConfig(), { toString: '' }]
+  const odd = { toString: '' }
   for (const { name } of TOKEN_KEYS)
-    t.doesNotThrow(() => [odd, [odd], null].map(value => listNovelties({ [name]: value }, undefined, config)), name)
+    t.doesNotThrow(() => [odd, [odd], null].map(value => listNovelties({ [name]: value }, undefined)), name)
 })

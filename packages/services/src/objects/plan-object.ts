@@ -90,7 +90,7 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
   if (hasBody(live, body)) return { kind: 'keep', tags }
   const migration = live && refuseMigration(record, withPinnedTags(record, live, tags, input), live)
   if (migration !== undefined) return refuse('InvalidSpec', migration)
-  const [unknown] = findUnknown(listNovelties(body, live && editableOf(live), input.config), input.members)
+  const [unknown] = findUnknown(listNovelties(body, live && editableOf(live)), input.members)
   return unknown === undefined ? { kind: 'write', body, tags } : refuse('WaitingForUpgrade', explainUnknown(unknown))
 }
 

@@ -1,7 +1,6 @@
 // What the driver of each kind of platform can do. Writes, drivers and the manual all follow these declarations. They are
 // not beside the drivers, because routers check writes and load no driver.
 import type { ParameterName } from '../keys/key-table.ts'
-import type { WaiterRelease } from '../keys/releases.ts'
 import type { ServiceDescription } from '../model/description.ts'
 import type { PlatformKind } from '../model/platform-kinds.ts'
 
@@ -37,8 +36,8 @@ export const PLATFORM_COMMANDS = {
 type PlatformCommand = keyof typeof PLATFORM_COMMANDS
 
 export type Support =
-  /** `needs` is Markdown for the manual. With `since`, the driver has gained the key later than Waiter has. */
-  | { readonly state: 'yes'; readonly needs?: string; readonly since?: WaiterRelease }
+  /** `needs` is Markdown for the manual. */
+  | { readonly state: 'yes'; readonly needs?: string }
   /** The service runs as if it did not have the key. */
   | { readonly state: 'ignored' }
   /** The service does not start. Earlier releases accepted the token, so its write only gets a warning. */
@@ -105,7 +104,7 @@ const KUBERNETES: Capabilities = {
   'release-cmd': YES,
   secrets: YES,
   'service-account': YES,
-  'single-instance': { state: 'yes' },
+  'single-instance': YES,
   standby: BUDGET,
   tasks: YES,
   'token-secrets': YES,

@@ -1,11 +1,7 @@
 // The version gate: a token must not use what a member of the cluster would ignore or reject.
-import type { ServicesConfig } from '../config.ts'
 import type { BaseEntry } from '../keys/key-entry.ts'
 import { byName, SYSTEM_KEYS, TOKEN_KEYS } from '../keys/key-table.ts'
 import { findMemberLacking, lacks, type MemberRelease, WAITER_RELEASES, type WaiterRelease } from '../keys/releases.ts'
-import type { ServiceDescription } from '../model/description.ts'
-import { listUsedKeys } from '../platforms/capabilities.ts'
-import { findPlatform } from '../platforms/find-platform.ts'
 import { type JsonObject, ownValue } from '../values/json.ts'
 
 /** A key of a token, or a part of its value, that some release lacks. */
@@ -35,16 +31,8 @@ export function listLaterKeys(token: JsonObject | undefined): readonly Novelty[]
 }
 
 /** Lists what a write brings into a token, and nodes of some release lack. The body need not be valid. */
-export function listNovelties(
-  body: JsonObject,
-  stored: JsonObject | undefined,
-  config?: ServicesConfig,
-): readonly Novelty[] {
-  const listAll = (token: JsonObject | undefined): Novelty[] => [
-    ...listLaterKeys(token),
-    ...listLaterParts(token),
-    ...(token === undefined || config === undefined ? [] : listLaterOnPlatform(token, config)),
-  ]
+export function listNovelties(body: JsonObject, stored: JsonObject | undefined): readonly Novelty[] {
+  const listAll = (token: JsonObject | undefined): Novelty[] => [...listLaterKeys(token), ...listLaterParts(token)]
   const present = new Set(listAll(stored).map(({ name }) => name))
   return listAll(body).filter(({ name }) => !present.has(name))
 }
@@ -68,19 +56,6 @@ function listLaterParts(token: JsonObject = {}): readonly Novelty[] {
   return KEYS_WITH_PARTS.flatMap(({ name: key, listLaterParts: list }) =>
     (list?.(ownValue(token, key)) ?? []).map((part): Novelty => ({ key, ...part, effect: 'reject' })),
   )
-}
-
-/** Lists the keys that the driver of the token's platform has gained later than Waiter's other drivers. */
-function listLaterOnPlatform(token: ServiceDescription, config: ServicesConfig): readonly Novelty[] {
-  // The token is not validated yet, and only keys with a text decide its platform.
-  const texts = Object.fromEntries(Object.entries(token).filter(([, value]) => typeof value === 'string'))
-  const platform = findPlatform(texts, config)
-  return listUsedKeys(token, platform.kind).flatMap((used): Novelty[] => {
-    if (used.state !== 'yes' || used.since === undefined) return []
-    return [
-      { key: used.name, name: `${used.name} on the platform ${platform.name}`, since: used.since, effect: 'reject' },
-    ]
-  })
 }
 
 /** By default even `false` counts. It is part of the service id, so nodes that ignored it would run a second service. */
