@@ -10,7 +10,14 @@ export { isResting, noteServiceUse, REST_AFTER_MS } from './health/resting.ts'
 export { countAllowed } from './instance-limit.ts'
 export { CHUNK_BYTES_MAX, findLineStart, splitLines } from './output/split-lines.ts'
 export { carryDottedNames } from './platform/dotted-names.ts'
-export { describeExit, type Ending, type InstanceFacts, isSameHealth } from './platform/instance-records.ts'
+export {
+  createRecord,
+  describeExit,
+  describeGivenUp,
+  type Ending,
+  type InstanceFacts,
+  isSameHealth,
+} from './platform/instance-records.ts'
 export { Inventory, type InventoryOptions } from './platform/inventory.ts'
 export { KeyedLock } from './platform/keyed-lock.ts'
 export { PostponedStarts } from './platform/postponed-starts.ts'

@@ -1,8 +1,15 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
-import type { InstanceFlag, InstanceRecord, StandbyRecord } from '@waiter/schedulers'
-import { computeStopGraceMs, HealthMonitor, type HealthReport, isSameHealth } from '@waiter/schedulers/driver'
-import type { ServiceDefinition, StartFindings } from '@waiter/services'
+import type { InstanceRecord, StandbyRecord } from '@waiter/schedulers'
+import {
+  computeStopGraceMs,
+  describeExit,
+  describeGivenUp,
+  HealthMonitor,
+  type HealthReport,
+  isSameHealth,
+} from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
 import type { Cgroups } from './cgroups.ts'
 import { ForegroundCheck } from './foreground-check.ts'
 import type { HostUsage } from './host-usage.ts'
@@ -134,11 +141,10 @@ export class Instance {
   start(place = 0): void {
     this.workload.portGuard?.watch({
       onClosed: () => this.#health.checkNow(),
-      onForeign: () =>
-        this.violate(
-          null,
-          `Port ${this.record.port} is held by another program, or by one whose files Waiter may not read`,
-        ),
+      onForeign: () => {
+        const message = `Port ${this.record.port} is held by another program, or by one whose files Waiter may not read`
+        this.#stopAsFailed({ state: 'failed', message })
+      },
     })
     this.workload.watch({
       onRunning: isAdopted => (isAdopted ? this.#health.resume(place) : this.#health.start()),
@@ -163,21 +169,12 @@ export class Instance {
   kill(reason: string, graceMs: number): Promise<void> {
     if (this.#ending !== null) return this.finished
     this.#isKilled = true
-    this.#stop({ state: 'killed', message: reason, flag: null }, graceMs)
+    this.#stop({ state: 'killed', message: reason }, graceMs)
     return this.finished
   }
 
-  /** Stops the instance as failed, for example after failed health checks. `findings` add details. */
-  violate(
-    flag: InstanceFlag | null,
-    message: string,
-    graceMs: number = this.#stopGraceMs,
-    findings: StartFindings = {},
-  ): void {
-    this.#stopAsFailed({ state: 'failed', message, flag, findings }, graceMs)
-  }
-
-  #stopAsFailed(ending: Ending, graceMs: number): void {
+  /** Stops the instance as failed, for example after failed health checks. */
+  #stopAsFailed(ending: Ending, graceMs = this.#stopGraceMs): void {
     if (this.#ending !== null || this.#context.isClosed()) return
     this.#stop(ending, graceMs)
     this.#context.onFailure(this)
@@ -194,9 +191,7 @@ export class Instance {
 
   /** Kills the instance without a grace period, in which it would only use more memory. */
   endForMemory(usedBytes: number): void {
-    if (this.#ending !== null || this.#context.isClosed()) return
-    this.#stop(describeOveruse(usedBytes, this.setup.definition.effective.mem), 0)
-    this.#context.onFailure(this)
+    this.#stopAsFailed(describeOveruse(usedBytes, this.setup.definition.effective.mem), 0)
   }
 
   /** Puts the instance on standby, updates its figures there, or returns it to service. */
@@ -252,24 +247,20 @@ export class Instance {
 
   #giveUp(): void {
     const { effective } = this.setup.definition
+    const ending = describeGivenUp(effective, this.record.healthyAtMs !== null)
     if (this.record.healthyAtMs !== null) {
-      const count = effective['health-check-max-consecutive-failures']
-      const message = `Failed ${count} health check${count === 1 ? '' : 's'} in a row`
-      this.#stopAsFailed(
-        { state: 'failed', message, endCause: { kind: 'health-checks' }, flag: null },
-        this.#stopGraceMs,
-      )
+      this.#stopAsFailed(ending)
       return
     }
     const { advertise } = this.#context
     const isProcess = effective.image === undefined
     const isUnheard = isProcess && advertise !== undefined && !this.record.flags.includes('has-connected')
     const hint = isUnheard ? `; nothing accepts connections at ${advertise}: does it listen on $HOST?` : ''
-    const message = `Exceeded grace period of ${effective['grace-period-secs']} seconds${hint}`
+    const message = ending.message + hint
     const { serviceId, instanceId } = this.record
     const advice = 'if it needs longer to start, raise grace-period-secs'
     this.#context.log.warn({ serviceId, instanceId, reason: message }, `an instance did not start in time; ${advice}`)
-    this.violate('never-passed-health-checks', message)
+    this.#stopAsFailed({ ...ending, message })
   }
 
   /** Periodically diagnoses why the instance is not healthy yet. */
@@ -342,7 +333,7 @@ export class Instance {
     this.#exit = exit
     if (this.#ending !== null) return // on request: the stop in progress reports it
     const wasHealthy = this.record.healthyAtMs !== null
-    this.#ending = exit.ending ?? describeExit(exit, wasHealthy)
+    this.#ending = exit.ending ?? explainExit(exit, wasHealthy)
     this.#stopWatching()
     if (exit.code !== 0) this.#fail()
     else void this.#lookBehind(wasHealthy).then(() => this.#fail())
@@ -427,7 +418,7 @@ export class Instance {
       exitCode: this.#exit?.code ?? null,
       message: ending.message,
       ...(ending.endCause && { endCause: ending.endCause }),
-      flags: ending.flag === null ? this.record.flags : [...new Set([...this.record.flags, ending.flag])],
+      flags: [...new Set([...this.record.flags, ...(ending.flags ?? [])])],
       stderrTail,
       findings: { ...findings, ...ending.findings, ...lastWords },
       ...(this.record.healthyAtMs === null && this.#lookAtData(false)),
@@ -459,18 +450,11 @@ export class Instance {
   }
 }
 
-function describeExit(exit: Exit, wasHealthy: boolean): Ending {
-  const { signal } = exit
+function explainExit({ code, signal }: Exit, wasHealthy: boolean): Ending {
   if (signal !== null)
-    return { state: 'failed', message: `Killed by signal ${signal}`, endCause: { kind: 'signal', signal }, flag: null }
-  if (exit.code === null)
-    return { state: 'failed', message: 'Exited; the exit code went to an earlier Waiter', flag: null }
+    return { state: 'failed', message: `Killed by signal ${signal}`, endCause: { kind: 'signal', signal } }
+  if (code === null) return { state: 'failed', message: 'Exited; the exit code went to an earlier Waiter' }
   // Exit code 0 is not a failure if the instance has been healthy. If it never was, it counts as a failure, so that
   // waiting clients are told that the command exited instead of listening on its port.
-  return {
-    state: exit.code === 0 && wasHealthy ? 'killed' : 'failed',
-    message: `Exited with code ${exit.code}`,
-    endCause: { kind: 'exit' },
-    flag: null,
-  }
+  return describeExit({ exitCode: code }, wasHealthy)
 }

@@ -4,7 +4,7 @@ import { withReserve } from '@waiter/base/node'
 import { schedulerError } from '@waiter/schedulers'
 import type { ContainerRuntime } from './container-runtime.ts'
 import { Instance } from './instance.ts'
-import { allocate, createRecord, type Launch } from './launch-instance.ts'
+import { allocate, createLaunchRecord, type Launch } from './launch-instance.ts'
 import { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
 /**
@@ -27,7 +27,7 @@ export async function launchContainer(launch: Launch, containers: ContainerRunti
     withReserve('half', () => mkdirSync(sandbox, { mode: 0o700 }))
     for (const name of OUTPUT_NAMES) writeFileSync(join(sandbox, name), '')
     const workload = reservation.create({ instanceId, sandbox })
-    const plain = createRecord(launch, allocation)
+    const plain = createLaunchRecord(launch, allocation)
     const record = { ...plain, extra: { ...plain.extra, 'container/name': workload.stored.container?.name ?? null } }
     context.files.writeInstance({
       format: 1,

@@ -1,6 +1,7 @@
 import { chownSync, existsSync, mkdirSync } from 'node:fs'
 import { withReserve } from '@waiter/base/node'
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
+import { createRecord } from '@waiter/schedulers/driver'
 import { isBypassService, type ServiceDefinition } from '@waiter/services'
 import { openRelay } from '../links/host-relay.ts'
 import type { UserIdentity } from './accounts.ts'
@@ -112,7 +113,7 @@ async function spawnInstance(
   const { context, definition, streak } = launch
   withReserve('half', () => mkdirSync(allocation.directory, { mode: 0o700 })) // fails if it exists: an id is never used twice
   if (identity !== null) chownSync(allocation.directory, identity.uid, identity.gid)
-  const before = createRecord(launch, allocation)
+  const before = createLaunchRecord(launch, allocation)
   const serviceCgroups = provideServiceCgroups(launch, identity)
   const cgroup = createCgroup(launch, allocation, identity, serviceCgroups[0])
   const place = cgroup === null ? {} : { cgroup: cgroup.path }
@@ -214,24 +215,16 @@ function createCgroup(
   }
 }
 
-export function createRecord(launch: Launch, allocation: InstanceAllocation): InstanceRecord {
+export function createLaunchRecord(launch: Launch, allocation: InstanceAllocation): InstanceRecord {
   const [port = 0, ...extraPorts] = allocation.ports
-  return {
+  return createRecord({
     serviceId: launch.definition.id,
     instanceId: allocation.instanceId,
-    state: 'starting',
     host: allocation.host,
     port,
     extraPorts,
     startedAtMs: launch.options.clock.wallMs(),
-    healthyAtMs: null,
-    endedAtMs: null,
-    flags: [],
-    exitCode: null,
-    healthCheckStatus: null,
-    message: null,
-    stderrTail: '',
     logDirectory: allocation.directory,
     extra: { ...launch.additions.extra, 'shell-scheduler/working-directory': allocation.directory },
-  }
+  })
 }

@@ -1,5 +1,6 @@
-import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
-import type { EndCause, StartFindings } from '@waiter/services'
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { Ending as PlatformEnding } from '@waiter/schedulers/driver'
+import type { StartFindings } from '@waiter/services'
 import type { WrittenPlace } from '@waiter/services/data'
 import type { CpuActivity } from './cpu/cpu-activity.ts'
 import type { PortGuard } from './port-guard.ts'
@@ -10,11 +11,7 @@ import type { PendingReading } from './usage-meter.ts'
 const BYTES_PER_MIB = 1024 * 1024
 
 /** How an instance ends. */
-export interface Ending {
-  readonly state: 'failed' | 'killed'
-  readonly message: string
-  readonly endCause?: EndCause
-  readonly flag: InstanceFlag | null
+export interface Ending extends Pick<PlatformEnding, 'state' | 'message' | 'endCause' | 'flags'> {
   /** The known causes of a failed or slow start. */
   readonly findings?: StartFindings
 }
@@ -91,7 +88,7 @@ export function describeOveruse(usedBytes: number, limitMb: number): Ending {
   return {
     state: 'failed',
     message: 'Exceeded allocated memory usage',
-    flag: 'memory-limit-exceeded',
+    flags: ['memory-limit-exceeded'],
     findings: { memory },
   }
 }

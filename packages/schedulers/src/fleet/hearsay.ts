@@ -1,5 +1,6 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
+import { createRecord } from '../platform/instance-records.ts'
 import type { InstanceRecord, ServiceInUse } from '../scheduler.ts'
 import type { HostFollower } from './host-follower.ts'
 
@@ -65,24 +66,7 @@ export class Hearsay {
 
 function recordOf(serviceId: ServiceId, instance: ServiceInUse['instances'][number]): InstanceRecord {
   const { instanceId, host, port, extraPorts, startedAtMs, logDirectory } = instance
-  return {
-    serviceId,
-    instanceId,
-    state: 'healthy',
-    host,
-    port,
-    extraPorts,
-    startedAtMs,
-    healthyAtMs: startedAtMs,
-    endedAtMs: null,
-    flags: ['has-connected', 'has-responded'],
-    exitCode: null,
-    healthCheckStatus: null,
-    message: null,
-    stderrTail: '',
-    logDirectory,
-    hostContact: 'given-up',
-    isHearsay: true,
-    extra: {},
-  }
+  const facts = { serviceId, instanceId, host, port, extraPorts, startedAtMs, logDirectory }
+  const record = createRecord({ ...facts, healthyAtMs: startedAtMs, extra: {} })
+  return { ...record, flags: ['has-connected', 'has-responded'], hostContact: 'given-up', isHearsay: true }
 }

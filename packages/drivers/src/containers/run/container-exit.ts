@@ -47,7 +47,7 @@ export function explainContainerExit(facts: ExitFacts): WorkloadExit {
   const exit = { code: state.ExitCode, signal: null }
   if (hasExceededMemory(state, facts.hasKernelKilled)) {
     const message = 'Exceeded allocated memory usage'
-    return { ...exit, ending: { state: 'failed', message, flag: 'memory-limit-exceeded' } }
+    return { ...exit, ending: { state: 'failed', message, flags: ['memory-limit-exceeded'] } }
   }
   if (facts.wasCutOff) return withoutCode('killed', 'Ended while the container engine was unreachable')
   if (state.ExitCode === 0 || !NO_PROGRAM.test(facts.stderrTail)) return exit
@@ -60,5 +60,5 @@ export function explainContainerExit(facts: ExitFacts): WorkloadExit {
 }
 
 export function withoutCode(state: Ending['state'], message: string): WorkloadExit {
-  return { code: null, signal: null, ending: { state, message, flag: null } }
+  return { code: null, signal: null, ending: { state, message } }
 }
