@@ -1,7 +1,8 @@
 import { BoundedMap } from '@waiter/base'
 import { findCookies, readAuthCookie, writeAuthCookie } from '@waiter/services'
-import type { Authentication } from './authenticator.ts'
+import type { Known } from './authenticator.ts'
 import type { Identity, IdentityFactory } from './client/identity.ts'
+import type { HeaderPair } from './http/header-value.ts'
 import { type Login, PROOF } from './login-proof.ts'
 import type { SealedBox } from './sealed-box.ts'
 
@@ -51,7 +52,6 @@ export interface LoginCookie {
   readonly sameSite: SameSite
 }
 
-type Known = Extract<Authentication, { kind: 'known' }>
 interface Issued {
   readonly untilMs: number
   readonly value: string
@@ -93,7 +93,7 @@ export class AuthCookies {
     proof: string,
     isHttps: boolean,
     browserHost?: string,
-  ): readonly (readonly [name: string, value: string])[] {
+  ): readonly HeaderPair[] {
     const { maxAgeSecs, sameSite } = this.#options
     return this.#render(this.#sealFor(principal, proof, this.#bind(browserHost)), { maxAgeSecs, sameSite, isHttps })
   }
@@ -112,7 +112,7 @@ export class AuthCookies {
    * Returns `set-cookie` fields for an OpenID login (always https). The cookie stores the provider's JWT, which is
    * passed to backends until the cookie expires.
    */
-  issueForLogin(login: LoginCookie): readonly (readonly [name: string, value: string])[] {
+  issueForLogin(login: LoginCookie): readonly HeaderPair[] {
     const { box, nowMs } = this.#options
     const maxAgeSecs = Math.min(login.maxAgeSecs, this.#options.maxAgeSecs)
     const seal = (webToken: string | undefined): Issued => {
@@ -134,7 +134,7 @@ export class AuthCookies {
   #render(
     { value, expiresAtSecs }: Issued,
     { maxAgeSecs, sameSite, isHttps }: { maxAgeSecs: number; sameSite: SameSite; isHttps: boolean },
-  ): readonly (readonly [name: string, value: string])[] {
+  ): readonly HeaderPair[] {
     // Browsers reject SameSite=None without Secure. So SameSite=None is meant only for clusters that are reached
     // exclusively over HTTPS.
     const attributes = `Path=/; Max-Age=${maxAgeSecs}; SameSite=${SAME_SITE[sameSite]}${

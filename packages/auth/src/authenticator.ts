@@ -20,6 +20,8 @@ export type Authentication =
     }
   | { readonly kind: 'refused'; readonly error: RequestError }
 
+export type Known = Extract<Authentication, { kind: 'known' }>
+
 /** An authentication method. Kerberos, OIDC and the like would implement this interface. */
 export interface Authenticator {
   /**

@@ -1,12 +1,11 @@
 import type { Exchange } from '@waiter/proxy'
 import { type Credential, isFromBrowser, type WaiterHeaders } from '@waiter/services'
 import { AUTH_COOKIE, type AuthCookies } from './auth-cookies.ts'
-import type { Authentication, Authenticator } from './authenticator.ts'
+import type { Authentication, Authenticator, Known } from './authenticator.ts'
+import type { HeaderPair } from './http/header-value.ts'
 import type { IdentityProvider } from './identity-provider.ts'
 import type { RequestError } from './request-error.ts'
 import { bearerTokenOf, type Target } from './web-token/bearer-tokens.ts'
-
-type Known = Extract<Authentication, { kind: 'known' }>
 
 /** Returns the answer to a request whose connection is unfit for a login. */
 export type ConnectionCheck = (exchange: Exchange) => RequestError | undefined
@@ -164,18 +163,14 @@ export class RequestAuthentication {
   /**
    * Returns `set-cookie` fields for a user who has just authenticated, or none if the user did so by a cookie or JWT.
    */
-  cookiesFor(known: Known, exchange: Exchange, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
+  cookiesFor(known: Known, exchange: Exchange, isHttps: boolean): readonly HeaderPair[] {
     return known.proof === undefined
       ? []
       : this.#cookies.issue(known.identity, known.proof, isHttps, browserHostOf(exchange))
   }
 
   /** Like `cookiesFor`, but always issues a new value with the full lifetime. */
-  renewCookies(
-    known: Known,
-    exchange: Exchange,
-    isHttps: boolean,
-  ): readonly (readonly [name: string, value: string])[] {
+  renewCookies(known: Known, exchange: Exchange, isHttps: boolean): readonly HeaderPair[] {
     if (known.proof !== undefined) this.#cookies.forgetIssued(known.identity, known.proof, browserHostOf(exchange))
     return this.cookiesFor(known, exchange, isHttps)
   }

@@ -1,14 +1,8 @@
+import type { SecretSealer } from '@waiter/services'
 import { createSealedBox } from './sealed-box.ts'
 
 /** Encrypts text that Waiter keeps in its store, and so in snapshots. The keys are never stored there. */
-export interface StoreSealer {
-  /** @param context says where the text belongs; `open` needs the same context, so a sealed text cannot be moved */
-  seal(text: string, context: string): string
-  /** Returns undefined if no known secret has sealed the text for this purpose and context. */
-  open(sealed: string, context: string): string | undefined
-  /** Seals a text again with the newest secret. Returns it unchanged if it needs no change or cannot be opened. */
-  renew(sealed: string, context: string): string
-}
+export type StoreSealer = SecretSealer
 
 /**
  * @param secrets the cluster's secrets; the first seals, and all open

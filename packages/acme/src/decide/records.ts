@@ -1,14 +1,5 @@
 import type { Millis } from '@waiter/base'
 
-/** Encrypts private keys for the store. `context` binds a sealed key to its record. */
-export interface KeySealer {
-  seal(text: string, context: string): string
-  /** Returns undefined if no known cluster secret has sealed the text. */
-  open(sealed: string, context: string): string | undefined
-  /** Seals a text again with the newest cluster secret. Returns it unchanged if that is needless or impossible. */
-  renew(sealed: string, context: string): string
-}
-
 /** Everything that the cluster knows about one host name. Only the leader writes it. All times are wall-clock times. */
 export interface CertificateRecord {
   readonly certificate?: StoredCertificate | undefined

@@ -1,7 +1,7 @@
 import type { Clock, LeaderStore, Logger } from '@waiter/base'
+import type { SecretSealer } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store/port'
 import type { Authority } from '../client/authority.ts'
-import type { KeySealer } from '../decide/records.ts'
 import type { NameRules } from '../decide/wanted-names.ts'
 import type { Dns } from '../dns/dns.ts'
 
@@ -19,7 +19,8 @@ export interface KeeperOptions {
   readonly isAdministrator: (owner: string) => boolean
   readonly store: KeyValueStore
   readonly ownStore: LeaderStore
-  readonly sealer: KeySealer
+  /** Encrypts private keys for the store. `context` binds a sealed key to its record. */
+  readonly sealer: SecretSealer
   readonly authority: Authority
   readonly dns: Dns
   /** Asks every attached router whether it answers a challenge. */

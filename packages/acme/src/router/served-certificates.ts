@@ -1,9 +1,9 @@
 import { BoundedMap, type Clocks, countOf, type Logger } from '@waiter/base'
-import { foldHost, isWildcard, STORE_PREFIXES, type TokenRecord, wildcardOf } from '@waiter/services'
+import { foldHost, isWildcard, type SecretSealer, STORE_PREFIXES, type TokenRecord, wildcardOf } from '@waiter/services'
 import type { CertificateStatus } from '@waiter/status'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import { describeCertificate } from '../decide/describe-certificate.ts'
-import { type CertificateRecord, type KeySealer, parseRecord } from '../decide/records.ts'
+import { type CertificateRecord, parseRecord } from '../decide/records.ts'
 import { type NameRules, readTokenNames, WantedNames } from '../decide/wanted-names.ts'
 
 /** How many TLS contexts a router process keeps. Each takes about 35 kB, and a millisecond to create again. */
@@ -15,7 +15,7 @@ const HTTPS_PORT = 443
 export interface ServedCertificatesOptions<Context> {
   readonly rules: NameRules
   readonly store: KeyValueStore
-  readonly sealer: KeySealer
+  readonly sealer: SecretSealer
   /** Creates the TLS context of a certificate. */
   readonly load: (pem: { readonly cert: string; readonly key: string }) => Context
   readonly httpsPort: () => number | undefined

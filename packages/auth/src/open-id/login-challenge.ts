@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { err, ok, type Result } from '@waiter/base'
 import { findCookie } from '@waiter/services'
 import { SAME_SITE, type SameSite } from '../auth-cookies.ts'
 import { localPath } from '../http/own-targets.ts'
@@ -33,9 +34,6 @@ export interface LoginChallenge {
   readonly verifier: string
   readonly nonce: string
 }
-
-export type ChallengeOutcome =
-  { readonly ok: true; readonly value: LoginChallenge } | { readonly ok: false; readonly error: RequestError }
 
 /**
  * Tracks pending logins without state on the router. The `state` parameter, which passes through the identity provider,
@@ -79,7 +77,7 @@ export class LoginChallenges {
     readonly authority: string
     readonly state: string
     readonly cookieHeader: string | undefined
-  }): ChallengeOutcome {
+  }): Result<LoginChallenge, RequestError> {
     const state = this.#states.open(callback.state, callback.authority)
     if (!isState(state)) return refuse('The query parameter state is not valid')
     const [id, mode, target] = state
@@ -90,7 +88,7 @@ export class LoginChallenges {
     if (!isSecrets(secrets)) return refuse('The cookie of this login is not valid')
     const [verifier, nonce, expiresAtMs] = secrets
     if (expiresAtMs <= this.#options.nowMs()) return refuse('This login took too long: please begin again')
-    return { ok: true, value: { id, mode, target: localPath(target), verifier, nonce } }
+    return ok({ id, mode, target: localPath(target), verifier, nonce })
   }
 
   /** Clears the challenge cookie, because a challenge is used only once. */
@@ -131,6 +129,6 @@ function isSecrets(value: unknown): value is readonly [verifier: string, nonce: 
   return typeof verifier === 'string' && typeof nonce === 'string' && typeof expiresAtMs === 'number'
 }
 
-function refuse(message: string): ChallengeOutcome {
-  return { ok: false, error: { status: 400, message } }
+function refuse(message: string): Result<never, RequestError> {
+  return err({ status: 400, message })
 }

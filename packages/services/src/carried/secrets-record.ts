@@ -33,8 +33,11 @@ export interface SecretsRef {
 
 /** Encrypts and decrypts values. `createStoreSealer` of `@waiter/auth` implements it. */
 export interface SecretSealer {
+  /** @param context says where the text belongs; `open` needs the same context, so a sealed text cannot be moved */
   seal(text: string, context: string): string
+  /** Returns undefined if no known secret has sealed the text for this purpose and context. */
   open(sealed: string, context: string): string | undefined
+  /** Seals a text again with the newest secret. Returns it unchanged if it needs no change or cannot be opened. */
   renew(sealed: string, context: string): string
 }
 

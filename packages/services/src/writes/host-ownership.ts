@@ -1,26 +1,17 @@
 import { err, ok, type Result } from '@waiter/base'
-import type { Entitlements } from '../access/entitlements.ts'
-import type { ServicesConfig } from '../config.ts'
 import { clusterHostsOf, findClusterToken, readNamespacedHost } from '../hosts/cluster-names.ts'
 import type { HostClaim } from '../hosts/host-claims.ts'
 import type { OwnedName } from '../hosts/name-conflict.ts'
 import { formatHostEntry, type HostEntry, hostEntriesOf, isWildcard } from '../keys/checks/host-entry.ts'
-import type { TokenError, TokenRecord } from '../model/token.ts'
+import type { TokenError } from '../model/token.ts'
 import { isOwnHostName } from '../tokens/host-token.ts'
 import { namespaceOfUser, objectNameOf, objectTokenName } from '../tokens/object-names.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { foldHost } from '../values/host-names.ts'
+import type { TokenAuthorizationInput } from './token-authorization.ts'
 
-export interface HostOwnershipInput {
-  readonly token: string
-  /** The stored token; undefined when there is none or it is deleted. */
-  readonly live: TokenRecord | undefined
-  /** The token as it would be stored. */
-  readonly edited: { readonly hosts?: unknown }
-  readonly owner: string
-  readonly isAdminMode: boolean
-  /** The requester's principal. */
-  readonly requester: string
+/** The look-ups by which a write finds out who has a host name. */
+export interface HostLookup {
   /** Finds the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */
   readonly findOverlaps: (name: string) => readonly HostClaim[]
   /** Finds the live tokens whose own names, or short DNS names, could share a host with a name. */
@@ -29,9 +20,9 @@ export interface HostOwnershipInput {
   readonly findVersionHolder?: (name: string) => string | undefined
   /** The namespaces from which objects are read. Each owns the names below it. */
   readonly objectNamespaces?: readonly string[]
-  readonly entitlements: Entitlements
-  readonly config: ServicesConfig
 }
+
+export interface HostOwnershipInput extends HostLookup, Omit<TokenAuthorizationInput, 'countLiveTokens'> {}
 
 /**
  * Checks that a write gives no host name to a second owner. Only the entries that the write adds are checked, or all of
@@ -125,19 +116,13 @@ function refuseTakenDnsName(input: HostOwnershipInput): TokenError | undefined {
  * Returns another owner's token that answers under the short name of an object. The pods beside the object `shop` resolve
  * `http://shop/` to the routers, which cannot tell their namespace.
  */
-export function findShortNameHolder(
-  { token, owner }: OwnedName,
-  names: Pick<HostOwnershipInput, 'findNamed' | 'findOverlaps'>,
-): string | undefined {
+export function findShortNameHolder({ token, owner }: OwnedName, names: HostLookup): string | undefined {
   const shortName = objectNameOf(token, owner)?.name
   return shortName && listHolders(shortName, names).find(one => one.owner !== owner)?.token
 }
 
 /** Lists the tokens that have a host as their name or in `hosts`. The short name of an object does not lead to it. */
-function listHolders(
-  host: string,
-  names: Pick<HostOwnershipInput, 'findNamed' | 'findOverlaps'>,
-): readonly OwnedName[] {
+function listHolders(host: string, names: HostLookup): readonly OwnedName[] {
   const named = names.findNamed(host).filter(one => objectNameOf(one.token, one.owner)?.name !== host)
   return [...named, ...names.findOverlaps(host).filter(({ name }) => !isWildcard(name))]
 }

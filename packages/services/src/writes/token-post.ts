@@ -8,8 +8,7 @@ import { describeOversize } from '../description/oversize.ts'
 import { chooseDefaultPolicy, SCALE_FACTORS } from '../description/scaling-choice.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
-import type { HostClaim } from '../hosts/host-claims.ts'
-import { findNameConflict, type OwnedName } from '../hosts/name-conflict.ts'
+import { findNameConflict } from '../hosts/name-conflict.ts'
 import { PARAMETERS } from '../keys/key-table.ts'
 import { keepOrigin } from '../migrations/first-release.ts'
 import type { ServiceDescription } from '../model/description.ts'
@@ -25,7 +24,7 @@ import { editableKeys, pickEditable, readSystemMetadata, truncateHistory } from 
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import { refuseEndedAssets } from '../versions/asset-versions.ts'
 import { refuseMigration } from '../versions/migration-under-tags.ts'
-import { checkHostOwnership } from './host-ownership.ts'
+import { checkHostOwnership, type HostLookup } from './host-ownership.ts'
 import { type CompletedBody, implySingleInstance } from './imply-single-instance.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
 import { protectKeptPaths } from './protect-kept-paths.ts'
@@ -33,7 +32,7 @@ import { keepTags } from './tag-write.ts'
 import { authorizeTokenPost, refuseStranger } from './token-authorization.ts'
 import { validateTokenBody } from './validate-token-body.ts'
 
-export interface TokenPostInput extends Preconditions {
+export interface TokenPostInput extends Preconditions, HostLookup {
   /** The name, from `chooseTokenNameForPost`. */
   readonly token: string
   /** The stored record, even if it is marked as deleted. */
@@ -60,14 +59,6 @@ export interface TokenPostInput extends Preconditions {
   readonly nowMs: Millis
   /** Counts an owner's live tokens. Called only for new tokens. */
   readonly countLiveTokens: (owner: string) => number
-  /** Finds the live tokens whose own names could share a host with a name. */
-  readonly findNamed: (name: string) => readonly OwnedName[]
-  /** Finds the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */
-  readonly findOverlaps: (name: string) => readonly HostClaim[]
-  /** Returns the token that has a name as the address of one of its versions. */
-  readonly findVersionHolder?: (name: string) => string | undefined
-  /** The namespaces from which objects are read. Each owns the names below it. */
-  readonly objectNamespaces?: readonly string[]
   readonly entitlements: Entitlements
   readonly config: ServicesConfig
 }
