@@ -6,6 +6,11 @@ import type * as proto from '../generated/waiter/v1/coordinator.ts'
 import type { PeerChange } from './peer-change.ts'
 import type { RouteOrders, RouteRow } from './route-rows.ts'
 
+/** A generated message as read-only data. The message's definition explains its fields. */
+type Fields<Message> = {
+  readonly [Name in keyof Message]: Message[Name] extends (infer Item)[] ? readonly Item[] : Message[Name]
+}
+
 /** A token through which a service was reached, with the token version that was read. */
 export interface SourceToken {
   readonly token: string
@@ -13,26 +18,14 @@ export interface SourceToken {
 }
 
 /** One instance that this router may use, and how many of its slots. */
-export interface InstanceLease {
-  readonly instanceId: InstanceId
-  readonly host: string
-  readonly port: number
-  readonly extraPorts: readonly number[]
-  readonly slots: number
-  readonly startedAtMs: Millis
-  readonly expired: boolean
+export interface InstanceLease extends Fields<Omit<proto.AssignedInstance, 'logDirectory' | 'isSessionsOnly'>> {
   readonly logDirectory: string | null
   /** True if the instance gets only requests of the sessions that it has. */
   readonly isSessionsOnly?: boolean
-  /** True while the leader tests the instance. It is then the first choice. */
-  readonly isTested?: boolean | undefined
 }
 
 /** An instance for which sessions may wait, and a few other routers that have slots of it. */
-export interface SessionInstance {
-  readonly instanceId: InstanceId
-  readonly lenderIds: readonly RouterId[]
-}
+export type SessionInstance = Fields<proto.SessionInstance>
 
 /** The reason why no instance of a service can start. */
 export interface ServiceProblem {
@@ -44,15 +37,10 @@ export interface ServiceProblem {
 }
 
 /** A request to roll out a token's new version over an older one. */
-export interface SuccessionRequest {
+export interface SuccessionRequest
+  extends Fields<Pick<proto.SuccessionWanted, 'predecessorId' | 'share' | 'withdrawIfBad'>> {
   readonly definition: ServiceDefinition
   readonly sourceTokens: readonly SourceToken[]
-  /** The service that carries the load now. */
-  readonly predecessorId: ServiceId
-  /** The share of the load that moves to the new version, from 0 to 1. */
-  readonly share: number
-  /** Whether to roll the new version back if it turns out to be bad. */
-  readonly withdrawIfBad: boolean
   /** The token whose change created the new version, and that token's version. */
   readonly token: string
   readonly version: string
@@ -165,42 +153,17 @@ export interface AssignmentChange {
   readonly unreachable?: readonly InstanceRef[]
 }
 
+/** The fields that every load report has. The others count as 0, false or empty if they are absent. */
+type BasicLoad = Pick<
+  proto.ServiceLoad,
+  'serviceId' | 'outstanding' | 'waiting' | 'total' | 'lastRequestMs' | 'finished' | 'failed' | 'latencyCounts'
+>
+
 /** One service's load report from one router. */
-export interface ServiceLoadRow {
-  readonly serviceId: ServiceId
-  /** Requests that were accepted and have not finished, including queued ones. */
-  readonly outstanding: number
-  readonly waiting: number
-  readonly total: number
-  readonly lastRequestMs: Millis
+export interface ServiceLoadRow
+  extends Fields<BasicLoad>,
+    Partial<Fields<Omit<proto.ServiceLoad, keyof BasicLoad | 'instances' | 'knowsRoutes'>>> {
   readonly instances: readonly InstanceLoadRow[]
-  /** Requests that ended with a backend response or a backend failure, since this router started. */
-  readonly finished: number
-  /** The finished requests with a status of 500 or above, a broken connection, or a timeout. */
-  readonly failed: number
-  /** A histogram of the finished requests, indexed by `latencyBucket`. */
-  readonly latencyCounts: readonly number[]
-  /** A histogram like `latencyCounts` of how long clients waited for an answer to begin. It may lack trailing zeros. */
-  readonly delayCounts?: readonly number[]
-  /** The duration of the slowest recent successful request. */
-  readonly slowestSuccessMs?: number
-  /** Requests that got no slot: queue time-outs, full queues and deployment errors. */
-  readonly refused?: number
-  /** The finished requests with a status from 400 to 499. */
-  readonly clientErrors?: number
-  /** True if no leader has got these totals or earlier ones. */
-  readonly isFirst?: boolean
-  /** The requests that went wrong, indexed like `FAILURE_KINDS`. */
-  readonly failureCounts?: readonly number[]
-  /** Requests that wait for the instance of their session. `outstanding` and `waiting` leave them out. */
-  readonly sessionWaiting?: number
-  /** A scheduled call that runs on an instance, such as `POST /jobs/nightly`. Absent or empty if there is none. */
-  readonly runningCall?: string
-  /**
-   * The value of `outstanding` integrated over time (requests × milliseconds) since this router started. Absent or 0 if
-   * the router does not measure it.
-   */
-  readonly outstandingMs?: number
   readonly work?: WorkRow | undefined
   /** The instances at which requests have ended since the last report, or hang. */
   readonly outcomes?: readonly OutcomeRow[]
@@ -258,40 +221,13 @@ export interface WorkRow {
   readonly dropped: number
 }
 
-export interface InstanceLoadRow {
-  readonly instanceId: InstanceId
-  readonly inUse: number
-  readonly consecutiveFailures: number
-  /** True if none of those failures was a refused connection. */
-  readonly isListening?: boolean | undefined
-  /** The upgraded connections, also those on borrowed slots. */
-  readonly sockets?: number | undefined
-  /** Likewise the event streams whose body has begun. Routers count them only for a service with `auto-tune`. */
-  readonly streams?: number | undefined
-  /** How much longer clients may poll the instance for asynchronous requests. */
-  readonly asyncMs?: number | undefined
-  /** How long ago a request of one of the instance's sessions last ended at this router; 0 while one runs or waits. */
-  readonly sessionIdleMs?: number | undefined
-  /**
-   * How long the instance has had requests without sending any part of a response. Undefined if it has no requests, or
-   * if that is unknown. If `inUse` is 0, the value refers to a request on a borrowed slot.
-   */
-  readonly unansweredMs?: number | undefined
-}
+export type InstanceLoadRow = Fields<proto.InstanceLoad>
 
 /** One service's in-flight requests on this router. Instances without requests are omitted. */
-export interface ServiceUseRow {
-  readonly serviceId: ServiceId
-  readonly instances: readonly { readonly instanceId: InstanceId; readonly inUse: number }[]
-}
+export type ServiceUseRow = Fields<proto.ServiceUse>
 
 /** The assigned slots and in-flight requests of one service, which a router reports when it attaches. */
-export interface ServiceSlotsRow {
-  readonly serviceId: ServiceId
-  readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number; readonly inUse: number }[]
-  /** The id of the last assignment's `soleInstance`. */
-  readonly soleInstanceId?: InstanceId | undefined
-}
+export type ServiceSlotsRow = Fields<proto.ServiceBelief>
 
 /**
  * The interface that a router provides to its agent, the component that talks to the leader. Every call is synchronous.

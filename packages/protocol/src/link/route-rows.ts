@@ -1,35 +1,16 @@
+import type { Writable } from '@waiter/base'
+import type { RouteWork } from '@waiter/scaling'
+
 /** The route of all requests whose own route has no room in a table. */
 export const OTHER_ROUTE = 'other'
 /** The limit on the routes that one limit covers. Further ones are not held. */
 export const LIMITED_ROUTES_MAX = 64
 
 /** The request counts of one route in some period. `RouteWork` (packages/scaling) explains the fields. */
-export interface RouteNews {
-  inFlightSeconds: number
-  arrivals: number
-  answers: number
-  logSeconds: number
-  quickestSeconds: number
-  instants: number
-  instantLogSeconds: number
-  quickestOtherSeconds: number
-  dropped: number
-  left: number
-  refusals: number
-  sends: number
-  crowdAtSends: number
-  crowdAtRefusals: number
-  refusedBeside: number
-}
+export type RouteNews = Writable<Omit<RouteWork, 'route' | 'inFlight' | 'streams' | 'waiting'>>
 
 /** One route at one router: its requests now, and its news since the router's last report. */
-export interface RouteRow extends Readonly<RouteNews> {
-  /** The name is users' data, and must not reach logs, metrics or gossip. */
-  readonly route: string
-  readonly inFlight: number
-  readonly streams: number
-  readonly waiting: number
-}
+export type RouteRow = RouteWork
 
 /** The leader's orders to one router for the routes of a service with `auto-tune`. */
 export interface RouteOrders {

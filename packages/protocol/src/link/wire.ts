@@ -225,27 +225,21 @@ export function toReference({ serviceId, sourceTokensJson }: proto.ServiceRefere
 }
 
 export function fromSuccession(request: SuccessionRequest): proto.SuccessionWanted {
-  const { definition, sourceTokens, predecessorId, share, withdrawIfBad, token, version } = request
+  const { definition, sourceTokens, version, ...plain } = request
   return {
+    ...plain,
     definitionJson: JSON.stringify(definition),
     sourceTokensJson: JSON.stringify(sourceTokens),
-    predecessorId,
-    share,
-    withdrawIfBad,
-    token,
     tokenVersion: version,
   }
 }
 
 export function toSuccession(message: proto.SuccessionWanted): SuccessionRequest {
-  const { predecessorId, share, withdrawIfBad, token, tokenVersion } = message
+  const { definitionJson, sourceTokensJson, tokenVersion, ...plain } = message
   return {
-    definition: parseDefinition(message.definitionJson),
-    sourceTokens: parseSourceTokens(message.sourceTokensJson),
-    predecessorId,
-    share,
-    withdrawIfBad,
-    token,
+    ...plain,
+    definition: parseDefinition(definitionJson),
+    sourceTokens: parseSourceTokens(sourceTokensJson),
     version: tokenVersion,
   }
 }
